@@ -15,9 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/proc"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
@@ -50,8 +48,8 @@ type AllOptions struct {
 // suite. It continues after a failure and returns all errors at the end.
 func All(ctx context.Context, log io.Writer, o AllOptions) error {
 	for _, name := range o.Suites {
-		if !slices.Contains(scorecard.SuiteNames, name) {
-			return fmt.Errorf("unknown suite %q; the suites are %s", name, strings.Join(scorecard.SuiteNames, ", "))
+		if !slices.Contains(suiteNames, name) {
+			return fmt.Errorf("unknown suite %q; the suites are %s", name, strings.Join(suiteNames, ", "))
 		}
 	}
 	env, err := describeEnvironment(ctx, o.Commit)
@@ -59,7 +57,7 @@ func All(ctx context.Context, log io.Writer, o AllOptions) error {
 		return err
 	}
 	saved := filepath.Join(o.Cache, "results", "all.json")
-	results := &scorecard.RunResults{Environment: env, Queries: map[string]*scorecard.Result{}, Tables: map[string]string{}}
+	results := &runResults{Environment: env, Queries: map[string]*Result{}, Tables: map[string]string{}}
 	if len(o.Suites) > 0 {
 		if err := results.Resume(saved); err != nil {
 			return err
@@ -71,7 +69,7 @@ func All(ctx context.Context, log io.Writer, o AllOptions) error {
 		return err
 	}
 	var errs []error
-	for _, name := range scorecard.SuiteNames {
+	for _, name := range suiteNames {
 		if !wanted(o.Suites, name) {
 			continue
 		}
@@ -94,7 +92,7 @@ func All(ctx context.Context, log io.Writer, o AllOptions) error {
 
 // measureNamedSuite runs one suite. If the suite finishes, its results are recorded even if some of
 // its queries failed.
-func measureNamedSuite(ctx context.Context, rr *scorecard.RunResults, name string, o *AllOptions) error {
+func measureNamedSuite(ctx context.Context, rr *runResults, name string, o *AllOptions) error {
 	var (
 		text strings.Builder
 		err  error
@@ -106,7 +104,7 @@ func measureNamedSuite(ctx context.Context, rr *scorecard.RunResults, name strin
 		err = Freshness(ctx, &text, FreshnessOptions{Rate: 5000, Seconds: max(int(5*o.Length.Seconds()), 1), Kafka: o.Kafka})
 	case "qps":
 		qps := QPSOptions{Rows: o.SSBRows, Clients: []int{32}, Length: o.Length, Alone: true, Cache: o.Cache}
-		err = measureQPS(ctx, &text, qps, []string{loadgen.ProtoPrepared, loadgen.ProtoHTTP})
+		err = measureQPS(ctx, &text, qps, []string{protoPrepared, protoHTTP})
 	default:
 		return measureQuerySuite(ctx, rr, name, o)
 	}
@@ -116,7 +114,7 @@ func measureNamedSuite(ctx context.Context, rr *scorecard.RunResults, name strin
 	return err
 }
 
-func measureQuerySuite(ctx context.Context, rr *scorecard.RunResults, name string, all *AllOptions) error {
+func measureQuerySuite(ctx context.Context, rr *runResults, name string, all *AllOptions) error {
 	var (
 		o   = all.Options
 		s   *suite
@@ -147,25 +145,25 @@ func measureQuerySuite(ctx context.Context, rr *scorecard.RunResults, name strin
 	return r.Err()
 }
 
-func describeEnvironment(ctx context.Context, commit string) (scorecard.Environment, error) {
+func describeEnvironment(ctx context.Context, commit string) (Environment, error) {
 	exe, err := ServerBinary()
 	if err != nil {
-		return scorecard.Environment{}, err
+		return Environment{}, err
 	}
 	binary, err := os.ReadFile(exe)
 	if err != nil {
-		return scorecard.Environment{}, err
+		return Environment{}, err
 	}
 	version, err := exec.CommandContext(ctx, exe, "version").Output()
 	if err != nil {
-		return scorecard.Environment{}, fmt.Errorf("%s version: %w", exe, err)
+		return Environment{}, fmt.Errorf("%s version: %w", exe, err)
 	}
 	meminfo, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
-		return scorecard.Environment{}, err
+		return Environment{}, err
 	}
 	sum := sha256.Sum256(binary)
-	return scorecard.Environment{
+	return Environment{
 		Date:      time.Now().UTC().Format(time.DateOnly),
 		Processor: simd.Processor(),
 		SIMD:      simd.Highest().String(),

@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // alluvium is the engine under test: a separate process, queried over the PostgreSQL wire protocol.
@@ -33,7 +32,7 @@ func startAlluvium(ctx context.Context, flags ...string) (*alluvium, error) {
 	return &alluvium{s, conn}, nil
 }
 
-func (a *alluvium) name() string { return scorecard.Alluvium }
+func (a *alluvium) name() string { return engineAlluvium }
 func (a *alluvium) pid() int     { return a.cmd.Process.Pid }
 
 func (a *alluvium) close() {
@@ -42,7 +41,7 @@ func (a *alluvium) close() {
 }
 
 // load implements engine.
-func (a *alluvium) load(ctx context.Context, d *dataset) (scorecard.LoadStats, error) {
+func (a *alluvium) load(ctx context.Context, d *dataset) (LoadStats, error) {
 	return a.loadDataset(ctx, d, d.Config)
 }
 

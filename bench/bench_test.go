@@ -6,10 +6,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/hits"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/bench/tpch"
-	"github.com/alluviumdb/alluvium/bench/wide"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -17,11 +15,11 @@ import (
 
 func TestReplaceSection(t *testing.T) {
 	doc := "a\n<!-- bench:x -->\nold\n<!-- /bench:x -->\nb\n"
-	got, err := scorecard.ReplaceSection([]byte(doc), "x", []byte("new\n"))
+	got, err := replaceSection([]byte(doc), "x", []byte("new\n"))
 	if want := "a\n<!-- bench:x -->\n\nnew\n\n<!-- /bench:x -->\nb\n"; err != nil || string(got) != want {
 		t.Fatalf("%v: %q", err, got)
 	}
-	if _, err := scorecard.ReplaceSection([]byte(doc), "y", nil); err == nil {
+	if _, err := replaceSection([]byte(doc), "y", nil); err == nil {
 		t.Fatal("a missing section was not reported")
 	}
 }
@@ -29,7 +27,7 @@ func TestReplaceSection(t *testing.T) {
 func TestTablesAreAccepted(t *testing.T) {
 	trees := ssb.Table()
 	trees.Config = ssb.StarTreeConfig()
-	tables := append([]data.Table{ssb.Table(), trees, hits.Table(), wide.Columns(5), wide.Names()}, ssb.Tables(1000)...)
+	tables := append([]data.Table{ssb.Table(), trees, hits.Table(), manyColumnsTable(5), longNamesTable()}, ssb.Tables(1000)...)
 	for _, table := range append(tables, tpch.Tables(0.01)...) {
 		want := table.Schema.Name
 		_, name, typ, warnings, err := pinotconf.ParsePinotTable(table.Config)

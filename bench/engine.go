@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // query is a benchmark query that runs on several engines.
@@ -40,7 +39,7 @@ type dataset struct {
 type engine interface {
 	name() string
 	pid() int
-	load(ctx context.Context, d *dataset) (scorecard.LoadStats, error)
+	load(ctx context.Context, d *dataset) (LoadStats, error)
 	// run executes q runs times and returns each duration in milliseconds.
 	run(ctx context.Context, q *query, runs int) ([]float64, error)
 	// rows returns the result of q.check(), with nil for NULL.
@@ -59,7 +58,7 @@ func runsWithin(budget time.Duration, firstMillis float64, runs int) int {
 
 // measure executes a query once to warm up and to measure its memory use. It then times as many
 // further executions as budget allows, but no more than runs.
-func measure(ctx context.Context, e engine, q *query, runs int, budget time.Duration) (meas scorecard.Measurement, err error) {
+func measure(ctx context.Context, e engine, q *query, runs int, budget time.Duration) (meas Measurement, err error) {
 	meter := proc.StartMeter(e.pid())
 	first, err := e.run(ctx, q, 1)
 	meas.PeakBytes, meas.AnonBytes = meter.Stop()

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/controlplane"
-	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/proc"
 )
 
@@ -106,7 +105,7 @@ func (f *fleet) addServer(ctx context.Context) error {
 func (f *fleet) launch(name string, c *proc.Cgroup, flags ...string) (*exec.Cmd, error) {
 	role, _, _ := strings.Cut(name, "-")
 	cmd := exec.Command(f.exe, append([]string{role, "--log-level", "warn"}, flags...)...)
-	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadgen.Password, "ALLUVIUM_CLUSTER_SECRET="+controlplane.ClusterSecret)
+	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadPassword, "ALLUVIUM_CLUSTER_SECRET="+controlplane.ClusterSecret)
 	log, err := os.Create(filepath.Join(f.dir, name+".log"))
 	if err != nil {
 		return nil, err
@@ -150,7 +149,7 @@ func (f *fleet) awaitRebalance(ctx context.Context) error {
 // ingest loads a file, and creates the table from it if necessary.
 func (f *fleet) ingest(ctx context.Context, table, file string) error {
 	cmd := exec.CommandContext(ctx, f.exe, "ingest", "--controller", "http://"+f.http, "--table", table, "--create", "--temp-dir", f.dir, file)
-	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadgen.Password)
+	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadPassword)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("alluvium ingest: %w\n%s", err, out)
 	}

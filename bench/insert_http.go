@@ -9,8 +9,6 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
-
-	"github.com/alluviumdb/alluvium/bench/loadgen"
 )
 
 // postRows measures POST /v1/tables/{table}/rows, and checks that every acknowledged row is stored.
@@ -53,7 +51,7 @@ func (s *store) postNDJSON(ctx context.Context, client *http.Client, body []byte
 	if err != nil {
 		return err
 	}
-	req.SetBasicAuth("admin", loadgen.Password)
+	req.SetBasicAuth("admin", loadPassword)
 	req.Header.Set("Content-Type", "application/x-ndjson")
 	if withKey {
 		req.Header.Set("Idempotency-Key", rand.Text())

@@ -13,10 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/alluviumdb/alluvium/bench/jsonbench"
-	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // JSONOptions configures JSON.
@@ -41,8 +38,8 @@ type jsonBench struct {
 // queries on declared columns and on ClickHouse's JSON type. It fails if any results differ.
 // ClickHouse is omitted if chdb is not installed.
 func JSON(ctx context.Context, w io.Writer, o JSONOptions) error {
-	if o.Rows < jsonbench.Files || o.Runs < 1 {
-		return fmt.Errorf("json: at least %d rows and one run are required", jsonbench.Files)
+	if o.Rows < jsonFiles || o.Runs < 1 {
+		return fmt.Errorf("json: at least %d rows and one run are required", jsonFiles)
 	}
 	dir, err := os.MkdirTemp(o.Scratch, "json-")
 	if err != nil {
@@ -50,21 +47,21 @@ func JSON(ctx context.Context, w io.Writer, o JSONOptions) error {
 	}
 	defer os.RemoveAll(dir)
 	b := jsonBench{JSONOptions: o}
-	if b.files, err = jsonbench.WriteFiles(dir, o.Rows); err != nil {
+	if b.files, err = writeJSONFiles(dir, o.Rows); err != nil {
 		return err
 	}
 	runs, err := b.runAll(ctx)
 	if err != nil {
 		return err
 	}
-	if err := report.WriteAll(w, jsonbench.Format(runs, b.Rows, b.CPU)); err != nil {
+	if err := report.WriteAll(w, formatJSONRuns(runs, b.Rows, b.CPU)); err != nil {
 		return err
 	}
-	return jsonbench.Compare(runs)
+	return compareJSONRuns(runs)
 }
 
 // runAll runs the engines one at a time, so that they do not compete for memory.
-func (b *jsonBench) runAll(ctx context.Context) ([]*jsonbench.Run, error) {
+func (b *jsonBench) runAll(ctx context.Context) ([]*jsonRun, error) {
 	kafka, stop, err := streamFor(ctx, "")
 	if err != nil {
 		return nil, err
@@ -74,18 +71,18 @@ func (b *jsonBench) runAll(ctx context.Context) ([]*jsonbench.Run, error) {
 	if err := b.produce(ctx); err != nil {
 		return nil, err
 	}
-	var runs []*jsonbench.Run
+	var runs []*jsonRun
 	for _, v := range []struct {
 		name, table string
-		syntax      jsonbench.Syntax
+		syntax      jsonSyntax
 		load        eventLoader
 	}{
-		{"jsonb, files", jsonbench.DocumentTable, jsonbench.Document, b.loadFiles},
-		{"jsonb, stream", jsonbench.DocumentTable, jsonbench.Document, b.consume},
-		{"declared, files", jsonbench.DeclaredTable, jsonbench.Declared, b.loadFiles},
-		{"declared, stream", jsonbench.DeclaredTable, jsonbench.Declared, b.consume},
+		{"jsonb, files", documentTable, syntaxDocument, b.loadFiles},
+		{"jsonb, stream", documentTable, syntaxDocument, b.consume},
+		{"declared, files", declaredTable, syntaxDeclared, b.loadFiles},
+		{"declared, stream", declaredTable, syntaxDeclared, b.consume},
 	} {
-		r := &jsonbench.Run{Name: v.name}
+		r := &jsonRun{Name: v.name}
 		if err := b.runAlluvium(ctx, r, v.table, v.syntax, v.load); err != nil {
 			return nil, fmt.Errorf("%s: %w", v.name, err)
 		}
@@ -108,7 +105,7 @@ func (b *jsonBench) produce(ctx context.Context) error {
 	}
 	defer cl.Close()
 	first := kgo.AbortingFirstErrPromise(cl)
-	for event := range jsonbench.Events(b.Rows) {
+	for event := range jsonEvents(b.Rows) {
 		cl.Produce(ctx, &kgo.Record{Value: event}, first.Promise())
 	}
 	return first.Err()
@@ -124,7 +121,7 @@ func (b *jsonBench) loadFiles(ctx context.Context, a *alluvium, table string) er
 	}
 	args := append([]string{"ingest", "--controller", "http://" + a.http, "--table", "events", "--temp-dir", a.dir}, b.files...)
 	cmd := exec.CommandContext(ctx, a.cmd.Path, args...)
-	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadgen.Password)
+	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadPassword)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("alluvium ingest: %w\n%s", err, out)
 	}
@@ -142,7 +139,7 @@ func (b *jsonBench) consume(ctx context.Context, a *alluvium, table string) erro
 	return waitCount(ctx, a.conn, "events", b.Rows)
 }
 
-func (b *jsonBench) runAlluvium(ctx context.Context, r *jsonbench.Run, table string, syntax jsonbench.Syntax, load eventLoader) error {
+func (b *jsonBench) runAlluvium(ctx context.Context, r *jsonRun, table string, syntax jsonSyntax, load eventLoader) error {
 	a, err := startAlluvium(ctx)
 	if err != nil {
 		return err
@@ -168,30 +165,30 @@ func (b *jsonBench) runAlluvium(ctx context.Context, r *jsonbench.Run, table str
 	return err
 }
 
-func (b *jsonBench) runClickHouse(ctx context.Context) (*jsonbench.Run, error) {
+func (b *jsonBench) runClickHouse(ctx context.Context) (*jsonRun, error) {
 	kind := peerKind{name: "ClickHouse", module: "chdb", script: "clickhouse_json_peer.py"}
 	p, err := startPeer(ctx, kind, &Options{Python: b.Python, Peers: b.Peers, Scratch: b.Scratch})
 	if err != nil {
 		return nil, err
 	}
 	defer p.close()
-	var load scorecard.LoadStats
+	var load LoadStats
 	if err := p.call(ctx, map[string]any{"op": "load", "table": "events", "files": b.files, "threads": runtime.NumCPU(), "dir": p.dir}, &load); err != nil {
 		return nil, err
 	}
-	r := &jsonbench.Run{Name: kind.name + " " + load.Version, Seconds: load.Seconds, MergeSeconds: load.MergeSeconds, Bytes: load.Bytes}
-	return r, b.runQueries(ctx, r, p, jsonbench.ClickHouse)
+	r := &jsonRun{Name: kind.name + " " + load.Version, Seconds: load.Seconds, MergeSeconds: load.MergeSeconds, Bytes: load.Bytes}
+	return r, b.runQueries(ctx, r, p, syntaxClickHouse)
 }
 
-func (b *jsonBench) runQueries(ctx context.Context, r *jsonbench.Run, e engine, syntax jsonbench.Syntax) error {
-	for _, q := range jsonbench.Queries {
+func (b *jsonBench) runQueries(ctx context.Context, r *jsonRun, e engine, syntax jsonSyntax) error {
+	for _, q := range jsonQueries {
 		rows, err := e.rows(ctx, &query{SQL: syntax.Spell(q)})
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.Name, err)
 		}
 		r.Answers = append(r.Answers, rows)
 	}
-	for _, q := range append(slices.Clip(jsonbench.Queries), jsonbench.WholeDocuments) {
+	for _, q := range append(slices.Clip(jsonQueries), wholeDocuments) {
 		m, err := measure(ctx, e, &query{SQL: syntax.Spell(q)}, b.Runs, 2*time.Second)
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.Name, err)

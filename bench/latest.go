@@ -11,9 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/alluviumdb/alluvium/bench/data"
-	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // LatestOptions configures Latest.
@@ -60,7 +58,7 @@ func Latest(ctx context.Context, w io.Writer, o LatestOptions) error {
 	done := make(chan error, 1)
 	before, start := feed.sent.Load(), time.Now()
 	go func() { done <- feed.sendAtRate(live, o.Rate) }()
-	r, err := loadgen.Run(ctx, loadgen.Job{Protocol: loadgen.ProtoPrepared, Addr: a.pg, Clients: o.Clients, Warm: o.Length / 10, Length: o.Length,
+	r, err := runLoadJob(ctx, loadJob{Protocol: protoPrepared, Addr: a.pg, Clients: o.Clients, Warm: o.Length / 10, Length: o.Length,
 		SQL: latestQuery, Keys: o.Keys, Settings: plainSettings})
 	rate := float64(feed.sent.Load()-before) / time.Since(start).Seconds()
 	cancel()
@@ -73,7 +71,7 @@ func Latest(ctx context.Context, w io.Writer, o LatestOptions) error {
 	return writeLatest(ctx, w, a, o, r, rate)
 }
 
-func writeLatest(ctx context.Context, w io.Writer, a *alluvium, o LatestOptions, r loadgen.Result, rate float64) error {
+func writeLatest(ctx context.Context, w io.Writer, a *alluvium, o LatestOptions, r loadResult, rate float64) error {
 	sealed, consuming, err := a.countSegments(ctx, "readings")
 	if err != nil {
 		return err
@@ -86,7 +84,7 @@ func writeLatest(ctx context.Context, w io.Writer, a *alluvium, o LatestOptions,
 		return err
 	}
 	if r.Errors > 0 {
-		return fmt.Errorf("latest: %w (%d)", scorecard.ErrFailed, r.Errors)
+		return fmt.Errorf("latest: %w (%d)", errFailed, r.Errors)
 	}
 	return nil
 }

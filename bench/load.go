@@ -11,9 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/proc"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
@@ -38,7 +36,7 @@ func (s *store) configFlags(d *dataset, config []byte) ([]string, error) {
 
 // loadDataset creates a table and loads a dataset with `alluvium ingest`. It returns when all rows
 // are visible.
-func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (ls scorecard.LoadStats, err error) {
+func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (ls LoadStats, err error) {
 	flags, err := s.configFlags(d, config)
 	if err != nil {
 		return ls, err
@@ -46,7 +44,7 @@ func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (ls 
 	args := slices.Concat([]string{"ingest", "--controller", "http://" + s.http, "--table", d.Schema.Name, "--create",
 		"--temp-dir", s.dir}, flags, d.Files)
 	cmd := exec.CommandContext(ctx, s.cmd.Path, args...)
-	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadgen.Password)
+	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadPassword)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	before, err := cpuSeconds(s.cmd.Process.Pid)

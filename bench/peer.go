@@ -15,7 +15,6 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/bench/proc"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -26,9 +25,9 @@ var errNotInstalled = errors.New("is not installed")
 type peerKind struct{ name, module, script string }
 
 var peerKinds = []peerKind{
-	{scorecard.DuckDB, "duckdb", "duckdb_peer.py"},
-	{scorecard.ClickHouse, "chdb", "clickhouse_peer.py"},
-	{scorecard.Hyper, "tableauhyperapi", "hyper_peer.py"},
+	{engineDuckDB, "duckdb", "duckdb_peer.py"},
+	{engineClickHouse, "chdb", "clickhouse_peer.py"},
+	{engineHyper, "tableauhyperapi", "hyper_peer.py"},
 }
 
 // peer is a competing engine in a Python process, controlled through JSON lines.
@@ -98,7 +97,7 @@ func (p *peer) call(ctx context.Context, request map[string]any, out any) error 
 }
 
 // load implements engine.
-func (p *peer) load(ctx context.Context, d *dataset) (ls scorecard.LoadStats, err error) {
+func (p *peer) load(ctx context.Context, d *dataset) (ls LoadStats, err error) {
 	type col struct {
 		Name string `json:"name"`
 		Type string `json:"type"`

@@ -21,8 +21,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/alluviumdb/alluvium/bench/loadgen"
 )
 
 // store is a standalone Alluvium process under test.
@@ -64,7 +62,7 @@ func startStore(ctx context.Context, extra ...string) (*store, error) {
 // launch starts the process and waits until it is ready.
 func (s *store) launch(ctx context.Context, exe string) error {
 	s.cmd = exec.Command(exe, s.args...)
-	s.cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadgen.Password)
+	s.cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadPassword)
 	log, err := os.Create(filepath.Join(s.dir, "log"))
 	if err != nil {
 		return err
@@ -148,7 +146,7 @@ func (s *store) send(ctx context.Context, method, path string, body []byte, out 
 	if err != nil {
 		return err
 	}
-	req.SetBasicAuth("admin", loadgen.Password)
+	req.SetBasicAuth("admin", loadPassword)
 	req.Header.Set("Content-Type", "application/json")
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
@@ -170,7 +168,7 @@ func (s *store) get(ctx context.Context, path string, out any) error {
 }
 
 func (s *store) connect(ctx context.Context) (*pgx.Conn, error) {
-	return pgx.Connect(ctx, "postgres://admin:"+loadgen.Password+"@"+s.pg+"/alluvium?sslmode=disable")
+	return pgx.Connect(ctx, "postgres://admin:"+loadPassword+"@"+s.pg+"/alluvium?sslmode=disable")
 }
 
 // cpuSeconds returns the processor time that a process has used so far.

@@ -7,10 +7,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/bench/ssb"
 )
 
@@ -51,7 +49,7 @@ func workloads(rows int) []workload {
 // separate process on the same machine.
 func QPS(ctx context.Context, w io.Writer, o QPSOptions) error {
 	fmt.Fprintf(w, "%s.\n\n", report.Machine())
-	return measureQPS(ctx, w, o, []string{loadgen.ProtoHTTP, loadgen.ProtoSimple, loadgen.ProtoPrepared})
+	return measureQPS(ctx, w, o, []string{protoHTTP, protoSimple, protoPrepared})
 }
 
 // measureQPS writes a table with a row per workload, number of clients and protocol.
@@ -80,7 +78,7 @@ func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []stri
 		for _, clients := range o.Clients {
 			for _, proto := range protocols {
 				before := proc.CPUTime(a.pid())
-				r, err := loadgen.Run(ctx, loadgen.Job{Protocol: proto, Addr: a.addr(proto), Clients: clients, Warm: o.Length / 10,
+				r, err := runLoadJob(ctx, loadJob{Protocol: proto, Addr: a.addr(proto), Clients: clients, Warm: o.Length / 10,
 					Length: o.Length, SQL: l.sql, Keys: l.keys, Settings: settings})
 				if err != nil {
 					return fmt.Errorf("%s, %d clients, %s: %w", l.name, clients, proto, err)
@@ -99,7 +97,7 @@ func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []stri
 		return err
 	}
 	if failed > 0 {
-		return fmt.Errorf("qps: %w (%d)", scorecard.ErrFailed, failed)
+		return fmt.Errorf("qps: %w (%d)", errFailed, failed)
 	}
 	return nil
 }
@@ -120,13 +118,13 @@ func (a *alluvium) disableShortcuts(ctx context.Context) (accepted [][2]string, 
 
 // addr returns the listener address for a protocol.
 func (s *store) addr(proto string) string {
-	if proto == loadgen.ProtoHTTP {
+	if proto == protoHTTP {
 		return s.broker
 	}
 	return s.pg
 }
 
-func showErrors(r loadgen.Result) string {
+func showErrors(r loadResult) string {
 	if r.Errors == 0 {
 		return "0"
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/answer"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -109,7 +108,7 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	if duck != nil {
 		defer duck.close()
 		engines = append(engines, remoteEngine{duck, func() error {
-			var ls scorecard.LoadStats
+			var ls LoadStats
 			err := duck.call(ctx, map[string]any{"op": "load", "table": "events", "files": r.data.files, "endpoint": proxy.addr, "threads": duckThreads()}, &ls)
 			version = ls.Version
 			return err

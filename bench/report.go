@@ -8,11 +8,10 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // writeSuite prints the full report of one suite as Markdown.
-func writeSuite(w io.Writer, s *suite, r *scorecard.Result, o *Options) error {
+func writeSuite(w io.Writer, s *suite, r *Result, o *Options) error {
 	var b bytes.Buffer
 	t := table{suite: s, result: r}
 	fmt.Fprintf(&b, "%s\n\n", t.preamble(o))
@@ -26,7 +25,7 @@ func writeSuite(w io.Writer, s *suite, r *scorecard.Result, o *Options) error {
 // table formats the tables of a report.
 type table struct {
 	suite  *suite
-	result *scorecard.Result
+	result *Result
 }
 
 func (t *table) preamble(o *Options) string {
@@ -40,7 +39,7 @@ func (t *table) preamble(o *Options) string {
 
 // queries writes one line per query with all engines.
 func (t *table) queries(w io.Writer) {
-	self := t.result.Engine(scorecard.Alluvium)
+	self := t.result.Engine(engineAlluvium)
 	fmt.Fprint(w, "| query | Alluvium ms | p99 | CPU ms | anon MB |")
 	rule := "|---|---|---|---|---|"
 	peers := t.result.Peers()
@@ -51,11 +50,11 @@ func (t *table) queries(w io.Writer) {
 	fmt.Fprintf(w, " best peer | ratio | CPU ratio¹ |\n%s---|---|---|\n", rule)
 	means := make([]report.Geomean, len(peers)+4)
 	for _, q := range t.suite.Queries {
-		ours, ok := scorecard.MedianMillis(self, q.Name)
+		ours, ok := medianMillis(self, q.Name)
 		fmt.Fprintf(w, "| %s | %s |%s", q.Name, report.Number(ours, ok), details(self, q.Name))
 		best := math.Inf(1)
 		for i, p := range peers {
-			v, ok := scorecard.MedianMillis(p, q.Name)
+			v, ok := medianMillis(p, q.Name)
 			fmt.Fprintf(w, " %s |", report.Number(v, ok))
 			if ok {
 				best = min(best, v)
@@ -100,7 +99,7 @@ func (t *table) cpuRatio(query string) (float64, bool) {
 	for i := range t.result.Engines {
 		e := &t.result.Engines[i]
 		switch meas := e.Blocks[query]; {
-		case e.Name == scorecard.Alluvium:
+		case e.Name == engineAlluvium:
 			ours = meas.CPUMillis
 		case meas.CPUMillis > 0:
 			least = min(least, meas.CPUMillis)
@@ -110,7 +109,7 @@ func (t *table) cpuRatio(query string) (float64, bool) {
 }
 
 // details formats the table cells for one query's p99 latency, CPU time and memory use.
-func details(e *scorecard.EngineResult, query string) string {
+func details(e *EngineResult, query string) string {
 	meas, ok := e.Blocks[query]
 	if !ok {
 		return " – | – | – |"
@@ -125,7 +124,7 @@ func (t *table) variants(w io.Writer) {
 		fmt.Fprintf(w, "\n%s:\n\n| query | ms | p99 | CPU ms | anon MB |\n|---|---|---|---|---|\n", v.Name)
 		var mean report.Geomean
 		for _, q := range t.suite.Queries {
-			if m, ok := scorecard.MedianMillis(v, q.Name); ok {
+			if m, ok := medianMillis(v, q.Name); ok {
 				fmt.Fprintf(w, "| %s | %s |%s\n", q.Name, report.Number(m, ok), details(v, q.Name))
 				mean.Add(m)
 			}

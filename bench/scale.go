@@ -13,9 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/demo"
 )
 
@@ -93,7 +91,7 @@ type scaleResult struct {
 	servers, copies int
 	rowsPerSecond   float64
 	rowsPerCPU      float64 // rows per CPU second; a row counts once per replica
-	load            loadgen.Result
+	load            loadResult
 }
 
 func (s scaleResult) write(w io.Writer, first scaleResult) {
@@ -123,10 +121,10 @@ func measureSize(ctx context.Context, broker string, servers, copies int, o Scal
 	if err := f.awaitRebalance(ctx); err != nil {
 		return s, err
 	}
-	s.load, err = loadgen.Run(ctx, loadgen.Job{Protocol: loadgen.ProtoPrepared, Addr: f.pg, Clients: 8, Warm: o.Length / 5, Length: o.Length,
+	s.load, err = runLoadJob(ctx, loadJob{Protocol: protoPrepared, Addr: f.pg, Clients: 8, Warm: o.Length / 5, Length: o.Length,
 		SQL: scaleQuery, Settings: plainSettings})
 	if err == nil && s.load.Errors > 0 {
-		err = fmt.Errorf("%w (%d): %s", scorecard.ErrFailed, s.load.Errors, s.load.Error)
+		err = fmt.Errorf("%w (%d): %s", errFailed, s.load.Errors, s.load.Error)
 	}
 	return s, err
 }
@@ -189,9 +187,9 @@ func measureServerJoin(ctx context.Context, w io.Writer, broker string, gb int, 
 	watched := make(chan error, 1)
 	go func() { watched <- watch.run(topics, f) }()
 
-	job := loadgen.Job{Protocol: loadgen.ProtoPrepared, Addr: f.pg, Clients: 4, Think: 50 * time.Millisecond, Warm: o.Length / 5, Length: o.Length,
+	job := loadJob{Protocol: protoPrepared, Addr: f.pg, Clients: 4, Think: 50 * time.Millisecond, Warm: o.Length / 5, Length: o.Length,
 		SQL: scaleQuery, Settings: plainSettings}
-	before, err := loadgen.Run(ctx, job)
+	before, err := runLoadJob(ctx, job)
 	if err != nil {
 		return err
 	}
@@ -206,9 +204,9 @@ func measureServerJoin(ctx context.Context, w io.Writer, broker string, gb int, 
 		moved <- err
 	}()
 	job.Warm = 0
-	during, took := loadgen.Result{}, time.Duration(0)
+	during, took := loadResult{}, time.Duration(0)
 	for took == 0 {
-		r, err := loadgen.Run(ctx, job)
+		r, err := runLoadJob(ctx, job)
 		if err != nil {
 			return err
 		}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/answer"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
@@ -29,7 +28,7 @@ type levelRun struct {
 }
 
 // note updates the minimum times of a query.
-func (r *levelRun) note(query string, meas scorecard.Measurement) {
+func (r *levelRun) note(query string, meas Measurement) {
 	least := func(m map[string]float64, x float64) {
 		if old, ok := m[query]; !ok || x < old {
 			m[query] = x

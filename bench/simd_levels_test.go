@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
@@ -25,8 +24,8 @@ func TestLevelTable(t *testing.T) {
 	vector := &levelRun{name: "avx2", ms: map[string]float64{}, cpu: map[string]float64{}}
 	plain := &levelRun{name: "off", ms: map[string]float64{}, cpu: map[string]float64{}}
 	for _, ms := range []float64{4, 1, 2} { // the minimum is reported
-		vector.note("a", scorecard.Measurement{Millis: []float64{ms, ms + 1}, CPUMillis: ms})
-		plain.note("a", scorecard.Measurement{Millis: []float64{3 * ms, 2 * ms}, CPUMillis: 4 * ms})
+		vector.note("a", Measurement{Millis: []float64{ms, ms + 1}, CPUMillis: ms})
+		plain.note("a", Measurement{Millis: []float64{3 * ms, 2 * ms}, CPUMillis: 4 * ms})
 	}
 	got := strings.Split(string(levelTable([]*levelRun{vector, plain}, []query{{Name: "a"}}, LevelOptions{Rows: 10})), "\n")
 	want := []string{

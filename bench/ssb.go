@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/bench/ssb"
 )
 
@@ -67,14 +66,14 @@ func joinedSuite(rows int) *suite {
 const flatSuffix = " flat"
 
 // joinedRatio formats each engine's ratio of joined to flat query time.
-func joinedRatio(r *scorecard.Result) string {
+func joinedRatio(r *Result) string {
 	var out []string
 	for i := range r.Engines {
 		e := &r.Engines[i]
 		var ratio report.Geomean
 		for _, q := range ssb.Joined {
-			joined, ok1 := scorecard.MedianMillis(e, q.Name)
-			flat, ok2 := scorecard.MedianMillis(e, q.Name+flatSuffix)
+			joined, ok1 := medianMillis(e, q.Name)
+			flat, ok2 := medianMillis(e, q.Name+flatSuffix)
 			if ok1 && ok2 {
 				ratio.Add(joined / flat)
 			}

@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/bench/answer"
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // Options configures the benchmarks that compare engines.
@@ -60,7 +59,7 @@ type suite struct {
 	// are reported but do not fail the run.
 	Inexact []string
 	// Remark optionally returns an extra line for the report.
-	Remark func(*scorecard.Result) string
+	Remark func(*Result) string
 }
 
 // variant is a second measurement of Alluvium under other settings.
@@ -94,8 +93,8 @@ func runSuite(ctx context.Context, w io.Writer, s *suite, o *Options) error {
 
 // measureSuite loads a suite's tables into each engine, compares the query results and times the
 // queries. Failed queries and differing results are recorded in the result, not returned.
-func measureSuite(ctx context.Context, s *suite, o *Options) (*scorecard.Result, error) {
-	r := runner{suite: s, opts: o, result: &scorecard.Result{Name: s.Name, Title: s.Title, Machine: report.Machine()}}
+func measureSuite(ctx context.Context, s *suite, o *Options) (*Result, error) {
+	r := runner{suite: s, opts: o, result: &Result{Name: s.Name, Title: s.Title, Machine: report.Machine()}}
 	defer r.close()
 	for _, q := range s.Queries {
 		r.result.Queries = append(r.result.Queries, q.Name)
@@ -112,12 +111,12 @@ func measureSuite(ctx context.Context, s *suite, o *Options) (*scorecard.Result,
 type runner struct {
 	suite   *suite
 	opts    *Options
-	result  *scorecard.Result
+	result  *Result
 	data    []*dataset
 	self    *alluvium
 	engines []engine
 	// reused holds the measurements of the competing engines from an earlier run.
-	reused []scorecard.EngineResult
+	reused []EngineResult
 	// answers holds Alluvium's results by query name.
 	answers map[string]answer.Rows
 	// recorded holds DuckDB's results, for Options.Answers.
@@ -163,7 +162,7 @@ func (r *runner) reuse(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--reuse-peers: %w", err)
 	}
-	var last scorecard.Result
+	var last Result
 	if err := json.Unmarshal(raw, &last); err != nil {
 		return fmt.Errorf("--reuse-peers: %s: %w", r.path(), err)
 	}
@@ -225,7 +224,7 @@ func wanted(only []string, name string) bool {
 // load loads the tables into one engine after the other.
 func (r *runner) load(ctx context.Context) error {
 	for _, e := range r.engines {
-		var ls scorecard.LoadStats
+		var ls LoadStats
 		for _, d := range r.data {
 			one, err := e.load(ctx, d)
 			if err != nil {
@@ -233,7 +232,7 @@ func (r *runner) load(ctx context.Context) error {
 			}
 			ls.Add(one)
 		}
-		r.result.Engines = append(r.result.Engines, scorecard.EngineResult{Name: e.name(), Load: ls, Blocks: map[string]scorecard.Measurement{}})
+		r.result.Engines = append(r.result.Engines, EngineResult{Name: e.name(), Load: ls, Blocks: map[string]Measurement{}})
 	}
 	_, notes := r.self.disableShortcuts(ctx)
 	r.result.Notes = append(r.result.Notes, notes...)
@@ -296,7 +295,7 @@ func (r *runner) compare(q *query, answers map[string]answer.Rows) {
 			same = answer.Same
 		}
 		if err := same(rows, want); err != nil {
-			r.result.Failures = append(r.result.Failures, scorecard.Failure{
+			r.result.Failures = append(r.result.Failures, Failure{
 				Engine: name, Query: q.Name, Text: fmt.Sprintf("differs from %s: %v", peerKinds[0].name, err),
 				Expected: slices.Contains(r.suite.Inexact, name),
 			})
@@ -305,7 +304,7 @@ func (r *runner) compare(q *query, answers map[string]answer.Rows) {
 }
 
 func (r *runner) fail(engine string, q *query, format string, args ...any) {
-	r.result.Failures = append(r.result.Failures, scorecard.Failure{Engine: engine, Query: q.Name, Text: fmt.Sprintf(format, args...)})
+	r.result.Failures = append(r.result.Failures, Failure{Engine: engine, Query: q.Name, Text: fmt.Sprintf(format, args...)})
 }
 
 // failed reports whether an engine cannot run a query.
@@ -333,7 +332,7 @@ func (r *runner) measure(ctx context.Context) error {
 	return nil
 }
 
-func (r *runner) measureQuery(ctx context.Context, e engine, q *query, into map[string]scorecard.Measurement) error {
+func (r *runner) measureQuery(ctx context.Context, e engine, q *query, into map[string]Measurement) error {
 	if r.failed(e.name(), q.Name) {
 		return nil
 	}
@@ -366,7 +365,7 @@ func (r *runner) variants(ctx context.Context) error {
 }
 
 func (r *runner) variant(ctx context.Context, v *variant) error {
-	out := scorecard.EngineResult{Name: v.Name, Blocks: map[string]scorecard.Measurement{}}
+	out := EngineResult{Name: v.Name, Blocks: map[string]Measurement{}}
 	self := r.self
 	if v.Config != nil {
 		var err error

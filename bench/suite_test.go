@@ -6,13 +6,12 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/answer"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 func TestOnlyInexactPeersMayDiffer(t *testing.T) {
 	one, two := "1", "2"
-	for engine, want := range map[string]error{"Hyper": nil, "ClickHouse": scorecard.ErrFailed, scorecard.Alluvium: scorecard.ErrFailed} {
-		r := runner{suite: &suite{Inexact: []string{"Hyper"}}, result: &scorecard.Result{}, recorded: map[string]answer.Rows{}}
+	for engine, want := range map[string]error{"Hyper": nil, "ClickHouse": errFailed, engineAlluvium: errFailed} {
+		r := runner{suite: &suite{Inexact: []string{"Hyper"}}, result: &Result{}, recorded: map[string]answer.Rows{}}
 		r.compare(&query{Name: "q1"}, map[string]answer.Rows{"DuckDB": {{&one}}, engine: {{&two}}})
 		if err := r.result.Err(); !errors.Is(err, want) || len(r.result.Failures) != 1 {
 			t.Errorf("%s differs: got %v and %d failures, want %v and 1", engine, err, len(r.result.Failures), want)

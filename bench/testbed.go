@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // Testbed holds running engines with the same tables, for benchmarks that schedule their own
@@ -55,7 +54,7 @@ func OpenTPCDS(ctx context.Context, maker string, o Options) (*Testbed, map[stri
 }
 
 func openTestbed(ctx context.Context, s *suite, o *Options) (*Testbed, error) {
-	r := runner{suite: s, opts: o, result: &scorecard.Result{}}
+	r := runner{suite: s, opts: o, result: &Result{}}
 	for _, step := range []func(context.Context) error{r.open, r.startPeers, r.load} {
 		if err := step(ctx); err != nil {
 			r.close()

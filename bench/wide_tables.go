@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/wide"
 )
 
 // WideOptions configures Wide.
@@ -32,10 +31,10 @@ func Wide(ctx context.Context, w io.Writer, o WideOptions) error {
 		title   string
 		table   data.Table
 		rows    int
-		queries []wide.Query
+		queries []wideQuery
 	}{
-		{fmt.Sprintf("%d columns, %d rows", o.Columns, o.ColumnRows), wide.Columns(o.Columns), o.ColumnRows, wide.ColumnQueries},
-		{fmt.Sprintf("A text column of %d values", o.Values), wide.Names(), o.Values, wide.NameQueries},
+		{fmt.Sprintf("%d columns, %d rows", o.Columns, o.ColumnRows), manyColumnsTable(o.Columns), o.ColumnRows, columnQueries},
+		{fmt.Sprintf("A text column of %d values", o.Values), longNamesTable(), o.Values, nameQueries},
 	} {
 		fmt.Fprintf(&b, "\n%s:\n\n", t.title)
 		d, err := openDataset(o.Cache, t.table, t.rows)
@@ -51,7 +50,7 @@ func Wide(ctx context.Context, w io.Writer, o WideOptions) error {
 
 // wideTable loads a table, restarts the process and runs the queries. The first run shows the cost
 // of opening columns.
-func wideTable(ctx context.Context, w io.Writer, d *dataset, queries []wide.Query, runs int) error {
+func wideTable(ctx context.Context, w io.Writer, d *dataset, queries []wideQuery, runs int) error {
 	a, err := startAlluvium(ctx)
 	if err != nil {
 		return err
@@ -96,7 +95,7 @@ func (a *alluvium) reopen(ctx context.Context, d *dataset) (time.Duration, error
 	return time.Since(start), err
 }
 
-func (a *alluvium) measureWideQuery(ctx context.Context, w io.Writer, q wide.Query, runs int) error {
+func (a *alluvium) measureWideQuery(ctx context.Context, w io.Writer, q wideQuery, runs int) error {
 	first, err := a.run(ctx, &query{SQL: q.SQL}, 1)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ func (b *Broker) newRecorder() *audit.Recorder {
 	})
 }
 
-// Audit implements sysinfo.Source.
+// Audit implements catalog.Source.
 func (s *source) Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error) {
 	page, err := callController(ctx, s.b.cfg.Controller.ReadAudit, r)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/settings"
@@ -28,7 +28,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// source implements sysinfo.Source on the broker's view of the cluster.
+// source implements catalog.Source on the broker's view of the cluster.
 type source struct {
 	b        *Broker
 	servers  scatter.Servers
@@ -42,9 +42,9 @@ type tableList struct {
 	version uint64
 }
 
-var _ sysinfo.Source = (*source)(nil)
+var _ catalog.Source = (*source)(nil)
 
-// Tables implements sysinfo.Source.
+// Tables implements catalog.Source.
 func (s *source) Tables() ([]*schema.Table, uint64) {
 	st := s.b.view.State()
 	if l := s.listed.Load(); l != nil && l.version == st.TablesVersion {
@@ -76,7 +76,7 @@ func tablesOf(st *clusterview.State) []*schema.Table {
 	return out
 }
 
-// Objects implements sysinfo.Source.
+// Objects implements catalog.Source.
 func (s *source) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
 	return objectsOf(s.b.view.State()), nil
 }
@@ -85,26 +85,26 @@ func objectsOf(st *clusterview.State) []*pb.SQLObject {
 	return slices.SortedFunc(maps.Values(st.Objects), func(a, b *pb.SQLObject) int { return cmp.Compare(a.Id, b.Id) })
 }
 
-// Database implements sysinfo.Source.
+// Database implements catalog.Source.
 func (s *source) Database() string { return Database }
 
-// Broker implements sysinfo.Source.
+// Broker implements catalog.Source.
 func (s *source) Broker() string { return s.b.cfg.Instance.Id }
 
-// Users implements sysinfo.Source.
+// Users implements catalog.Source.
 func (s *source) Users() []*pb.User { return slices.Collect(maps.Values(s.b.view.State().Users)) }
 
-// Instances implements sysinfo.Source.
-func (s *source) Instances() []sysinfo.Instance {
-	var out []sysinfo.Instance
+// Instances implements catalog.Source.
+func (s *source) Instances() []catalog.Instance {
+	var out []catalog.Instance
 	for _, i := range s.b.view.State().Instances {
-		out = append(out, sysinfo.Instance{
+		out = append(out, catalog.Instance{
 			ID: i.Id, Role: strings.ToLower(strings.TrimPrefix(i.Role.String(), "ROLE_")), Host: i.Host, Port: int(i.Port),
 			GRPCPort: portOf(i.GrpcAddr), HTTPPort: portOf(i.HttpAddr), Tags: i.Tags, Version: i.Build,
 			Started: micros(i.JoinedMicros), Processor: i.Processor, Kernels: i.Kernels,
 		})
 	}
-	slices.SortFunc(out, func(a, b sysinfo.Instance) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(out, func(a, b catalog.Instance) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }
 
@@ -128,17 +128,17 @@ func micros(us int64) time.Time {
 	return time.UnixMicro(us).UTC()
 }
 
-// Commits implements sysinfo.Source.
+// Commits implements catalog.Source.
 func (s *source) Commits() commitlog.Log { return s.b.writer.Log() }
 
-// Erasures implements sysinfo.Source.
+// Erasures implements catalog.Source.
 func (s *source) Erasures(table uint32, after uint64) []uint64 {
 	return s.b.writer.Erasures(table, after)
 }
 
-// Segments implements sysinfo.Source.
-func (s *source) Segments() []sysinfo.Segment {
-	var out []sysinfo.Segment
+// Segments implements catalog.Source.
+func (s *source) Segments() []catalog.Segment {
+	var out []catalog.Segment
 	st := s.b.view.State()
 	for _, t := range sortedTables(st) {
 		offline := coverageOf(st, t)
@@ -164,7 +164,7 @@ func sortedTables(st *clusterview.State) []*clusterview.Table {
 	return out
 }
 
-func segmentOf(t *clusterview.Table, g *pb.Segment) sysinfo.Segment {
+func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
 	state := strings.TrimPrefix(g.Status.String(), "SEGMENT_")
 	switch {
 	case g.Staged:
@@ -172,7 +172,7 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) sysinfo.Segment {
 	case !clusterstate.Visible(g):
 		state = "RETIRED"
 	}
-	c := sysinfo.Segment{
+	c := catalog.Segment{
 		Table: t.Def.NameWithType(), Name: g.Name, Partition: int32(g.Partition), State: state, Rows: int64(g.Rows), Bytes: int64(g.Bytes),
 		Start: g.StartOffsetText, End: g.EndOffsetText, Created: micros(g.CreatedMicros), URI: g.Uri,
 		Encryption: g.Encryption, KMSKey: g.KmsKey, Deleted: int64(clusterstate.DeletedRowCount(g)),
@@ -191,23 +191,23 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) sysinfo.Segment {
 	return c
 }
 
-// Observe implements sysinfo.Source.
-func (s *source) Observe(ctx context.Context) sysinfo.Observation { return s.observer.get(ctx) }
+// Observe implements catalog.Source.
+func (s *source) Observe(ctx context.Context) catalog.Observation { return s.observer.get(ctx) }
 
-// QueryStats implements sysinfo.Source.
-func (s *source) QueryStats() []sysinfo.QueryStat {
-	var out []sysinfo.QueryStat
+// QueryStats implements catalog.Source.
+func (s *source) QueryStats() []catalog.QueryStat {
+	var out []catalog.QueryStat
 	for _, q := range s.b.engine.QueryStats() {
-		out = append(out, sysinfo.QueryStat(q))
+		out = append(out, catalog.QueryStat(q))
 	}
 	return out
 }
 
-// Routes implements sysinfo.Source.
-func (s *source) Routes() []sysinfo.Route {
-	var out []sysinfo.Route
+// Routes implements catalog.Source.
+func (s *source) Routes() []catalog.Route {
+	var out []catalog.Route
 	for _, p := range s.b.scatter.Peers() {
-		out = append(out, sysinfo.Route{
+		out = append(out, catalog.Route{
 			Server: p.Instance, State: p.Rank.String(), Since: p.Since, Running: p.Running, Requests: int64(p.Requests), Failed: int64(p.Failed),
 			HedgesLost: int64(p.LostRaces), RelativeLatency: p.Slowdown, P50: p.P50, P99: p.P99, LastError: p.LastError, FailedAt: p.FailedAt,
 		})
@@ -215,13 +215,13 @@ func (s *source) Routes() []sysinfo.Route {
 	return out
 }
 
-// Jobs implements sysinfo.Source.
-func (s *source) Jobs() []sysinfo.Job {
-	var out []sysinfo.Job
+// Jobs implements catalog.Source.
+func (s *source) Jobs() []catalog.Job {
+	var out []catalog.Job
 	jobs := s.b.view.State().Jobs
 	for _, n := range slices.Backward(slices.Sorted(maps.Keys(jobs))) {
 		j := jobs[n]
-		out = append(out, sysinfo.Job{
+		out = append(out, catalog.Job{
 			ID: j.Id, Kind: j.Kind, Subject: j.Subject, Status: strings.TrimPrefix(j.Status.String(), "JOB_"), Owner: j.Owner,
 			Done: int64(j.Done), Total: int64(j.Total), Error: j.Error, Created: micros(j.CreatedMicros), Changed: micros(j.ChangedMicros),
 			Finished: micros(j.FinishedMicros), Parameters: string(j.Parameters), Progress: string(j.Progress),
@@ -230,28 +230,28 @@ func (s *source) Jobs() []sysinfo.Job {
 	return out
 }
 
-// Gaps implements sysinfo.Source.
-func (s *source) Gaps() []sysinfo.Gap {
+// Gaps implements catalog.Source.
+func (s *source) Gaps() []catalog.Gap {
 	st := s.b.view.State()
-	var out []sysinfo.Gap
+	var out []catalog.Gap
 	for _, g := range st.Gaps {
 		name := ""
 		if t := st.Tables[g.TableId]; t != nil {
 			name = t.Name
 		}
-		out = append(out, sysinfo.Gap{Table: name, Partition: int32(g.Partition), From: g.FromText, To: g.ToText,
+		out = append(out, catalog.Gap{Table: name, Partition: int32(g.Partition), From: g.FromText, To: g.ToText,
 			Count: g.Missing, At: micros(g.TimeMicros), Reason: clusterstate.GapReason(g)})
 	}
 	return out
 }
 
-// Rules implements sysinfo.Source.
+// Rules implements catalog.Source.
 func (s *source) Rules() *resource.Rules { return s.b.view.State().Rules }
 
-// Control implements sysinfo.Source.
-func (s *source) Control() sysinfo.Control {
+// Control implements catalog.Source.
+func (s *source) Control() catalog.Control {
 	st := s.b.view.State()
-	out := sysinfo.Control{Settings: st.Settings, Paused: map[uint32]string{}, Boundaries: map[string]string{}}
+	out := catalog.Control{Settings: st.Settings, Paused: map[uint32]string{}, Boundaries: map[string]string{}}
 	for _, t := range sortedTables(st) {
 		if b := t.Boundary(); b != nil {
 			out.Boundaries[t.Name] = clusterstate.BoundaryText(t.Def, b)
@@ -261,37 +261,37 @@ func (s *source) Control() sysinfo.Control {
 		}
 		for _, v := range slices.Sorted(maps.Keys(t.Versions)) {
 			d := t.Versions[v]
-			out.Versions = append(out.Versions, sysinfo.TableVersion{Table: t.Name, Version: d.Version, SchemaVersion: d.SchemaVersion,
+			out.Versions = append(out.Versions, catalog.TableVersion{Table: t.Name, Version: d.Version, SchemaVersion: d.SchemaVersion,
 				At: micros(d.TimeMicros), By: d.User, Change: d.Change})
 		}
 	}
 	return out
 }
 
-// Queries implements sysinfo.Source.
-func (s *source) Queries() []sysinfo.Query {
-	var out []sysinfo.Query
+// Queries implements catalog.Source.
+func (s *source) Queries() []catalog.Query {
+	var out []catalog.Query
 	for _, q := range s.b.engine.Running() {
-		out = append(out, sysinfo.Query{ID: q.ID, PID: q.PID, User: q.User, App: q.App, Client: q.Remote, Text: q.SQL, Started: q.Start})
+		out = append(out, catalog.Query{ID: q.ID, PID: q.PID, User: q.User, App: q.App, Client: q.Remote, Text: q.SQL, Started: q.Start})
 	}
 	return out
 }
 
-// Sessions implements sysinfo.Source.
-func (s *source) Sessions(ctx context.Context) []sysinfo.Session {
-	var out []sysinfo.Session
+// Sessions implements catalog.Source.
+func (s *source) Sessions(ctx context.Context) []catalog.Session {
+	var out []catalog.Session
 	for _, a := range s.b.activities(ctx) {
-		out = append(out, sysinfo.Session{PID: a.PID, User: a.User, App: a.App, Client: a.Remote, State: a.State, Text: a.Query,
+		out = append(out, catalog.Session{PID: a.PID, User: a.User, App: a.App, Client: a.Remote, State: a.State, Text: a.Query,
 			Opened: a.Opened, Started: a.Started, Changed: a.Change})
 	}
 	return out
 }
 
-// Settings implements sysinfo.Source.
-func (s *source) Settings() []sysinfo.Setting {
-	var out []sysinfo.Setting
+// Settings implements catalog.Source.
+func (s *source) Settings() []catalog.Setting {
+	var out []catalog.Setting
 	for _, x := range settings.Defaults() {
-		out = append(out, sysinfo.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
+		out = append(out, catalog.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
 			Unit: x.Unit, Min: x.Least, Max: x.Most, Base: x.Base})
 	}
 	return out
@@ -353,29 +353,29 @@ func (s *source) queryServer(ctx context.Context, st *clusterview.State, id, tab
 
 func text(b *column.Batch, col, i int) string { return string(b.Cols[col].Bytes(i)) }
 
-// Consumers implements sysinfo.Source. Partitions on unreachable servers are listed with an unknown
+// Consumers implements catalog.Source. Partitions on unreachable servers are listed with an unknown
 // state.
-func (s *source) Consumers(ctx context.Context) ([]sysinfo.Consumer, error) {
-	var out []sysinfo.Consumer
+func (s *source) Consumers(ctx context.Context) ([]catalog.Consumer, error) {
+	var out []catalog.Consumer
 	failed := s.queryServers(ctx, clusterstate.SystemConsumers, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
 		since, heard := micros(n(10)), micros(n(11))
-		out = append(out, sysinfo.Consumer{
+		out = append(out, catalog.Consumer{
 			Since: since,
 			Table: text(b, 0, i), Partition: int32(n(1)), Instance: inst, Segment: text(b, 2, i), State: text(b, 3, i),
 			Offset: text(b, 4, i), Latest: text(b, 5, i), LagRows: n(6), LagMillis: n(7), Rows: n(8), Error: text(b, 9, i), LastResponse: heard,
 		})
 	})
 	out = append(out, unreachableConsumers(s.b.view.State(), failed)...)
-	slices.SortFunc(out, func(a, b sysinfo.Consumer) int {
+	slices.SortFunc(out, func(a, b catalog.Consumer) int {
 		return cmp.Or(strings.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition))
 	})
 	return out, nil
 }
 
 // unreachableConsumers returns the consuming segments of the failed servers.
-func unreachableConsumers(st *clusterview.State, failed map[string]error) []sysinfo.Consumer {
-	var out []sysinfo.Consumer
+func unreachableConsumers(st *clusterview.State, failed map[string]error) []catalog.Consumer {
+	var out []catalog.Consumer
 	if len(failed) == 0 {
 		return nil
 	}
@@ -383,7 +383,7 @@ func unreachableConsumers(st *clusterview.State, failed map[string]error) []sysi
 		for _, g := range t.Segments {
 			for _, id := range g.Replicas {
 				if err := failed[id]; err != nil && g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-					out = append(out, sysinfo.Consumer{Table: t.Name, Partition: int32(g.Partition), Instance: id, Segment: g.Name,
+					out = append(out, catalog.Consumer{Table: t.Name, Partition: int32(g.Partition), Instance: id, Segment: g.Name,
 						State: clusterstate.InstanceUnknown, LagRows: -1, LagMillis: -1, Rows: -1, Error: err.Error()})
 				}
 			}
@@ -392,26 +392,26 @@ func unreachableConsumers(st *clusterview.State, failed map[string]error) []sysi
 	return out
 }
 
-// IngestionErrors implements sysinfo.Source.
-func (s *source) IngestionErrors(ctx context.Context) ([]sysinfo.IngestionError, error) {
-	var out []sysinfo.IngestionError
+// IngestionErrors implements catalog.Source.
+func (s *source) IngestionErrors(ctx context.Context) ([]catalog.IngestionError, error) {
+	var out []catalog.IngestionError
 	failed := s.queryServers(ctx, clusterstate.SystemIngestionErrors, func(_ string, b *column.Batch, i int) {
-		out = append(out, sysinfo.IngestionError{
+		out = append(out, catalog.IngestionError{
 			Table: text(b, 0, i), Partition: int32(b.Cols[1].Int64s[i]), Offset: text(b, 2, i), At: micros(b.Cols[3].Int64s[i]),
 			Reason: text(b, 4, i), Record: []byte(text(b, 5, i)),
 		})
 	})
-	slices.SortFunc(out, func(a, b sysinfo.IngestionError) int {
+	slices.SortFunc(out, func(a, b catalog.IngestionError) int {
 		return cmp.Or(strings.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition), a.At.Compare(b.At))
 	})
 	return out, replicaErrors(s.b.view.State(), failed)
 }
 
-// IngestionMismatches implements sysinfo.Source. It reports a column as never filled only if no
+// IngestionMismatches implements catalog.Source. It reports a column as never filled only if no
 // server has seen a value for it.
-func (s *source) IngestionMismatches(ctx context.Context) ([]sysinfo.IngestionMismatch, error) {
+func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMismatch, error) {
 	type key struct{ table, kind, name string }
-	found := map[key]sysinfo.IngestionMismatch{}
+	found := map[key]catalog.IngestionMismatch{}
 	failed := s.queryServers(ctx, clusterstate.SystemIngestionFields, func(_ string, b *column.Batch, i int) {
 		k, since := key{text(b, 0, i), text(b, 1, i), text(b, 2, i)}, micros(b.Cols[4].Int64s[i])
 		m, known := found[k]
@@ -421,47 +421,47 @@ func (s *source) IngestionMismatches(ctx context.Context) ([]sysinfo.IngestionMi
 		m.Table, m.Kind, m.Name, m.Rows = k.table, k.kind, k.name, m.Rows+b.Cols[3].Int64s[i]
 		found[k] = m
 	})
-	var out []sysinfo.IngestionMismatch
+	var out []catalog.IngestionMismatch
 	for k, m := range found {
 		if _, filled := found[key{k.table, clusterstate.FieldColumnFilled, k.name}]; k.kind == clusterstate.FieldUnmatched || !filled {
 			out = append(out, m)
 		}
 	}
-	slices.SortFunc(out, func(a, b sysinfo.IngestionMismatch) int {
+	slices.SortFunc(out, func(a, b catalog.IngestionMismatch) int {
 		return cmp.Or(strings.Compare(a.Table, b.Table), strings.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
 	})
 	return out, replicaErrors(s.b.view.State(), failed)
 }
 
-// StreamReads implements sysinfo.Source. It fails if a server with segments is unreachable, because
+// StreamReads implements catalog.Source. It fails if a server with segments is unreachable, because
 // totals would be too low.
-func (s *source) StreamReads(ctx context.Context) ([]sysinfo.StreamRead, error) {
-	var out []sysinfo.StreamRead
+func (s *source) StreamReads(ctx context.Context) ([]catalog.StreamRead, error) {
+	var out []catalog.StreamRead
 	failed := s.queryServers(ctx, clusterstate.SystemStreamReads, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
-		out = append(out, sysinfo.StreamRead{
+		out = append(out, catalog.StreamRead{
 			Instance: inst, Stream: text(b, 0, i), Billing: text(b, 1, i), Consumer: text(b, 2, i), Since: micros(n(3)),
 			PushedShards: n(4), PolledShards: n(5), Calls: n(6), Throttled: n(7), PushedBytes: n(8), PolledBytes: n(9),
 			ShardHours: b.Cols[10].Float64s[i], Dollars: b.Cols[11].Float64s[i], Note: text(b, 12, i),
 		})
 	})
-	slices.SortFunc(out, func(a, b sysinfo.StreamRead) int {
+	slices.SortFunc(out, func(a, b catalog.StreamRead) int {
 		return cmp.Or(strings.Compare(a.Stream, b.Stream), strings.Compare(a.Instance, b.Instance))
 	})
 	return out, replicaErrors(s.b.view.State(), failed)
 }
 
-// RemoteReads implements sysinfo.Source. Unreachable servers are omitted.
-func (s *source) RemoteReads(ctx context.Context) []sysinfo.RemoteReads {
-	var out []sysinfo.RemoteReads
+// RemoteReads implements catalog.Source. Unreachable servers are omitted.
+func (s *source) RemoteReads(ctx context.Context) []catalog.RemoteReads {
+	var out []catalog.RemoteReads
 	s.queryServers(ctx, clusterstate.SystemRemoteReads, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
-		out = append(out, sysinfo.RemoteReads{
+		out = append(out, catalog.RemoteReads{
 			Table: text(b, 0, i), Instance: inst, Segments: n(1), Bytes: n(2), InMemory: n(3), OnDisk: n(4),
 			Requests: n(5), Failures: n(6), Fetched: n(7), FromDisk: n(8), FromMemory: n(9), Error: text(b, 10, i),
 		})
 	})
-	slices.SortFunc(out, func(a, b sysinfo.RemoteReads) int {
+	slices.SortFunc(out, func(a, b catalog.RemoteReads) int {
 		return cmp.Or(strings.Compare(a.Table, b.Table), strings.Compare(a.Instance, b.Instance))
 	})
 	return out

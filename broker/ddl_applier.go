@@ -97,7 +97,7 @@ type sessionSource struct {
 	own     atomic.Pointer[tableList] // cached result of Tables
 }
 
-// Tables implements sysinfo.Source. The result includes the session's uncommitted DDL, so the
+// Tables implements catalog.Source. The result includes the session's uncommitted DDL, so the
 // version embeds s.id to differ from the versions of the shared catalog and of other sessions.
 func (s *sessionSource) Tables() ([]*schema.Table, uint64) {
 	const bits = 36
@@ -111,12 +111,12 @@ func (s *sessionSource) Tables() ([]*schema.Table, uint64) {
 	return l.tables, version
 }
 
-// Objects implements sysinfo.Source.
+// Objects implements catalog.Source.
 func (s *sessionSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
 	return objectsOf(s.b.view.State().With(s.changes)), s.temps
 }
 
-// Users implements sysinfo.Source.
+// Users implements catalog.Source.
 func (s *sessionSource) Users() []*pb.User {
 	return slices.Collect(maps.Values(s.b.view.State().With(s.changes).Users))
 }

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/catalog"
 )
 
-// Keys implements sysinfo.Source. The broker does not contact key providers, so it reports an
+// Keys implements catalog.Source. The broker does not contact key providers, so it reports an
 // encryption key as available unless the table has been disabled (locked) because that key is
 // unusable.
-func (s *source) Keys() (out []sysinfo.Key) {
+func (s *source) Keys() (out []catalog.Key) {
 	st := s.b.view.State()
 	// The error means that instances use different keys. Ignore it here, because the controllers'
 	// health check reports it.
@@ -25,7 +25,7 @@ func (s *source) Keys() (out []sysinfo.Key) {
 			uses = append(uses, clusterstate.KeyUse{Key: lock.Key})
 		}
 		for _, u := range uses {
-			k := sysinfo.Key{Key: u.Key, Table: t.Def.NameWithType(), Current: u.Current, Segments: int64(u.Segments), Bytes: int64(u.Bytes), Retired: int64(u.Retired)}
+			k := catalog.Key{Key: u.Key, Table: t.Def.NameWithType(), Current: u.Current, Segments: int64(u.Segments), Bytes: int64(u.Bytes), Retired: int64(u.Retired)}
 			switch {
 			case locked && u.Key == lock.Key:
 				k.State, k.Error = lock.KeyState, lock.Reason

@@ -8,7 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/catalog"
 )
 
 const (
@@ -28,10 +28,10 @@ type observer struct {
 
 	mu   sync.Mutex // guards the fields below; held during a fetch so that callers share it
 	at   time.Time
-	last sysinfo.Observation
+	last catalog.Observation
 }
 
-func (o *observer) get(ctx context.Context) sysinfo.Observation {
+func (o *observer) get(ctx context.Context) catalog.Observation {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now := time.Now()
@@ -50,20 +50,20 @@ func (o *observer) get(ctx context.Context) sysinfo.Observation {
 
 // observation converts the leader's response. ids lists all registered instances, including those
 // without a heartbeat.
-func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) sysinfo.Observation {
-	out := sysinfo.Observation{}
+func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) catalog.Observation {
+	out := catalog.Observation{}
 	lease := time.Duration(res.LeaseMillis) * time.Millisecond
 	for i, heartbeat := range res.Heartbeats {
 		age := time.Duration(res.HeartbeatAgeMillis[i]) * time.Millisecond
-		r := sysinfo.InstanceReport{State: clusterstate.InstanceState(true, heartbeat.Draining, age, lease), Seen: now.Add(-age), Segments: map[string]sysinfo.SegmentReport{}}
+		r := catalog.InstanceReport{State: clusterstate.InstanceState(true, heartbeat.Draining, age, lease), Seen: now.Add(-age), Segments: map[string]catalog.SegmentReport{}}
 		for _, s := range heartbeat.Segments {
-			r.Segments[s.Name] = sysinfo.SegmentReport{State: s.State, Rows: int64(s.Rows), Bytes: int64(s.Bytes), Superseded: int64(s.SupersededRows), Error: s.Error}
+			r.Segments[s.Name] = catalog.SegmentReport{State: s.State, Rows: int64(s.Rows), Bytes: int64(s.Bytes), Superseded: int64(s.SupersededRows), Error: s.Error}
 		}
 		out[heartbeat.InstanceId] = r
 	}
 	for id := range ids {
 		if _, heard := out[id]; !heard {
-			out[id] = sysinfo.InstanceReport{State: clusterstate.InstanceState(false, false, time.Duration(res.LeadingMillis)*time.Millisecond, lease)}
+			out[id] = catalog.InstanceReport{State: clusterstate.InstanceState(false, false, time.Duration(res.LeadingMillis)*time.Millisecond, lease)}
 		}
 	}
 	return out

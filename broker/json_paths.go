@@ -6,16 +6,16 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// JSONPaths implements sysinfo.Source. It fails if a server with segments does not respond, because
+// JSONPaths implements catalog.Source. It fails if a server with segments does not respond, because
 // the counts would be too low.
-func (s *source) JSONPaths(ctx context.Context) ([]sysinfo.JSONPath, error) {
-	found, documents := map[[4]string]sysinfo.JSONPath{}, map[[2]string]int64{}
+func (s *source) JSONPaths(ctx context.Context) ([]catalog.JSONPath, error) {
+	found, documents := map[[4]string]catalog.JSONPath{}, map[[2]string]int64{}
 	failed := s.queryServers(ctx, clusterstate.SystemJSONPaths, func(_ string, b *column.Batch, i int) {
-		p := sysinfo.JSONPath{
+		p := catalog.JSONPath{
 			Table: text(b, 0, i), Column: text(b, 1, i), Path: text(b, 2, i), Type: text(b, 3, i),
 			Rows: b.Cols[4].Int64s[i], FirstSeen: micros(b.Cols[5].Int64s[i]),
 		}
@@ -30,7 +30,7 @@ func (s *source) JSONPaths(ctx context.Context) ([]sysinfo.JSONPath, error) {
 		}
 		found[key] = p
 	})
-	var out []sysinfo.JSONPath
+	var out []catalog.JSONPath
 	for _, key := range slices.SortedFunc(maps.Keys(found), func(a, b [4]string) int { return slices.Compare(a[:], b[:]) }) {
 		p := found[key]
 		p.Frequency = float64(p.Rows) / float64(max(documents[[2]string{p.Table, p.Column}], p.Rows))

@@ -3,14 +3,14 @@ package broker
 import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Lineage implements sysinfo.Source.
-func (s *source) Lineage() []sysinfo.LineageEntry {
-	var out []sysinfo.LineageEntry
+// Lineage implements catalog.Source.
+func (s *source) Lineage() []catalog.LineageEntry {
+	var out []catalog.LineageEntry
 	for _, t := range sortedTables(s.b.view.State()) {
 		if t.Def.Model() == schema.ModelTemporal {
 			out = append(out, segmentLineage(t)...)
@@ -20,12 +20,12 @@ func (s *source) Lineage() []sysinfo.LineageEntry {
 }
 
 // segmentLineage returns the range of commits whose rows each segment contains.
-func segmentLineage(t *clusterview.Table) (out []sysinfo.LineageEntry) {
+func segmentLineage(t *clusterview.Table) (out []catalog.LineageEntry) {
 	for _, g := range t.Sorted() {
 		if !clusterstate.Visible(g) || !schema.IsWritePartition(g.Partition) {
 			continue
 		}
-		x := sysinfo.LineageEntry{Table: t.Def.Name, Kind: "segment", Name: g.Name, Rows: g.Rows, Removed: g.Purged, Parts: clusterstate.LastSequence(g) - g.Sequence + 1, At: micros(max(g.CommittedMicros, g.CreatedMicros))}
+		x := catalog.LineageEntry{Table: t.Def.Name, Kind: "segment", Name: g.Name, Rows: g.Rows, Removed: g.Purged, Parts: clusterstate.LastSequence(g) - g.Sequence + 1, At: micros(max(g.CommittedMicros, g.CreatedMicros))}
 		end := g.FirstSeq + clusterstate.SeqCount(g)
 		if g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			end = t.BucketOf(g.Partition).NextSeq()

@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// QuotaStatuses implements sysinfo.Source.
+// QuotaStatuses implements catalog.Source.
 func (s *source) QuotaStatuses() []resource.QuotaStatus { return s.b.limiter.Statuses(s.Rules()) }
 
 // quotaWriter rejects writes to tables that exceed a storage quota.

@@ -59,7 +59,7 @@ func (l *latestIndexFetcher) get(ctx context.Context, c api.Controller) uint64 {
 	return index
 }
 
-// Missing implements sysinfo.Source. It waits up to missingWait for tables that were created, or
+// Missing implements catalog.Source. It waits up to missingWait for tables that were created, or
 // assigned to this broker's tenant, before the call.
 func (s *source) Missing(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, missingWait)

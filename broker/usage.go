@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Usage implements sysinfo.Source.
+// Usage implements catalog.Source.
 func (s *source) Usage(ctx context.Context) ([]*pb.UsageRow, error) {
 	res, err := callController(ctx, s.b.cfg.Controller.ReadUsage, &pb.UsageRequest{ProtocolVersion: api.ProtocolVersion})
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -64,7 +64,7 @@ func testLargeManifest(t *testing.T) {
 		t.Fatal(status, body)
 	}
 	seen, enough := map[string]bool{}, fmt.Errorf("enough")
-	err = n.cluster.Node.Watch(t.Context(), before, watchfilter.Interest{}, func(ev *pb.WatchEvent) error {
+	err = n.cluster.Node.Watch(t.Context(), before, state.Interest{}, func(ev *pb.WatchEvent) error {
 		if size := proto.Size(ev); size > api.MaxMessageBytes/2 {
 			return fmt.Errorf("an event of %d bytes", size)
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -67,7 +67,7 @@ func (s *fakeServers) awaitJob(answer string) {
 	if res.JobID != "" && res.ID != "" {
 		id = res.JobID
 	}
-	s.until("the end of "+id, func() bool { return !jobstate.JobOpen(s.n.State().Job(id)) })
+	s.until("the end of "+id, func() bool { return !state.JobOpen(s.n.State().Job(id)) })
 	if j := s.n.State().Job(id); j.Status != pb.JobStatus_JOB_DONE {
 		s.t.Errorf("%s: %s %s", id, j.Status, j.Error)
 	}
@@ -257,7 +257,7 @@ func testDrainIsMarkedWithItsJob(t *testing.T) {
 	if n.State().Instance("Server_a_1").Draining {
 		t.Error("the server is marked as draining without a drain job")
 	}
-	if status, body := n.call(t, "DELETE", "/tenants/rebalance/"+other.Id, ""); status != 404 || !jobstate.JobOpen(n.State().Job(other.Id)) {
+	if status, body := n.call(t, "DELETE", "/tenants/rebalance/"+other.Id, ""); status != 404 || !state.JobOpen(n.State().Job(other.Id)) {
 		t.Errorf("cancelling a job of another kind as the rebalance of a tenant: %d %s", status, body)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 	"github.com/alluviumdb/alluvium/controller/tables"
 )
 
@@ -50,12 +49,12 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 		send := f
 		f = func(ev *pb.WatchEvent) error { return send(withoutSecrets(ev)) }
 	}
-	of := watchfilter.Interest{}
+	of := state.Interest{}
 	if r.GetOwnSegmentsOnly() {
 		of.Server = r.GetInstanceId()
 	}
 	if r.GetBroker() != nil {
-		of.Broker = watchfilter.NewBrokerFilter(r.GetBroker(), r.GetTables())
+		of.Broker = state.NewBrokerFilter(r.GetBroker(), r.GetTables())
 	}
 	return c.cluster.Node.Watch(ctx, r.GetFromIndex(), of, f)
 }

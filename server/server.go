@@ -34,7 +34,6 @@ import (
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/lifecycle"
 	"github.com/alluviumdb/alluvium/server/metrics"
-	"github.com/alluviumdb/alluvium/server/pathstats"
 	"github.com/alluviumdb/alluvium/server/peer"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -66,7 +65,7 @@ type Server struct {
 	fragments *executor.Service
 
 	usage     resource.Usage
-	jsonPaths pathstats.Collector
+	jsonPaths pathCollector
 	peerSlots chan struct{} // limits concurrent copies to other servers
 	serving   servingReporter
 	dir       dirIdentity

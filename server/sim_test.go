@@ -17,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -284,7 +283,7 @@ func (l *simLine) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watc
 	if at == 0 {
 		at = l.st.Index
 		ev = &pb.WatchEvent{Index: at, ClusterId: "sim", Snapshot: true, SnapshotEnd: true}
-		for c := range watchfilter.All(l.st) {
+		for c := range state.AllEntities(l.st) {
 			ev.Changes = append(ev.Changes, c)
 		}
 	}

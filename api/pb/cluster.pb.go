@@ -5974,7 +5974,7 @@ type WatchRequest struct {
 	InstanceId      string                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	FromIndex       uint64                 `protobuf:"varint,3,opt,name=from_index,json=fromIndex,proto3" json:"from_index,omitempty"` // 0 requests an initial snapshot
 	Secrets         bool                   `protobuf:"varint,4,opt,name=secrets,proto3" json:"secrets,omitempty"`                      // include table secrets, which servers need to open streams
-	// Omit the durable segments that this server does not need (watchfilter.Interest).
+	// Omit the durable segments that this server does not need (state.Interest).
 	OwnSegmentsOnly bool `protobuf:"varint,60,opt,name=own_segments_only,json=ownSegmentsOnly,proto3" json:"own_segments_only,omitempty"`
 	// If set, only the tables that this broker serves are sent in full. Other tables are sent as
 	// stubs with Change.hidden set.

@@ -20,7 +20,6 @@ import (
 	"github.com/alluviumdb/alluvium/bench"
 	"github.com/alluviumdb/alluvium/bench/answer"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/workload"
 )
 
 // Options configures Families and Fuzz.
@@ -56,18 +55,18 @@ var errFailed = errors.New("queries failed or results differ")
 func (o *Options) familyNames() []string {
 	names := o.Families
 	if len(names) == 0 {
-		for _, f := range workload.Families(o.Scale) {
+		for _, f := range families(o.Scale) {
 			names = append(names, f.Name)
 		}
 	}
 	return names
 }
 
-func (o *Options) openFamily(ctx context.Context, name string) (*bench.Testbed, workload.Family, error) {
-	all := workload.Families(o.Scale)
-	i := slices.IndexFunc(all, func(f workload.Family) bool { return f.Name == name })
+func (o *Options) openFamily(ctx context.Context, name string) (*bench.Testbed, family, error) {
+	all := families(o.Scale)
+	i := slices.IndexFunc(all, func(f family) bool { return f.Name == name })
 	if i < 0 {
-		return nil, workload.Family{}, fmt.Errorf("unknown family %q", name)
+		return nil, family{}, fmt.Errorf("unknown family %q", name)
 	}
 	t, err := bench.OpenTestbed(ctx, all[i].Tables(), o.Options)
 	return t, all[i], err

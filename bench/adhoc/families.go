@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/bench/answer"
 	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/workload"
 )
 
 // queryRuns holds one engine's measurements of a query template. An instance of a template is the
@@ -69,7 +68,7 @@ func Families(ctx context.Context, w io.Writer, o Options) error {
 	return failed
 }
 
-func openTemplates(ctx context.Context, name string, o *Options) (*bench.Testbed, []workload.Template, error) {
+func openTemplates(ctx context.Context, name string, o *Options) (*bench.Testbed, []template, error) {
 	if name != "tpcds" {
 		t, family, err := o.openFamily(ctx, name)
 		if err != nil {
@@ -78,9 +77,9 @@ func openTemplates(ctx context.Context, name string, o *Options) (*bench.Testbed
 		return t, family.Templates(), nil
 	}
 	t, queries, err := bench.OpenTPCDS(ctx, o.Maker, o.Options)
-	var templates []workload.Template
+	var templates []template
 	for _, name := range slices.Sorted(maps.Keys(queries)) {
-		templates = append(templates, workload.Template{Name: name, SQL: queries[name]})
+		templates = append(templates, template{Name: name, SQL: queries[name]})
 	}
 	return t, templates, err
 }
@@ -109,7 +108,7 @@ func measureFamily(ctx context.Context, name string, o *Options) (*familyResult,
 	return r, ctx.Err()
 }
 
-func measureTemplate(ctx context.Context, t *bench.Testbed, template workload.Template, o *Options) queryResult {
+func measureTemplate(ctx context.Context, t *bench.Testbed, template template, o *Options) queryResult {
 	instances := template.Instances(o.Seed, 1+max(o.Runs, 0))
 	q := queryResult{Name: template.Name, SQL: instances[len(instances)-1]}
 	for _, e := range t.Engines {

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/bench"
 	"github.com/alluviumdb/alluvium/bench/answer"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/bench/workload"
 )
 
 // finding is the outcome of one random query template. SQL is the concrete query that was timed or
@@ -67,7 +66,7 @@ func fuzzFamily(ctx context.Context, name string, queries int, o *Options) (out 
 // fuzzTemplate runs a query template once to compare the engines' results, and again with different
 // constants to time it. A single timing is noisy, so if the query looks like a borderline outlier,
 // fuzzTemplate times two more sets of constants and returns the median.
-func fuzzTemplate(ctx context.Context, t *bench.Testbed, template workload.Template, seed uint64) finding {
+func fuzzTemplate(ctx context.Context, t *bench.Testbed, template template, seed uint64) finding {
 	instances := template.Instances(seed, 4)
 	var timed []finding
 	check := func(sql string) error {

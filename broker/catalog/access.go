@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -241,7 +240,7 @@ func PolicyTitle(p *access.Policy) string {
 
 // mayScan requires the MONITOR privilege for system tables that describe the cluster rather than
 // tables.
-func mayScan(privileges *access.EffectivePrivileges, d *vtable.Def) error {
+func mayScan(privileges *access.EffectivePrivileges, d *relationDef) error {
 	if _, ofTables := d.Index["table_name"]; ofTables || privileges.Can(access.Monitor) {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -52,23 +51,23 @@ func (s *snapshot) eachGrant(e *entry, column uint32, some access.Privileges, f 
 			g.Role = "PUBLIC"
 		}
 		for _, p := range (g.Privileges & some).Each() {
-			f(cmp.Or(g.By, owner), g.Role, p.String(), vtable.YesNo(g.Options.Has(p)))
+			f(cmp.Or(g.By, owner), g.Role, p.String(), yesNo(g.Options.Has(p)))
 		}
 	}
 }
 
-func privilegeRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "table_schema", "table_name", "grantor", "grantee", "privilege_type", "is_grantable", "with_hierarchy")
+func privilegeRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "table_schema", "table_name", "grantor", "grantee", "privilege_type", "is_grantable", "with_hierarchy")
 	eachRelation(s, func(schemaName, name string, _, _ bool) {
 		s.eachGrant(s.exact[schema.JoinSchema(schemaName, name)], 0, access.Table.All(), func(grantor, grantee, privilege, grantable string) {
-			r.Add(schemaName, name, grantor, grantee, privilege, grantable, vtable.YesNo(privilege == "SELECT"))
+			r.Add(schemaName, name, grantor, grantee, privilege, grantable, yesNo(privilege == "SELECT"))
 		})
 	})
 	return r.Done(map[string]any{"table_catalog": c.src.Database()})
 }
 
-func columnPrivilegeRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "table_schema", "table_name", "column_name", "grantor", "grantee", "privilege_type", "is_grantable")
+func columnPrivilegeRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "table_schema", "table_name", "column_name", "grantor", "grantee", "privilege_type", "is_grantable")
 	add := func(e *entry, id uint32, schemaName, table, name string) {
 		s.eachGrant(e, id, access.OnColumns, func(grantor, grantee, privilege, grantable string) {
 			r.Add(schemaName, table, name, grantor, grantee, privilege, grantable)
@@ -90,8 +89,8 @@ func columnPrivilegeRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(map[string]any{"table_catalog": c.src.Database()})
 }
 
-func defaultACLRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "defaclrole", "defaclnamespace", "defaclobjtype", "defaclacl")
+func defaultACLRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "defaclrole", "defaclnamespace", "defaclobjtype", "defaclacl")
 	letters := map[access.Kind]string{access.Table: "r", access.Sequence: "S", access.Function: "f", access.Schema: "n"}
 	for o, acl := range s.roleSet().model.ACLs() {
 		if acl.For != "" {

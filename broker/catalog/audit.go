@@ -6,8 +6,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
@@ -22,7 +20,7 @@ const auditBatch = 2048
 // auditRows implements plan.Virtual.Where for system.audit, and returns nil for other relations. It
 // streams the audit log entries, newest first. Predicates on the columns "seq" and "at" limit which
 // blocks of the log are fetched.
-func (c *Catalog) auditRows(d *vtable.Def) func(*fn.Context, []int, plan.Expr) (func() (*column.Batch, error), error) {
+func (c *Catalog) auditRows(d *relationDef) func(*fn.Context, []int, plan.Expr) (func() (*column.Batch, error), error) {
 	if d.Schema != "system" || d.Name != "audit" {
 		return nil
 	}
@@ -39,26 +37,26 @@ func (c *Catalog) auditRows(d *vtable.Def) func(*fn.Context, []int, plan.Expr) (
 }
 
 // auditBounds converts a filter to a request for the range of audit entries that can match it.
-func auditBounds(d *vtable.Def, filter plan.Expr) *pb.AuditRequest {
+func auditBounds(d *relationDef, filter plan.Expr) *pb.AuditRequest {
 	r := &pb.AuditRequest{ProtocolVersion: api.ProtocolVersion, Backwards: true}
-	from, to := vtable.Bounds(filter, d.Index["seq"], schema.Int32, schema.Int64)
+	from, to := filterBounds(filter, d.Index["seq"], schema.Int32, schema.Int64)
 	r.From, r.To = uint64(max(from, 1)), uint64(max(to, 0))
-	r.MinMicros, r.MaxMicros = vtable.Bounds(filter, d.Index["at"], schema.TimestampTZ)
+	r.MinMicros, r.MaxMicros = filterBounds(filter, d.Index["at"], schema.TimestampTZ)
 	return r
 }
 
 // auditReader reads the audit log backward.
 type auditReader struct {
 	ctx    context.Context
-	src    sysinfo.Source
-	def    *vtable.Def
+	src    Source
+	def    *relationDef
 	bounds *pb.AuditRequest // range of the audit log that remains to be fetched
 	blocks []*pb.AuditBlock // blocks of audit entries that were fetched but not yet decoded
 	lines  [][]byte         // decoded but not yet returned, newest last
 }
 
 func (ar *auditReader) next() (*column.Batch, error) {
-	r := vtable.NewRowset(ar.def, "seq", "at", "kind", "action", "outcome", "user_name", "role", "client", "application", "instance_id", "session", "id",
+	r := newRowset(ar.def, "seq", "at", "kind", "action", "outcome", "user_name", "role", "client", "application", "instance_id", "session", "id",
 		"statement", "parameters", "tables", "rows", "snapshot", "commit", "result_hash", "code", "detail", "duration_ms", "count", "hash", "line")
 	for r.Len() < auditBatch {
 		if len(ar.lines) == 0 {
@@ -103,7 +101,7 @@ func (ar *auditReader) nextBlock() (more bool, err error) {
 	return true, nil
 }
 
-func addEntry(r *vtable.Rowset, l *audit.Line, text []byte) {
+func addEntry(r *rowset, l *audit.Line, text []byte) {
 	var rows, params any
 	if l.Rows != nil {
 		rows = *l.Rows
@@ -116,6 +114,6 @@ func addEntry(r *vtable.Rowset, l *audit.Line, text []byte) {
 		params, _ = json.Marshal(values) // marshaling strings cannot fail
 	}
 	r.Add(l.Seq, l.At, string(l.Kind), l.Action, string(l.Outcome), optional(l.User), optional(l.Role), optional(l.Client), optional(l.Application),
-		l.Instance, vtable.NullIfZero(l.Session), optional(l.ID), optional(l.Statement), params, append([]string{}, l.Tables...), rows, optional(l.Snapshot),
-		vtable.NullIfZero(l.Commit), optional(l.ResultHash), optional(l.Code), optional(l.Detail), vtable.NullIfZero(float64(l.Micros)/1000), max(l.Count, 1), l.Hash, text)
+		l.Instance, nullIfZero(l.Session), optional(l.ID), optional(l.Statement), params, append([]string{}, l.Tables...), rows, optional(l.Snapshot),
+		nullIfZero(l.Commit), optional(l.ResultHash), optional(l.Code), optional(l.Detail), nullIfZero(float64(l.Micros)/1000), max(l.Count, 1), l.Hash, text)
 }

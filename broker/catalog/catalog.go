@@ -1,6 +1,6 @@
 // Package catalog resolves SQL names for the planner and implements pg_catalog, information_schema
 // and the system schema as virtual relations, which the ordinary query engine reads. All cluster
-// metadata and runtime state comes from a sysinfo.Source. Package vtable defines the relations'
+// metadata and runtime state comes from a Source. Package vtable defines the relations'
 // columns.
 package catalog
 
@@ -10,9 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
-	"github.com/alluviumdb/alluvium/broker/commitview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -24,9 +21,9 @@ import (
 // definitions are cached per catalog version; rows that show runtime state are built for each
 // query. It is safe for concurrent use.
 type Catalog struct {
-	src     sysinfo.Source
+	src     Source
 	virtual map[string]map[string]*plan.Virtual // built-in relations, by schema and then name
-	defs    map[uint32]*vtable.Def
+	defs    map[uint32]*relationDef
 	current atomic.Pointer[snapshot]
 	// model is the most recently built access model. Building the next model reuses the parts that
 	// have not changed.
@@ -36,9 +33,9 @@ type Catalog struct {
 var _ plan.Catalog = (*Catalog)(nil)
 
 // New returns a catalog over a source.
-func New(src sysinfo.Source) *Catalog {
-	c := &Catalog{src: src, virtual: map[string]map[string]*plan.Virtual{}, defs: map[uint32]*vtable.Def{}}
-	for _, d := range vtable.Defs() {
+func New(src Source) *Catalog {
+	c := &Catalog{src: src, virtual: map[string]map[string]*plan.Virtual{}, defs: map[uint32]*relationDef{}}
+	for _, d := range relationDefs() {
 		if c.virtual[d.Schema] == nil {
 			c.virtual[d.Schema] = map[string]*plan.Virtual{}
 		}
@@ -48,9 +45,9 @@ func New(src sysinfo.Source) *Catalog {
 	return c
 }
 
-func (c *Catalog) virtualOf(d *vtable.Def) *plan.Virtual {
+func (c *Catalog) virtualOf(d *relationDef) *plan.Virtual {
 	if d.Schema == "system" && d.Name == "commits" {
-		return commitview.New(d, c.src.Commits, c.commitAccess)
+		return newCommitsRelation(d, c.src.Commits, c.commitAccess)
 	}
 	return &plan.Virtual{
 		Schema: d.Schema, Name: d.Name, OID: d.OID, Cols: d.Cols,
@@ -64,7 +61,7 @@ func (c *Catalog) virtualOf(d *vtable.Def) *plan.Virtual {
 }
 
 // scan returns the rows of a virtual relation, from the cache if possible.
-func (c *Catalog) scan(ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func (c *Catalog) scan(ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	key := d.Schema + "." + d.Name
 	if live := liveRelations[key]; live != nil {
 		privileges := sessionPrivileges(ctx)
@@ -82,7 +79,7 @@ func (c *Catalog) scan(ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	}
 	build := tableRelations[key]
 	if build == nil {
-		return vtable.Empty(d), nil
+		return emptyBatch(d), nil
 	}
 	s := c.snapshot()
 	return s.cached(d, func() *column.Batch { return build(c, s, d) }), nil

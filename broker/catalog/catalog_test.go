@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -113,7 +112,7 @@ func TestVersion(t *testing.T) {
 // TestEveryRelation reads all relations with all their columns.
 func TestEveryRelation(t *testing.T) {
 	c := New(newFakeSource())
-	for _, d := range vtable.Defs() {
+	for _, d := range relationDefs() {
 		if _, err := query(c, "select * from "+d.Schema+"."+d.Name); err != nil {
 			t.Errorf("%s.%s: %v", d.Schema, d.Name, err)
 		}
@@ -122,7 +121,7 @@ func TestEveryRelation(t *testing.T) {
 
 func TestRelDefs(t *testing.T) {
 	seen := map[uint32]string{}
-	for _, d := range vtable.Defs() {
+	for _, d := range relationDefs() {
 		if other := seen[d.OID]; other != "" {
 			t.Errorf("%s and %s have the object id %d", other, d.Name, d.OID)
 		}
@@ -144,7 +143,7 @@ func TestRelDefs(t *testing.T) {
 }
 
 func exists(key string) bool {
-	for _, d := range vtable.Defs() {
+	for _, d := range relationDefs() {
 		if d.Schema+"."+d.Name == key {
 			return true
 		}

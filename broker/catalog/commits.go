@@ -11,8 +11,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
-	"github.com/alluviumdb/alluvium/broker/commitview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -29,27 +27,27 @@ func ParseTag(o *pb.SQLObject) (*clusterstate.Tag, error) {
 }
 
 // commitAccess returns how much the session may see of a commit to the named tables.
-func (c *Catalog) commitAccess(ctx *fn.Context, tables []string) commitview.Access {
+func (c *Catalog) commitAccess(ctx *fn.Context, tables []string) commitAccess {
 	switch privileges := sessionPrivileges(ctx); {
 	case privileges == nil || privileges.Can(access.Administer):
-		return commitview.Everything
+		return accessEverything
 	case !privileges.Can(access.Monitor) && !c.readsAny(privileges, tables):
-		return commitview.Nothing
+		return accessNothing
 	case c.seesValues(ctx, tables...) || privileges.Can(access.Audit):
 		// A user with the AUDIT privilege can already read the committed statements in the audit
 		// log.
-		return commitview.Everything
+		return accessEverything
 	case c.allowedOnAll(ctx, (*access.EffectivePrivileges).CanViewStats, tables...):
-		return commitview.Counts
+		return accessCounts
 	}
-	return commitview.Existence
+	return accessExistence
 }
 
 // DescribeCommit returns the author and message of a commit as system.commits shows them.
 func (c *Catalog) DescribeCommit(ctx *fn.Context, commit uint64) (author, message string, err error) {
 	log := c.src.Commits()
 	s, err := log.Summary(ctx, commit)
-	if err != nil || c.commitAccess(ctx, log.TableNames(s.Tables)) != commitview.Everything {
+	if err != nil || c.commitAccess(ctx, log.TableNames(s.Tables)) != accessEverything {
 		return "", "", err
 	}
 	return s.Author, s.Message, nil
@@ -68,8 +66,8 @@ func (c *Catalog) objectsOfKind(kind string) ([]*pb.SQLObject, map[uint32]string
 	return objects, names
 }
 
-func systemTags(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "tag", "commit", "valid_time", "table_name", "note", "created_by", "created_at", "erased_by")
+func systemTags(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "tag", "commit", "valid_time", "table_name", "note", "created_by", "created_at", "erased_by")
 	objects, names := c.objectsOfKind(KindTag)
 	for _, o := range objects {
 		t, err := ParseTag(o)
@@ -98,8 +96,8 @@ func erasedBy(commits []uint64) any {
 	return optional(strings.Join(out, ", "))
 }
 
-func systemHolds(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "hold", "table_name", "condition", "valid_time", "from_commit", "to_commit", "reason", "created_by", "created_at")
+func systemHolds(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "hold", "table_name", "condition", "valid_time", "from_commit", "to_commit", "reason", "created_by", "created_at")
 	objects, names := c.objectsOfKind(KindHold)
 	for _, o := range objects {
 		_, h := clusterstate.ParseTagOrHold(o)
@@ -115,9 +113,9 @@ func systemHolds(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error
 	return r.Done(nil), nil
 }
 
-func systemLineage(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "table_name", "kind", "name", "from_commit", "to_commit", "rows", "removed_rows", "parts", "created_at")
-	removals, err := commitview.Lineage(ctx, c.src.Commits())
+func systemLineage(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "table_name", "kind", "name", "from_commit", "to_commit", "rows", "removed_rows", "parts", "created_at")
+	removals, err := commitLineage(ctx, c.src.Commits())
 	if err != nil {
 		return nil, err
 	}

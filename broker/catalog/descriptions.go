@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/reference"
 )
 
@@ -16,7 +15,7 @@ func (p *proc) description() string {
 // addBuiltinDescriptions adds the pg_description rows for a built-in relation. The descriptions of
 // all built-in functions are added only when d is pg_proc, so that a lookup of a few tables does
 // not build them.
-func addBuiltinDescriptions(r *vtable.Rowset, d *vtable.Def) {
+func addBuiltinDescriptions(r *rowset, d *relationDef) {
 	for sub := range len(d.Cols) + 1 {
 		if text := d.Description(sub); text != "" {
 			r.Add(d.OID, oidPgClass, sub, text)

@@ -1,13 +1,12 @@
 package catalog
 
 import (
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-func systemKeys(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "key", "table_name", "is_current", "state", "segments", "bytes", "retired_segments", "locked_since", "error")
+func systemKeys(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "key", "table_name", "is_current", "state", "segments", "bytes", "retired_segments", "locked_since", "error")
 	for _, k := range c.src.Keys() {
 		r.Add(optional(k.Key), k.Table, k.Current, optional(k.State), k.Segments, k.Bytes, k.Retired, k.LockedSince, optional(k.Error))
 	}

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -12,14 +11,14 @@ const (
 	oidExtension   = 13999
 )
 
-func extensionRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "extname", "extnamespace")
+func extensionRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "extname", "extnamespace")
 	r.Add(oidExtension, "alluvium", oidSystem)
 	return r.Done(map[string]any{"extowner": oidOwner, "extrelocatable": false, "extversion": "1.0"})
 }
 
 // extensionParts adds the pg_depend rows of the extension's members.
-func (s *snapshot) extensionParts(r *vtable.Rowset) {
+func (s *snapshot) extensionParts(r *rowset) {
 	r.Add(oidPgNamespace, oidSystem, oidPgExtension, oidExtension, 0, "e")
 	for _, d := range s.defs {
 		if d.Schema == "system" {

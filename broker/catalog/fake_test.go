@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -68,23 +67,23 @@ func (f *fakeSource) Database() string { return "alluvium" }
 func (f *fakeSource) Users() []*pb.User {
 	return []*pb.User{{Name: "admin", Admin: true}, {Name: "reader", MemberOf: []*pb.Membership{{Role: access.Analyst}}}}
 }
-func (f *fakeSource) Instances() []sysinfo.Instance {
-	return []sysinfo.Instance{{ID: "Server_127.0.0.1_8098", Processor: "Z80", Kernels: "plain", Role: "server", Host: "127.0.0.1", Port: 8098, GRPCPort: 8098, HTTPPort: 8097,
+func (f *fakeSource) Instances() []Instance {
+	return []Instance{{ID: "Server_127.0.0.1_8098", Processor: "Z80", Kernels: "plain", Role: "server", Host: "127.0.0.1", Port: 8098, GRPCPort: 8098, HTTPPort: 8097,
 		Tags: []string{"DefaultTenant_REALTIME"}, Started: now}}
 }
-func (f *fakeSource) Segments() []sysinfo.Segment {
+func (f *fakeSource) Segments() []Segment {
 	servers := []string{"Server_127.0.0.1_8098"}
-	return []sysinfo.Segment{
+	return []Segment{
 		{Table: "events_REALTIME", Name: "events__0__0", State: "DURABLE", Rows: 1000, Bytes: 123456, MinTime: now.Add(-time.Hour),
 			MaxTime: now, Start: "0", End: "1000", Created: now, URI: "file:///x", Servers: servers},
 		{Table: "events_REALTIME", Name: "events__0__1", State: "CONSUMING", Rows: 10, Bytes: 5000, Start: "1000", Created: now, Servers: servers},
 	}
 }
-func (f *fakeSource) Observe(context.Context) sysinfo.Observation {
+func (f *fakeSource) Observe(context.Context) Observation {
 	if f.silent {
 		return nil
 	}
-	return sysinfo.Observation{"Server_127.0.0.1_8098": {State: "ALIVE", Seen: now, Segments: map[string]sysinfo.SegmentReport{
+	return Observation{"Server_127.0.0.1_8098": {State: "ALIVE", Seen: now, Segments: map[string]SegmentReport{
 		"events__0__0": {State: "ONLINE"}, "events__0__1": {State: "ERROR", Rows: 12, Bytes: 5000, Error: "disk full"},
 	}}}
 }
@@ -102,63 +101,63 @@ func (f *fakeSource) Audit(context.Context, *pb.AuditRequest) ([]*pb.AuditBlock,
 	return nil, nil
 }
 func (f *fakeSource) Broker() string { return "Broker_127.0.0.1_8099" }
-func (f *fakeSource) QueryStats() []sysinfo.QueryStat {
-	return []sysinfo.QueryStat{{Shape: "select ?", Calls: 2, Rows: 2, Total: time.Second, P50: time.Millisecond, P99: time.Second, First: now, Last: now}}
+func (f *fakeSource) QueryStats() []QueryStat {
+	return []QueryStat{{Shape: "select ?", Calls: 2, Rows: 2, Total: time.Second, P50: time.Millisecond, P99: time.Second, First: now, Last: now}}
 }
-func (f *fakeSource) Routes() []sysinfo.Route {
-	return []sysinfo.Route{{Server: "Server_127.0.0.1_8098", State: "SLOW", Since: now, Requests: 9, RelativeLatency: 4.5, P50: time.Second, LastError: "reset"}}
+func (f *fakeSource) Routes() []Route {
+	return []Route{{Server: "Server_127.0.0.1_8098", State: "SLOW", Since: now, Requests: 9, RelativeLatency: 4.5, P50: time.Second, LastError: "reset"}}
 }
-func (f *fakeSource) Jobs() []sysinfo.Job {
-	return []sysinfo.Job{{ID: "rebalance-7", Kind: "rebalance", Subject: "events", Status: "RUNNING", Done: 1, Total: 3, Created: now, Changed: now, Progress: `{"a":1}`}}
+func (f *fakeSource) Jobs() []Job {
+	return []Job{{ID: "rebalance-7", Kind: "rebalance", Subject: "events", Status: "RUNNING", Done: 1, Total: 3, Created: now, Changed: now, Progress: `{"a":1}`}}
 }
 func (f *fakeSource) Commits() commitlog.Log           { return commitlog.Log{State: &clusterview.State{}} }
 func (f *fakeSource) Erasures(uint32, uint64) []uint64 { return nil }
-func (f *fakeSource) Lineage() []sysinfo.LineageEntry  { return nil }
-func (f *fakeSource) Keys() []sysinfo.Key              { return nil }
+func (f *fakeSource) Lineage() []LineageEntry          { return nil }
+func (f *fakeSource) Keys() []Key                      { return nil }
 
-func (f *fakeSource) Gaps() []sysinfo.Gap {
-	return []sysinfo.Gap{{Table: "events_REALTIME", Partition: 1, From: "5", To: "9", Count: -1, At: now, Reason: "retention"}}
+func (f *fakeSource) Gaps() []Gap {
+	return []Gap{{Table: "events_REALTIME", Partition: 1, From: "5", To: "9", Count: -1, At: now, Reason: "retention"}}
 }
 func (f *fakeSource) Rules() *resource.Rules {
 	return resource.ParseRules(map[string]string{resource.BlockPrefix + "big": "text=*from big*", resource.LanePrefix + "bi": "user=bi; slots=2"})
 }
-func (f *fakeSource) Control() sysinfo.Control {
-	return sysinfo.Control{Versions: []sysinfo.TableVersion{{Table: "events", Version: 2, SchemaVersion: 1, At: now, By: "ann", Change: "config"}},
+func (f *fakeSource) Control() Control {
+	return Control{Versions: []TableVersion{{Table: "events", Version: 2, SchemaVersion: 1, At: now, By: "ann", Change: "config"}},
 		Paused: map[uint32]string{1: "repairs"}, Settings: map[string]string{"a": "1"}}
 }
-func (f *fakeSource) Queries() []sysinfo.Query {
-	return []sysinfo.Query{{ID: "q1", PID: 1001, User: "admin", App: "psql", Client: "127.0.0.1:5000", Text: "select 1", Started: now}}
+func (f *fakeSource) Queries() []Query {
+	return []Query{{ID: "q1", PID: 1001, User: "admin", App: "psql", Client: "127.0.0.1:5000", Text: "select 1", Started: now}}
 }
-func (f *fakeSource) Sessions(context.Context) []sysinfo.Session {
-	return []sysinfo.Session{
+func (f *fakeSource) Sessions(context.Context) []Session {
+	return []Session{
 		{PID: 1001, User: "admin", App: "psql", Client: "127.0.0.1:5000", Text: "select 1", State: "active", Opened: now, Started: now, Changed: now},
 		{PID: 1002, User: "reader", Client: "127.0.0.1:5001", State: "idle", Opened: now, Changed: now},
 	}
 }
-func (f *fakeSource) Settings() []sysinfo.Setting {
-	return []sysinfo.Setting{
+func (f *fakeSource) Settings() []Setting {
+	return []Setting{
 		{Name: "timezone", Default: "UTC", Type: "string", Description: "Zone of timestamptz.", Context: "user"},
 		{Name: "server_version", Default: "15.0", Type: "string", Context: "internal"},
 		{Name: "float_sum", Default: "fast", Type: "enum", Enum: []string{"exact", "fast"}, Context: "user"},
 	}
 }
-func (f *fakeSource) Consumers(context.Context) ([]sysinfo.Consumer, error) {
-	return []sysinfo.Consumer{{Table: "events_REALTIME", Instance: "Server_127.0.0.1_8098", Segment: "events__0__1", State: "CONSUMING",
+func (f *fakeSource) Consumers(context.Context) ([]Consumer, error) {
+	return []Consumer{{Table: "events_REALTIME", Instance: "Server_127.0.0.1_8098", Segment: "events__0__1", State: "CONSUMING",
 		Offset: "1010", Latest: "1010", LagMillis: -1, Rows: 10}}, nil
 }
-func (f *fakeSource) JSONPaths(context.Context) ([]sysinfo.JSONPath, error) { return nil, nil }
+func (f *fakeSource) JSONPaths(context.Context) ([]JSONPath, error) { return nil, nil }
 
-func (f *fakeSource) IngestionMismatches(context.Context) ([]sysinfo.IngestionMismatch, error) {
+func (f *fakeSource) IngestionMismatches(context.Context) ([]IngestionMismatch, error) {
 	return nil, nil
 }
 
-func (f *fakeSource) StreamReads(context.Context) ([]sysinfo.StreamRead, error) { return nil, nil }
-func (f *fakeSource) RemoteReads(context.Context) []sysinfo.RemoteReads {
-	return []sysinfo.RemoteReads{{Table: "events_REALTIME", Instance: "Server_a", Segments: 2, Requests: 7, Fetched: 900}}
+func (f *fakeSource) StreamReads(context.Context) ([]StreamRead, error) { return nil, nil }
+func (f *fakeSource) RemoteReads(context.Context) []RemoteReads {
+	return []RemoteReads{{Table: "events_REALTIME", Instance: "Server_a", Segments: 2, Requests: 7, Fetched: 900}}
 }
 
-func (f *fakeSource) IngestionErrors(context.Context) ([]sysinfo.IngestionError, error) {
-	return []sysinfo.IngestionError{{Table: "events_REALTIME", Offset: "77", At: now, Reason: "bad JSON", Record: []byte("{")}}, nil
+func (f *fakeSource) IngestionErrors(context.Context) ([]IngestionError, error) {
+	return []IngestionError{{Table: "events_REALTIME", Offset: "77", At: now, Reason: "bad JSON", Record: []byte("{")}}, nil
 }
 
 // fakeSession is a minimal session over a catalog.

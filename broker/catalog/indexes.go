@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
@@ -232,7 +231,7 @@ func (c *Catalog) IndexDef(oid uint32, n int) (string, bool) {
 // options returns pg_class.reloptions.
 func (e *entry) options() any {
 	if e.view != nil {
-		return vtable.ListOrNull(e.view.viewOptions())
+		return listOrNull(e.view.viewOptions())
 	}
 	if !e.isTable() {
 		return nil
@@ -243,7 +242,7 @@ func (e *entry) options() any {
 			made = append(made, x.def)
 		}
 	}
-	return vtable.ListOrNull(ddl.TableOptions(e.table, made))
+	return listOrNull(ddl.TableOptions(e.table, made))
 }
 
 // indexNamed looks up an index by schema and name.

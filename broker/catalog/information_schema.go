@@ -4,22 +4,21 @@ import (
 	"cmp"
 	"strconv"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-func catalogNameRows(c *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "catalog_name")
+func catalogNameRows(c *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "catalog_name")
 	r.Add(c.src.Database())
 	return r.Done(nil)
 }
 
-func schemataRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+func schemataRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	roles := s.roleSet()
-	r := vtable.NewRowset(d, "schema_name", "schema_owner")
+	r := newRowset(d, "schema_name", "schema_owner")
 	for _, x := range s.namespaces {
 		acl, _ := roles.model.ACL(roles.model.Schema(x.name))
 		defaultOwner := roles.admin
@@ -44,20 +43,20 @@ func eachRelation(s *snapshot, f func(schemaName, name string, view, writes bool
 	}
 }
 
-func infoTablesRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "table_schema", "table_name", "table_type", "is_insertable_into")
+func infoTablesRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "table_schema", "table_name", "table_type", "is_insertable_into")
 	eachRelation(s, func(schemaName, name string, view, writes bool) {
 		typ := "BASE TABLE"
 		if view {
 			typ = "VIEW"
 		}
-		r.Add(schemaName, name, typ, vtable.YesNo(writes))
+		r.Add(schemaName, name, typ, yesNo(writes))
 	})
 	return r.Done(map[string]any{"table_catalog": c.src.Database(), "is_typed": "NO"})
 }
 
-func infoViewsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "table_schema", "table_name")
+func infoViewsRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "table_schema", "table_name")
 	eachRelation(s, func(schemaName, name string, view, _ bool) {
 		if view {
 			r.Add(schemaName, name)
@@ -69,8 +68,8 @@ func infoViewsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	})
 }
 
-func infoColumnsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "table_schema", "table_name", "column_name", "ordinal_position", "is_nullable", "data_type",
+func infoColumnsRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "table_schema", "table_name", "column_name", "ordinal_position", "is_nullable", "data_type",
 		"character_maximum_length", "character_octet_length", "numeric_precision", "numeric_precision_radix",
 		"numeric_scale", "datetime_precision", "udt_name", "dtd_identifier", "column_default", "is_identity", "identity_generation", "is_updatable",
 		"is_generated", "generation_expression")
@@ -84,12 +83,12 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 		if required {
 			nullable = "NO"
 		}
-		x := vtable.FacetsOf(t)
+		x := facetsOf(t)
 		if f.HasTimePrecision && !t.List {
 			x.TimePrecision = f.TimeDigits()
 		}
-		r.Add(schemaName, table, name, num, nullable, vtable.DataType(t), x.Length, x.Octets, x.Precision, x.Radix, x.Scale,
-			x.TimePrecision, pgtype.InternalName(t), itoa(num), def, vtable.YesNo(identity != nil), identity, vtable.YesNo(writes), is, expression)
+		r.Add(schemaName, table, name, num, nullable, dataTypeName(t), x.Length, x.Octets, x.Precision, x.Radix, x.Scale,
+			x.TimePrecision, pgtype.InternalName(t), itoa(num), def, yesNo(identity != nil), identity, yesNo(writes), is, expression)
 	}
 	for _, v := range s.defs {
 		for i, col := range v.Cols {
@@ -116,8 +115,8 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	})
 }
 
-func characterSetRows(c *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "character_set_name")
+func characterSetRows(c *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "character_set_name")
 	r.Add("UTF8")
 	return r.Done(map[string]any{
 		"character_repertoire": "UCS", "form_of_use": "UTF8", "default_collate_catalog": c.src.Database(),

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 )
 
 func TestRelationSizes(t *testing.T) {
@@ -36,7 +34,7 @@ type stalledServers struct {
 	calls int
 }
 
-func (s *stalledServers) Consumers(ctx context.Context) ([]sysinfo.Consumer, error) {
+func (s *stalledServers) Consumers(ctx context.Context) ([]Consumer, error) {
 	s.calls++
 	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > consumingRowsTimeout {
 		s.t.Error("pg_class waits for the servers without its timeout")

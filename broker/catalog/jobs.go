@@ -2,13 +2,12 @@ package catalog
 
 import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-func systemJobs(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "job_id", "kind", "subject", "status", "owner", "steps_done", "steps", "error", "created_at", "changed_at",
+func systemJobs(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "job_id", "kind", "subject", "status", "owner", "steps_done", "steps", "error", "created_at", "changed_at",
 		"finished_at", "parameters", "progress")
 	for _, j := range c.src.Jobs() {
 		if clusterstate.JobQuotesValues(j.Kind) && !c.seesValues(ctx, j.Subject) {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -161,8 +160,8 @@ func (s *snapshot) allKeyConstraints(e *entry) []constraint {
 
 var constraintTypes = map[string]string{"p": "PRIMARY KEY", "u": "UNIQUE", "f": "FOREIGN KEY"}
 
-func tableConstraintRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "constraint_type")
+func tableConstraintRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "constraint_type")
 	for _, e := range s.entries {
 		for _, con := range s.allKeyConstraints(e) {
 			r.Add(e.namespace, e.namespace, con.name, e.name, constraintTypes[con.kind])
@@ -174,8 +173,8 @@ func tableConstraintRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	})
 }
 
-func keyColumnRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name", "ordinal_position", "position_in_unique_constraint")
+func keyColumnRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name", "ordinal_position", "position_in_unique_constraint")
 	for _, e := range s.entries {
 		for _, con := range s.allKeyConstraints(e) {
 			for i, n := range con.columns {
@@ -193,8 +192,8 @@ func keyColumnRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 
 // constraintColumnRows builds constraint_column_usage, which lists the referenced columns for a
 // foreign key.
-func constraintColumnRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name")
+func constraintColumnRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name")
 	for _, e := range s.entries {
 		for _, con := range s.allKeyConstraints(e) {
 			of, columns := e, con.columns
@@ -226,8 +225,8 @@ func (c *Catalog) keyConstraint(oid uint32) *constraint {
 	return nil
 }
 
-func referentialRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "constraint_schema", "constraint_name", "unique_constraint_schema", "unique_constraint_name", "delete_rule", "update_rule")
+func referentialRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "constraint_schema", "constraint_name", "unique_constraint_schema", "unique_constraint_name", "delete_rule", "update_rule")
 	for _, e := range s.entries {
 		for _, con := range s.keyConstraints(e) {
 			if con.kind != "f" {

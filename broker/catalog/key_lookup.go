@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -25,11 +24,11 @@ var keyColumns = map[string]bool{
 	"table_constraints.table_name": true, "key_column_usage.table_name": true, "constraint_column_usage.table_name": true,
 }
 
-func isKeyColumn(d *vtable.Def, col int) bool { return keyColumns[d.Name+"."+d.Cols[col].Name] }
+func isKeyColumn(d *relationDef, col int) bool { return keyColumns[d.Name+"."+d.Cols[col].Name] }
 
 // find builds the rows of the catalog relation d whose column col has one of the given keys. It may
 // include other rows too. It returns nil if a full scan is needed.
-func (c *Catalog) find(d *vtable.Def, col int, keys *column.Vector) *column.Batch {
+func (c *Catalog) find(d *relationDef, col int, keys *column.Vector) *column.Batch {
 	build := tableRelations[d.Schema+"."+d.Name]
 	if build == nil || !isKeyColumn(d, col) {
 		return nil
@@ -58,7 +57,7 @@ func (c *Catalog) find(d *vtable.Def, col int, keys *column.Vector) *column.Batc
 // selection is the set of user and built-in relations that match the keys of a lookup.
 type selection struct {
 	entries []*entry
-	defs    []*vtable.Def
+	defs    []*relationDef
 	seen    map[any]bool
 }
 
@@ -69,7 +68,7 @@ func (sel *selection) addTable(e *entry) {
 	}
 }
 
-func (sel *selection) addDef(d *vtable.Def) {
+func (sel *selection) addDef(d *relationDef) {
 	if !sel.seen[d] {
 		sel.seen[d] = true
 		sel.defs = append(sel.defs, d)
@@ -100,7 +99,7 @@ func (sel *selection) addReferring(s *snapshot, oid uint32) {
 // object.
 func (sel *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
 	if oid < firstUserOID {
-		for _, d := range []*vtable.Def{c.defs[oid], vtable.RowTypeDef(oid)} {
+		for _, d := range []*relationDef{c.defs[oid], rowTypeDef(oid)} {
 			if d != nil {
 				sel.addDef(d)
 			}
@@ -118,16 +117,16 @@ func (sel *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
 }
 
 // defsByName indexes the built-in relations by name.
-var defsByName = sync.OnceValue(func() map[string][]*vtable.Def {
-	m := map[string][]*vtable.Def{}
-	for _, d := range vtable.Defs() {
+var defsByName = sync.OnceValue(func() map[string][]*relationDef {
+	m := map[string][]*relationDef{}
+	for _, d := range relationDefs() {
 		m[d.Name] = append(m[d.Name], d)
 	}
 	return m
 })
 
 // findRows implements plan.Virtual.Find.
-func (c *Catalog) findRows(d *vtable.Def) func(*fn.Context, []int, int, *column.Vector) (*column.Batch, error) {
+func (c *Catalog) findRows(d *relationDef) func(*fn.Context, []int, int, *column.Vector) (*column.Batch, error) {
 	return func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error) {
 		return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, c.find(d, col, keys)), need), nil
 	}
@@ -135,7 +134,7 @@ func (c *Catalog) findRows(d *vtable.Def) func(*fn.Context, []int, int, *column.
 
 // keysOf implements plan.Virtual.Keys. For a column of d by which rows can be looked up by relation
 // name, the returned function lists all relation and index names. For other columns it returns nil.
-func (c *Catalog) keysOf(d *vtable.Def) func(int) *column.Vector {
+func (c *Catalog) keysOf(d *relationDef) func(int) *column.Vector {
 	return func(col int) *column.Vector {
 		if t := d.Cols[col].Type; isKeyColumn(d, col) && t.Kind() == schema.KindBytes {
 			return c.snapshot().allNames(t)
@@ -186,7 +185,7 @@ const liveRows = 100
 
 // hasRowsPerObject reports whether a catalog relation has rows for every table, and therefore grows
 // with the number of tables.
-func hasRowsPerObject(d *vtable.Def) bool {
+func hasRowsPerObject(d *relationDef) bool {
 	for i := range d.Cols {
 		if isKeyColumn(d, i) {
 			return true
@@ -197,7 +196,7 @@ func hasRowsPerObject(d *vtable.Def) bool {
 
 // rowsOf returns a cardinality estimator for join ordering. Small cached relations are counted
 // exactly.
-func (c *Catalog) rowsOf(d *vtable.Def) func() int {
+func (c *Catalog) rowsOf(d *relationDef) func() int {
 	key, perObject := d.Schema+"."+d.Name, hasRowsPerObject(d)
 	build := tableRelations[key]
 	return func() int {
@@ -217,7 +216,7 @@ func (c *Catalog) rowsOf(d *vtable.Def) func() int {
 }
 
 // distinctOf returns an estimator of a column's distinct values; 0 means unknown.
-func (c *Catalog) distinctOf(d *vtable.Def) func(int) int {
+func (c *Catalog) distinctOf(d *relationDef) func(int) int {
 	rows, perObject, columns := c.rowsOf(d), hasRowsPerObject(d), rowsPerTable[d.Schema+"."+d.Name]
 	return func(col int) int {
 		switch name := d.Cols[col].Name; {
@@ -235,7 +234,7 @@ func (c *Catalog) distinctOf(d *vtable.Def) func(int) int {
 }
 
 // only returns a view of s that is restricted to the given user and built-in relations.
-func (s *snapshot) only(entries []*entry, defs []*vtable.Def) *snapshot {
+func (s *snapshot) only(entries []*entry, defs []*relationDef) *snapshot {
 	return &snapshot{
 		version: s.version, entries: entries, exact: s.exact, folded: s.folded, byOID: s.byOID, indexed: s.indexed,
 		namespaces: s.namespaces, objects: s.objects, functions: s.functions, comments: s.comments, refers: s.refers, defs: defs, names: s.names,
@@ -253,7 +252,7 @@ const tablesPerBatch = 64
 
 // batchesOf implements plan.Virtual.Batches for the relations that list all columns, such as
 // pg_attribute. With more than maxCachedTables tables, their rows are streamed instead of cached.
-func (c *Catalog) batchesOf(d *vtable.Def) func(*fn.Context, []int) func() (*column.Batch, error) {
+func (c *Catalog) batchesOf(d *relationDef) func(*fn.Context, []int) func() (*column.Batch, error) {
 	build := tableRelations[d.Schema+"."+d.Name]
 	if rowsPerTable[d.Schema+"."+d.Name] == 0 {
 		return nil

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -16,8 +15,8 @@ func TestKeyLookupMatchesScan(t *testing.T) {
 	c := New(newFakeSource())
 	for key := range keyColumns {
 		name, col, _ := strings.Cut(key, ".")
-		i := slices.IndexFunc(vtable.Defs(), func(d *vtable.Def) bool { return d.Name == name && d.Schema != "system" })
-		d := vtable.Defs()[i]
+		i := slices.IndexFunc(relationDefs(), func(d *relationDef) bool { return d.Name == name && d.Schema != "system" })
+		d := relationDefs()[i]
 		full := d.Schema + "." + d.Name
 		if tableRelations[full] == nil {
 			continue // this catalog relation is always empty

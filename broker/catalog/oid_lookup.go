@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -110,7 +109,7 @@ func (c *Catalog) LookupRegtype(name string) (oid uint32, ok bool) {
 // RegtypeName returns the name of a relation's row type or of its array type.
 func (c *Catalog) RegtypeName(oid uint32) (string, bool) {
 	row, relation := uint32(0), uint32(0)
-	if d := vtable.RowTypeDef(oid); d != nil {
+	if d := rowTypeDef(oid); d != nil {
 		row, relation = d.RowType, d.OID
 	} else if e := c.snapshot().byOID[oid-(oid-firstUserOID)%oidsPerTable]; e != nil && oid >= firstUserOID {
 		row, relation = e.rowTypeOID(), e.oid

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -15,7 +14,7 @@ import (
 // tableRelations maps catalog relations to the functions that build their rows, for the relations
 // whose contents change only with DDL. A relation that is neither here nor in liveRelations is
 // empty.
-var tableRelations = map[string]func(*Catalog, *snapshot, *vtable.Def) *column.Batch{
+var tableRelations = map[string]func(*Catalog, *snapshot, *relationDef) *column.Batch{
 	"pg_catalog.pg_type":            typeRows,
 	"pg_catalog.pg_range":           rangeRows,
 	"pg_catalog.pg_proc":            procRows,
@@ -70,8 +69,8 @@ var tableRelations = map[string]func(*Catalog, *snapshot, *vtable.Def) *column.B
 	"information_schema.role_column_grants":              columnPrivilegeRows,
 }
 
-func namespaceRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "nspname", "nspowner", "nspacl")
+func namespaceRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "nspname", "nspowner", "nspacl")
 	for _, x := range s.namespaces {
 		model := s.roleSet().model
 		acl, _ := model.ACL(model.Schema(x.name))
@@ -100,8 +99,8 @@ type classRow struct {
 	acl                access.ACL
 }
 
-func classRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "relname", "relnamespace", "relam", "relfilenode", "relkind", "relnatts", "relhasindex", "relreplident", "reltype", "reloptions",
+func classRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "relname", "relnamespace", "relam", "relfilenode", "relkind", "relnatts", "relhasindex", "relreplident", "reltype", "reloptions",
 		"relispopulated", "relchecks", "relpersistence", "relhasrules", "relhastriggers", "relowner", "relacl", "relrowsecurity", "relforcerowsecurity")
 	temp, _ := s.namespaceOID(tempSpace)
 	add := func(c classRow) {
@@ -152,13 +151,13 @@ func classRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	})
 }
 
-func attributeRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "attrelid", "attname", "atttypid", "attlen", "attnum", "attndims", "atttypmod", "attbyval",
+func attributeRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "attrelid", "attname", "atttypid", "attlen", "attnum", "attndims", "atttypmod", "attbyval",
 		"attalign", "attstorage", "attnotnull", "attcollation", "atthasdef", "attidentity", "attgenerated", "attacl")
 	generated, grants := "", any(nil)
 	add := func(rel uint32, f *schema.Field, num int, notNull, hasDefault bool, identity string) {
 		name, t := f.Name, f.Type
-		p, mod := vtable.PhysicalOf(t), f.Typmod()
+		p, mod := physicalOf(t), f.Typmod()
 		if a, ok := t.Array(); ok { // the typmod encodes the number of dimensions; see pgtype.FormatType
 			p.Dims, mod = int(a.More)+1, -1-int32(a.More)
 		}
@@ -213,8 +212,8 @@ func notNull(e *entry, f *schema.Field) bool {
 	return false
 }
 
-func indexRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "indexrelid", "indrelid", "indnatts", "indnkeyatts", "indkey", "indcollation", "indclass", "indoption",
+func indexRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "indexrelid", "indrelid", "indnatts", "indnkeyatts", "indkey", "indcollation", "indclass", "indoption",
 		"indisunique", "indisprimary", "indexprs", "indpred")
 	for _, e := range s.entries {
 		for _, x := range e.indexes {
@@ -232,8 +231,8 @@ func indexRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	})
 }
 
-func constraintRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "conname", "connamespace", "contype", "conrelid", "conindid", "conkey", "conbin", "connoinherit",
+func constraintRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "conname", "connamespace", "contype", "conrelid", "conindid", "conkey", "conbin", "connoinherit",
 		"confrelid", "confkey", "confupdtype", "confdeltype", "confmatchtype")
 	for _, e := range s.entries {
 		namespace, _ := s.namespaceOID(e.namespace)
@@ -260,8 +259,8 @@ func constraintRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 // the OID of the pg_catalog table that lists such objects.
 var commentCatalogs = map[string]int{KindSchema: oidPgNamespace, KindFunction: oidPgProc, KindIndex: oidPgClass}
 
-func descriptionRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "objoid", "classoid", "objsubid", "description")
+func descriptionRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "objoid", "classoid", "objsubid", "description")
 	for _, e := range s.entries {
 		for i := range len(e.table.Schema.Fields) + 1 {
 			if comment := s.comment(e, i); comment != "" {
@@ -283,8 +282,8 @@ func descriptionRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(nil)
 }
 
-func amRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "amname", "amtype")
+func amRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "amname", "amtype")
 	r.Add(oidHeap, "heap", "t")
 	for _, m := range accessMethods {
 		r.Add(m.oid, m.name, "i")
@@ -292,23 +291,23 @@ func amRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(map[string]any{"amhandler": 0})
 }
 
-func languageRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "lanname", "lanpltrusted")
+func languageRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "lanname", "lanpltrusted")
 	r.Add(oidInternal, "internal", false)
 	r.Add(oidSQL, "sql", true)
 	return r.Done(map[string]any{"lanowner": oidOwner, "lanispl": false, "lanplcallfoid": 0, "laninline": 0, "lanvalidator": 0})
 }
 
-func collationRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "collname", "collprovider", "collcollate", "collctype")
+func collationRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "collname", "collprovider", "collcollate", "collctype")
 	r.Add(100, "default", "d", nil, nil)
 	r.Add(950, "C", "c", "C", "C")
 	r.Add(951, "POSIX", "c", "POSIX", "POSIX")
 	return r.Done(map[string]any{"collnamespace": oidPgCatalog, "collowner": oidOwner, "collisdeterministic": true, "collencoding": -1})
 }
 
-func tablespaceRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "spcname")
+func tablespaceRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "spcname")
 	r.Add(1663, "pg_default")
 	r.Add(1664, "pg_global")
 	return r.Done(map[string]any{"spcowner": oidOwner})
@@ -317,8 +316,8 @@ func tablespaceRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
 // maintenanceDatabase is the database that tools connect to by default.
 const maintenanceDatabase = "postgres"
 
-func databaseRows(c *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "datname")
+func databaseRows(c *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "datname")
 	r.Add(oidDatabase, c.src.Database())
 	if c.src.Database() != maintenanceDatabase {
 		r.Add(oidMaintenance, maintenanceDatabase)
@@ -329,9 +328,9 @@ func databaseRows(c *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
 	})
 }
 
-func pgTablesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+func pgTablesRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	admin := s.roleSet().admin
-	r := vtable.NewRowset(d, "schemaname", "tablename", "hasindexes", "tableowner", "rowsecurity")
+	r := newRowset(d, "schemaname", "tablename", "hasindexes", "tableowner", "rowsecurity")
 	for _, v := range s.defs {
 		if v.Kind == "r" {
 			r.Add(v.Schema, v.Name, false, admin, false)
@@ -346,8 +345,8 @@ func pgTablesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(map[string]any{"hasrules": false, "hastriggers": false})
 }
 
-func pgIndexesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "schemaname", "tablename", "indexname", "indexdef")
+func pgIndexesRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "schemaname", "tablename", "indexname", "indexdef")
 	for _, e := range s.entries {
 		for _, x := range e.indexes {
 			r.Add(e.namespace, e.name, x.name, x.definition(e))
@@ -356,8 +355,8 @@ func pgIndexesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(nil)
 }
 
-func pgViewsRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "schemaname", "viewname", "viewowner", "definition")
+func pgViewsRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "schemaname", "viewname", "viewowner", "definition")
 	for _, v := range s.defs {
 		if v.Kind == "v" {
 			r.Add(v.Schema, v.Name, s.roleSet().admin, "")
@@ -371,8 +370,8 @@ func pgViewsRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(nil)
 }
 
-func pgMatviewsRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "schemaname", "matviewname", "matviewowner", "ispopulated", "definition")
+func pgMatviewsRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "schemaname", "matviewname", "matviewowner", "ispopulated", "definition")
 	for _, e := range s.entries {
 		if e.materialized() {
 			r.Add(e.namespace, e.name, s.ownerName(e), !e.view.Empty, s.viewText(e, []string{schema.PublicSchema}))

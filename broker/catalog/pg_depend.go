@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -21,8 +20,8 @@ const (
 //   - a default depends on the sequences that it uses;
 //   - a sequence depends on the column that owns it;
 //   - views and functions depend on the objects that they use.
-func dependRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "classid", "objid", "refclassid", "refobjid", "refobjsubid", "deptype")
+func dependRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "classid", "objid", "refclassid", "refobjid", "refobjsubid", "deptype")
 	s.extensionParts(r)
 	for _, e := range s.entries {
 		r.Add(oidPgType, e.rowTypeOID(), oidPgClass, e.oid, 0, "i")
@@ -76,7 +75,7 @@ func dependRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 }
 
 // addDependencies adds the dependencies of a view or function.
-func (s *snapshot) addDependencies(r *vtable.Rowset, class int, oid uint32, ids []uint32) {
+func (s *snapshot) addDependencies(r *rowset, class int, oid uint32, ids []uint32) {
 	for _, id := range ids {
 		other := oidPgClass
 		if s.isFunction(id) {
@@ -87,8 +86,8 @@ func (s *snapshot) addDependencies(r *vtable.Rowset, class int, oid uint32, ids 
 }
 
 // rewriteRows builds pg_rewrite. PostgreSQL attaches a view's dependencies to its _RETURN rule.
-func rewriteRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "ev_class")
+func rewriteRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "ev_class")
 	for _, e := range s.entries {
 		if e.view != nil {
 			r.Add(e.ruleOID(), e.oid)
@@ -98,7 +97,7 @@ func rewriteRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 }
 
 // addSequenceDependency adds the dependency of a sequence on its owning column.
-func (s *snapshot) addSequenceDependency(r *vtable.Rowset, e *entry) {
+func (s *snapshot) addSequenceDependency(r *rowset, e *entry) {
 	seq := e.seq.Sequence
 	table := s.byOID[tableOID(seq.Table)]
 	if seq.Table == 0 || table == nil {

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -25,8 +24,8 @@ var operatorClasses = []struct {
 
 const oidTextOps = 3126
 
-func operatorClassRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "opcname", "opcintype")
+func operatorClassRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "opcname", "opcintype")
 	for _, c := range operatorClasses {
 		input, _ := pgtype.NamedType(c.input)
 		r.Add(c.oid, c.name, input)
@@ -66,8 +65,8 @@ func operatorClassesOf(e *entry, x *index) []uint32 {
 
 // statIndexRows lists the indexes in pg_stat_user_indexes. Alluvium does not collect index usage
 // statistics.
-func statIndexRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "relid", "indexrelid", "schemaname", "relname", "indexrelname")
+func statIndexRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "relid", "indexrelid", "schemaname", "relname", "indexrelname")
 	for _, e := range s.entries {
 		for _, x := range e.indexes {
 			r.Add(e.oid, x.oid, e.namespace, e.name, x.name)

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
@@ -16,10 +15,10 @@ func (s *snapshot) eachPolicy(masks bool, f func(e *entry, p *access.Policy)) {
 	}
 }
 
-func parenthesized(text string) any { return vtable.IfKnown(text != "", "("+text+")") }
+func parenthesized(text string) any { return ifKnown(text != "", "("+text+")") }
 
-func policyRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "polname", "polrelid", "polcmd", "polpermissive", "polroles", "polqual", "polwithcheck")
+func policyRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "polname", "polrelid", "polcmd", "polpermissive", "polroles", "polqual", "polwithcheck")
 	letters := map[access.Privileges]string{access.Select: "r", access.Insert: "a", access.Update: "w", access.Delete: "d", access.AllCommands: "*"}
 	s.eachPolicy(false, func(e *entry, p *access.Policy) {
 		var roles []uint32
@@ -31,8 +30,8 @@ func policyRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(nil)
 }
 
-func policiesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "schemaname", "tablename", "policyname", "permissive", "roles", "cmd", "qual", "with_check")
+func policiesRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "schemaname", "tablename", "policyname", "permissive", "roles", "cmd", "qual", "with_check")
 	s.eachPolicy(false, func(e *entry, p *access.Policy) {
 		kind, command := "PERMISSIVE", p.Commands.String()
 		if p.Restrictive {
@@ -46,8 +45,8 @@ func policiesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(nil)
 }
 
-func maskRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "mask", "relation", "column_name", "roles", "except_roles", "replacement")
+func maskRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "mask", "relation", "column_name", "roles", "except_roles", "replacement")
 	s.eachPolicy(true, func(e *entry, p *access.Policy) {
 		var name any // NULL for a dropped column
 		if i := e.table.Schema.IndexID(p.Mask.Column); i >= 0 {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -158,8 +157,8 @@ func procTypeOID(t schema.Type) uint32 {
 	return 2276
 }
 
-func procRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "proname", "prokind", "prorettype", "proretset", "proisstrict", "provolatile", "pronargs",
+func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "proname", "prokind", "prorettype", "proretset", "proisstrict", "provolatile", "pronargs",
 		"proargtypes", "provariadic", "prosrc", "pronamespace", "prolang", "proargnames", "proargmodes", "proallargtypes",
 		"procost", "proparallel", "pronargdefaults", "proargdefaults")
 	for _, p := range procs().list {
@@ -180,7 +179,7 @@ func procRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	for _, p := range s.userProcs() {
 		space, _ := s.namespaceOID(p.namespace)
 		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, s.definitionSQL(p.object, nil), space, oidSQL,
-			vtable.ListOrNull(p.names), vtable.ListOrNull(p.modes), vtable.ListOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")))
+			listOrNull(p.names), listOrNull(p.modes), listOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")))
 	}
 	return r.Done(map[string]any{
 		"proowner": oidOwner, "prorows": 0, "prosupport": 0,
@@ -189,8 +188,8 @@ func procRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 }
 
 // operatorRows lists the operators of the query engine.
-func operatorRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "oprname", "oprkind", "oprleft", "oprright", "oprresult")
+func operatorRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "oprname", "oprkind", "oprleft", "oprright", "oprresult")
 	next := uint32(firstOperatorOID)
 	for _, name := range builtins.Names() {
 		if isWord(name) {
@@ -227,8 +226,8 @@ func viaText(from, to schema.Type) bool {
 }
 
 // castRows lists the conversions between types.
-func castRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "castsource", "casttarget", "castcontext")
+func castRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "castsource", "casttarget", "castcontext")
 	next := uint32(firstCastOID)
 	for _, from := range pgtype.AllTypes() {
 		for _, to := range pgtype.AllTypes() {

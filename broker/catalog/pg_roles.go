@@ -1,14 +1,13 @@
 package catalog
 
 import (
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-func rolesRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit", "rolbypassrls", "rolvaliduntil", "rolconnlimit")
+func rolesRows(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit", "rolbypassrls", "rolvaliduntil", "rolconnlimit")
 	for _, u := range c.roles() {
 		r.Add(u.Name, u.Admin, u.Admin || u.CreateRoles, u.Admin, u.oid, !u.NoLogin, !u.NoInherit, u.BypassRowSecurity, validUntil(u), access.ConnectionLimit(u.User))
 	}
@@ -16,10 +15,10 @@ func rolesRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) 
 	return r.Done(map[string]any{"rolreplication": false, "rolpassword": "********"}), nil
 }
 
-func validUntil(u role) any { return vtable.IfKnown(u.ValidUntilMicros != 0, u.ValidUntilMicros) }
+func validUntil(u role) any { return ifKnown(u.ValidUntilMicros != 0, u.ValidUntilMicros) }
 
-func userRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "usename", "usesysid", "usecreatedb", "usesuper", "usebypassrls", "valuntil")
+func userRows(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "usename", "usesysid", "usecreatedb", "usesuper", "usebypassrls", "valuntil")
 	for _, u := range c.roles() {
 		if !u.NoLogin {
 			r.Add(u.Name, u.oid, u.Admin, u.Admin, u.BypassRowSecurity, validUntil(u))
@@ -28,8 +27,8 @@ func userRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	return r.Done(map[string]any{"userepl": false, "passwd": "********"}), nil
 }
 
-func memberRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "roleid", "member", "admin_option")
+func memberRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "roleid", "member", "admin_option")
 	for _, u := range s.roleSet().roles {
 		for _, m := range u.GetMemberOf() {
 			r.Add(s.roleOID(m.Role), u.oid, m.Admin)
@@ -38,8 +37,8 @@ func memberRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(map[string]any{"grantor": oidOwner})
 }
 
-func enabledRoleRows(_ *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "role_name")
+func enabledRoleRows(_ *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "role_name")
 	r.Add(ctx.User)
 	if privileges := sessionPrivileges(ctx); privileges != nil {
 		for _, name := range privileges.Roles() {
@@ -51,12 +50,12 @@ func enabledRoleRows(_ *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 	return r.Done(nil), nil
 }
 
-func applicableRoleRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "grantee", "role_name", "is_grantable")
+func applicableRoleRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "grantee", "role_name", "is_grantable")
 	if privileges := sessionPrivileges(ctx); privileges != nil {
 		for _, name := range privileges.Roles() {
 			for _, m := range c.Access().Role(name).GetMemberOf() {
-				r.Add(name, m.Role, vtable.YesNo(m.Admin))
+				r.Add(name, m.Role, yesNo(m.Admin))
 			}
 		}
 	}

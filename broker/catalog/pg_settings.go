@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // settingValue returns the session's value of a setting, or the default without a session.
-func settingValue(ctx *fn.Context, s sysinfo.Setting) (value, source string) {
+func settingValue(ctx *fn.Context, s Setting) (value, source string) {
 	value, source = s.Default, "default"
 	if ctx.Session == nil {
 		return value, source
@@ -22,8 +20,8 @@ func settingValue(ctx *fn.Context, s sysinfo.Setting) (value, source string) {
 	return value, source
 }
 
-func pgSettingsRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "name", "setting", "unit", "short_desc", "context", "vartype", "source", "enumvals", "boot_val", "reset_val", "min_val", "max_val")
+func pgSettingsRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "name", "setting", "unit", "short_desc", "context", "vartype", "source", "enumvals", "boot_val", "reset_val", "min_val", "max_val")
 	for _, s := range sortedSettings(c) {
 		value, source := settingValue(ctx, s)
 		def := s.BaseValue(s.Default)
@@ -32,13 +30,13 @@ func pgSettingsRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, 
 	return r.Done(map[string]any{"category": "Alluvium", "pending_restart": false}), nil
 }
 
-func sortedSettings(c *Catalog) []sysinfo.Setting {
+func sortedSettings(c *Catalog) []Setting {
 	out := slices.Clone(c.src.Settings())
-	slices.SortFunc(out, func(a, b sysinfo.Setting) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 
-func enumOf(s sysinfo.Setting) any {
+func enumOf(s Setting) any {
 	if len(s.Enum) == 0 {
 		return nil
 	}

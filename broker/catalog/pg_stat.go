@@ -3,7 +3,6 @@ package catalog
 import (
 	"context"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -30,12 +29,12 @@ func (c *Catalog) queryTextFilter(ctx *fn.Context) func(owner, text string) stri
 }
 
 // activityRows shows the sessions of all brokers.
-func activityRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func activityRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	ids, shown := map[string]uint32{}, c.queryTextFilter(ctx)
 	for _, u := range c.roles() {
 		ids[u.Name] = u.oid
 	}
-	r := vtable.NewRowset(d, "pid", "usesysid", "usename", "application_name", "client_addr", "backend_start", "query_start", "state_change", "state", "query")
+	r := newRowset(d, "pid", "usesysid", "usename", "application_name", "client_addr", "backend_start", "query_start", "state_change", "state", "query")
 	for _, s := range c.src.Sessions(ctx) {
 		var began any
 		if !s.Started.IsZero() {
@@ -79,9 +78,9 @@ func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
 	return out
 }
 
-func statTableRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func statTableRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	stats := c.stats(ctx)
-	r := vtable.NewRowset(d, "relid", "schemaname", "relname", "n_live_tup", "n_tup_ins")
+	r := newRowset(d, "relid", "schemaname", "relname", "n_live_tup", "n_tup_ins")
 	for _, e := range c.snapshot().entries {
 		if kind := e.kind(); kind != "r" && kind != "m" {
 			continue

@@ -1,13 +1,12 @@
 package catalog
 
 import (
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-func typeRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "typname", "typnamespace", "typlen", "typbyval", "typtype", "typcategory", "typispreferred", "typdelim",
+func typeRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "typname", "typnamespace", "typlen", "typbyval", "typtype", "typcategory", "typispreferred", "typdelim",
 		"typrelid", "typelem", "typarray", "typalign", "typstorage", "typcollation", "typinput", "typoutput", "typreceive", "typsend",
 		"typmodin", "typmodout", "typsubscript")
 	add := func(t *pgtype.PGType, namespace, relation uint32) {
@@ -18,7 +17,7 @@ func typeRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	for i := range pgtype.PGTypes() {
 		add(&pgtype.PGTypes()[i], oidPgCatalog, 0)
 	}
-	row, array := vtable.RowTypes()
+	row, array := rowTypes()
 	addRow := func(oid uint32, name string, namespace, relation uint32) {
 		row.OID, row.Name, row.Array = oid, name, oid+1
 		add(&row, namespace, relation)
@@ -40,8 +39,8 @@ func typeRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 
 // rangeRows builds pg_range for the range types that pg_type lists. Alluvium does not support range
 // values, but drivers such as Npgsql resolve the subtype of every range type when they connect.
-func rangeRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "rngtypid", "rngsubtype", "rngmultitypid", "rngsubopc")
+func rangeRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "rngtypid", "rngsubtype", "rngmultitypid", "rngsubopc")
 	r.Add(3904, 23, 4451, 1978)   // int4range
 	r.Add(3906, 1700, 4532, 3125) // numrange
 	r.Add(3908, 1114, 4533, 3128) // tsrange

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -22,7 +21,7 @@ const consumingRowsTimeout = 250 * time.Millisecond
 // withRelationSizes fills in reltuples and relpages if rows belongs to pg_class and the query reads
 // either column. It returns a copy, because rows is cached until the next DDL. A relation whose
 // size is unknown or hidden from the user keeps reltuples = -1.
-func (c *Catalog) withRelationSizes(ctx *fn.Context, d *vtable.Def, rows *column.Batch, need []int) *column.Batch {
+func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relationDef, rows *column.Batch, need []int) *column.Batch {
 	if rows == nil || d.OID != oidPgClass {
 		return rows
 	}
@@ -42,8 +41,8 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *vtable.Def, rows *column
 		if size.partial {
 			size = tableStats{rows: -1}
 		}
-		tuples.Append(vtable.Number(tuples.Type, size.rows))
-		pages.Append(vtable.Number(pages.Type, min((size.bytes+pageBytes-1)/pageBytes, math.MaxInt32)))
+		tuples.Append(numberValue(tuples.Type, size.rows))
+		pages.Append(numberValue(pages.Type, min((size.bytes+pageBytes-1)/pageBytes, math.MaxInt32)))
 	}
 	out := &column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
 	out.Cols[tuplesAt], out.Cols[pagesAt] = tuples, pages

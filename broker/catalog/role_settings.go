@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -22,8 +21,8 @@ func (c *Catalog) SettingsOf(user string) (out []map[string]string) {
 	return out
 }
 
-func roleSettingRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "setdatabase", "setrole", "setconfig")
+func roleSettingRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "setdatabase", "setrole", "setconfig")
 	for _, key := range slices.Sorted(maps.Keys(s.settings)) {
 		o, database := s.settings[key], 0
 		if o.Database != "" {

@@ -1,14 +1,13 @@
 package catalog
 
 import (
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // liveRelations holds the builders of relations that show runtime state. Their rows are never
 // cached.
-var liveRelations = map[string]func(*Catalog, *fn.Context, *vtable.Def) (*column.Batch, error){
+var liveRelations = map[string]func(*Catalog, *fn.Context, *relationDef) (*column.Batch, error){
 	"pg_catalog.pg_roles":                 rolesRows,
 	"pg_catalog.pg_user":                  userRows,
 	"pg_catalog.pg_settings":              pgSettingsRows,

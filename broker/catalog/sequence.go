@@ -8,7 +8,6 @@ import (
 	"math"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -133,8 +132,8 @@ func sequenceRelation(e *entry) *plan.Relation {
 	return &plan.Relation{OID: e.oid, Virtual: v}
 }
 
-func pgSequenceRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "seqrelid", "seqtypid", "seqstart", "seqincrement", "seqmax", "seqmin", "seqcache", "seqcycle")
+func pgSequenceRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "seqrelid", "seqtypid", "seqstart", "seqincrement", "seqmax", "seqmin", "seqcache", "seqcycle")
 	for _, e := range s.entries {
 		if seq := e.sequence(); seq != nil {
 			r.Add(e.oid, columnOf(Column{Type: seq.Type}).Type.OID(), seq.Start, seq.Increment, seq.Max, seq.Min, seq.Cache, seq.Cycle)
@@ -143,9 +142,9 @@ func pgSequenceRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(nil)
 }
 
-func pgSequencesRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func pgSequencesRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	s := c.snapshot()
-	r := vtable.NewRowset(d, "schemaname", "sequencename", "sequenceowner", "data_type", "start_value", "min_value", "max_value", "increment_by", "cycle", "cache_size", "last_value")
+	r := newRowset(d, "schemaname", "sequencename", "sequenceowner", "data_type", "start_value", "min_value", "max_value", "increment_by", "cycle", "cache_size", "last_value")
 	for _, e := range s.entries {
 		seq := e.sequence()
 		if seq == nil {
@@ -165,8 +164,8 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 	return r.Done(nil), nil
 }
 
-func infoSequencesRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "sequence_schema", "sequence_name", "data_type", "numeric_precision", "start_value", "minimum_value", "maximum_value", "increment", "cycle_option")
+func infoSequencesRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "sequence_schema", "sequence_name", "data_type", "numeric_precision", "start_value", "minimum_value", "maximum_value", "increment", "cycle_option")
 	for _, e := range s.entries {
 		seq := e.sequence()
 		if seq == nil {
@@ -177,7 +176,7 @@ func infoSequencesRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 		if seq.Cycle {
 			cycle = "YES"
 		}
-		r.Add(e.namespace, e.name, t.String(), vtable.FacetsOf(t).Precision, itoa64(seq.Start), itoa64(seq.Min), itoa64(seq.Max), itoa64(seq.Increment), cycle)
+		r.Add(e.namespace, e.name, t.String(), facetsOf(t).Precision, itoa64(seq.Start), itoa64(seq.Min), itoa64(seq.Max), itoa64(seq.Increment), cycle)
 	}
 	return r.Done(map[string]any{"sequence_catalog": c.src.Database(), "numeric_precision_radix": 2, "numeric_scale": 0})
 }

@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-func cursorRows(_ *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "name", "statement", "is_holdable", "is_binary", "is_scrollable", "creation_time")
+func cursorRows(_ *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "name", "statement", "is_holdable", "is_binary", "is_scrollable", "creation_time")
 	if s := ctx.Session; s != nil {
 		list := s.Cursors()
 		slices.SortFunc(list, func(a, b fn.Cursor) int { return cmp.Compare(a.Name, b.Name) })
@@ -21,8 +20,8 @@ func cursorRows(_ *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, erro
 	return r.Done(nil), nil
 }
 
-func preparedRows(_ *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "name", "statement", "prepare_time", "parameter_types", "from_sql")
+func preparedRows(_ *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "name", "statement", "prepare_time", "parameter_types", "from_sql")
 	if s := ctx.Session; s != nil {
 		list := s.Statements()
 		slices.SortFunc(list, func(a, b fn.PreparedStatement) int { return cmp.Compare(a.Name, b.Name) })

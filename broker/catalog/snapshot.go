@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -75,11 +74,11 @@ type snapshot struct {
 	settings   map[string]*object // session defaults, keyed by "role@database"
 
 	roleSet func() *roleSet
-	defs    []*vtable.Def              // built-in relations
+	defs    []*relationDef             // built-in relations
 	names   func() map[string][]*entry // tables by their names and those of their indexes
 
 	mu   sync.Mutex // guards the fields below
-	rows map[*vtable.Def]*column.Batch
+	rows map[*relationDef]*column.Batch
 	keys map[schema.Type]*column.Vector // cached results of allNames, by vector type
 }
 
@@ -87,7 +86,7 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 	s := &snapshot{
 		objects: map[uint32]*object{}, functions: map[string][]*object{}, comments: map[commentKey]string{}, settings: map[string]*object{}, namespaces: slices.Clone(schemas),
 		version: version, exact: map[string]*entry{}, folded: map[string][]*entry{},
-		byOID: map[uint32]*entry{}, byPartID: map[uint32]*entry{}, indexed: map[uint32]*entry{}, rows: map[*vtable.Def]*column.Batch{}, defs: vtable.Defs(),
+		byOID: map[uint32]*entry{}, byPartID: map[uint32]*entry{}, indexed: map[uint32]*entry{}, rows: map[*relationDef]*column.Batch{}, defs: relationDefs(),
 		keys: map[schema.Type]*column.Vector{},
 	}
 	s.names = sync.OnceValue(s.byName)
@@ -248,7 +247,7 @@ func (s *snapshot) findEntry(name string, quoted bool) *entry {
 }
 
 // cached returns the rows of a relation, and builds them on first use.
-func (s *snapshot) cached(d *vtable.Def, build func() *column.Batch) *column.Batch {
+func (s *snapshot) cached(d *relationDef, build func() *column.Batch) *column.Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if b := s.rows[d]; b != nil {

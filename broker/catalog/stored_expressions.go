@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -86,8 +85,8 @@ func checkColumns(e *entry, c *schema.Check) []int16 {
 	return out
 }
 
-func attrdefRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "oid", "adrelid", "adnum", "adbin")
+func attrdefRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "oid", "adrelid", "adnum", "adbin")
 	for _, e := range s.entries {
 		for i := range e.table.Schema.Fields {
 			if text := defaultOf(e, &e.table.Schema.Fields[i]); text != nil {
@@ -98,8 +97,8 @@ func attrdefRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(nil)
 }
 
-func checkConstraintRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "constraint_schema", "constraint_name", "check_clause")
+func checkConstraintRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "constraint_schema", "constraint_name", "check_clause")
 	for _, e := range s.entries {
 		for i := range e.table.Schema.Checks {
 			r.Add(e.namespace, e.table.Schema.Checks[i].Name, "("+e.table.Schema.Checks[i].Expression+")")

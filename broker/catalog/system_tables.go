@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-func systemTables(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func systemTables(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	stats := c.stats(ctx)
-	r := vtable.NewRowset(d, "table_name", "table_type", "table_id", "version", "columns", "segments", "consuming_segments",
+	r := newRowset(d, "table_name", "table_type", "table_id", "version", "columns", "segments", "consuming_segments",
 		"rows", "bytes", "time_column", "retention", "replication", "broker_tenant", "server_tenant", "stream_kind",
 		"stream_topic", "on_gap", "paused", "storage_quota", "query_quota", "time_boundary")
 	tables, _ := c.src.Tables()
@@ -33,7 +32,7 @@ func systemTables(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, er
 				topic = topic.(string) + ", " + other.Topic
 			}
 		}
-		r.Add(t.Name, string(t.Type), t.ID, t.Version, len(t.Schema.Fields), st.segments, st.consuming, vtable.IfKnown(!st.partial, st.rows), vtable.IfKnown(!st.partial, st.bytes),
+		r.Add(t.Name, string(t.Type), t.ID, t.Version, len(t.Schema.Fields), st.segments, st.consuming, ifKnown(!st.partial, st.rows), ifKnown(!st.partial, st.bytes),
 			optional(cfg.TimeColumn), retentionOf(cfg.Retention), max(cfg.Replication, 1),
 			cmp.Or(cfg.BrokerTenant, schema.DefaultTenant), cmp.Or(cfg.ServerTenant, schema.DefaultTenant), kind, topic, gap,
 			optional(control.Paused[t.ID]), quotaOf(cfg.Quota.StorageBytes), quotaOf(cfg.Quota.QueriesPerSecond), optional(control.Boundaries[t.Name]))
@@ -58,8 +57,8 @@ func retentionOf(d time.Duration) any {
 	return column.Interval{Days: int32(d / day), Micros: (d % day).Microseconds()}
 }
 
-func systemSegments(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "table_name", "segment_name", "partition", "state", "rows", "bytes", "min_time", "max_time",
+func systemSegments(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "table_name", "segment_name", "partition", "state", "rows", "bytes", "min_time", "max_time",
 		"start_offset", "end_offset", "created_at", "uri", "replicas", "online_replicas", "servers", "errors", "encryption", "kms_key", "tier", "remote",
 		"base_table_name")
 	seen := c.src.Observe(ctx)
@@ -67,15 +66,15 @@ func systemSegments(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, 
 		online, allReported, errs := seen.Serving(&s)
 		errs = append(errs, s.Warnings...)
 		rows, bytes, known := seen.Size(&s)
-		r.Add(s.Table, s.Name, s.Partition, s.State, vtable.IfKnown(known, rows), vtable.IfKnown(known, bytes), s.MinTime, s.MaxTime, optional(s.Start),
-			optional(s.End), s.Created, optional(s.URI), len(s.Servers), vtable.IfKnown(allReported, online), append([]string{}, s.Servers...), errs,
+		r.Add(s.Table, s.Name, s.Partition, s.State, ifKnown(known, rows), ifKnown(known, bytes), s.MinTime, s.MaxTime, optional(s.Start),
+			optional(s.End), s.Created, optional(s.URI), len(s.Servers), ifKnown(allReported, online), append([]string{}, s.Servers...), errs,
 			optional(s.Encryption), optional(s.KMSKey), optional(s.Tier), s.Remote, rawName(s.Table))
 	}
 	return r.Done(nil), nil
 }
 
-func systemInstances(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "instance_id", "role", "host", "port", "grpc_port", "http_port", "tags", "state", "version", "started_at", "seen_at",
+func systemInstances(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "instance_id", "role", "host", "port", "grpc_port", "http_port", "tags", "state", "version", "started_at", "seen_at",
 		"processor", "kernels")
 	seen := c.src.Observe(ctx)
 	for _, i := range c.src.Instances() {
@@ -86,8 +85,8 @@ func systemInstances(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 	return r.Done(nil), nil
 }
 
-func systemRemoteReads(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "table_name", "instance_id", "segments", "bytes", "cached_memory_bytes", "cached_disk_bytes",
+func systemRemoteReads(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "table_name", "instance_id", "segments", "bytes", "cached_memory_bytes", "cached_disk_bytes",
 		"requests", "failed_requests", "fetched_bytes", "disk_read_bytes", "memory_read_bytes", "last_error")
 	for _, x := range c.src.RemoteReads(ctx) {
 		r.Add(x.Table, x.Instance, x.Segments, x.Bytes, x.InMemory, x.OnDisk, x.Requests, x.Failures, x.Fetched, x.FromDisk, x.FromMemory, optional(x.Error))
@@ -95,62 +94,62 @@ func systemRemoteReads(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batc
 	return r.Done(nil), nil
 }
 
-func systemConsumers(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func systemConsumers(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	list, err := c.src.Consumers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := vtable.NewRowset(d, "table_name", "partition", "instance_id", "segment_name", "state", "offset_text", "latest_offset",
+	r := newRowset(d, "table_name", "partition", "instance_id", "segment_name", "state", "offset_text", "latest_offset",
 		"lag_rows", "lag_ms", "rows", "error", "since", "last_response_at")
 	for _, x := range list {
-		r.Add(x.Table, vtable.NullIfNegative(int64(x.Partition)), x.Instance, optional(x.Segment), x.State, optional(x.Offset), optional(x.Latest),
-			vtable.NullIfNegative(x.LagRows), vtable.NullIfNegative(x.LagMillis), vtable.NullIfNegative(x.Rows), optional(x.Error), x.Since, x.LastResponse)
+		r.Add(x.Table, nullIfNegative(int64(x.Partition)), x.Instance, optional(x.Segment), x.State, optional(x.Offset), optional(x.Latest),
+			nullIfNegative(x.LagRows), nullIfNegative(x.LagMillis), nullIfNegative(x.Rows), optional(x.Error), x.Since, x.LastResponse)
 	}
 	return r.Done(nil), nil
 }
 
-func systemErrors(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func systemErrors(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	list, err := c.src.IngestionErrors(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := vtable.NewRowset(d, "table_name", "partition", "offset_text", "occurred_at", "reason", "record")
+	r := newRowset(d, "table_name", "partition", "offset_text", "occurred_at", "reason", "record")
 	for _, x := range list {
 		r.Add(x.Table, x.Partition, optional(x.Offset), x.At, x.Reason, x.Record)
 	}
 	return r.Done(nil), nil
 }
 
-func systemJSONPaths(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func systemJSONPaths(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	list, err := c.src.JSONPaths(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := vtable.NewRowset(d, "table_name", "column_name", "path", "type", "rows", "frequency", "first_seen", "base_table_name")
+	r := newRowset(d, "table_name", "column_name", "path", "type", "rows", "frequency", "first_seen", "base_table_name")
 	for _, p := range list {
 		r.Add(p.Table, p.Column, p.Path, p.Type, p.Rows, p.Frequency, p.FirstSeen, rawName(p.Table))
 	}
 	return r.Done(nil), nil
 }
 
-func systemMismatches(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func systemMismatches(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	list, err := c.src.IngestionMismatches(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := vtable.NewRowset(d, "table_name", "kind", "name", "rows_read", "since")
+	r := newRowset(d, "table_name", "kind", "name", "rows_read", "since")
 	for _, m := range list {
 		r.Add(m.Table, m.Kind, m.Name, m.Rows, m.Since)
 	}
 	return r.Done(nil), nil
 }
 
-func systemStreamReads(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func systemStreamReads(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	list, err := c.src.StreamReads(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := vtable.NewRowset(d, "stream", "instance_id", "billing", "consumer", "since", "pushed_shards", "polled_shards", "calls", "throttled",
+	r := newRowset(d, "stream", "instance_id", "billing", "consumer", "since", "pushed_shards", "polled_shards", "calls", "throttled",
 		"pushed_bytes", "polled_bytes", "shard_hours", "dollars", "note")
 	for _, x := range list {
 		r.Add(x.Stream, x.Instance, optional(x.Billing), optional(x.Consumer), x.Since, x.PushedShards, x.PolledShards, x.Calls, x.Throttled,
@@ -159,16 +158,16 @@ func systemStreamReads(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batc
 	return r.Done(nil), nil
 }
 
-func systemGaps(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "table_name", "partition", "from_offset", "to_offset", "rows_lost", "recorded_at", "reason")
+func systemGaps(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "table_name", "partition", "from_offset", "to_offset", "rows_lost", "recorded_at", "reason")
 	for _, g := range c.src.Gaps() {
-		r.Add(g.Table, g.Partition, g.From, g.To, vtable.NullIfNegative(g.Count), g.At, optional(g.Reason))
+		r.Add(g.Table, g.Partition, g.From, g.To, nullIfNegative(g.Count), g.At, optional(g.Reason))
 	}
 	return r.Done(nil), nil
 }
 
-func systemQueries(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "query_id", "pid", "user_name", "application_name", "client_addr", "query", "started_at", "running_ms", "broker")
+func systemQueries(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "query_id", "pid", "user_name", "application_name", "client_addr", "query", "started_at", "running_ms", "broker")
 	shown := c.queryTextFilter(ctx)
 	for _, q := range c.src.Queries() {
 		r.Add(q.ID, q.PID, q.User, optional(q.App), optional(q.Client), shown(q.User, q.Text), q.Started, (ctx.NowMicros-q.Started.UnixMicro())/1000, c.src.Broker())
@@ -176,8 +175,8 @@ func systemQueries(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, e
 	return r.Done(nil), nil
 }
 
-func systemRules(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "kind", "name", "rule", "slots", "queue")
+func systemRules(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "kind", "name", "rule", "slots", "queue")
 	if rules := c.src.Rules(); rules != nil {
 		for _, b := range rules.Blocks {
 			r.Add("block", b.Name, b.Written, nil, nil)
@@ -189,8 +188,8 @@ func systemRules(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error
 	return r.Done(nil), nil
 }
 
-func systemQueryStats(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "query", "calls", "errors", "rows", "values_read", "total_ms", "work_ms", "p50_ms", "p99_ms", "peak_bytes",
+func systemQueryStats(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "query", "calls", "errors", "rows", "values_read", "total_ms", "work_ms", "p50_ms", "p99_ms", "peak_bytes",
 		"first_at", "last_at", "broker")
 	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	for _, q := range c.src.QueryStats() {
@@ -199,8 +198,8 @@ func systemQueryStats(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, 
 	return r.Done(nil), nil
 }
 
-func systemSettings(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "name", "value", "default_value", "source", "unit", "type", "context", "description", "enum_values")
+func systemSettings(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "name", "value", "default_value", "source", "unit", "type", "context", "description", "enum_values")
 	for _, s := range sortedSettings(c) {
 		value, source := settingValue(ctx, s)
 		r.Add(s.Name, value, s.Default, source, optional(s.Unit), s.Type, s.Context, optional(s.Description), enumOf(s))

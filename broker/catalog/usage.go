@@ -5,17 +5,16 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-func systemUsage(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+func systemUsage(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	rows, err := c.src.Usage(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := vtable.NewRowset(d, "starts_at", "ends_at", "period", "table_name", "tenant", "queries", "query_cpu_seconds", "values_read",
+	r := newRowset(d, "starts_at", "ends_at", "period", "table_name", "tenant", "queries", "query_cpu_seconds", "values_read",
 		"ingested_rows", "ingested_bytes", "ingest_cpu_seconds", "stored_byte_hours", "disk_byte_hours",
 		"store_reads", "store_read_bytes", "store_writes", "store_written_bytes", "user_name", "roles", "result_bytes", "memory_byte_seconds")
 	for _, u := range rows {
@@ -35,8 +34,8 @@ func seesUsageOf(ctx *fn.Context, user string) bool {
 	return ctx.Session != nil && ctx.Session.CanViewUsageOf(user)
 }
 
-func systemQuotas(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "quota", "holder", "measure", "per_seconds", "allowed", "remaining", "rejected", "rule")
+func systemQuotas(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "quota", "holder", "measure", "per_seconds", "allowed", "remaining", "rejected", "rule")
 	for _, s := range c.src.QuotaStatuses() {
 		if q := s.Quota; seesUsageOf(ctx, "") || q.PerUser() && seesUsageOf(ctx, s.Holder) {
 			r.Add(q.Name, optional(s.Holder), s.Measure.String(), q.Allowances[s.Measure].Per.Seconds(), s.Allowed, s.Left, s.Rejected, q.Written)

@@ -3,7 +3,6 @@ package catalog
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -19,7 +18,7 @@ var roleColumns = map[string]string{
 }
 
 // withVisibleRoles removes the rows about roles that the session may not see.
-func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *vtable.Def, rows *column.Batch) *column.Batch {
+func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relationDef, rows *column.Batch) *column.Batch {
 	name, listsRoles := roleColumns[d.Name]
 	if !listsRoles || rows == nil {
 		return rows
@@ -89,7 +88,7 @@ var exposesRowValues = map[string]bool{"ingestion_errors": true, "ingestion_mism
 // user table require MONITOR or unrestricted read access to that table. Rows that expose the
 // table's values always require unrestricted read access. Rows that belong to no table require
 // MONITOR on the database.
-func (c *Catalog) visibleRows(privileges *access.EffectivePrivileges, d *vtable.Def, rows *column.Batch) *column.Batch {
+func (c *Catalog) visibleRows(privileges *access.EffectivePrivileges, d *relationDef, rows *column.Batch) *column.Batch {
 	col, ofTables := d.Index["table_name"]
 	if !ofTables {
 		return rows

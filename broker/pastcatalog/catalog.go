@@ -20,7 +20,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -29,7 +28,7 @@ import (
 // Source gives access to the current catalog and to the cluster state, which holds the history of
 // table, view and function definitions.
 type Source struct {
-	Catalog sysinfo.Source
+	Catalog catalog.Source
 	State   func() *clusterview.State
 }
 
@@ -141,7 +140,7 @@ func (v *version) readsSupersededView(id uint32, seen map[uint32]bool) bool {
 
 // catalog builds a catalog from the past definitions in v. Objects that have no recorded history
 // keep their current definitions, except for functions, which are left out.
-func (v *version) catalog(current sysinfo.Source) (*catalog.Catalog, error) {
+func (v *version) catalog(current catalog.Source) (*catalog.Catalog, error) {
 	if v.built != nil {
 		return v.built, nil
 	}
@@ -223,17 +222,17 @@ func (v *version) object(d *pb.Definition) (o *pb.SQLObject, err error) {
 
 // fixedSource replaces the tables and objects of a catalog source.
 type fixedSource struct {
-	sysinfo.Source
+	catalog.Source
 	tables  []*schema.Table
 	objects []*pb.SQLObject
 }
 
-// Tables implements sysinfo.Source.
+// Tables implements catalog.Source.
 func (s *fixedSource) Tables() ([]*schema.Table, uint64) { return s.tables, 1 }
 
-// Objects implements sysinfo.Source.
+// Objects implements catalog.Source.
 func (s *fixedSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) { return s.objects, nil }
 
-// Missing implements sysinfo.Source. It does not wait for a newer cluster state, because the past
+// Missing implements catalog.Source. It does not wait for a newer cluster state, because the past
 // catalog cannot change.
 func (*fixedSource) Missing(context.Context, string) error { return nil }

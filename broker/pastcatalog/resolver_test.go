@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -19,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-type noUsers struct{ sysinfo.Source }
+type noUsers struct{ catalog.Source }
 
 func (noUsers) Users() []*pb.User { return nil }
 

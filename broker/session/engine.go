@@ -19,14 +19,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/alluviumdb/alluvium/broker/auditlog"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/cursor"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/broker/pastcatalog"
-	"github.com/alluviumdb/alluvium/broker/sequence"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
@@ -113,7 +111,7 @@ type Engine struct {
 	metrics   *metrics
 	log       queryLog
 	nextID    atomic.Uint64
-	sequences sequence.Cache
+	sequences sequenceCache
 	notifier  notifier
 
 	mu       sync.Mutex // guards the fields below
@@ -165,7 +163,7 @@ func (e *Engine) Open(o Options) (*Session, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.pid = e.newPID()
-	s.audit = auditlog.NewLogger(e.cfg.Audit, s.env, o.Remote, s.pid)
+	s.audit = newAuditLogger(e.cfg.Audit, s.env, o.Remote, s.pid)
 	e.sessions[s.pid] = s
 	return s, nil
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/locks"
-	"github.com/alluviumdb/alluvium/broker/sequence"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -25,7 +24,7 @@ func (s *Session) assemble() {
 	s.authz = authz.NewChecker(authz.Login{
 		User: o.User, Database: o.Database, Principal: o.Principal, Author: o.Author, Reader: o.Reader, ReadsOnly: o.ReadsOnly,
 	}, s.settings, cfg.Catalog, s.txn.Catalog)
-	s.sequences = sequence.New(&s.eng.sequences, s.settings, s.txn, s.authz)
+	s.sequences = newSessionSequences(&s.eng.sequences, s.settings, s.txn, s.authz)
 	s.env = &stmt.Env{
 		Services: s.eng.services, Host: host{s}, Settings: s.settings, Txn: s.txn, Authz: s.authz,
 		LoginDialect: o.Dialect, LoginLimit: o.DefaultLimit,

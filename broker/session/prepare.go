@@ -12,10 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/broker/stmt/define"
 	"github.com/alluviumdb/alluvium/broker/stmt/dml"
-	"github.com/alluviumdb/alluvium/broker/stmt/explain"
 	"github.com/alluviumdb/alluvium/broker/stmt/grant"
 	"github.com/alluviumdb/alluvium/broker/stmt/history"
-	"github.com/alluviumdb/alluvium/broker/stmt/inspect"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -97,7 +95,7 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 	case *pg.Node_SelectStmt:
 		return p, s.planQuery(ctx, p, parsed)
 	case *pg.Node_ExplainStmt:
-		return p, explain.Prepare(ctx, s.env, p, n.ExplainStmt, s.resolveExecute)
+		return p, prepareExplain(ctx, s.env, p, n.ExplainStmt, s.resolveExecute)
 	case *pg.Node_InsertStmt:
 		return p, dml.PrepareInsert(ctx, s.env, p, n.InsertStmt)
 	case *pg.Node_DeleteStmt:
@@ -312,7 +310,7 @@ func (s *Session) prepareCommand(ctx context.Context, p *stmt.Prepared, c *sql.C
 		return s.prepareRepeat(ctx, p, c.From)
 	case c.Mask != nil:
 		grant.PrepareMask(p, c)
-	case !inspect.Prepare(p, c):
+	case !prepareShowTables(p, c):
 		history.Prepare(p, c)
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/auditlog"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -100,7 +99,7 @@ func (ra repeatAudit) prepare(ctx context.Context, then *Session) (*stmt.Prepare
 	if err != nil {
 		return nil, err
 	}
-	if len(stmts) != 1 || stmts[0].Node.GetSelectStmt() == nil || auditlog.KindOf(&stmts[0]) != audit.Query {
+	if len(stmts) != 1 || stmts[0].Node.GetSelectStmt() == nil || auditKind(&stmts[0]) != audit.Query {
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the statement of audit log entry %d is not a query", ra.Seq)
 	}
 	if err := then.set("transaction_read_only", "on"); err != nil {
@@ -162,7 +161,7 @@ type repeatedRows struct {
 	of     repeatAudit
 	ex     *stmt.Execution
 	answer *Result
-	digest auditlog.ResultHash
+	digest resultHash
 }
 
 var _ rel.Rows = (*repeatedRows)(nil)

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/broker/auditlog"
 	"github.com/alluviumdb/alluvium/broker/cursor"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/settings"
@@ -23,7 +22,7 @@ import (
 type Result struct {
 	exec    stmt.Execution
 	session *Session
-	auditor *auditlog.Auditor // writes the audit log entries; nil if the statement is not audited
+	auditor *statementAuditor // writes the audit log entries; nil if the statement is not audited
 	cursor  *cursor.Cursor    // the cursor that a FETCH reads
 	empty   bool
 	closed  bool

@@ -8,11 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/auditlog"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/cursor"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
-	"github.com/alluviumdb/alluvium/broker/sequence"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
@@ -61,8 +59,8 @@ type Session struct {
 	txn       *txn.Txn
 	authz     *authz.Checker
 	env       *stmt.Env
-	sequences *sequence.Sequences
-	audit     *auditlog.Logger
+	sequences *sessionSequences
+	audit     *auditLogger
 
 	block   blockState
 	stored  map[string]*stmt.Prepared

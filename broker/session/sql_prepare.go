@@ -83,7 +83,7 @@ func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.Ex
 	return values, nil
 }
 
-// resolveExecute implements explain.ExecuteResolver.
+// resolveExecute implements executeResolver.
 func (s *Session) resolveExecute(ctx context.Context, parsed *sql.Statement, e *pg.ExecuteStmt) (*stmt.Prepared, []column.Value, error) {
 	named, err := s.lookupExecuteTarget(e)
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/bench"
 	"github.com/alluviumdb/alluvium/bench/controlplane"
 	"github.com/alluviumdb/alluvium/bench/kernels"
-	"github.com/alluviumdb/alluvium/bench/loadgen"
 )
 
 // suiteFunc runs a benchmark that compares engines.
@@ -186,7 +185,7 @@ func benchLoad() *cobra.Command {
 	return &cobra.Command{
 		Use: "load", Short: "Run the workload described on standard input", Hidden: true, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return loadgen.Serve(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout())
+			return bench.ServeLoadJob(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout())
 		},
 	}
 }

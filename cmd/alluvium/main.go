@@ -17,11 +17,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/admincmd"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
-	"github.com/alluviumdb/alluvium/cmd/alluvium/democmd"
-	"github.com/alluviumdb/alluvium/cmd/alluvium/kubecmd"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/loadcmd"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/pinotcmd"
-	"github.com/alluviumdb/alluvium/cmd/alluvium/privacycmd"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/sqlcmd"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/settings"
@@ -72,7 +69,7 @@ func newRoot() *cobra.Command {
 	root.AddCommand(admincmd.Commands(loadcmd.NewTableSuggest())...)
 	root.AddCommand(
 		sqlcmd.NewSQL(), loadcmd.NewIngest(), loadcmd.NewSegment(), pinotcmd.NewImport(), pinotcmd.NewCompare(),
-		privacycmd.NewPrivacy(), kubecmd.NewPreStop(), kubecmd.NewRollout(), democmd.NewDemo(prepareDemoNode),
+		admincmd.NewPrivacy(), admincmd.NewPreStop(), admincmd.NewRollout(), newDemo(prepareDemoNode),
 	)
 	root.SetVersionTemplate("alluvium {{.Version}}\n")
 	applyConventions(root)

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/admincmd"
-	"github.com/alluviumdb/alluvium/cmd/alluvium/democmd"
 	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/obs"
@@ -160,7 +159,7 @@ func newStandalone() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "standalone", Short: "Run a controller, broker, server and minion in one process", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.run(cmd, democmd.StartStandalone(cmd.OutOrStdout(), live))
+			return f.run(cmd, startStandalone(cmd.OutOrStdout(), live))
 		},
 	}
 	f.standalone(cmd)

@@ -12,8 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
-	"github.com/alluviumdb/alluvium/controller/state/segindex"
 )
 
 // Limits configures and throttles segment moves.
@@ -89,7 +87,7 @@ func (bal *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now t
 	out = append(out, bal.repair(st, c, now, segmentsPerPass)...)
 	out = append(out, bal.autoRebalance(st, c, now)...)
 	for in := range st.Instances() {
-		if in.Removed && st.Held(0, in.Id) == (segindex.Held{}) && h.Alive != nil && !h.Alive(in.Id) {
+		if in.Removed && st.Held(0, in.Id) == (state.Held{}) && h.Alive != nil && !h.Alive(in.Id) {
 			out = append(out, &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: in.Id}}})
 		}
 	}
@@ -124,7 +122,7 @@ func (bal *Balancer) prune(st *state.State) {
 		}
 	}
 	for id := range bal.movers {
-		if !jobstate.JobOpen(st.Job(id)) {
+		if !state.JobOpen(st.Job(id)) {
 			delete(bal.movers, id)
 		}
 	}
@@ -224,7 +222,7 @@ func (bal *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, b
 		}
 		lost := bare[tab.Id] || w.short
 		for _, id := range gone {
-			lost = lost || st.Held(tab.Id, id) != (segindex.Held{})
+			lost = lost || st.Held(tab.Id, id) != (state.Held{})
 		}
 		if lost && (w.health != health || now.Sub(w.tried) >= retryInterval) {
 			urgent = append(urgent, tab)
@@ -280,7 +278,7 @@ func (bal *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.
 	}
 	busy, open := map[uint32]bool{}, 0
 	for j := range st.Jobs() {
-		if jobstate.JobOpen(j) && j.Kind == KindRebalance {
+		if state.JobOpen(j) && j.Kind == KindRebalance {
 			busy[j.TableId] = true
 			if j.Owner == "" {
 				open++

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/segindex"
 	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
@@ -207,7 +206,7 @@ func (bal *Balancer) replan(st *state.State, c *assign.Cluster, now time.Time, j
 		return m.end(job, pb.JobStatus_JOB_FAILED, "the cluster is changing faster than segments can be moved")
 	case len(m.failed) > 0:
 		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("timed out waiting for new replicas of %s: %s", plural.Count(len(m.failed), "segment"), first(m.failed)))
-	case job.Kind == KindDrain && st.Held(0, job.Subject) != (segindex.Held{}):
+	case job.Kind == KindDrain && st.Held(0, job.Subject) != (state.Held{}):
 		held := st.Held(0, job.Subject)
 		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s cannot be moved: add a server with the same tags and enough free disk space",
 			plural.Count(held.Consuming+held.Sealed, "segment")))
@@ -267,7 +266,7 @@ func (bal *Balancer) assumeOtherMoves(st *state.State, c *assign.Cluster, table 
 func (bal *Balancer) planDrain(st *state.State, c *assign.Cluster, now time.Time, instance string) *assign.Plan {
 	all := &assign.Plan{Before: map[string]int{}, After: map[string]int{}}
 	for tab := range st.Tables() {
-		if st.Held(tab.Id, instance) == (segindex.Held{}) {
+		if st.Held(tab.Id, instance) == (state.Held{}) {
 			continue
 		}
 		if w := bal.tableStateOf(tab); w != nil {

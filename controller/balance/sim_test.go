@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -230,10 +229,10 @@ func (s *sim) event() {
 		s.logf("rebalance of %s: %s", tab.Name, s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}}).Error)
 	case 7:
 		for j := range s.st.Jobs() {
-			if jobstate.JobOpen(j) {
+			if state.JobOpen(j) {
 				to := []pb.JobStatus{pb.JobStatus_JOB_PAUSED, pb.JobStatus_JOB_RUNNING, pb.JobStatus_JOB_CANCELLED}[s.rnd.IntN(3)]
 				s.apply(&pb.Command{Body: &pb.Command_SetJobStatus{SetJobStatus: &pb.SetJobStatus{Id: j.Id, Status: to}}})
-				s.logf("%s is %s", j.Id, jobstate.JobStatusName(to))
+				s.logf("%s is %s", j.Id, state.JobStatusName(to))
 				return
 			}
 		}
@@ -326,7 +325,7 @@ func (s *sim) step() {
 		if next != nil {
 			s.apply(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: next}})
 			if next.Status > pb.JobStatus_JOB_RUNNING {
-				s.logf("%s: %s %s", job.Id, jobstate.JobStatusName(next.Status), next.Error)
+				s.logf("%s: %s %s", job.Id, state.JobStatusName(next.Status), next.Error)
 			}
 		}
 	}
@@ -498,7 +497,7 @@ func (s *sim) converge() {
 	}
 	s.quiesce(400)
 	for j := range s.st.Jobs() {
-		if jobstate.JobOpen(j) {
+		if state.JobOpen(j) {
 			s.fail("%s has not ended", j.Id)
 		}
 	}

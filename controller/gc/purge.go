@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -77,7 +76,7 @@ func (c *Collector) Erase(ctx context.Context, r *pb.ApplyDDLRequest, asked *pb.
 // needs.
 func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range c.Cluster.State().Jobs() {
-		if jobstate.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
+		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
 			if err := c.Jobs.SetStatusAll(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
 				return nil, err
 			}
@@ -109,7 +108,7 @@ func (c *Collector) HoldersOf(ctx context.Context, st *state.State, tab *pb.Tabl
 // snapshots, so the files of replaced segments then need to be retained only for running queries.
 func isPurging(st *state.State, table uint32) bool {
 	for job := range st.Jobs() {
-		if job.Kind == KindPurge && job.TableId == table && jobstate.JobOpen(job) {
+		if job.Kind == KindPurge && job.TableId == table && state.JobOpen(job) {
 			return true
 		}
 	}
@@ -132,10 +131,10 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		if err != nil {
 			return nil, err
 		}
-		if jobstate.JobOpen(part) {
+		if state.JobOpen(part) {
 			open = fmt.Sprintf("%d of %d subtasks are complete", part.Done, part.Total)
 		} else if part.Status != pb.JobStatus_JOB_DONE {
-			failed = fmt.Sprintf("%s %s: %s", part.Id, strings.ToLower(jobstate.JobStatusName(part.Status)), part.Error)
+			failed = fmt.Sprintf("%s %s: %s", part.Id, strings.ToLower(state.JobStatusName(part.Status)), part.Error)
 		}
 		for i := range subtasks {
 			var found struct {

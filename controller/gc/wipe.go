@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
 // After a purge, copies of the rows can remain in files that tables share: the servers' write
@@ -108,7 +107,7 @@ func hasPendingOwnerlessFiles(st *state.State) bool {
 // have been deleted.
 func IsErasing(st *state.State) bool {
 	for job := range st.Jobs() {
-		if (job.Kind == clusterstate.JobPurge || job.Kind == clusterstate.JobWipe) && jobstate.JobOpen(job) {
+		if (job.Kind == clusterstate.JobPurge || job.Kind == clusterstate.JobWipe) && state.JobOpen(job) {
 			return true
 		}
 	}

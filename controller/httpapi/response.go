@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 // WriteJSON sends v as an uncacheable JSON response.
@@ -60,7 +60,7 @@ type TableList struct {
 // JobInfoOf converts a job to its API representation. It does not redact the job's parameters.
 func JobInfoOf(j *pb.Job) rest.JobInfo {
 	return rest.JobInfo{
-		ID: j.Id, Kind: j.Kind, Subject: j.Subject, Status: jobstate.JobStatusName(j.Status), Owner: j.Owner, Done: j.Done, Total: j.Total,
+		ID: j.Id, Kind: j.Kind, Subject: j.Subject, Status: state.JobStatusName(j.Status), Owner: j.Owner, Done: j.Done, Total: j.Total,
 		Error: j.Error, Created: j.CreatedMicros / 1000, Changed: j.ChangedMicros / 1000, Finished: j.FinishedMicros / 1000,
 		Parent: j.Parent, Parameters: j.Parameters, Progress: j.Progress,
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
 // Runner starts, steps and cancels jobs.
@@ -85,7 +84,7 @@ func (r *Runner) Step(ctx context.Context, st *state.State, job *pb.Job, step St
 		return nil // the job was paused or cancelled during the step
 	}
 	if err == nil && next.Status != pb.JobStatus_JOB_STATUS_UNSPECIFIED && next.Status != pb.JobStatus_JOB_RUNNING {
-		r.Log.Info("job ended", "job", job.Id, "subject", job.Subject, "status", jobstate.JobStatusName(next.Status), "err", next.Error)
+		r.Log.Info("job ended", "job", job.Id, "subject", job.Subject, "status", state.JobStatusName(next.Status), "err", next.Error)
 	}
 	return err
 }
@@ -129,7 +128,7 @@ func (r *Runner) Register(kind string, step StepFunc) { r.steps.put(kind, step) 
 // SetStatusAll pauses, resumes or cancels each of the given jobs that has not ended.
 func (r *Runner) SetStatusAll(ctx context.Context, jobs []*pb.Job, to pb.JobStatus, reason string) error {
 	for _, job := range jobs {
-		if !jobstate.JobOpen(job) || job.Status == to {
+		if !state.JobOpen(job) || job.Status == to {
 			continue
 		}
 		if _, err := r.SetStatus(ctx, job.Id, to, reason); err != nil && !errors.Is(err, api.ErrConflict) { // a conflict means that the job has just ended

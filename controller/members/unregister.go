@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/proposer"
-	"github.com/alluviumdb/alluvium/controller/state/segindex"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 // RemoveUnresponsive unregisters instances that hold no segments and have sent no heartbeat for
@@ -21,7 +21,7 @@ func (t *Tracker) RemoveUnresponsive(ctx context.Context) error {
 	st := t.Cluster.State()
 	for in := range st.Instances() {
 		tuned := in.TagsSet && len(in.Tags) > 0 || in.PoolSet
-		if in.Role == pb.Role_ROLE_CONTROLLER || tuned || st.Held(0, in.Id) != (segindex.Held{}) ||
+		if in.Role == pb.Role_ROLE_CONTROLLER || tuned || st.Held(0, in.Id) != (state.Held{}) ||
 			t.Leases.SinceHeartbeat(in.Id) <= max(t.ForgetAfter, t.Lease) {
 			continue
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/balance"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
 // TenantParams holds the parameters of a tenant rebalance job.
@@ -33,7 +32,7 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 	for j := range st.Jobs() {
 		if j.Parent == job.Number {
 			parts[j.TableId] = j
-			if jobstate.JobOpen(j) {
+			if state.JobOpen(j) {
 				open++
 			}
 		}
@@ -52,7 +51,7 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 			// Count the table toward the concurrency limit even if its rebalance could not start
 			// because another job holds the table's lock. A later step retries it.
 			open++
-		case tab == nil || part != nil && !jobstate.JobOpen(part):
+		case tab == nil || part != nil && !state.JobOpen(part):
 			next.Done++
 			if part.GetStatus() == pb.JobStatus_JOB_FAILED || part.GetStatus() == pb.JobStatus_JOB_CANCELLED {
 				failed = append(failed, part.Subject+": "+part.Error)
@@ -72,7 +71,7 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 // StartRebalance starts a rebalance job, cancelling an automatic one for the same table.
 func (mgr *Manager) StartRebalance(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range mgr.Cluster.State().Jobs() {
-		if other.Kind == job.Kind && other.TableId == job.TableId && other.Owner == "" && other.Parent == 0 && jobstate.JobOpen(other) {
+		if other.Kind == job.Kind && other.TableId == job.TableId && other.Owner == "" && other.Parent == 0 && state.JobOpen(other) {
 			if _, err := mgr.Jobs.SetStatus(ctx, other.Id, pb.JobStatus_JOB_CANCELLED, "superseded by another rebalance"); err != nil && !errors.Is(err, api.ErrConflict) {
 				return nil, err
 			}

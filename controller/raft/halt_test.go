@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -103,7 +102,7 @@ func testHaltedVoterStepsAside(t *testing.T) {
 	}
 	lead(t, other)
 	set(t, other, "x")
-	if err := leader.Watch(t.Context(), 0, watchfilter.Interest{}, func(*pb.WatchEvent) error { return nil }); err == nil {
+	if err := leader.Watch(t.Context(), 0, state.Interest{}, func(*pb.WatchEvent) error { return nil }); err == nil {
 		t.Error("Watch succeeded on a halted voter")
 	}
 }

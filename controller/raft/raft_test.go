@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -130,7 +130,7 @@ func testApplyErrors(t *testing.T) {
 	if _, err := n.Apply(t.Context(), nil); !errors.Is(err, ErrClosed) {
 		t.Errorf("after Close: %v", err)
 	}
-	if err := n.Watch(t.Context(), 0, watchfilter.Interest{}, func(*pb.WatchEvent) error { return nil }); err == nil {
+	if err := n.Watch(t.Context(), 0, state.Interest{}, func(*pb.WatchEvent) error { return nil }); err == nil {
 		t.Error("Watch succeeded on a closed node")
 	}
 	if err := n.WaitIndex(t.Context(), 99); !errors.Is(err, ErrClosed) {
@@ -200,11 +200,11 @@ func testWatchTooOld(t *testing.T) {
 	n.fsm.ring.reset(n.State().Index)
 	stop := errors.New("stop")
 	var got *pb.WatchEvent
-	err := n.Watch(t.Context(), first, watchfilter.Interest{}, func(ev *pb.WatchEvent) error { got = ev; return stop })
+	err := n.Watch(t.Context(), first, state.Interest{}, func(ev *pb.WatchEvent) error { got = ev; return stop })
 	if !errors.Is(err, stop) || !got.Snapshot || !got.SnapshotEnd || len(got.Changes) != 2 || got.Index != n.State().Index {
 		t.Errorf("watch: %v, %v", got, err)
 	}
-	err = n.Watch(t.Context(), n.State().Index, watchfilter.Interest{}, func(ev *pb.WatchEvent) error { got = ev; return stop })
+	err = n.Watch(t.Context(), n.State().Index, state.Interest{}, func(ev *pb.WatchEvent) error { got = ev; return stop })
 	if !errors.Is(err, stop) || got.Snapshot || len(got.Changes) != 0 {
 		t.Errorf("watch from the current index: %v, %v", got, err)
 	}
@@ -224,7 +224,7 @@ func testBrokerGetsTableWithIndex(t *testing.T) {
 	apply(t, n, &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: []byte("a")},
 		Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte("a"), ConfigJson: []byte("{}")}}}})
 	apply(t, n, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "k", Value: "v"}}})
-	of := watchfilter.Interest{Broker: watchfilter.NewBrokerFilter(&pb.Instance{Id: "b", Role: pb.Role_ROLE_BROKER}, nil)}
+	of := state.Interest{Broker: state.NewBrokerFilter(&pb.Instance{Id: "b", Role: pb.Role_ROLE_BROKER}, nil)}
 	stop := errors.New("stop")
 	err := n.Watch(t.Context(), first, of, func(ev *pb.WatchEvent) error {
 		for _, c := range ev.Changes {
@@ -252,7 +252,7 @@ func testWatchFollows(t *testing.T) {
 	done := errors.New("done")
 	go func() {
 		next := 0
-		seen <- n.Watch(ctx, 0, watchfilter.Interest{}, func(ev *pb.WatchEvent) error {
+		seen <- n.Watch(ctx, 0, state.Interest{}, func(ev *pb.WatchEvent) error {
 			for _, c := range ev.Changes {
 				want := fmt.Sprintf("s%06d", next)
 				if c.GetSchema().GetName() != want {

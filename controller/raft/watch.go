@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
@@ -31,7 +30,7 @@ const (
 // watcher is the state of one call to Watch.
 type watcher struct {
 	n    *Node
-	of   watchfilter.Interest
+	of   state.Interest
 	send func(*pb.WatchEvent) error
 	at   uint64    // last processed index
 	sent uint64    // last index sent
@@ -41,7 +40,7 @@ type watcher struct {
 // Watch calls send with the changes after index from that match the given interest, until ctx ends
 // or send fails. It starts with a snapshot if from is 0 or too old. An event may combine several
 // commands. Its messages are shared and must not be modified.
-func (n *Node) Watch(ctx context.Context, from uint64, of watchfilter.Interest, send func(*pb.WatchEvent) error) error {
+func (n *Node) Watch(ctx context.Context, from uint64, of state.Interest, send func(*pb.WatchEvent) error) error {
 	at, err := n.watchFrom(ctx, from)
 	if err != nil {
 		return err
@@ -189,7 +188,7 @@ func (n *Node) watchFrom(ctx context.Context, from uint64) (uint64, error) {
 	return from, nil
 }
 
-func sendSnapshot(st *state.State, of watchfilter.Interest, send func(*pb.WatchEvent) error) error {
+func sendSnapshot(st *state.State, of state.Interest, send func(*pb.WatchEvent) error) error {
 	ev := &pb.WatchEvent{Index: st.Index, Snapshot: true, ClusterId: st.ClusterID}
 	var err error
 	of.Entities(st, func(c *pb.Change) bool {

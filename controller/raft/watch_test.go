@@ -7,7 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -20,7 +20,7 @@ func TestFirstWatchEventHasDeadline(t *testing.T) {
 		set(t, n, "a")
 		for _, from := range []uint64{0, n.State().Index} {
 			var got *pb.WatchEvent
-			err := n.Watch(t.Context(), from, watchfilter.Interest{}, func(ev *pb.WatchEvent) error { got = ev; return errors.New("stop") })
+			err := n.Watch(t.Context(), from, state.Interest{}, func(ev *pb.WatchEvent) error { got = ev; return errors.New("stop") })
 			if got.GetWithinMillis() == 0 {
 				t.Errorf("from index %d: got %v, %v", from, got, err)
 			}

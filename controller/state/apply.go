@@ -8,8 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/logentry"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // Result is the outcome of applying a command.
@@ -291,8 +289,8 @@ func (t *tx) joinParts(c *pb.JoinParts) (proto.Message, error) {
 
 // entry describes the current log entry to the state's subcomponents, such as jobs and locks, so
 // that they can apply the command and emit changes.
-func (t *tx) entry() logentry.Entry {
-	return logentry.Entry{Index: t.Index, Command: t.cmd, Emit: t.changed}
+func (t *tx) entry() logEntry {
+	return logEntry{Index: t.Index, Command: t.cmd, Emit: t.changed}
 }
 
 func (t *tx) changed(c *pb.Change) { t.segmentChanged(c, nil) }
@@ -302,7 +300,7 @@ func (t *tx) segmentChanged(c *pb.Change, before *pb.Segment) {
 }
 
 func (t *tx) setTable(v *pb.Table) {
-	t.tables.Set(sortedmap.Key32(v.Id), v)
+	t.tables.Set(key32(v.Id), v)
 	t.changed(&pb.Change{Entity: &pb.Change_Table{Table: v}})
 }
 

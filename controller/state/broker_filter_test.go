@@ -12,8 +12,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/entity"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -101,7 +99,7 @@ func TestBrokersKnowTheirTables(t *testing.T) {
 		m := newMachine(t)
 		self := &pb.Instance{Id: "b", Role: pb.Role_ROLE_BROKER, Tags: []string{"x"}}
 		v := &brokerView{own: map[uint32]map[string]string{}, others: map[uint32]string{}}
-		of := watchfilter.Interest{Broker: watchfilter.NewBrokerFilter(self, nil)}
+		of := Interest{Broker: NewBrokerFilter(self, nil)}
 		of.Entities(m.st, v.take)
 		for range 150 {
 			cmd := randomTenancy(rng, m.st)
@@ -110,9 +108,9 @@ func TestBrokersKnowTheirTables(t *testing.T) {
 			}
 			switch rng.IntN(20) {
 			case 0: // resume the watch
-				of.Broker = watchfilter.NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
+				of.Broker = NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
 			case 1: // restart the watch from a snapshot, listing the known tables
-				of.Broker = watchfilter.NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
+				of.Broker = NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
 				v.own, v.others = map[uint32]map[string]string{}, map[uint32]string{}
 				of.Entities(m.st, v.take)
 			}
@@ -142,9 +140,9 @@ func checkTenancy(t *testing.T, st *State, self *pb.Instance, v *brokerView) {
 			want.others[tab.Id] = clusterstate.BrokerTenant(tab)
 			continue
 		}
-		want.take(entity.Table(tab))
-		entity.Each(st.TablePartitions(tab.Id), want.take, entity.Partition)
-		entity.Each(st.TableSegments(tab.Id), want.take, entity.Segment)
+		want.take(tableChange(tab))
+		yieldChanges(st.TablePartitions(tab.Id), want.take, partitionChange)
+		yieldChanges(st.TableSegments(tab.Id), want.take, segmentChange)
 	}
 	if !maps.Equal(v.others, want.others) {
 		t.Errorf("table stubs %v, want %v", v.others, want.others)
@@ -161,8 +159,8 @@ func TestTablesLinger(t *testing.T) {
 	m.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: []byte("a")},
 		Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte("a"), ConfigJson: tenantTable("t", "x")}}}})
 	id := m.st.TableByName("t").Id
-	f := watchfilter.NewBrokerFilter(&pb.Instance{Id: "b", Tags: []string{"x"}}, nil)
-	of := watchfilter.Interest{Broker: f}
+	f := NewBrokerFilter(&pb.Instance{Id: "b", Tags: []string{"x"}}, nil)
+	of := Interest{Broker: f}
 	of.Entities(m.st, func(*pb.Change) bool { return true })
 	res := m.must(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: id, ExpectedVersion: m.st.Table(id).Version, ConfigJson: tenantTable("t", "y")}}})
 	for i, c := range res.Changes {
@@ -177,7 +175,7 @@ func TestTablesLinger(t *testing.T) {
 			return true
 		})
 	}
-	passes := func() bool { return len(of.Filter(m.st, entity.Segment(&pb.Segment{TableId: id}), nil)) > 0 }
+	passes := func() bool { return len(of.Filter(m.st, segmentChange(&pb.Segment{TableId: id}), nil)) > 0 }
 	settle()
 	now = now.Add(59 * time.Second)
 	if settle(); hidden != 0 || !passes() {

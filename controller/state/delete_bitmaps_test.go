@@ -9,8 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/entity"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
 func rowsOf(rows ...uint32) []byte {
@@ -59,8 +57,8 @@ func TestDeletedRows(t *testing.T) {
 	if got := m.deadIn("one"); got != "[1 2][3]" {
 		t.Errorf("dead are %s", got)
 	}
-	broker := watchfilter.Interest{Broker: watchfilter.NewBrokerFilter(&pb.Instance{}, []uint32{tab})}
-	told := broker.Filter(m.st, entity.Segment(m.st.Segment("one")), nil)[0].GetSegment()
+	broker := Interest{Broker: NewBrokerFilter(&pb.Instance{}, []uint32{tab})}
+	told := broker.Filter(m.st, segmentChange(m.st.Segment("one")), nil)[0].GetSegment()
 	if clusterstate.DeletedRowCount(told) != 3 || clusterstate.DeleteIndex(told) != clusterstate.DeleteIndex(m.st.Segment("one")) || told.DeleteBitmaps[0].Rows != nil {
 		t.Errorf("brokers receive %v", told.DeleteBitmaps)
 	}

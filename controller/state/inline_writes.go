@@ -6,7 +6,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/entity"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -69,7 +68,7 @@ func (t *tx) dropInlineData(p *pb.Partition) {
 			}
 		}
 		t.blocks.Set(blockKey(b.TableId, b.FirstSeq), b)
-		t.changed(entity.Block(b))
+		t.changed(blockChange(b))
 	}
 	p.InlineFrom = max(p.InlineFrom, below)
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
 // writable returns a test state machine with a table that accepts SQL writes and has replicas on
@@ -98,7 +97,7 @@ func TestReadSetConflicts(t *testing.T) {
 // Its earlier reports of persisted blocks no longer count, because it has deleted those blocks.
 func TestWritePartitionComesBack(t *testing.T) {
 	m, tab := writable(t)
-	a, known := watchfilter.Interest{Server: "a"}, map[string]bool{}
+	a, known := Interest{Server: "a"}, map[string]bool{}
 	follow := func(cmd *pb.Command) {
 		t.Helper()
 		res := m.must(cmd)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
 // jobs applies job commands and checks their status codes.
@@ -69,10 +68,10 @@ func TestJobHistoryIsBounded(t *testing.T) {
 	rare := js.begin("rare", 0, 0)
 	js.steer(rare, pb.JobStatus_JOB_CANCELLED, 0)
 	open := js.begin("often", 0, 0)
-	for range jobstate.MaxFinishedJobsPerKind + 5 {
+	for range maxFinishedJobsPerKind + 5 {
 		js.steer(js.begin("often", 0, 0), pb.JobStatus_JOB_CANCELLED, 0)
 	}
-	if n := len(slices.Collect(js.st.Jobs())); n != jobstate.MaxFinishedJobsPerKind+2 {
+	if n := len(slices.Collect(js.st.Jobs())); n != maxFinishedJobsPerKind+2 {
 		t.Errorf("%d jobs are kept", n)
 	}
 	if js.st.Job(rare) == nil || js.st.Job(open) == nil {

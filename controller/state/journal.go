@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // Replay applies a journal (an archived range of Raft log entries) that starts at or before
@@ -62,7 +61,7 @@ func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 func (s *State) ForNewCluster(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
 	t.prepareSuccessor(clusterID)
-	t.instances = sortedmap.Map[*pb.Instance]{}
+	t.instances = sortedMap[*pb.Instance]{}
 	// Clear the setting that lets servers of an earlier cluster join with their existing data.
 	t.settings.Delete(clusterstate.SettingRecoveredFrom)
 	for seg := range s.Segments() {

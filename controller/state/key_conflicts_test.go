@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/concurrency"
 )
 
 func keysOf(written uint64, hashes ...uint64) *pb.KeyWrites {
@@ -66,11 +65,11 @@ func TestKeys(t *testing.T) {
 		t.Fatalf("a snapshot keeps %d entries, %v", countRecords(back.keys.Snapshot), err)
 	}
 
-	many := make([]uint64, concurrency.MaxRecentKeys)
+	many := make([]uint64, maxRecentKeys)
 	for i := range many {
 		many[i] = uint64(100 + i)
 	}
-	write(concurrency.MaxRecentKeys, keysOf(9, many...), nil)
+	write(maxRecentKeys, keysOf(9, many...), nil)
 	write(1, keysOf(4, 1), api.ErrConflict) // a conflict is assumed: the key hashes since that snapshot were evicted
 	tx.keys.DropTable(7)
 	if countRecords(tx.keys.Snapshot) != 0 {

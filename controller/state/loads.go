@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -319,7 +318,7 @@ func (t *tx) abortFileLoads(tableID uint32, reason string) error {
 func (t *tx) markLoadsCleaned(c *pb.MarkLoadsCleaned) (proto.Message, error) {
 	for _, id := range c.Loads {
 		if l := t.Load(id); l != nil && l.Status != pb.LoadStatus_LOAD_OPEN && !l.Cleaned {
-			if l.Mode == pb.LoadMode_LOAD_SWAP && !jobstate.JobOpen(t.JobByNumber(l.Job)) {
+			if l.Mode == pb.LoadMode_LOAD_SWAP && !JobOpen(t.JobByNumber(l.Job)) {
 				// The load represents a subtask attempt of a finished job. The job records the
 				// outcome, so the load is no longer needed.
 				t.work.DropLoad(l)

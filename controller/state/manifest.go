@@ -13,8 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/entity"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -144,7 +142,7 @@ func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, erro
 		return nil, err
 	}
 	m.LoadedFiles = s.sourceFiles(m.Segments)
-	for g := range sortedmap.Values(s.gaps, sortedmap.Key32(tab.Id)) {
+	for g := range valuesWithPrefix(s.gaps, key32(tab.Id)) {
 		if !afterManifest(m, g) {
 			m.Gaps = append(m.Gaps, g)
 		}
@@ -315,7 +313,7 @@ func (t *tx) adoptSegments(tab *pb.Table, m *pb.Manifest, first int, load uint64
 		g = clone(g)
 		g.TableId = tab.Id
 		t.gaps.Set(gapKey(g), g)
-		t.changed(entity.Gap(g))
+		t.changed(gapChange(g))
 	}
 	for i, seg := range m.Segments {
 		if err := t.adoptSegment(tab, clone(seg), first+i, load); err != nil {

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/entity"
 )
 
 // TestMemoryOfSegments limits the memory that the state uses per serialized segment, for a table
@@ -25,7 +24,7 @@ func TestMemoryOfSegments(t *testing.T) {
 			seg := &pb.Segment{Name: name, TableId: uint32(i/1000) + 1, Sequence: uint64(i), Status: pb.SegmentStatus_SEGMENT_DURABLE, Replicas: replicas, Serving: replicas,
 				Rows: 1_000_000, Records: 1_000_000, Crc: uint32(i) * 7919, Bytes: 1e8, CreatedMicros: 1.7e15, EndedMicros: 1.7e15, CommittedMicros: 1.7e15, RowSum: 1 << 60,
 				Uri: "s3://bucket/cluster/segments/" + name[:10] + "/" + name + "-01234567.seg", HasTime: true, MinTime: 1.7e12, MaxTime: 1.7e12, ColumnStats: make([]byte, 500)}
-			if !yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: entity.Segment(seg)}}) {
+			if !yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: segmentChange(seg)}}) {
 				return
 			}
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/sqlcatalog"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
@@ -37,7 +36,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	if same := t.objects.Named(next.Kind, next.Name); same != nil && same.Id != next.Id {
 		return nil, apierr.Conflict("%s %q already exists", next.Kind, same.Name)
 	}
-	if slices.Contains(sqlcatalog.RelationKinds, next.Kind) {
+	if slices.Contains(relationKinds, next.Kind) {
 		if err := t.objects.CheckRelationName(next.Name, next.Id); err != nil {
 			return nil, err
 		}

@@ -7,11 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
-	"github.com/alluviumdb/alluvium/controller/state/entity"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
-	"github.com/alluviumdb/alluvium/controller/state/sqlcatalog"
 )
 
 // ServerEntities yields the parts of the state that every server watches: everything except write
@@ -23,16 +19,16 @@ func (s *State) ServerEntities(yield func(*pb.Change) bool) bool {
 
 // BrokerEntities is like ServerEntities, but yields the entities that every broker watches.
 func (s *State) BrokerEntities(yield func(*pb.Change) bool) bool {
-	return s.clusterEntities(yield) && entity.Each(s.Jobs(), yield, jobstate.JobChange) &&
-		entity.Each(s.Objects(), yield, sqlcatalog.ObjectChange) && s.commits.Entities(yield)
+	return s.clusterEntities(yield) && yieldChanges(s.Jobs(), yield, jobChange) &&
+		yieldChanges(s.Objects(), yield, objectChange) && s.commits.Entities(yield)
 }
 
 // TableMetadata is like ServerEntities, but yields one table's versions, partitions, gaps and
 // history.
 func (s *State) TableMetadata(tableID uint32, yield func(*pb.Change) bool) bool {
-	key := sortedmap.Key32(tableID)
-	return entity.Each(s.TableVersions(tableID), yield, versionChange) && entity.Each(s.TablePartitions(tableID), yield, entity.Partition) &&
-		entity.Each(sortedmap.Values(s.gaps, key), yield, entity.Gap) && entity.Each(sortedmap.Values(s.histories, key), yield, entity.History)
+	key := key32(tableID)
+	return yieldChanges(s.TableVersions(tableID), yield, versionChange) && yieldChanges(s.TablePartitions(tableID), yield, partitionChange) &&
+		yieldChanges(valuesWithPrefix(s.gaps, key), yield, gapChange) && yieldChanges(valuesWithPrefix(s.histories, key), yield, historyChange)
 }
 
 // clusterEntities yields settings, users and instances.
@@ -42,24 +38,24 @@ func (s *State) clusterEntities(yield func(*pb.Change) bool) bool {
 			return false
 		}
 	}
-	return entity.Each(s.Users(), yield, entity.User) && entity.Each(s.Instances(), yield, entity.Instance)
+	return yieldChanges(s.Users(), yield, userChange) && yieldChanges(s.Instances(), yield, instanceChange)
 }
 
 // storedEntities yields tableEntities, blocks and segments.
 func (s *State) storedEntities(yield func(*pb.Change) bool) bool {
-	return s.tableEntities(yield) && entity.Each(s.Blocks(), yield, entity.Block) && entity.Each(s.Segments(), yield, entity.Segment)
+	return s.tableEntities(yield) && yieldChanges(s.Blocks(), yield, blockChange) && yieldChanges(s.Segments(), yield, segmentChange)
 }
 
 // tableEntities yields schemas, table metadata, jobs, SQL objects and commits.
 func (s *State) tableEntities(yield func(*pb.Change) bool) bool {
-	return entity.Each(s.Schemas(), yield, func(v *pb.Schema) *pb.Change { return &pb.Change{Entity: &pb.Change_Schema{Schema: v}} }) &&
-		entity.Each(s.Tables(), yield, entity.Table) &&
-		entity.Each(sortedmap.Values(s.versions, ""), yield, versionChange) &&
-		entity.Each(sortedmap.Values(s.partitions, ""), yield, entity.Partition) &&
-		entity.Each(sortedmap.Values(s.histories, ""), yield, entity.History) &&
-		entity.Each(s.Gaps(), yield, entity.Gap) &&
-		entity.Each(s.Jobs(), yield, jobstate.JobChange) &&
-		entity.Each(s.Objects(), yield, sqlcatalog.ObjectChange) &&
+	return yieldChanges(s.Schemas(), yield, func(v *pb.Schema) *pb.Change { return &pb.Change{Entity: &pb.Change_Schema{Schema: v}} }) &&
+		yieldChanges(s.Tables(), yield, tableChange) &&
+		yieldChanges(valuesWithPrefix(s.versions, ""), yield, versionChange) &&
+		yieldChanges(valuesWithPrefix(s.partitions, ""), yield, partitionChange) &&
+		yieldChanges(valuesWithPrefix(s.histories, ""), yield, historyChange) &&
+		yieldChanges(s.Gaps(), yield, gapChange) &&
+		yieldChanges(s.Jobs(), yield, jobChange) &&
+		yieldChanges(s.Objects(), yield, objectChange) &&
 		s.commits.Entities(yield)
 }
 
@@ -82,8 +78,8 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{
 		Version: s.CommandVersion(), Release: s.release, Index: s.Index, ClusterId: s.ClusterID, NextTableId: s.nextTableID,
 	}}})
-	entity.Each(s.Users(), putEntity, entity.User)
-	entity.Each(s.Instances(), putEntity, entity.Instance)
+	yieldChanges(s.Users(), putEntity, userChange)
+	yieldChanges(s.Instances(), putEntity, instanceChange)
 	s.storedEntities(putEntity)
 	for k, v := range s.Settings() {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Setting{Setting: &pb.PutSetting{Key: k, Value: v}}})
@@ -204,7 +200,7 @@ func (s *State) restoreEntity(c *pb.Change) error {
 	case *pb.Change_Schema:
 		s.schemas.Set(e.Schema.GetName(), e.Schema)
 	case *pb.Change_Table:
-		s.tables.Set(sortedmap.Key32(e.Table.GetId()), e.Table)
+		s.tables.Set(key32(e.Table.GetId()), e.Table)
 		s.tableNames.Set(nameKey(e.Table.GetName(), e.Table.GetType()), e.Table.GetId())
 	case *pb.Change_TableVersion:
 		s.versions.Set(versionKey(e.TableVersion), e.TableVersion)
@@ -213,7 +209,7 @@ func (s *State) restoreEntity(c *pb.Change) error {
 	case *pb.Change_Gap:
 		s.gaps.Set(gapKey(e.Gap), e.Gap)
 	case *pb.Change_History:
-		s.histories.Set(sortedmap.Key32(e.History.GetTableId()), e.History)
+		s.histories.Set(key32(e.History.GetTableId()), e.History)
 	case *pb.Change_Segment:
 		s.segments.Load(e.Segment)
 	case *pb.Change_WriteBlock:

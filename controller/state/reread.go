@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -129,7 +128,7 @@ const maxRereadGap = 5_000_000
 
 // gapAfter returns the recorded offset gap that starts at the end of a sealed segment, or nil.
 func (s *State) gapAfter(seg *pb.Segment) *pb.Gap {
-	for g := range sortedmap.Values(s.gaps, partitionKey(seg.TableId, seg.Partition)+sortedmap.Key32(seg.Generation)) {
+	for g := range valuesWithPrefix(s.gaps, partitionKey(seg.TableId, seg.Partition)+key32(seg.Generation)) {
 		if bytes.Equal(g.FromOffset, seg.EndOffset) {
 			return g
 		}

@@ -5,7 +5,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
@@ -38,7 +37,7 @@ func mapSecrets(m protoreflect.Message, f func(string) string) {
 // secrets and are dropped, but their idempotency keys and statuses remain.
 func (s *State) WithSecrets(f func(string) string) *State {
 	out := *s
-	for k, tab := range sortedmap.All(s.tables, "") {
+	for k, tab := range entriesWithPrefix(s.tables, "") {
 		tab = clone(tab)
 		MapSecrets(tab, f)
 		out.tables.Set(k, tab)

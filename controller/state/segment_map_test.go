@@ -10,13 +10,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/segindex"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
 // Lower the threshold above which segments are stored in serialized form, so that all tests in this
 // package exercise that form.
-func init() { segindex.MaxUnpacked = 3 }
+func init() { maxUnpacked = 3 }
 
 // randomSegment returns a segment with one of a few names and positions, and random replicas.
 func randomSegment(rng *rand.Rand) *pb.Segment {
@@ -51,7 +49,7 @@ func TestSegmentMapAgainstModel(t *testing.T) {
 		s := New()
 		want := map[string]*pb.Segment{}
 		followed := map[string]*pb.Segment{}
-		of := watchfilter.Interest{Server: "server1"}
+		of := Interest{Server: "server1"}
 		for range 400 {
 			tx := newTx(s, s.Index+1, &pb.Command{})
 			if seg := randomSegment(rng); rng.IntN(4) == 0 && want[seg.Name] != nil {
@@ -79,7 +77,7 @@ func TestSegmentMapAgainstModel(t *testing.T) {
 			return true
 		})
 		for name, seg := range want {
-			if !segindex.IsPending(seg) && !segindex.Holds(seg, of.Server) {
+			if !isPending(seg) && !holdsSegment(seg, of.Server) {
 				continue
 			}
 			for how, known := range map[string]*pb.Segment{"followed": followed[name], "snapshot": snapshot[name]} {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // Deep store files are reference-counted. A file has an owner, the segment for which it was
@@ -27,13 +26,13 @@ func fileID(uri string) uint64 {
 // FileShared reports whether a backup or a cloned segment references the deep store file with that
 // URI or key. The segment for which the file was originally written does not count.
 func (s *State) FileShared(uri string) bool {
-	_, ok := s.fileRefs.Get(sortedmap.Key64(fileID(uri)))
+	_, ok := s.fileRefs.Get(key64(fileID(uri)))
 	return ok
 }
 
 // addFileRefs adjusts a file's reference count.
 func (s *State) addFileRefs(file uint64, more int) {
-	key := sortedmap.Key64(file)
+	key := key64(file)
 	if n, _ := s.fileRefs.Get(key); n+more > 0 {
 		s.fileRefs.Set(key, n+more)
 	} else {
@@ -81,7 +80,7 @@ func (s *State) Backup(name string) *pb.Backup {
 }
 
 // Backups iterates over the backups by name.
-func (s *State) Backups() iter.Seq[*pb.Backup] { return sortedmap.Values(s.backups, "") }
+func (s *State) Backups() iter.Seq[*pb.Backup] { return valuesWithPrefix(s.backups, "") }
 
 func (t *tx) putBackup(c *pb.PutBackup) error {
 	switch {

@@ -3,8 +3,6 @@ package state
 import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/entity"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // A snapshot read sees a table as of an earlier log index. To allow that, replaced, truncated and
@@ -15,7 +13,7 @@ import (
 // History returns the oldest log index and time at which a table can still be read, or nil if none
 // of its history has expired.
 func (s *State) History(tableID uint32) *pb.TableHistory {
-	h, _ := s.histories.Get(sortedmap.Key32(tableID))
+	h, _ := s.histories.Get(key32(tableID))
 	return h
 }
 
@@ -24,8 +22,8 @@ func (t *tx) expireBefore(h *pb.TableHistory) {
 	if t.Table(h.TableId) == nil || t.History(h.TableId).GetFromIndex() >= h.FromIndex {
 		return
 	}
-	t.histories.Set(sortedmap.Key32(h.TableId), h)
-	t.changed(entity.History(h))
+	t.histories.Set(key32(h.TableId), h)
+	t.changed(historyChange(h))
 }
 
 // expireSnapshots invalidates all snapshots of a table before the current index.

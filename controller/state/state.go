@@ -11,14 +11,6 @@ import (
 	"iter"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/accounting"
-	"github.com/alluviumdb/alluvium/controller/state/commitlog"
-	"github.com/alluviumdb/alluvium/controller/state/concurrency"
-	"github.com/alluviumdb/alluvium/controller/state/delivery"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
-	"github.com/alluviumdb/alluvium/controller/state/segindex"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
-	"github.com/alluviumdb/alluvium/controller/state/sqlcatalog"
 )
 
 // State is the state of the cluster after the log entry Index.
@@ -33,38 +25,38 @@ type State struct {
 	nextTableID uint32
 
 	// Tables and their contents. Most commands change several of these together.
-	schemas    sortedmap.Map[*pb.Schema]       // table schemas, by name
-	tables     sortedmap.Map[*pb.Table]        // current table definitions, by ID
-	tableNames sortedmap.Map[uint32]           // table IDs, by lower-case name and type
-	versions   sortedmap.Map[*pb.TableVersion] // definition history, by table and version
-	histories  sortedmap.Map[*pb.TableHistory] // oldest readable snapshot, by table ID
-	partitions sortedmap.Map[*pb.Partition]    // partition metadata, by table and number
-	gaps       sortedmap.Map[*pb.Gap]          // stream offset ranges missing from tables
-	blocks     sortedmap.Map[*pb.WriteBlock]   // committed SQL writes, by table and first row
-	deleted    sortedmap.Map[*pb.Segment]      // deep store files still to be deleted, by name
-	backups    sortedmap.Map[*pb.Backup]       // table backups, by name
-	fileRefs   sortedmap.Map[int]              // clone and backup references per deep store file
+	schemas    sortedMap[*pb.Schema]       // table schemas, by name
+	tables     sortedMap[*pb.Table]        // current table definitions, by ID
+	tableNames sortedMap[uint32]           // table IDs, by lower-case name and type
+	versions   sortedMap[*pb.TableVersion] // definition history, by table and version
+	histories  sortedMap[*pb.TableHistory] // oldest readable snapshot, by table ID
+	partitions sortedMap[*pb.Partition]    // partition metadata, by table and number
+	gaps       sortedMap[*pb.Gap]          // stream offset ranges missing from tables
+	blocks     sortedMap[*pb.WriteBlock]   // committed SQL writes, by table and first row
+	deleted    sortedMap[*pb.Segment]      // deep store files still to be deleted, by name
+	backups    sortedMap[*pb.Backup]       // table backups, by name
+	fileRefs   sortedMap[int]              // clone and backup references per deep store file
 
-	instances sortedmap.Map[*pb.Instance] // registered cluster nodes, by ID
-	settings  sortedmap.Map[string]
+	instances sortedMap[*pb.Instance] // registered cluster nodes, by ID
+	settings  sortedMap[string]
 
 	// Subcomponents of the state. Each is a persistent (copy-on-write) data structure whose zero
 	// value is empty. Copying the State therefore isolates a command's changes, and discarding the
 	// copy rolls them back.
-	segments segindex.Map
-	totals   segindex.Totals
-	commits  commitlog.Log
-	work     jobstate.Tracker
-	roles    sqlcatalog.Roles
-	objects  sqlcatalog.Objects
-	locks    concurrency.Locks
-	keys     concurrency.RecentKeys
-	results  delivery.Results
-	writers  delivery.Writers
-	requests delivery.Requests
-	parts    delivery.Parts
-	usage    accounting.Usage
-	audit    accounting.AuditLog
+	segments segmentIndex
+	totals   SegmentTotals
+	commits  commitLog
+	work     jobTracker
+	roles    roleCatalog
+	objects  objectCatalog
+	locks    lockTable
+	keys     recentKeys
+	results  commandResults
+	writers  writerTable
+	requests requestKeys
+	parts    commandParts
+	usage    usageTotals
+	audit    auditLog
 }
 
 // New returns the state before the first command.
@@ -73,21 +65,21 @@ func New() *State {
 }
 
 func partitionKey(tableID, partition uint32) string {
-	return sortedmap.Key32(tableID) + sortedmap.Key32(partition)
+	return key32(tableID) + key32(partition)
 }
 
 func gapKey(g *pb.Gap) string {
-	return partitionKey(g.TableId, g.Partition) + sortedmap.Key32(g.Generation) + string(g.ToOffset)
+	return partitionKey(g.TableId, g.Partition) + key32(g.Generation) + string(g.ToOffset)
 }
 
 // Table returns the table with that id, nil if there is none.
 func (s *State) Table(id uint32) *pb.Table {
-	t, _ := s.tables.Get(sortedmap.Key32(id))
+	t, _ := s.tables.Get(key32(id))
 	return t
 }
 
 // Tables iterates over the tables by id.
-func (s *State) Tables() iter.Seq[*pb.Table] { return sortedmap.Values(s.tables, "") }
+func (s *State) Tables() iter.Seq[*pb.Table] { return valuesWithPrefix(s.tables, "") }
 
 // NumTables returns the number of tables.
 func (s *State) NumTables() int { return s.tables.Len() }
@@ -99,7 +91,7 @@ func (s *State) Schema(name string) *pb.Schema {
 }
 
 // Schemas iterates over the schemas by name.
-func (s *State) Schemas() iter.Seq[*pb.Schema] { return sortedmap.Values(s.schemas, "") }
+func (s *State) Schemas() iter.Seq[*pb.Schema] { return valuesWithPrefix(s.schemas, "") }
 
 // Segment returns the segment with that name, nil if there is none.
 func (s *State) Segment(name string) *pb.Segment {
@@ -110,11 +102,11 @@ func (s *State) Segment(name string) *pb.Segment {
 func (s *State) Segments() iter.Seq[*pb.Segment] { return s.segments.All() }
 
 // SegmentIndex returns the index of all segments. Callers must not modify it.
-func (s *State) SegmentIndex() *segindex.Map { return &s.segments }
+func (s *State) SegmentIndex() *segmentIndex { return &s.segments }
 
 // Blocks iterates over the committed blocks of SQL writes, ordered by table and row sequence
 // number.
-func (s *State) Blocks() iter.Seq[*pb.WriteBlock] { return sortedmap.Values(s.blocks, "") }
+func (s *State) Blocks() iter.Seq[*pb.WriteBlock] { return valuesWithPrefix(s.blocks, "") }
 
 // NumSegments returns the number of segments.
 func (s *State) NumSegments() int { return s.segments.Len() }
@@ -135,11 +127,11 @@ func (s *State) Partition(tableID, id uint32) *pb.Partition {
 
 // TablePartitions iterates over a table's partitions by id.
 func (s *State) TablePartitions(tableID uint32) iter.Seq[*pb.Partition] {
-	return sortedmap.Values(s.partitions, sortedmap.Key32(tableID))
+	return valuesWithPrefix(s.partitions, key32(tableID))
 }
 
 // Gaps iterates over all gaps by table, partition and offset.
-func (s *State) Gaps() iter.Seq[*pb.Gap] { return sortedmap.Values(s.gaps, "") }
+func (s *State) Gaps() iter.Seq[*pb.Gap] { return valuesWithPrefix(s.gaps, "") }
 
 // Instance returns the instance with that id, nil if there is none.
 func (s *State) Instance(id string) *pb.Instance {
@@ -148,7 +140,7 @@ func (s *State) Instance(id string) *pb.Instance {
 }
 
 // Instances iterates over the instances by id.
-func (s *State) Instances() iter.Seq[*pb.Instance] { return sortedmap.Values(s.instances, "") }
+func (s *State) Instances() iter.Seq[*pb.Instance] { return valuesWithPrefix(s.instances, "") }
 
 // User returns the user with that name, nil if there is none.
 func (s *State) User(name string) *pb.User { return s.roles.Get(name) }
@@ -163,11 +155,11 @@ func (s *State) Setting(key string) string {
 }
 
 // Settings iterates over the cluster settings by key.
-func (s *State) Settings() iter.Seq2[string, string] { return sortedmap.All(s.settings, "") }
+func (s *State) Settings() iter.Seq2[string, string] { return entriesWithPrefix(s.settings, "") }
 
 // Deleted iterates over the deleted segments whose deep-store copy is still to
 // be deleted.
-func (s *State) Deleted() iter.Seq[*pb.Segment] { return sortedmap.Values(s.deleted, "") }
+func (s *State) Deleted() iter.Seq[*pb.Segment] { return valuesWithPrefix(s.deleted, "") }
 
 // SegmentsOf iterates over the segments that an instance holds, without scanning others.
 func (s *State) SegmentsOf(instance string) iter.Seq[*pb.Segment] { return s.segments.Of(instance) }
@@ -189,13 +181,13 @@ func (s *State) ChangedTables(before *State) (ids []uint32) {
 
 // Held returns the totals of a table's segments that are assigned to an instance. tableID 0 means
 // all tables. The totals are maintained incrementally, so that placement need not scan segments.
-func (s *State) Held(tableID uint32, instance string) segindex.Held {
+func (s *State) Held(tableID uint32, instance string) Held {
 	return s.totals.Held(tableID, instance)
 }
 
 // Holds iterates, in ID order, over the instances that are assigned segments of a table. It yields
 // each instance's ID with the number and size of its segments of that table.
-func (s *State) Holds(tableID uint32) iter.Seq2[string, segindex.Held] {
+func (s *State) Holds(tableID uint32) iter.Seq2[string, Held] {
 	return s.totals.Holds(tableID)
 }
 
@@ -207,19 +199,19 @@ func (s *State) Unsettled() iter.Seq[*pb.Segment] { return s.totals.Unsettled(&s
 func (s *State) NumUnsettled() int { return s.totals.NumUnsettled() }
 
 // CommitLog returns a copy of the commit log of the temporal tables.
-func (s *State) CommitLog() *commitlog.Log {
+func (s *State) CommitLog() *commitLog {
 	c := s.commits
 	return &c
 }
 
 // AuditLog returns a copy of the audit log.
-func (s *State) AuditLog() *accounting.AuditLog {
+func (s *State) AuditLog() *auditLog {
 	c := s.audit
 	return &c
 }
 
 // Usage returns a copy of the usage totals.
-func (s *State) Usage() *accounting.Usage {
+func (s *State) Usage() *usageTotals {
 	c := s.usage
 	return &c
 }

@@ -15,9 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
-	"github.com/alluviumdb/alluvium/controller/state/delivery"
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
 // machine is a test harness that applies a sequence of commands to a State.
@@ -233,10 +231,10 @@ func TestIdempotencyKey(t *testing.T) {
 	if res := m.apply(other); res.Code != 409 {
 		t.Errorf("retry of a rejected command: %+v", res)
 	}
-	for i := range delivery.MaxResults {
+	for i := range maxResults {
 		m.must(&pb.Command{Key: fmt.Sprint("n", i), Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "x", Value: "1"}}})
 	}
-	if countRecords(m.st.results.Snapshot) != delivery.MaxResults {
+	if countRecords(m.st.results.Snapshot) != maxResults {
 		t.Errorf("%d answers", countRecords(m.st.results.Snapshot))
 	}
 }
@@ -534,7 +532,7 @@ func TestDeterminism(t *testing.T) {
 			t.Fatalf("seed %d: different states", seed)
 		}
 		whole := map[string]string{}
-		for c := range watchfilter.All(a) {
+		for c := range AllEntities(a) {
 			watch(whole, c)
 		}
 		if fmt.Sprint(whole) != fmt.Sprint(watched) {

@@ -12,8 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
-	"github.com/alluviumdb/alluvium/controller/state/segindex"
 )
 
 // Tasks rewrite segments. A task is a job whose parameters list its subtasks, and each attempt at a
@@ -194,7 +192,7 @@ func checkRowsPreserved(tab *pb.Table, expires bool, old, made []*pb.Segment) er
 // checkRangesPreserved checks that each output segment of a task covers the same stream range as a
 // sequence of consecutive input segments.
 func checkRangesPreserved(old, made []*pb.Segment) error {
-	old, made = slices.SortedFunc(slices.Values(old), segindex.Compare), slices.SortedFunc(slices.Values(made), segindex.Compare)
+	old, made = slices.SortedFunc(slices.Values(old), compareSegments), slices.SortedFunc(slices.Values(made), compareSegments)
 	for _, s := range made {
 		n := slices.IndexFunc(old, func(o *pb.Segment) bool {
 			return clusterstate.LastSequence(o) == clusterstate.LastSequence(s) && o.Partition == s.Partition
@@ -258,7 +256,7 @@ func (t *tx) checkSwapReady(l *pb.Load) error {
 		return nil
 	}
 	if job := t.JobByNumber(l.Job); job.GetStatus() != pb.JobStatus_JOB_RUNNING {
-		return apierr.Conflict("load %d belongs to a job that is not running (status %s)", l.Id, jobstate.JobStatusName(job.GetStatus()))
+		return apierr.Conflict("load %d belongs to a job that is not running (status %s)", l.Id, JobStatusName(job.GetStatus()))
 	}
 	if !l.Built {
 		return apierr.Conflict("cannot commit load %d: its subtask is still in progress", l.Id)

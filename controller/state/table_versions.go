@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // maxVersions limits the version history of a table.
@@ -24,7 +23,7 @@ func versionChange(v *pb.TableVersion) *pb.Change {
 
 // TableVersions iterates over a table's retained definitions, oldest first.
 func (s *State) TableVersions(tableID uint32) iter.Seq[*pb.TableVersion] {
-	return sortedmap.Values(s.versions, sortedmap.Key32(tableID))
+	return valuesWithPrefix(s.versions, key32(tableID))
 }
 
 // TableVersion returns one version of a table's definition, or nil if the history does not have it.

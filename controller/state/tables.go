@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
@@ -228,22 +227,22 @@ func (t *tx) dropTable(tab *pb.Table) {
 	t.work.CancelJobsOf(t.entry(), tab)
 	t.keys.DropTable(tab.Id)
 	t.commits.DropTable(tab.Id)
-	for k, p := range sortedmap.All(t.partitions, sortedmap.Key32(tab.Id)) {
+	for k, p := range entriesWithPrefix(t.partitions, key32(tab.Id)) {
 		t.partitions.Delete(k)
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Partition{Partition: p}})
 	}
-	for k, g := range sortedmap.All(t.gaps, sortedmap.Key32(tab.Id)) {
+	for k, g := range entriesWithPrefix(t.gaps, key32(tab.Id)) {
 		t.gaps.Delete(k)
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Gap{Gap: g}})
 	}
 	if h := t.History(tab.Id); h != nil {
-		t.histories.Delete(sortedmap.Key32(tab.Id))
+		t.histories.Delete(key32(tab.Id))
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_History{History: h}})
 	}
 	t.dropVersions(tab.Id)
 	t.transferAccess(tab)
 	t.objects.DropDependents(t.entry(), tab.Id)
-	t.tables.Delete(sortedmap.Key32(tab.Id))
+	t.tables.Delete(key32(tab.Id))
 	t.tableNames.Delete(nameKey(tab.Name, tab.Type))
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: tab}})
 }

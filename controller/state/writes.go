@@ -8,8 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/entity"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -23,20 +21,20 @@ import (
 
 // blockKey orders blocks by table and first row.
 func blockKey(tableID uint32, firstSeq uint64) string {
-	return sortedmap.Key32(tableID) + sortedmap.Key64(firstSeq)
+	return key32(tableID) + key64(firstSeq)
 }
 
 // TableBlocks iterates, in row order, over a table's committed blocks whose rows are not in the
 // deep store yet.
 func (s *State) TableBlocks(tableID uint32) iter.Seq[*pb.WriteBlock] {
-	return sortedmap.Values(s.blocks, sortedmap.Key32(tableID))
+	return valuesWithPrefix(s.blocks, key32(tableID))
 }
 
 // BucketBlocks is like TableBlocks, but covers one bucket (partition of SQL writes), starting at
 // the row sequence number from. A sequence number encodes its bucket.
 func (s *State) BucketBlocks(tableID uint32, from uint64) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
-		for _, b := range sortedmap.From(s.blocks, blockKey(tableID, from)) {
+		for _, b := range entriesFrom(s.blocks, blockKey(tableID, from)) {
 			if b.TableId != tableID || schema.Bucket(b.Bucket) != schema.BucketOfSeq(from) || !yield(b) {
 				return
 			}
@@ -157,7 +155,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 		t.own[tab.Id] += b.Rows
 		p.InlineBytes += uint64(len(b.Data))
 		t.blocks.Set(blockKey(tab.Id, b.FirstSeq), b)
-		t.changed(entity.Block(b))
+		t.changed(blockChange(b))
 		for _, d := range fresh {
 			if d.rows.Segment == b.Id {
 				d.firstSeq = b.FirstSeq

@@ -23,7 +23,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 )
 
@@ -196,7 +195,7 @@ func (s *Scheduler) ReportSubtask(ctx context.Context, r *pb.ReportSubtaskReques
 		}
 		l = s.Cluster.State().Load(r.Load)
 	}
-	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !jobstate.JobOpen(s.Cluster.State().JobByNumber(l.Job)) {
+	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !state.JobOpen(s.Cluster.State().JobByNumber(l.Job)) {
 		return &pb.ReportSubtaskResponse{Lost: true}, nil
 	}
 	s.Leases.Renew(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
@@ -287,7 +286,7 @@ func (s *Scheduler) swap(ctx context.Context, st *state.State, job *pb.Job, l *p
 func (s *Scheduler) AbortAbandoned(ctx context.Context) error {
 	st := s.Cluster.State()
 	for l := range st.Loads() {
-		if l.Mode != pb.LoadMode_LOAD_SWAP || l.Status != pb.LoadStatus_LOAD_OPEN || jobstate.JobOpen(st.JobByNumber(l.Job)) {
+		if l.Mode != pb.LoadMode_LOAD_SWAP || l.Status != pb.LoadStatus_LOAD_OPEN || state.JobOpen(st.JobByNumber(l.Job)) {
 			continue
 		}
 		if _, err := s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: "its task has finished"}); err != nil {

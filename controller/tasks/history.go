@@ -5,7 +5,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
 // SubtasksOf returns the subtask states and the plan of an open or finished task. Unfinished
@@ -15,7 +14,7 @@ func SubtasksOf(st *state.State, job *pb.Job) ([]SubtaskState, Plan, error) {
 	if err != nil {
 		return nil, plan, err
 	}
-	if jobstate.JobOpen(job) {
+	if state.JobOpen(job) {
 		return SubtaskStates(st, job, plan), plan, nil
 	}
 	var p Progress

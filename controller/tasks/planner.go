@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
@@ -77,7 +76,7 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 	defer p.mu.Unlock()
 	locked := map[string]bool{}
 	for job := range st.Jobs() {
-		if jobstate.JobOpen(job) {
+		if state.JobOpen(job) {
 			for _, l := range job.Locks {
 				locked[l] = true
 			}

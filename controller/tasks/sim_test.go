@@ -18,7 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/ledger"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -194,7 +193,7 @@ func (s *sim) leader() {
 		}
 	}
 	for l := range s.st.Loads() {
-		switch over := !jobstate.JobOpen(s.st.JobByNumber(l.Job)); {
+		switch over := !state.JobOpen(s.st.JobByNumber(l.Job)); {
 		case l.Status == pb.LoadStatus_LOAD_OPEN && over:
 			s.must(&pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: l.Id, Reason: "its task is over"}}})
 		case l.Status != pb.LoadStatus_LOAD_OPEN && !l.Cleaned:
@@ -333,7 +332,7 @@ func (s *sim) event() {
 
 func (s *sim) steer(to pb.JobStatus) {
 	for job := range s.st.Jobs() {
-		if jobstate.JobOpen(job) {
+		if state.JobOpen(job) {
 			s.say("%s becomes %v", job.Id, to)
 			s.must(&pb.Command{Body: &pb.Command_SetJobStatus{SetJobStatus: &pb.SetJobStatus{Id: job.Id, Status: to}}})
 			return
@@ -384,7 +383,7 @@ func (s *sim) checkFinalState() {
 			s.fail("%s never ends: %s", job.Id, job.Progress)
 		}
 	}
-	if slices.ContainsFunc(slices.Collect(s.st.Jobs()), jobstate.JobOpen) {
+	if slices.ContainsFunc(slices.Collect(s.st.Jobs()), state.JobOpen) {
 		return // a paused task keeps its staged output
 	}
 	for seg := range s.st.TableSegments(s.table) {

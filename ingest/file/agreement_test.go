@@ -12,7 +12,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -74,10 +73,10 @@ func readEveryWay(t *testing.T, name string, data []byte, fields ...schema.Field
 	var out ingest.Decoded
 	if d.Decode(records, &out); len(out.Rejected) > 0 {
 		if sourceErr = out.Rejected[0].Unreadable; sourceErr == nil {
-			sourceErr = errors.Join(fileerr.ErrMismatch, errors.New(out.Rejected[0].Reason))
+			sourceErr = errors.Join(ErrMismatch, errors.New(out.Rejected[0].Reason))
 		}
 	}
-	for _, kind := range []error{fileerr.ErrCorrupt, fileerr.ErrUnsupported, fileerr.ErrMismatch} {
+	for _, kind := range []error{ErrCorrupt, ErrUnsupported, ErrMismatch} {
 		if errors.Is(loadErr, kind) != errors.Is(sourceErr, kind) {
 			t.Fatalf("%s, %+v:\nload:   %v\nsource: %v", name, fields, loadErr, sourceErr)
 		}
@@ -165,7 +164,7 @@ func TestPartitionDirectories(t *testing.T) {
 		if want := "-500|a/b|5|NULL 999503|a/b|5|NULL"; got != want || err != nil {
 			t.Errorf("%s: %q, want %q (%v)", name, got, want, err)
 		}
-		if _, err := readEveryWay(t, "region=eu/part=x/"+name, data, fields...); !errors.Is(err, fileerr.ErrMismatch) {
+		if _, err := readEveryWay(t, "region=eu/part=x/"+name, data, fields...); !errors.Is(err, ErrMismatch) {
 			t.Errorf("%s with an invalid value: %v", name, err)
 		}
 	}

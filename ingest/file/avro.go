@@ -17,8 +17,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -76,14 +74,14 @@ func (r *avroReader) wrapError(err error) error {
 // take returns the next n bytes of the file.
 func (r *avroReader) take(n int) ([]byte, error) {
 	if n < 0 || n > r.in.recordLimit() {
-		return nil, fileerr.Corruptf("invalid block size of %d bytes", n)
+		return nil, corruptf("invalid block size of %d bytes", n)
 	}
 	for len(r.buf)-r.at < n {
 		if !r.fill() {
 			if r.err != nil {
 				return nil, r.err
 			}
-			return nil, fileerr.Corruptf("unexpected end of file")
+			return nil, corruptf("unexpected end of file")
 		}
 	}
 	b := r.buf[r.at : r.at+n]
@@ -108,7 +106,7 @@ func (r *avroReader) long() (int64, error) {
 			return v, nil
 		}
 	}
-	return 0, fileerr.Corruptf("invalid number")
+	return 0, corruptf("invalid number")
 }
 
 func (r *avroReader) header() error {
@@ -117,7 +115,7 @@ func (r *avroReader) header() error {
 		return err
 	}
 	if string(magic) != "Obj\x01" {
-		return fileerr.Corruptf("not an Avro object container file")
+		return corruptf("not an Avro object container file")
 	}
 	meta, err := r.metadata()
 	if err != nil {
@@ -132,10 +130,10 @@ func (r *avroReader) header() error {
 	switch r.codec {
 	case "", "null", "deflate", "snappy", "zstandard":
 	default:
-		return fmt.Errorf("%w: codec %q", fileerr.ErrUnsupported, r.codec)
+		return fmt.Errorf("%w: codec %q", ErrUnsupported, r.codec)
 	}
 	if r.root, err = avroschema.Parse(string(meta["avro.schema"])); err != nil {
-		return fileerr.Corrupt(err)
+		return corrupt(err)
 	}
 	return nil
 }
@@ -162,7 +160,7 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 					return nil, err
 				}
 				if size < 0 || size > maxRecordBytes {
-					return nil, fileerr.Corruptf("invalid metadata size of %d bytes", size)
+					return nil, corruptf("invalid metadata size of %d bytes", size)
 				}
 				b, err := r.take(int(size))
 				if err != nil {
@@ -180,7 +178,7 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 // makePlan maps the file's fields to the table's fields.
 func (r *avroReader) makePlan() error {
 	if r.root.Kind != avroschema.Record {
-		return fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", fileerr.ErrMismatch)
+		return fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", ErrMismatch)
 	}
 	names := make([]string, len(r.root.Fields))
 	for i, f := range r.root.Fields {
@@ -289,7 +287,7 @@ func (r *avroReader) next() (*column.Batch, error) {
 		}
 		r.rows.endRow()
 		if r.left--; r.left == 0 && r.block.Remaining() > 0 {
-			return nil, fileerr.Corruptf("%d unexpected bytes at the end of a block", r.block.Remaining())
+			return nil, corruptf("%d unexpected bytes at the end of a block", r.block.Remaining())
 		}
 	}
 	return r.rows.finish()
@@ -327,14 +325,14 @@ func (r *avroReader) nextBlock() error {
 		return err
 	}
 	if count < 0 || size < 0 || size > maxRecordBytes || size == 0 && count > 1<<20 {
-		return fileerr.Corruptf("invalid block header: object count %d, size %d bytes", count, size)
+		return corruptf("invalid block header: object count %d, size %d bytes", count, size)
 	}
 	data, err := r.take(int(size) + len(r.sync))
 	if err != nil {
 		return err
 	}
 	if !bytes.Equal(data[size:], r.sync[:]) {
-		return fileerr.Corruptf("a block is not followed by the sync marker")
+		return corruptf("a block is not followed by the sync marker")
 	}
 	data, err = r.unpack(data[:size])
 	r.block.Reset(data)
@@ -348,10 +346,10 @@ func (r *avroReader) nextBlock() error {
 func (r *avroReader) unpack(b []byte) ([]byte, error) {
 	for r.blockBytes = max(r.blockBytes, windowBytes, len(b)); ; r.blockBytes *= 4 {
 		limit := min(r.blockBytes, r.in.recordLimit())
-		if err := r.memory.Reserve(filemem.Page, limit); err != nil {
+		if err := r.memory.Reserve(usePage, limit); err != nil {
 			return nil, err
 		}
-		if out, err := r.decompressWithin(b, limit); !errors.Is(err, fileerr.ErrTooLarge) || limit == r.in.recordLimit() {
+		if out, err := r.decompressWithin(b, limit); !errors.Is(err, ErrTooLarge) || limit == r.in.recordLimit() {
 			return out, err
 		}
 	}
@@ -362,10 +360,10 @@ func (r *avroReader) decompressWithin(b []byte, limit int) ([]byte, error) {
 	case "deflate":
 		out, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), int64(limit)+1))
 		if err != nil {
-			return nil, fileerr.Corrupt(err)
+			return nil, corrupt(err)
 		}
 		if len(out) > limit {
-			return nil, fileerr.TooLarge("a block", limit)
+			return nil, tooLarge("a block", limit)
 		}
 		return out, nil
 	case "zstandard":
@@ -376,9 +374,9 @@ func (r *avroReader) decompressWithin(b []byte, limit int) ([]byte, error) {
 		defer z.Close()
 		out, err := z.DecodeAll(b, nil)
 		if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) {
-			return nil, fileerr.TooLarge("a block", limit)
+			return nil, tooLarge("a block", limit)
 		} else if err != nil {
-			return nil, fileerr.Corrupt(err)
+			return nil, corrupt(err)
 		}
 		return out, nil
 	case "snappy":
@@ -390,20 +388,20 @@ func (r *avroReader) decompressWithin(b []byte, limit int) ([]byte, error) {
 // unpackSnappy reads a block that ends in a checksum of its content.
 func unpackSnappy(b []byte, limit int) ([]byte, error) {
 	if len(b) < 4 {
-		return nil, fileerr.Corruptf("invalid snappy block size of %d bytes", len(b))
+		return nil, corruptf("invalid snappy block size of %d bytes", len(b))
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if n, err := snappy.DecodedLen(body); err != nil {
-		return nil, fileerr.Corruptf("invalid snappy block")
+		return nil, corruptf("invalid snappy block")
 	} else if n > limit {
-		return nil, fileerr.TooLarge("a block", limit)
+		return nil, tooLarge("a block", limit)
 	}
 	out, err := snappy.Decode(nil, body)
 	if err != nil {
-		return nil, fileerr.Corrupt(err)
+		return nil, corrupt(err)
 	}
 	if crc32.ChecksumIEEE(out) != sum {
-		return nil, fileerr.Corruptf("snappy block checksum mismatch")
+		return nil, corruptf("snappy block checksum mismatch")
 	}
 	return out, nil
 }
@@ -426,12 +424,12 @@ func (r *avroReader) readRecord(t *avroschema.Type, n *avroNode, depth int) erro
 
 func (r *avroReader) value(t *avroschema.Type, n *avroNode, depth int) error {
 	if depth > avroschema.MaxDepth {
-		return fileerr.Corruptf("a value is nested too deeply")
+		return corruptf("a value is nested too deeply")
 	}
 	if t.Kind == avroschema.Union {
 		i, err := r.block.Branch(t)
 		if err != nil {
-			return fileerr.Corrupt(err)
+			return corrupt(err)
 		}
 		return r.value(t.Options[i], n, depth+1)
 	}
@@ -441,7 +439,7 @@ func (r *avroReader) value(t *avroschema.Type, n *avroNode, depth int) error {
 		reason, err := r.block.Fill(t, f, depth)
 		switch {
 		case err != nil:
-			return fileerr.Corrupt(err)
+			return corrupt(err)
 		case f.Tolerate(reason) != "":
 			return r.rows.reject(field, reason)
 		case !inside && i == len(n.fields)-1:
@@ -453,7 +451,7 @@ func (r *avroReader) value(t *avroschema.Type, n *avroNode, depth int) error {
 		return r.readRecord(t, n, depth)
 	}
 	if err := r.block.Skip(t, depth); err != nil {
-		return fileerr.Corrupt(err)
+		return corrupt(err)
 	}
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -62,7 +61,7 @@ type fetchedBlob struct {
 	fetch func(context.Context, Input) (io.ReadCloser, error)
 }
 
-func (fetchedBlob) ReadAt(context.Context, []byte, int64) error { return fileerr.ErrUnsupported }
+func (fetchedBlob) ReadAt(context.Context, []byte, int64) error { return ErrUnsupported }
 
 func (f fetchedBlob) Stream(ctx context.Context) (io.ReadCloser, error) { return f.fetch(ctx, f.in) }
 

@@ -17,8 +17,6 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/encoding/unicode/utf32"
 	"golang.org/x/text/transform"
-
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 )
 
 // Compression is detected from magic bytes because extensions are unreliable. For example, browsers
@@ -66,11 +64,11 @@ func (s *stream) decompress() error {
 	}
 	for magic, what := range archives {
 		if bytes.HasPrefix(head, []byte(magic)) {
-			return fmt.Errorf("%w: the file is %s", fileerr.ErrUnsupported, what)
+			return fmt.Errorf("%w: the file is %s", ErrUnsupported, what)
 		}
 	}
 	if _, c := splitName(s.in.Path); c != plain && s.in.Bytes > 0 && !looksLikeText(head) {
-		return fileerr.Corruptf("unrecognized file content: it does not match the compression format of the file extension")
+		return corruptf("unrecognized file content: it does not match the compression format of the file extension")
 	}
 	s.compressed = false
 	return nil
@@ -140,7 +138,7 @@ func (s *stream) decodeText(name string) error {
 	if name != "" {
 		var err error
 		if from, err = htmlindex.Get(name); err != nil {
-			return fmt.Errorf("%w: encoding %q", fileerr.ErrUnsupported, name)
+			return fmt.Errorf("%w: encoding %q", ErrUnsupported, name)
 		}
 	} else {
 		r := bufio.NewReaderSize(s.text, 1<<16)

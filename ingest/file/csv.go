@@ -9,8 +9,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -156,7 +154,7 @@ func (r *csvReader) cell(field int, b []byte, quoted bool) string {
 	switch {
 	case !quoted && r.opt.null(b):
 		return f.Null()
-	case !parquetfmt.IsASCII(b) && !utf8.Valid(b):
+	case !isASCII(b) && !utf8.Valid(b):
 		return notUTF8
 	case f.List():
 		return f.DelimitedList(b, cmp.Or(r.opt.ListDelimiter, ';'))
@@ -203,7 +201,7 @@ func (r *csvReader) record() (bool, error) {
 			r.NoQuotes = true
 			continue
 		case status == csvtext.TooManyFields:
-			return false, &Error{Path: r.in.Path, Row: r.rows.row, Err: fmt.Errorf("%w: more than %d fields in a row", fileerr.ErrUnsupported, maxCells)}
+			return false, &Error{Path: r.in.Path, Row: r.rows.row, Err: fmt.Errorf("%w: more than %d fields in a row", ErrUnsupported, maxCells)}
 		case status == csvtext.TextAfterQuote && r.BackslashQuote:
 			return false, r.rows.corrupt(`text after the closing quote of a field; if backslashes escape quotes, use --csv-escape '\'`)
 		case status == csvtext.TextAfterQuote:

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/encoding/unicode/utf32"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -73,7 +72,7 @@ func TestDialects(t *testing.T) {
 	long := "id,txt\n" + strings.Repeat("1,\"the text of a row\"\n", many)
 	f("a.csv", long+`2,"say \"b\", c"`+"\n", strings.Repeat("1|the text of a row\n", many)+`2|say "b", c`)
 	_, err := texts(writeTemp(t, "a.csv", []byte("id,txt\n1,\"a \\\\ b\"\n"+long[7:]+`2,"say \"b\", c"`+"\n")), Options{})
-	if !errors.Is(err, fileerr.ErrCorrupt) || !strings.Contains(err.Error(), "--csv-escape") {
+	if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "--csv-escape") {
 		t.Fatalf("escape detected after ambiguous rows: %v", err)
 	}
 }

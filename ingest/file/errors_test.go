@@ -11,7 +11,6 @@ import (
 
 	"github.com/apache/arrow/go/v17/parquet/compress"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -30,29 +29,29 @@ func TestErrorLocations(t *testing.T) {
 			t.Fatalf("%s %q: %v", name, data, err)
 		}
 	}
-	f("a.csv", "id,name\n1,a\nx,b\n", fileerr.ErrMismatch, `row 2, column "id": file does not match the schema: cannot convert string x to INT`)
-	f("a.csv", "id,name\n1,a\n,b\n", fileerr.ErrMismatch, `row 2, column "id"`)
-	f("a.csv", "id,name\n1,a\n5000000000,b\n", fileerr.ErrMismatch, `row 2, column "id"`)
-	f("a.csv", "id,name\n1,a,3\n", fileerr.ErrCorrupt, "row 1: corrupt file: found 3 fields, but the header has 2")
-	f("a.csv", "id,name\n1,\"a\n", fileerr.ErrCorrupt, "within a quoted field")
-	f("a.csv", "id,name\n1,\"a\"b\n", fileerr.ErrCorrupt, "after the closing quote")
-	f("a.csv", "id,name\n1,\xff\n", fileerr.ErrMismatch, "UTF-8")
-	f("a.csv", "no,columns\n1,a\n", fileerr.ErrMismatch, "no column in the file matches a table column")
-	f("a.csv", "name\na\n", fileerr.ErrMismatch, `column "id"`)
-	f("a.csv.gz", "no gzip \x00\x01", fileerr.ErrCorrupt, "unrecognized file content")
-	f("a.csv.zst", "\xff no zstd", fileerr.ErrCorrupt, "unrecognized file content")
-	f("a.csv", "PK\x03\x04 and more", fileerr.ErrUnsupported, "ZIP")
-	f("a.csv.gz", string(gzipBytes([]byte("id,name\n1,a\n"))[:25]), fileerr.ErrCorrupt, "")
-	f("a.json", `{"id":1}`+"\n"+`{"id":"x"}`, fileerr.ErrMismatch, `row 2: file does not match the schema: id: cannot convert string "x" to INT`)
-	f("a.json", `{"id":1}`+"\n"+`{"id":1`, fileerr.ErrCorrupt, "row 2: corrupt file: the file ends within a JSON object")
-	f("a.json", `{"id":1}`+"\n"+`{"id":,}`, fileerr.ErrCorrupt, "row 2")
-	f("a.json", `[{"id":1} {"id":2}]`, fileerr.ErrCorrupt, "expected ',' or ']'")
-	f("a.json", `[{"id":1},`, fileerr.ErrCorrupt, "within the top-level JSON array")
-	f("a.json", `[{"id":1}] x`, fileerr.ErrCorrupt, "expected the end of the file")
-	f("a.json", `17`, fileerr.ErrCorrupt, "expected an object")
-	f("a.avro", "Obj\x02", fileerr.ErrCorrupt, "Avro")
-	f("a.parquet", "PAR1", fileerr.ErrCorrupt, "")
-	f("a.parquet", string(writeParquet(testRows(10), true, compress.Codecs.Snappy, false)), fileerr.ErrMismatch, `column "id"`)
+	f("a.csv", "id,name\n1,a\nx,b\n", ErrMismatch, `row 2, column "id": file does not match the schema: cannot convert string x to INT`)
+	f("a.csv", "id,name\n1,a\n,b\n", ErrMismatch, `row 2, column "id"`)
+	f("a.csv", "id,name\n1,a\n5000000000,b\n", ErrMismatch, `row 2, column "id"`)
+	f("a.csv", "id,name\n1,a,3\n", ErrCorrupt, "row 1: corrupt file: found 3 fields, but the header has 2")
+	f("a.csv", "id,name\n1,\"a\n", ErrCorrupt, "within a quoted field")
+	f("a.csv", "id,name\n1,\"a\"b\n", ErrCorrupt, "after the closing quote")
+	f("a.csv", "id,name\n1,\xff\n", ErrMismatch, "UTF-8")
+	f("a.csv", "no,columns\n1,a\n", ErrMismatch, "no column in the file matches a table column")
+	f("a.csv", "name\na\n", ErrMismatch, `column "id"`)
+	f("a.csv.gz", "no gzip \x00\x01", ErrCorrupt, "unrecognized file content")
+	f("a.csv.zst", "\xff no zstd", ErrCorrupt, "unrecognized file content")
+	f("a.csv", "PK\x03\x04 and more", ErrUnsupported, "ZIP")
+	f("a.csv.gz", string(gzipBytes([]byte("id,name\n1,a\n"))[:25]), ErrCorrupt, "")
+	f("a.json", `{"id":1}`+"\n"+`{"id":"x"}`, ErrMismatch, `row 2: file does not match the schema: id: cannot convert string "x" to INT`)
+	f("a.json", `{"id":1}`+"\n"+`{"id":1`, ErrCorrupt, "row 2: corrupt file: the file ends within a JSON object")
+	f("a.json", `{"id":1}`+"\n"+`{"id":,}`, ErrCorrupt, "row 2")
+	f("a.json", `[{"id":1} {"id":2}]`, ErrCorrupt, "expected ',' or ']'")
+	f("a.json", `[{"id":1},`, ErrCorrupt, "within the top-level JSON array")
+	f("a.json", `[{"id":1}] x`, ErrCorrupt, "expected the end of the file")
+	f("a.json", `17`, ErrCorrupt, "expected an object")
+	f("a.avro", "Obj\x02", ErrCorrupt, "Avro")
+	f("a.parquet", "PAR1", ErrCorrupt, "")
+	f("a.parquet", string(writeParquet(testRows(10), true, compress.Codecs.Snappy, false)), ErrMismatch, `column "id"`)
 }
 
 // An inconvertible dictionary value is reported at the first row that uses it.
@@ -61,11 +60,11 @@ func TestParquetMismatch(t *testing.T) {
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "name", Type: schema.Type{ID: schema.TypeVarchar, Length: 50}}}}
 	_, err := readAll(path, s, Options{})
 	var e *Error
-	if !errors.As(err, &e) || e.Row != 8 || e.Column != "name" || e.Path != path || !errors.Is(err, fileerr.ErrMismatch) {
+	if !errors.As(err, &e) || e.Row != 8 || e.Column != "name" || e.Path != path || !errors.Is(err, ErrMismatch) {
 		t.Fatalf("%v", err)
 	}
 	s.Fields[0] = schema.Field{Name: "tags", Type: schema.Int64}
-	if _, err = readAll(path, s, Options{}); !errors.Is(err, fileerr.ErrMismatch) {
+	if _, err = readAll(path, s, Options{}); !errors.Is(err, ErrMismatch) {
 		t.Fatalf("%v", err)
 	}
 	// If the file's type differs from the field's, values are converted by the same rules as JSON

@@ -15,7 +15,6 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/ingest/pinotseg"
 	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -72,7 +71,7 @@ func find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
 			return nil, err
 		}
 		if len(f.list) == before && !f.seen[p] {
-			return nil, &Error{Path: p, Err: fileerr.ErrNoFiles}
+			return nil, &Error{Path: p, Err: ErrNoFiles}
 		}
 		f.skipArchives(before)
 		for i := before; i < len(f.list); i++ {

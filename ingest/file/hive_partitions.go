@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -27,7 +26,7 @@ func (in Input) partitionValue(f *schema.Field, opt decode.Options) (*column.Vec
 		return nil, &Error{Path: in.Path, Column: f.Name, Err: err}
 	}
 	if reason := fill.Tolerate(fill.Partition(p.Value)); reason != "" {
-		return nil, &Error{Path: in.Path, Column: f.Name, Err: fmt.Errorf("%w: partition directory: %s", fileerr.ErrMismatch, reason)}
+		return nil, &Error{Path: in.Path, Column: f.Name, Err: fmt.Errorf("%w: partition directory: %s", ErrMismatch, reason)}
 	}
 	return fill.Finish(), nil
 }

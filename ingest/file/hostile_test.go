@@ -13,7 +13,6 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -188,7 +187,7 @@ func TestPinotChunksAreCharged(t *testing.T) {
 	}
 	// Use up the allowance that a reader gets without drawing on the decode pool, because the small
 	// test file would otherwise fit in it.
-	if err := r.memory.Reserve(filemem.Input, filemem.UnleasedBytes-r.memory.Bytes()); err != nil {
+	if err := r.memory.Reserve(useInput, unleasedBytes-r.memory.Bytes()); err != nil {
 		t.Fatal(err)
 	}
 	if !poolIsFree(opt.pool) {

@@ -11,8 +11,6 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -80,7 +78,7 @@ func newInferrer(opt InferOptions) *inferrer {
 
 func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, error) {
 	if len(inputs) == 0 {
-		return nil, fileerr.ErrNoFiles
+		return nil, ErrNoFiles
 	}
 	if opt.SampleRows <= 0 {
 		opt.SampleRows = defaultSampleRows
@@ -100,12 +98,12 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 		sampled = append(sampled, inf.keys)
 	}
 	if len(inf.cols) == 0 {
-		return nil, &Error{Path: inputs[0].Path, Err: fmt.Errorf("%w: the file has no columns to create a table from", fileerr.ErrMismatch)}
+		return nil, &Error{Path: inputs[0].Path, Err: fmt.Errorf("%w: the file has no columns to create a table from", ErrMismatch)}
 	}
 	inf.samplePartitions(inputs, sampled)
 	for _, c := range inf.cols {
 		if strings.ContainsRune(c.name, 0) {
-			return nil, &Error{Path: inputs[0].Path, Column: c.name, Err: fmt.Errorf("%w: a column name contains a NUL character", fileerr.ErrMismatch)}
+			return nil, &Error{Path: inputs[0].Path, Column: c.name, Err: fmt.Errorf("%w: a column name contains a NUL character", ErrMismatch)}
 		}
 	}
 	s := inf.schema()
@@ -134,7 +132,7 @@ func (inf *inferrer) sample(ctx context.Context, in Input, rows int) error {
 	case JSON:
 		return inf.sampleJSON(ctx, in, rows)
 	}
-	return &Error{Path: in.Path, Err: fileerr.ErrUnsupported}
+	return &Error{Path: in.Path, Err: ErrUnsupported}
 }
 
 // column returns the named column, creating it if necessary.
@@ -162,10 +160,10 @@ func (inf *inferrer) sampleParquet(ctx context.Context, in Input) error {
 }
 
 // addParquetColumns collects the columns of a Parquet file. Each field of a struct is a column.
-func (inf *inferrer) addParquetColumns(root *parquetfmt.Node) {
+func (inf *inferrer) addParquetColumns(root *parquetNode) {
 	seen := map[string]bool{}
 	inf.keys.records++
-	root.Walk(nil, func(n *parquetfmt.Node, path []string) bool {
+	root.Walk(nil, func(n *parquetNode, path []string) bool {
 		if len(path) == 1 {
 			inf.keys.add(path[0])
 		}
@@ -173,7 +171,7 @@ func (inf *inferrer) addParquetColumns(root *parquetfmt.Node) {
 		switch {
 		case n.Unsupported != nil:
 			inf.skipColumn(name, n.Unsupported.Error())
-		case n.Kind == parquetfmt.StructNode:
+		case n.Kind == structNode:
 			return true
 		case seen[name]:
 			inf.skipColumn(name, "an earlier column in the file has the same name")
@@ -197,7 +195,7 @@ func (inf *inferrer) sampleAvro(ctx context.Context, in Input) error {
 		return r.wrapError(err)
 	}
 	if r.root.Kind != avroschema.Record {
-		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", fileerr.ErrMismatch)}
+		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", ErrMismatch)}
 	}
 	inf.keys.records++
 	for _, field := range r.root.Fields {
@@ -262,7 +260,7 @@ func (inf *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
 		r.rows++
 		inf.rows++
 		if err := inf.members(b); err != nil {
-			return &Error{Path: in.Path, Row: r.rows, Err: fmt.Errorf("%w: %w", fileerr.ErrCorrupt, err)}
+			return &Error{Path: in.Path, Row: r.rows, Err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
 		}
 	}
 	return nil

@@ -9,7 +9,6 @@ import (
 	"github.com/apache/arrow/go/v17/parquet"
 
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
@@ -190,28 +189,28 @@ func (s shape) typ() schema.Type {
 }
 
 // parquetFieldType returns the field type to infer for a supported Parquet column.
-func parquetFieldType(n *parquetfmt.Node) schema.Type {
+func parquetFieldType(n *parquetNode) schema.Type {
 	switch l := n.ColumnLeaf(); {
 	case l == nil: // maps, and lists of lists or structs
 		return schema.JSONB
-	case n.Kind == parquetfmt.ListNode:
+	case n.Kind == listNode:
 		return parquetScalarType(l).AsList()
 	default:
 		return parquetScalarType(l)
 	}
 }
 
-func parquetScalarType(l *parquetfmt.Leaf) schema.Type {
+func parquetScalarType(l *parquetLeaf) schema.Type {
 	g := &l.Logical
 	switch g.Kind {
-	case parquetfmt.LogicalBool:
+	case logicalBool:
 		return schema.Bool
-	case parquetfmt.LogicalInt:
+	case logicalInt:
 		if l.Physical == parquet.Types.Int32 {
 			return schema.Int32
 		}
 		return schema.Int64
-	case parquetfmt.LogicalUnsigned:
+	case logicalUnsigned:
 		switch {
 		case g.Bits < 32:
 			return schema.Int32
@@ -219,29 +218,29 @@ func parquetScalarType(l *parquetfmt.Leaf) schema.Type {
 			return schema.Int64
 		}
 		return schema.Numeric
-	case parquetfmt.LogicalFloat:
+	case logicalFloat:
 		if l.Physical == parquet.Types.Float {
 			return schema.Float32
 		}
 		return schema.Float64
-	case parquetfmt.LogicalDecimal:
+	case logicalDecimal:
 		return schema.Type{ID: schema.TypeNumeric, Precision: g.Precision, Scale: g.Scale}
-	case parquetfmt.LogicalDate:
+	case logicalDate:
 		return schema.Date
-	case parquetfmt.LogicalTime:
+	case logicalTime:
 		return schema.Time
-	case parquetfmt.LogicalTimestamp:
+	case logicalTimestamp:
 		if g.UTC {
 			return schema.TimestampTZ
 		}
 		return schema.Timestamp
-	case parquetfmt.LogicalText:
+	case logicalText:
 		return schema.Text
-	case parquetfmt.LogicalJSON:
+	case logicalJSON:
 		return schema.JSONB
-	case parquetfmt.LogicalUUID:
+	case logicalUUID:
 		return schema.UUID
-	case parquetfmt.LogicalBinary:
+	case logicalBinary:
 		return schema.Bytea
 	}
 	return schema.Type{}

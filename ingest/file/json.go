@@ -10,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -104,7 +103,7 @@ func (r *jsonReader) next(ctx context.Context) (*column.Batch, error) {
 	r.todo, r.fitted = r.todo[n:], max(r.fitted, n)
 	for _, x := range r.out.Rejected {
 		e := r.errorOf(x)
-		if r.rejected == nil || !errors.Is(e, fileerr.ErrMismatch) {
+		if r.rejected == nil || !errors.Is(e, ErrMismatch) {
 			return nil, e
 		}
 		r.rejected(e)
@@ -141,9 +140,9 @@ func (r *jsonReader) errorOf(x ingest.Rejected) *Error {
 		e.Err = x.Unreadable
 		return e
 	}
-	kind := fileerr.ErrMismatch
+	kind := ErrMismatch
 	if strings.HasPrefix(x.Reason, "malformed JSON") && !badText.MatchString(x.Reason) {
-		kind = fileerr.ErrCorrupt
+		kind = ErrCorrupt
 	}
 	e.Err = fmt.Errorf("%w: %s", kind, x.Reason)
 	return e
@@ -201,7 +200,7 @@ func (r *jsonReader) atEnd() error {
 }
 
 func (r *jsonReader) bad(format string, args ...any) error {
-	return &Error{Path: r.in.Path, Row: r.rows + int64(len(r.records)) + 1, Err: fileerr.Corruptf(format, args...)}
+	return &Error{Path: r.in.Path, Row: r.rows + int64(len(r.records)) + 1, Err: corruptf(format, args...)}
 }
 
 func (r *jsonReader) takesObject() bool {

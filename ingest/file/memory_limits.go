@@ -1,7 +1,5 @@
 package file
 
-import "github.com/alluviumdb/alluvium/ingest/file/filemem"
-
 // Compression and run-length encoding let a small file declare any amount of data. A reader
 // therefore limits how much decoded data it holds at a time. The limit depends only on the size of
 // the file, because all replicas of an S3 source must derive the same rows from it.
@@ -29,6 +27,6 @@ func (in Input) decodedLimit() int {
 func (in Input) recordLimit() int { return min(in.decodedLimit()/4, maxRecordBytes) }
 
 // pageBudget returns a new budget for decoding the pages of a Parquet file.
-func (in Input) pageBudget(memory *filemem.Reservation) *filemem.Budget {
+func (in Input) pageBudget(memory *reservation) *memoryBudget {
 	return memory.NewBudget(max(in.decodedLimit(), minPageBudget))
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -29,7 +28,7 @@ func open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader,
 		in.Partitions = nil // partition directories do not apply to Pinot segments
 		r, err = openPinot(ctx, in, s, opt)
 	default:
-		err = &Error{Path: in.Path, Err: fmt.Errorf("%w: format %q", fileerr.ErrUnsupported, in.Format)}
+		err = &Error{Path: in.Path, Err: fmt.Errorf("%w: format %q", ErrUnsupported, in.Format)}
 	}
 	if err != nil {
 		return nil, err

@@ -8,9 +8,6 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -20,7 +17,7 @@ import (
 type ParquetFile struct {
 	in           Input
 	blob         blob
-	file         *parquetfmt.File
+	file         *parquetFile
 	schema       *schema.Schema
 	cols         []parquetColumn // indexed like schema.Fields
 	chunkReaders sync.Pool       // pool of reusable *chunkReader values
@@ -29,12 +26,12 @@ type ParquetFile struct {
 
 // parquetColumn locates a field's values in the file.
 type parquetColumn struct {
-	defaultValue *column.Vector   // one row that replaces NULLs, or nil
-	node         *parquetfmt.Node // the field's node in the Parquet schema; nil if it is not read from the file
+	defaultValue *column.Vector // one row that replaces NULLs, or nil
+	node         *parquetNode   // the field's node in the Parquet schema; nil if it is not read from the file
 	// leaf is set if the field is decoded directly from one column chunk. Otherwise the nested
 	// value at node is rebuilt as JSON, and mapKeys is the remainder of the field's path within
 	// that value.
-	leaf    *parquetfmt.Leaf
+	leaf    *parquetLeaf
 	mapKeys []string
 }
 
@@ -55,7 +52,7 @@ func OpenParquet(ctx context.Context, in Input, s *schema.Schema, opt Options) (
 
 func (p *ParquetFile) open(ctx context.Context) error {
 	var err error
-	if p.file, err = parquetfmt.Open(ctx, p.blob, p.in.Bytes); err != nil {
+	if p.file, err = openParquetFile(ctx, p.blob, p.in.Bytes); err != nil {
 		return &Error{Path: p.in.Path, Err: err}
 	}
 	if p.schema == nil {
@@ -93,7 +90,7 @@ func (p *ParquetFile) resolve() error {
 			c.defaultValue = partition
 		}
 		if err == nil && c.node == nil && c.defaultValue == nil && p.file.Rows > 0 && p.required(i) {
-			err = fmt.Errorf("%w: required column is missing from the file", fileerr.ErrMismatch)
+			err = fmt.Errorf("%w: required column is missing from the file", ErrMismatch)
 		}
 		if err != nil {
 			return &Error{Path: p.in.Path, Column: f.Name, Err: err}
@@ -101,16 +98,16 @@ func (p *ParquetFile) resolve() error {
 		p.cols = append(p.cols, c)
 	}
 	if !found {
-		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", fileerr.ErrMismatch)}
+		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
 	}
 	return nil
 }
 
 // indexColumns returns the nodes of the file and an index of their dotted names.
-func (p *ParquetFile) indexColumns(s *schema.Schema) (*columnIndex, []*parquetfmt.Node) {
-	var nodes []*parquetfmt.Node
+func (p *ParquetFile) indexColumns(s *schema.Schema) (*columnIndex, []*parquetNode) {
+	var nodes []*parquetNode
 	var names []string
-	p.file.Root.Walk(nil, func(n *parquetfmt.Node, path []string) bool {
+	p.file.Root.Walk(nil, func(n *parquetNode, path []string) bool {
 		nodes, names = append(nodes, n), append(names, strings.Join(path, "."))
 		return true
 	})
@@ -136,17 +133,17 @@ func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
 
 // locate resolves a field's path to a node of the Parquet schema. If the path points into a map, it
 // returns the map's node and the remaining keys.
-func locate(f *schema.Field, columns *columnIndex, nodes []*parquetfmt.Node) parquetColumn {
+func locate(f *schema.Field, columns *columnIndex, nodes []*parquetNode) parquetColumn {
 	if i := columns.find(fieldPath(f)); i >= 0 {
 		c := parquetColumn{node: nodes[i]}
-		if (c.node.Kind == parquetfmt.ListNode) == f.Type.List {
+		if (c.node.Kind == listNode) == f.Type.List {
 			c.leaf = c.node.ColumnLeaf()
 		}
 		return c
 	}
 	keys, _ := decode.PathKeys(f) // An invalid path matches no column.
 	for n := len(keys) - 1; n > 0; n-- {
-		if i := columns.find(strings.Join(keys[:n], ".")); i >= 0 && (nodes[i].Kind == parquetfmt.MapNode || nodes[i].Unsupported != nil) {
+		if i := columns.find(strings.Join(keys[:n], ".")); i >= 0 && (nodes[i].Kind == mapNode || nodes[i].Unsupported != nil) {
 			return parquetColumn{node: nodes[i], mapKeys: keys[n:]}
 		}
 	}
@@ -167,11 +164,11 @@ func (c *parquetColumn) check(f *schema.Field) error {
 	if err := c.node.FirstUnsupported(); err != nil {
 		return err
 	}
-	if c.node.Kind != parquetfmt.ScalarNode && c.leaf == nil && c.mapKeys == nil {
+	if c.node.Kind != scalarNode && c.leaf == nil && c.mapKeys == nil {
 		switch f.Type.Elem().ID {
 		case schema.TypeJSON, schema.TypeJSONB, schema.TypeText, schema.TypeSymbol, schema.TypeVarchar:
 		default:
-			return fmt.Errorf("%w: the file has lists or nested values, but the table column has type %v; use a JSON or text column", fileerr.ErrMismatch, f.Type)
+			return fmt.Errorf("%w: the file has lists or nested values, but the table column has type %v; use a JSON or text column", ErrMismatch, f.Type)
 		}
 	}
 	_, err := decode.NewFiller(f, decode.Options{})
@@ -190,7 +187,7 @@ func (p *ParquetFile) Close() error { return p.blob.Close() }
 // ReadColumn passes a field's values for rows [from, to) of a row group to f, in consecutive
 // batches (runs). A run is valid until f returns, and its dictionary until ReadColumn returns.
 func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to int64, f func(*column.Encoded) error) error {
-	memory := filemem.NewReservation(ctx, p.opt.pool)
+	memory := newReservation(ctx, p.opt.pool)
 	defer memory.Release()
 	return p.readColumn(ctx, memory, group, field, from, to, f, func(row int64, reason string) error { return p.mismatchError(group, field, row, reason) })
 }
@@ -199,7 +196,7 @@ func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to
 // returns nil, the read continues and the row's value is unspecified.
 type rejectFunc func(row int64, reason string) error
 
-func (p *ParquetFile) readColumn(ctx context.Context, memory *filemem.Reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
+func (p *ParquetFile) readColumn(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
 	if v := p.cols[field].defaultValue; v != nil {
 		f = fillNulls(v, f)
 	}
@@ -234,7 +231,7 @@ func (p *ParquetFile) mismatchError(group, field int, row int64, reason string) 
 	for _, n := range p.file.Groups[:group] {
 		row += n
 	}
-	return &Error{Path: p.in.Path, Column: p.schema.Fields[field].Name, Row: row + 1, Err: fmt.Errorf("%w: %s", fileerr.ErrMismatch, reason)}
+	return &Error{Path: p.in.Path, Column: p.schema.Fields[field].Name, Row: row + 1, Err: fmt.Errorf("%w: %s", ErrMismatch, reason)}
 }
 
 func allNull(t schema.Type, n int) *column.Encoded {

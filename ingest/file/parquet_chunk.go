@@ -3,9 +3,6 @@ package file
 import (
 	"context"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -15,8 +12,8 @@ type chunkReader struct {
 	p     *ParquetFile
 	field int
 	col   *parquetColumn
-	conv  parquetfmt.Converter
-	pages parquetfmt.PageDecoder
+	conv  parquetConverter
+	pages pageDecoder
 
 	group    int
 	row      int64 // first row of the next page, relative to the row group
@@ -37,7 +34,7 @@ func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
 	return r, r.conv.Init(r.col.leaf, &p.schema.Fields[field], p.opt.Decode)
 }
 
-func (r *chunkReader) read(ctx context.Context, memory *filemem.Reservation, group int, from, to int64, f func(*column.Encoded) error) error {
+func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, from, to int64, f func(*column.Encoded) error) error {
 	r.group, r.row, r.from, r.to, r.emit = group, 0, from, to, f
 	defer func() {
 		r.emit, r.reject, r.pages.Rest, r.pages.Dict, r.dict, r.badDictValues = nil, nil, nil, nil, nil, nil
@@ -45,7 +42,7 @@ func (r *chunkReader) read(ctx context.Context, memory *filemem.Reservation, gro
 	if err := r.pages.Open(ctx, r.p.file, group, r.col.leaf, r.p.in.pageBudget(memory)); err != nil {
 		return err
 	}
-	if r.col.node.Kind == parquetfmt.ListNode {
+	if r.col.node.Kind == listNode {
 		return r.readLists(ctx)
 	}
 	for r.row < to {
@@ -54,7 +51,7 @@ func (r *chunkReader) read(ctx context.Context, memory *filemem.Reservation, gro
 			return err
 		}
 		if !ok {
-			return fileerr.Corruptf("column chunk ends after %d of %d rows", r.row, r.p.file.Groups[group])
+			return corruptf("column chunk ends after %d of %d rows", r.row, r.p.file.Groups[group])
 		}
 		if err := r.flat(); err != nil {
 			return err
@@ -86,7 +83,7 @@ func (r *chunkReader) values() (_ *column.Vector, _ column.Bitmap, err error) {
 func (r *chunkReader) flat() error {
 	d, n, first := &r.pages, r.pages.N, r.row
 	if int64(n) > r.p.file.Groups[r.group]-first {
-		return fileerr.Corruptf("column chunk has more values than the %d rows of its row group", r.p.file.Groups[r.group])
+		return corruptf("column chunk has more values than the %d rows of its row group", r.p.file.Groups[r.group])
 	}
 	r.row += int64(n)
 	lo, hi := max(r.from-first, 0), min(r.to-first, int64(n))

@@ -13,9 +13,6 @@ import (
 	"github.com/apache/arrow/go/v17/parquet/compress"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -120,7 +117,7 @@ func TestParquetPageChecksums(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := readEveryWay(t, "a.parquet", bytes.Replace(data, []byte("AAAA"), []byte("AABA"), 1), field)
-		if !errors.Is(err, fileerr.ErrCorrupt) || !strings.Contains(err.Error(), "checksum") {
+		if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "checksum") {
 			t.Errorf("a damaged page: %v", err)
 		}
 	}
@@ -139,7 +136,7 @@ func TestUnsupportedParquetColumns(t *testing.T) {
 	}
 	for path, name := range map[string]string{"v": "VARIANT", "v.a": "VARIANT", "v[*].a": "VARIANT", "place": "GEOMETRY", "place.area": "GEOMETRY"} {
 		_, err := readEveryWay(t, "a.parquet", data, idField, schema.Field{Name: "x", Path: path, Type: schema.JSON})
-		if !errors.Is(err, fileerr.ErrUnsupported) || errors.Is(err, fileerr.ErrCorrupt) || !strings.Contains(err.Error(), name) {
+		if !errors.Is(err, ErrUnsupported) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
@@ -165,9 +162,9 @@ func TestUnusualParquetLayouts(t *testing.T) {
 // A huge size declared in a file must not cause a huge allocation.
 func TestDeclaredSizesAreBounded(t *testing.T) {
 	const huge = 2_000_000_000
-	deep := append(slices.Repeat([]thriftValue{groupElement("g", 1)}, 10*parquetfmt.MaxSchemaDepth), int32Element("id"))
+	deep := append(slices.Repeat([]thriftValue{groupElement("g", 1)}, 10*maxSchemaDepth), int32Element("id"))
 	nested := encodeThrift()
-	for range 2 * parquetfmt.MaxThriftDepth {
+	for range 2 * maxThriftDepth {
 		nested = encodeThrift(1, nested)
 	}
 	compressed := func(codec compress.Compression, size int, body []byte) []byte {
@@ -178,14 +175,14 @@ func TestDeclaredSizesAreBounded(t *testing.T) {
 		data []byte
 		want error
 	}{
-		"children":      {buildParquet(0, []thriftValue{groupElement("root", huge), int32Element("id")}), fileerr.ErrCorrupt},
-		"schema depth":  {buildParquet(1, deep, int32Chunk("", "", 1)), fileerr.ErrUnsupported},
-		"Thrift depth":  {buildParquet(0, []thriftValue{groupElement("root", 0, 99, nested)}), fileerr.ErrCorrupt},
-		"page size":     {compressed(compress.Codecs.Snappy, huge, []byte{0}), fileerr.ErrTooLarge},
-		"snappy length": {compressed(compress.Codecs.Snappy, 4, binary.AppendUvarint(nil, huge)), fileerr.ErrCorrupt},
-		"zstd length":   {compressed(compress.Codecs.Zstd, 4, []byte("\x28\xb5\x2f\xfd\x80\x00\x00\x00\x00\x70\x01\x00\x00")), fileerr.ErrCorrupt},
+		"children":      {buildParquet(0, []thriftValue{groupElement("root", huge), int32Element("id")}), ErrCorrupt},
+		"schema depth":  {buildParquet(1, deep, int32Chunk("", "", 1)), ErrUnsupported},
+		"Thrift depth":  {buildParquet(0, []thriftValue{groupElement("root", 0, 99, nested)}), ErrCorrupt},
+		"page size":     {compressed(compress.Codecs.Snappy, huge, []byte{0}), ErrTooLarge},
+		"snappy length": {compressed(compress.Codecs.Snappy, 4, binary.AppendUvarint(nil, huge)), ErrCorrupt},
+		"zstd length":   {compressed(compress.Codecs.Zstd, 4, []byte("\x28\xb5\x2f\xfd\x80\x00\x00\x00\x00\x70\x01\x00\x00")), ErrCorrupt},
 		"levels": {buildParquet(huge, []thriftValue{groupElement("root", 1), int32Element("id", 3, 1)},
-			testChunk{values: huge, pages: plainPage(huge, 10, append(nulls, 0))}), fileerr.ErrTooLarge},
+			testChunk{values: huge, pages: plainPage(huge, 10, append(nulls, 0))}), ErrTooLarge},
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -204,7 +201,7 @@ func TestOversizedParquetColumn(t *testing.T) {
 	if got, err := readEveryWay(t, "a.parquet", data, idField); got != "7" || err != nil {
 		t.Errorf("without the column: %q, %v", got, err)
 	}
-	if _, err := readEveryWay(t, "a.parquet", data, idField, schema.Field{Name: "blob", Type: schema.Text}); !errors.Is(err, fileerr.ErrTooLarge) {
+	if _, err := readEveryWay(t, "a.parquet", data, idField, schema.Field{Name: "blob", Type: schema.Text}); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("with the column: %v", err)
 	}
 }
@@ -241,14 +238,14 @@ func TestReadRowsIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := p.file.Groups[0]
-	if _, err := p.readRows(t.Context(), filemem.NewReservation(t.Context(), nil), 0, 0, n, int(n)*(valueBytes+1)); !errors.Is(err, errBatchTooLarge) {
+	if _, err := p.readRows(t.Context(), newReservation(t.Context(), nil), 0, 0, n, int(n)*(valueBytes+1)); !errors.Is(err, errBatchTooLarge) {
 		t.Errorf("strings do not count toward the batch limit: %v", err)
 	}
 }
 
 func TestAvroBlockSizeIsBounded(t *testing.T) {
 	block := append(binary.AppendUvarint(nil, 900<<20), 0, 0, 0, 0)
-	if _, err := (&avroReader{stream: &stream{memory: filemem.NewReservation(t.Context(), nil)}, codec: "snappy"}).unpack(block); !errors.Is(err, fileerr.ErrTooLarge) {
+	if _, err := (&avroReader{stream: &stream{memory: newReservation(t.Context(), nil)}, codec: "snappy"}).unpack(block); !errors.Is(err, ErrTooLarge) {
 		t.Error(err)
 	}
 }

@@ -3,8 +3,6 @@ package file
 import (
 	"context"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -55,13 +53,13 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 					return err
 				}
 				if row++; row == r.p.file.Groups[r.group] {
-					return fileerr.Corruptf("column chunk has more lists than the %d rows of its row group", row)
+					return corruptf("column chunk has more lists than the %d rows of its row group", row)
 				} else if row == r.to {
 					return nil
 				}
 				null = def < list.Def
 			} else if row < 0 {
-				return fileerr.Corruptf("list element appears before the first list")
+				return corruptf("list element appears before the first list")
 			}
 			at := uint32(present)
 			if def == d.Leaf.MaxDef {
@@ -83,17 +81,17 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 			}
 			if held := heldBytes(out.Elems); held > reserved {
 				if held > limit {
-					return fileerr.TooLarge("a list", r.p.in.recordLimit())
+					return tooLarge("a list", r.p.in.recordLimit())
 				}
 				reserved = min(2*held, limit)
-				if err := d.Budget.Memory.Reserve(filemem.Row, reserved); err != nil {
+				if err := d.Budget.Memory.Reserve(useRow, reserved); err != nil {
 					return err
 				}
 			}
 		}
 	}
 	if row+1 < r.p.file.Groups[r.group] {
-		return fileerr.Corruptf("column chunk ends after %d of %d lists", row+1, r.p.file.Groups[r.group])
+		return corruptf("column chunk ends after %d of %d lists", row+1, r.p.file.Groups[r.group])
 	}
 	return endRow()
 }

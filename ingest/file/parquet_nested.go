@@ -6,8 +6,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -18,7 +16,7 @@ const nestedKey = "v"
 
 // readNested calls f with rows [from, to) of a field whose values do not map to a single column
 // chunk. Each value is assembled as JSON and decoded as a record, as in an S3 source.
-func (p *ParquetFile) readNested(ctx context.Context, memory *filemem.Reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
+func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
 	c := &p.cols[field]
 	// The caller handles defaults and rejected values, so here the field accepts NULL.
 	optional := p.schema.Fields[field]
@@ -51,7 +49,7 @@ func (p *ParquetFile) readNested(ctx context.Context, memory *filemem.Reservatio
 			reason = strings.TrimPrefix(decoded.Rejected[0].Reason, optional.Name+": ")
 			out.AppendNull()
 		} else if out.AppendFrom(decoded.Rows.Cols[0], 0); decoded.Rows.Cols[0].IsNull(0) && c.defaultValue == nil && p.required(field) {
-			reason = parquetfmt.MissingValue
+			reason = missingValue
 		}
 		if reason != "" {
 			if err := reject(row, reason); err != nil {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -111,7 +110,7 @@ func TestNestedParquetRowCount(t *testing.T) {
 		if err := read(); err != nil {
 			t.Fatal(err)
 		}
-		if p.file.Groups[0] = 1 << 40; !errors.Is(read(), fileerr.ErrCorrupt) {
+		if p.file.Groups[0] = 1 << 40; !errors.Is(read(), ErrCorrupt) {
 			t.Fatal("an overstated row count was not reported as corruption")
 		}
 	}

@@ -7,8 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -22,7 +20,7 @@ type parquetRows struct {
 	at, n  int // index in cols of the next row to return, and number of rows in cols
 	rows   int64
 	batch  column.Batch
-	memory *filemem.Reservation // the memory reserved for cols
+	memory *reservation // the memory reserved for cols
 }
 
 func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Options) (*parquetRows, error) {
@@ -30,7 +28,7 @@ func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Option
 	if err != nil {
 		return nil, err
 	}
-	return &parquetRows{p: p, memory: filemem.NewReservation(ctx, opt.pool)}, nil
+	return &parquetRows{p: p, memory: newReservation(ctx, opt.pool)}, nil
 }
 
 // Next implements Reader.
@@ -57,7 +55,7 @@ func (r *parquetRows) load(ctx context.Context) error {
 	clear(r.batch.Cols)
 	r.cols = nil
 	r.memory.Release()
-	r.memory = filemem.NewReservation(ctx, r.p.opt.pool)
+	r.memory = newReservation(ctx, r.p.opt.pool)
 	b, end, err := r.p.readFittingRows(ctx, r.memory, r.group, r.next, r.p.file.Groups[r.group])
 	if err != nil {
 		return err
@@ -73,12 +71,12 @@ func (r *parquetRows) load(ctx context.Context) error {
 // ReadRows returns rows [from, end) of a row group. end is less than to if all requested rows would
 // take too much memory. Options.Rejected and Options.Decode govern inconvertible values.
 func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (b *column.Batch, end int64, err error) {
-	memory := filemem.NewReservation(ctx, p.opt.pool)
+	memory := newReservation(ctx, p.opt.pool)
 	defer memory.Release()
 	return p.readFittingRows(ctx, memory, group, from, to)
 }
 
-func (p *ParquetFile) readFittingRows(ctx context.Context, memory *filemem.Reservation, group int, from, to int64) (b *column.Batch, end int64, err error) {
+func (p *ParquetFile) readFittingRows(ctx context.Context, memory *reservation, group int, from, to int64) (b *column.Batch, end int64, err error) {
 	limit := p.in.decodedLimit()
 	// Start with a row count at which fixed-width values fill at most half of the limit, and reduce
 	// it until the batch fits.
@@ -87,7 +85,7 @@ func (p *ParquetFile) readFittingRows(ctx context.Context, memory *filemem.Reser
 			return b, from + n, err
 		}
 		if n == 1 {
-			return nil, from, &Error{Path: p.in.Path, Err: fileerr.TooLarge("a row", limit)}
+			return nil, from, &Error{Path: p.in.Path, Err: tooLarge("a row", limit)}
 		}
 	}
 }
@@ -111,7 +109,7 @@ func expandedBytes(e *column.Encoded) int {
 }
 
 // readRows returns rows [from, to), or errBatchTooLarge if they take more than limit bytes.
-func (p *ParquetFile) readRows(ctx context.Context, memory *filemem.Reservation, group int, from, to int64, limit int) (*column.Batch, error) {
+func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group int, from, to int64, limit int) (*column.Batch, error) {
 	b, leftOut := &column.Batch{N: int(to - from)}, map[int64]*Error{}
 	used := 0
 	for i := range p.schema.Fields {
@@ -120,7 +118,7 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *filemem.Reservation,
 			if used += expandedBytes(e); used > limit {
 				return errBatchTooLarge
 			}
-			if err := memory.Reserve(filemem.Batch, used); err != nil {
+			if err := memory.Reserve(useBatch, used); err != nil {
 				return err
 			}
 			e.AppendTo(v)

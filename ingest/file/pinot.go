@@ -15,9 +15,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/ingest/pinotseg"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -82,7 +79,7 @@ type pinotError struct{ error }
 func (e pinotError) Unwrap() error { return e.error }
 
 func (e pinotError) Is(target error) bool {
-	return target == fileerr.ErrCorrupt && errors.Is(e.error, pinotseg.ErrCorrupt) || target == fileerr.ErrUnsupported && errors.Is(e.error, pinotseg.ErrUnsupported)
+	return target == ErrCorrupt && errors.Is(e.error, pinotseg.ErrCorrupt) || target == ErrUnsupported && errors.Is(e.error, pinotseg.ErrUnsupported)
 }
 
 // segmentError adds a location to err. It returns nil if err is nil.
@@ -141,7 +138,7 @@ type pinotReader struct {
 	rows    *rowFiller
 	columns []pinotColumn
 	text    []byte
-	memory  *filemem.Reservation
+	memory  *reservation
 }
 
 // pinotColumn is a Pinot column that a table field reads.
@@ -156,7 +153,7 @@ func openPinot(ctx context.Context, in Input, s *schema.Schema, opt Options) (*p
 	if err != nil {
 		return nil, err
 	}
-	r := &pinotReader{rows: rows, memory: filemem.NewReservation(ctx, opt.pool)}
+	r := &pinotReader{rows: rows, memory: newReservation(ctx, opt.pool)}
 	if r.seg, err = OpenSegment(ctx, in, opt); err != nil {
 		return nil, err
 	}
@@ -186,7 +183,7 @@ func (r *pinotReader) charge(total int) error {
 	if int64(total) > maxHeldBytes {
 		return errSegmentMemoryLimit
 	}
-	return r.memory.Reserve(filemem.Page, total)
+	return r.memory.Reserve(usePage, total)
 }
 
 // resolve maps fields to columns. A field's name takes precedence over its path, because a segment
@@ -208,7 +205,7 @@ func (r *pinotReader) resolve(opt *Options) error {
 		}
 		c := r.seg.Columns[at]
 		if c.List && !fields[i].Type.List {
-			return &Error{Path: r.rows.in.Path, Column: c.Name, Err: fmt.Errorf("%w: the file has lists, but the table column has non-array type %v", fileerr.ErrMismatch, fields[i].Type)}
+			return &Error{Path: r.rows.in.Path, Column: c.Name, Err: fmt.Errorf("%w: the file has lists, but the table column has non-array type %v", ErrMismatch, fields[i].Type)}
 		}
 		cursor, err := r.seg.Cursor(c)
 		if err != nil {
@@ -333,7 +330,7 @@ func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
 	switch {
 	case !ok:
 		return fmt.Sprintf("the value cannot be read as %s", t)
-	case !parquetfmt.IsASCII(v) && !utf8.Valid(v):
+	case !isASCII(v) && !utf8.Valid(v):
 		return "text is not valid UTF-8"
 	}
 	return f.Text(v)

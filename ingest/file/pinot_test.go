@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -92,11 +91,11 @@ func TestPinotErrors(t *testing.T) {
 	}
 	id := schema.Field{Name: "id_dict", Type: schema.Int64}
 	f(pinotSamples+"refused.tar.gz", id, nil, "")
-	f(pinotSamples+"refused.tar.gz", schema.Field{Name: "text_clp", Type: schema.Text}, fileerr.ErrUnsupported, `column "text_clp": not supported: the CLP codec`)
-	f(pinotSamples+"few.tar.gz", schema.Field{Name: "ints_dict", Type: schema.Int32}, fileerr.ErrMismatch, "the file has lists")
-	f(pinotSamples+"few.tar.gz", schema.Field{Name: "long_dict", Type: schema.Int32}, fileerr.ErrMismatch, "out of range")
+	f(pinotSamples+"refused.tar.gz", schema.Field{Name: "text_clp", Type: schema.Text}, ErrUnsupported, `column "text_clp": not supported: the CLP codec`)
+	f(pinotSamples+"few.tar.gz", schema.Field{Name: "ints_dict", Type: schema.Int32}, ErrMismatch, "the file has lists")
+	f(pinotSamples+"few.tar.gz", schema.Field{Name: "long_dict", Type: schema.Int32}, ErrMismatch, "out of range")
 	f(pinotSamples+"every.tar.gz", schema.Field{Name: "long_dict", Type: schema.Int64, NotNull: true}, nil, "")
-	f(pinotSamples+"rows.jsonl", id, fileerr.ErrCorrupt, "not a tar archive")
+	f(pinotSamples+"rows.jsonl", id, ErrCorrupt, "not a tar archive")
 	whole, err := os.ReadFile(pinotSamples + "few.tar.gz")
 	if err != nil {
 		t.Fatal(err)
@@ -107,7 +106,7 @@ func TestPinotErrors(t *testing.T) {
 		if err := os.WriteFile(path, b, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		f(path, id, fileerr.ErrCorrupt, "")
+		f(path, id, ErrCorrupt, "")
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/apache/arrow/go/v17/parquet/compress"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -78,7 +77,7 @@ func TestInvalidJSONStrings(t *testing.T) {
 	f := func(name string, rows int) {
 		t.Helper()
 		b, err := readAll(writeTemp(t, "a.json", []byte(`{"id":1}{"name":`+name+`}{"id":3}`)), testSchema, Options{Rejected: func(*Error) {}})
-		if rows == 0 && !errors.Is(err, fileerr.ErrCorrupt) || rows > 0 && (err != nil || b.N != rows) {
+		if rows == 0 && !errors.Is(err, ErrCorrupt) || rows > 0 && (err != nil || b.N != rows) {
 			t.Errorf("%q: %v", name, err)
 		}
 	}

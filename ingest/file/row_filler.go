@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -102,12 +101,12 @@ func (r *rowFiller) endRow() {
 }
 
 func (r *rowFiller) mismatchError(field int, reason string) *Error {
-	return &Error{Path: r.in.Path, Column: r.schema.Fields[field].Name, Row: r.row, Err: fmt.Errorf("%w: %s", fileerr.ErrMismatch, reason)}
+	return &Error{Path: r.in.Path, Column: r.schema.Fields[field].Name, Row: r.row, Err: fmt.Errorf("%w: %s", ErrMismatch, reason)}
 }
 
 // corrupt returns an ErrCorrupt for the current row.
 func (r *rowFiller) corrupt(format string, args ...any) error {
-	return &Error{Path: r.in.Path, Row: r.row, Err: fileerr.Corruptf(format, args...)}
+	return &Error{Path: r.in.Path, Row: r.row, Err: corruptf(format, args...)}
 }
 
 // bind matches the file's column names to the table's fields. Element i of the result lists the
@@ -138,5 +137,5 @@ func (r *rowFiller) anyFound() error {
 			return nil
 		}
 	}
-	return &Error{Path: r.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", fileerr.ErrMismatch)}
+	return &Error{Path: r.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
 }

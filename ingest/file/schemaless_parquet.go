@@ -8,9 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 )
 
 func parquetRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
@@ -36,12 +33,12 @@ func parquetRecords(ctx context.Context, in Input, opt Options, each EachRecord)
 // the rest of the row group and marked as unreadable. Only a table that uses the column then
 // rejects those rows.
 func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.FileInfo, each EachRecord) (err error) {
-	memory := filemem.NewReservation(ctx, p.opt.pool)
+	memory := newReservation(ctx, p.opt.pool)
 	defer memory.Release()
-	columns, pages := make([]*parquetfmt.Assembler, len(p.file.Root.Children)), p.in.pageBudget(memory)
+	columns, pages := make([]*parquetAssembler, len(p.file.Root.Children)), p.in.pageBudget(memory)
 	readable := 0
 	omit := func(i int, cause error) error {
-		if columns[i], readable = nil, readable-1; readable == 0 || !errors.Is(cause, fileerr.ErrUnsupported) {
+		if columns[i], readable = nil, readable-1; readable == 0 || !errors.Is(cause, ErrUnsupported) {
 			return cause
 		}
 		// Copy before modifying, because records that were already emitted still refer to info.

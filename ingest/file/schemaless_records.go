@@ -10,8 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 )
 
 // Content supplies the bytes of a file to Records.
@@ -39,7 +37,7 @@ func Records(ctx context.Context, in Input, content Content, opt Options, each E
 	opt.content = contentBlob{content}
 	format, ok := formatOf(in.Path, opt)
 	if !ok {
-		return fmt.Errorf("%w: cannot infer the format from the file name", fileerr.ErrUnsupported)
+		return fmt.Errorf("%w: cannot infer the format from the file name", ErrUnsupported)
 	}
 	in.Format = format
 	return readRecords(ctx, in, opt, each)
@@ -56,7 +54,7 @@ func readRecords(ctx context.Context, in Input, opt Options, each EachRecord) er
 	case Parquet:
 		return parquetRecords(ctx, in, opt, each)
 	}
-	return fmt.Errorf("%w: Pinot segments as stream input", fileerr.ErrUnsupported)
+	return fmt.Errorf("%w: Pinot segments as stream input", ErrUnsupported)
 }
 
 func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
@@ -167,7 +165,7 @@ func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault str
 		switch dst = append(dst, keys[i]...); {
 		case !f.Quoted && r.opt.null(cell):
 			dst = append(dst, "null"...)
-		case !parquetfmt.IsASCII(cell) && !utf8.Valid(cell):
+		case !isASCII(cell) && !utf8.Valid(cell):
 			return dst, "text is not valid UTF-8"
 		default:
 			dst = decode.AppendQuoted(dst, cell)
@@ -195,7 +193,7 @@ func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) (e
 		}
 		for ; r.left > 0; r.left-- {
 			if record, err = r.block.AppendJSON(record[:0], r.root, 0); err != nil {
-				return fileerr.Corrupt(err)
+				return corrupt(err)
 			}
 			if err := each(ingest.Record{Value: record, RejectReason: r.block.TakeInvalid(), File: info}); err != nil {
 				return err

@@ -9,9 +9,6 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
-
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 )
 
 // stream reads and decompresses a file sequentially, through a buffer that grows to fit the longest
@@ -24,7 +21,7 @@ type stream struct {
 	closer     func()
 	raw        counter
 	compressed bool
-	memory     *filemem.Reservation
+	memory     *reservation
 
 	buf []byte
 	at  int   // read position in buf
@@ -68,7 +65,7 @@ func openBinary(ctx context.Context, in Input, opt Options) (*stream, error) {
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
 	}
-	s := &stream{in: in, blob: b, closer: func() {}, memory: filemem.NewReservation(ctx, opt.pool)}
+	s := &stream{in: in, blob: b, closer: func() {}, memory: newReservation(ctx, opt.pool)}
 	if s.src, err = b.Stream(ctx); err == nil {
 		s.raw.r = s.src
 		err = s.decompress()
@@ -86,11 +83,11 @@ func (s *stream) readError(err error) error {
 	for _, bad := range []error{io.EOF, io.ErrUnexpectedEOF, gzip.ErrHeader, gzip.ErrChecksum, zstd.ErrMagicMismatch,
 		zstd.ErrCRCMismatch, zstd.ErrReservedBlockType, zstd.ErrWindowSizeExceeded, zstd.ErrDecoderSizeExceeded} {
 		if errors.Is(err, bad) {
-			return &Error{Path: s.in.Path, Err: fmt.Errorf("%w: %w", fileerr.ErrCorrupt, err)}
+			return &Error{Path: s.in.Path, Err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
 		}
 	}
 	if s.compressed && !errors.Is(err, context.Canceled) {
-		err = fileerr.Corrupt(err)
+		err = corrupt(err)
 	}
 	return &Error{Path: s.in.Path, Err: err}
 }
@@ -103,7 +100,7 @@ func (s *stream) fill() bool {
 	rest := copy(s.buf, s.buf[s.at:])
 	s.buf, s.at = s.buf[:rest], 0
 	if limit := s.in.recordLimit(); rest >= limit {
-		s.err = &Error{Path: s.in.Path, Err: fileerr.TooLarge("a record", limit)}
+		s.err = &Error{Path: s.in.Path, Err: tooLarge("a record", limit)}
 		return false
 	}
 	window := windowBytes
@@ -114,7 +111,7 @@ func (s *stream) fill() bool {
 	// after every fill.
 	want := min(max(window, rest), s.in.recordLimit()-rest)
 	if cap(s.buf)-rest < want {
-		if err := s.memory.Reserve(filemem.Row, 2*(rest+want)); err != nil {
+		if err := s.memory.Reserve(useRow, 2*(rest+want)); err != nil {
 			s.err = &Error{Path: s.in.Path, Err: err}
 			return false
 		}

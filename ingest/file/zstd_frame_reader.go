@@ -7,8 +7,6 @@ import (
 	"math"
 
 	"github.com/klauspost/compress/zstd"
-
-	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 )
 
 // Sizes and values from RFC 8878, section 3.1.1.
@@ -24,7 +22,7 @@ const (
 // compressed size, so the reader follows the block headers to find the next frame.
 type zstdFrameReader struct {
 	r         *bufio.Reader
-	memory    *filemem.Reservation
+	memory    *reservation
 	maxWindow int // largest decompression window that the decoder accepts, in bytes
 
 	frame   zstd.Header
@@ -62,7 +60,7 @@ func (z *zstdFrameReader) peekHeader() error {
 			window = z.frame.FrameContentSize
 		}
 		z.left, z.inFrame = int64(z.frame.HeaderSize), true
-		return z.memory.Reserve(filemem.Input, int(min(window, uint64(z.maxWindow))))
+		return z.memory.Reserve(useInput, int(min(window, uint64(z.maxWindow))))
 	}
 	return nil
 }

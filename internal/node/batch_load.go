@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/ingest/file"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -123,7 +122,7 @@ func (n *Node) findFiles(ctx context.Context, s schema.BatchSource) (out []loads
 	opt.Stores = file.NewStores(opt.S3)
 	defer opt.Stores.Close()
 	inputs, err := file.Find(ctx, []string{place}, opt)
-	if err != nil && !errors.Is(err, fileerr.ErrNoFiles) {
+	if err != nil && !errors.Is(err, file.ErrNoFiles) {
 		return nil, err
 	}
 	for _, in := range inputs {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/ingest/file"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -143,9 +142,9 @@ const badCopyFileFormat = "22P04"
 
 func copyError(err error) error {
 	switch {
-	case errors.Is(err, fileerr.ErrUnsupported):
+	case errors.Is(err, file.ErrUnsupported):
 		return sqlerr.New(sqlerr.FeatureNotSupported, "%w", err)
-	case errors.Is(err, fileerr.ErrCorrupt), errors.Is(err, fileerr.ErrMismatch):
+	case errors.Is(err, file.ErrCorrupt), errors.Is(err, file.ErrMismatch):
 		return sqlerr.New(badCopyFileFormat, "%w", err)
 	}
 	return err

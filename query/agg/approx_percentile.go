@@ -5,7 +5,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/agg/approx"
-	"github.com/alluviumdb/alluvium/query/agg/rank"
 )
 
 // These aggregates estimate percentiles with a merging t-digest (Dunning and Ertl, 2019):
@@ -75,7 +74,7 @@ func openDigest(limit float64) func(s *Spec) accum.Accumulator {
 	return func(s *Spec) accum.Accumulator {
 		desc := s.descending()
 		return approx.NewTDigest(s.sketchConfig(1, digestCompression), func(d approx.Quantiler) column.Value {
-			return pickAll(s, contResult(s), rank.Ranking{}, func(_ rank.Ranking, p float64) column.Value {
+			return pickAll(s, contResult(s), ranking{}, func(_ ranking, p float64) column.Value {
 				if p /= limit; desc {
 					p = 1 - p
 				}

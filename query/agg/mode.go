@@ -4,7 +4,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
-	"github.com/alluviumdb/alluvium/query/agg/rank"
 )
 
 // modeDef is mode() WITHIN GROUP (ORDER BY x), the most frequent value. The first in sort order
@@ -23,10 +22,10 @@ var modeDef = definition{
 	},
 	result: argType,
 	states: fixedStates(schema.Bytea),
-	open:   func(s *Spec) accum.Accumulator { return rank.New(s.rankConfig(false), appendMode) },
+	open:   func(s *Spec) accum.Accumulator { return newRankAccumulator(s.rankConfig(false), appendMode) },
 }
 
-func appendMode(dst *column.Vector, r rank.Ranking) error {
+func appendMode(dst *column.Vector, r ranking) error {
 	dst.Append(r.Mode())
 	return nil
 }

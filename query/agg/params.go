@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg/approx"
-	"github.com/alluviumdb/alluvium/query/agg/rank"
 )
 
 // OrderedSet reports whether the named aggregate requires WITHIN GROUP (ORDER BY …). The direct
@@ -123,8 +122,8 @@ func sizeParam(s *Spec, v column.Value, what string, lo, hi int) (column.Value, 
 	return column.IntValue(schema.Int32, int64(f)), nil
 }
 
-func (s *Spec) rankConfig(ranksOnly bool) rank.Config {
-	return rank.Config{ID: s.ID, Name: s.Name, Type: s.Args[0], Descending: s.descending(), RanksOnly: ranksOnly}
+func (s *Spec) rankConfig(ranksOnly bool) rankConfig {
+	return rankConfig{ID: s.ID, Name: s.Name, Type: s.Args[0], Descending: s.descending(), RanksOnly: ranksOnly}
 }
 
 // descending reports whether the call is WITHIN GROUP (ORDER BY … DESC), which is encoded as a

@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
-	"github.com/alluviumdb/alluvium/query/agg/rank"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -28,7 +27,7 @@ var (
 		result:     fixed(schema.Float64),
 		states:     fixedStates(schema.Bytea),
 		open: func(s *Spec) accum.Accumulator {
-			return rank.New(s.rankConfig(true), func(dst *column.Vector, r rank.Ranking) error {
+			return newRankAccumulator(s.rankConfig(true), func(dst *column.Vector, r ranking) error {
 				p := s.Params[0].F
 				row := min(int64(float64(r.N)*p/100), r.N-1)
 				dst.Append(column.FloatValue(schema.Float64, r.Number(row)))
@@ -39,7 +38,7 @@ var (
 )
 
 func percentileDef(id accum.ID, name string, bind func([]schema.Type, fn.Dialect) ([]schema.Type, bool),
-	result func(*Spec) schema.Type, pick func(rank.Ranking, float64) column.Value,
+	result func(*Spec) schema.Type, pick func(ranking, float64) column.Value,
 ) definition {
 	return definition{
 		id:         id,
@@ -54,7 +53,7 @@ func percentileDef(id accum.ID, name string, bind func([]schema.Type, fn.Dialect
 		open: func(s *Spec) accum.Accumulator {
 			cfg := s.rankConfig(true)
 			cfg.ManyRanks = result(s).List
-			return rank.New(cfg, func(dst *column.Vector, r rank.Ranking) error {
+			return newRankAccumulator(cfg, func(dst *column.Vector, r ranking) error {
 				dst.Append(pickAll(s, result(s), r, pick))
 				return nil
 			})
@@ -141,7 +140,7 @@ func fractions(s *Spec, v column.Value, limit float64) (column.Value, error) {
 
 // pickAll computes the percentile for the aggregate's fraction, or an array of percentiles for an
 // array of fractions.
-func pickAll(s *Spec, t schema.Type, r rank.Ranking, pick func(rank.Ranking, float64) column.Value) column.Value {
+func pickAll(s *Spec, t schema.Type, r ranking, pick func(ranking, float64) column.Value) column.Value {
 	p := s.Params[0]
 	switch {
 	case p.Null:
@@ -161,12 +160,12 @@ func pickAll(s *Spec, t schema.Type, r rank.Ranking, pick func(rank.Ranking, flo
 }
 
 // percentileDisc returns the first value whose cumulative distribution is at least p.
-func percentileDisc(r rank.Ranking, p float64) column.Value {
+func percentileDisc(r ranking, p float64) column.Value {
 	return r.At(max(int64(math.Ceil(p*float64(r.N))), 1) - 1)
 }
 
 // percentileCont interpolates between the two values around the fraction.
-func percentileCont(r rank.Ranking, p float64) column.Value {
+func percentileCont(r ranking, p float64) column.Value {
 	at := p * float64(r.N-1)
 	lo, hi := r.Around(int64(math.Floor(at)), int64(math.Ceil(at)))
 	if lo == hi {

@@ -8,13 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // aggregate is the hash aggregation operator.
 type aggregate struct {
 	sources // input columns of the grouping keys
-	rt      *flow.Runtime
+	rt      *queryRuntime
 	groupBy []*eval.Program
 	calls   []aggCall
 	sets    [][]int // indexes into groupBy; a plain GROUP BY has one set
@@ -26,7 +25,7 @@ type aggregate struct {
 
 	grouped []*grouping
 	held    int64
-	out     flow.BatchScan
+	out     batchScan
 	ready   bool
 
 	// Under memory pressure, existing groups stay in memory and rows of new groups spill to hash
@@ -49,12 +48,12 @@ type aggCall struct {
 	types []schema.Type // types of args, then of keys
 }
 
-func (b *builder) aggregate(n *plan.Aggregate) (flow.Operator, error) {
+func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	a := &aggregate{rt: b.Runtime(), sources: sources{input: input}, types: flow.TypesOf(n.Out), inTypes: flow.TypesOf(n.Input.Columns()), sets: n.GroupingSets, number: n.NumberSets, partial: n.Partial}
+	a := &aggregate{rt: b.Runtime(), sources: sources{input: input}, types: typesOf(n.Out), inTypes: typesOf(n.Input.Columns()), sets: n.GroupingSets, number: n.NumberSets, partial: n.Partial}
 	if a.groupBy, err = b.CompileAll(n.GroupBy); err != nil {
 		return nil, err
 	}
@@ -131,13 +130,13 @@ func (a *aggregate) release() {
 
 func (a *aggregate) dropGroups() {
 	a.rt.Mem.Release(a.held)
-	a.held, a.out = 0, flow.BatchScan{}
+	a.held, a.out = 0, batchScan{}
 }
 
 func (a *aggregate) Next() (*column.Batch, error) {
 	if !a.ready {
 		if err := a.run(); err != nil {
-			return nil, flow.NameOperator(err, "aggregation")
+			return nil, nameOperator(err, "aggregation")
 		}
 		a.ready = true
 	}
@@ -163,7 +162,7 @@ func (a *aggregate) run() error {
 	for _, set := range a.sets {
 		a.grouped = append(a.grouped, newGrouping(a, set))
 	}
-	if err := flow.Drain(a.rt, a.input, func(b *column.Batch, _ bool) error { return a.add(b) }); err != nil {
+	if err := drain(a.rt, a.input, func(b *column.Batch, _ bool) error { return a.add(b) }); err != nil {
 		return err
 	}
 	var parts []*column.Batch
@@ -183,7 +182,7 @@ func (a *aggregate) run() error {
 		}
 		parts = append(parts, part)
 	}
-	a.out = flow.BatchScan{Batch: parts[0]}
+	a.out = batchScan{Batch: parts[0]}
 	if len(parts) > 1 {
 		a.out.Batch = reduce.Concat(parts)
 	}
@@ -225,7 +224,7 @@ func (a *aggregate) foldParts(b *column.Batch, to []*grouping, rows int) error {
 
 // fold evaluates the keys and arguments for b, and updates the given grouping sets.
 func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
-	groups, err := flow.EvalAll(a.rt.Ctx, a.groupBy, b)
+	groups, err := evalAll(a.rt.Ctx, a.groupBy, b)
 	if err != nil {
 		return err
 	}
@@ -265,7 +264,7 @@ type aggInput struct {
 	rows []uint32
 }
 
-func (c *aggCall) eval(rt *flow.Runtime, b *column.Batch) (aggInput, error) {
+func (c *aggCall) eval(rt *queryRuntime, b *column.Batch) (aggInput, error) {
 	in := aggInput{}
 	var sel column.Bitmap
 	if c.filter != nil {
@@ -292,7 +291,7 @@ func (c *aggCall) eval(rt *flow.Runtime, b *column.Batch) (aggInput, error) {
 
 // read evaluates an argument or sort key. If the aggregate accepts it, a numeric is returned as a
 // scaled integer, except with ORDER BY, whose buffered rows must have the declared type.
-func (c *aggCall) read(p *eval.Program, rt *flow.Runtime, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
+func (c *aggCall) read(p *eval.Program, rt *queryRuntime, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	if c.order == nil && c.spec.AcceptsScaled() {
 		return p.EvalScaled(rt.Ctx, b, sel)
 	}

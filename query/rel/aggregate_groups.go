@@ -7,17 +7,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/reduce"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // grouping is the groups of one grouping set and their accumulators.
 type grouping struct {
 	a            *aggregate
 	set          []int
-	table        *kernel.RowTable      // group keys; unused for the empty set
-	parts        *flow.SpillPartitions // input rows of the groups that did not fit in memory, or nil
+	table        *kernel.RowTable // group keys; unused for the empty set
+	parts        *spillPartitions // input rows of the groups that did not fit in memory, or nil
 	accs         []accum.Accumulator
-	orderedInput []*flow.Buffer // buffered input of each aggregate with ORDER BY: group, arguments, sort keys
+	orderedInput []*buffer // buffered input of each aggregate with ORDER BY: group, arguments, sort keys
 	n            int
 	grown        int
 	ids          []uint32
@@ -34,7 +33,7 @@ func newGrouping(a *aggregate, set []int) *grouping {
 	for i := range a.calls {
 		c := &a.calls[i]
 		spec := c.spec
-		var kept *flow.Buffer
+		var kept *buffer
 		if c.order != nil {
 			if spec.Distinct {
 				// An aggregate with ORDER BY is deduplicated when its buffered rows are replayed,
@@ -43,7 +42,7 @@ func newGrouping(a *aggregate, set []int) *grouping {
 				once.Distinct = false
 				spec = &once
 			}
-			kept = flow.NewBuffer(a.rt, append([]schema.Type{schema.Int64}, c.types...))
+			kept = newBuffer(a.rt, append([]schema.Type{schema.Int64}, c.types...))
 		}
 		g.accs = append(g.accs, spec.New())
 		g.orderedInput = append(g.orderedInput, kept)
@@ -89,7 +88,7 @@ func (g *grouping) resultBytes() int64 {
 			n += a.Bytes()
 		}
 		if g.orderedInput[i] != nil {
-			n += flow.SortBytes(g.orderedInput[i].Batch)
+			n += sortBytes(g.orderedInput[i].Batch)
 		}
 	}
 	return n
@@ -234,9 +233,9 @@ func (g *grouping) replay(i int) error {
 
 // firstOfEach deduplicates b by its first n columns, keeping the first row of each key.
 func firstOfEach(b *column.Batch, n int) *column.Batch {
-	seen, ids := kernel.NewRowTable(flow.VectorTypes(b.Cols[:n])), make([]uint32, b.N)
+	seen, ids := kernel.NewRowTable(vectorTypes(b.Cols[:n])), make([]uint32, b.N)
 	seen.Number(b.Cols[:n], ids)
 	pos := kernel.Fresh(ids, 0, nil)
-	g := flow.Gatherer{}
+	g := gatherer{}
 	return g.Take(b, pos)
 }

@@ -5,36 +5,35 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // mergeAgg merges the partial aggregates that servers return. If one server had all rows of a group
 // and already finalized it, the group is passed through.
 type mergeAgg struct {
-	rt    *flow.Runtime
-	input flow.Operator
+	rt    *queryRuntime
+	input operator
 	node  *plan.MergeAgg
 	types []schema.Type
 	held  int64
-	out   flow.BatchScan
+	out   batchScan
 	ready bool
 
 	done         []*column.Batch // finalized groups, returned before the merged ones
 	doneBytes    int64           // bytes reserved for done
 	doneReturned int             // number of batches in done already returned
-	doneSpill    *flow.RowFile   // finalized groups that were spilled to disk, or nil
+	doneSpill    *rowFile        // finalized groups that were spilled to disk, or nil
 
 	// Under memory pressure, partial states of new groups spill to the hash partitions in parts.
 	// The nested operator in rest then merges one partition at a time. level is the repartitioning
 	// depth.
 	level int
-	parts *flow.SpillPartitions
+	parts *spillPartitions
 	rest  *mergeAgg
 }
 
-func (b *builder) mergeAgg(n *plan.MergeAgg) (flow.Operator, error) {
+func (b *builder) mergeAgg(n *plan.MergeAgg) (operator, error) {
 	input, err := b.Build(n.Input)
-	return &mergeAgg{rt: b.Runtime(), input: input, node: n, types: flow.TypesOf(n.Input.Columns())}, err
+	return &mergeAgg{rt: b.Runtime(), input: input, node: n, types: typesOf(n.Input.Columns())}, err
 }
 
 func (m *mergeAgg) Open() error {
@@ -61,13 +60,13 @@ func (m *mergeAgg) release() {
 // drop releases the memory of the merged groups.
 func (m *mergeAgg) drop() {
 	m.rt.Mem.Release(m.held)
-	m.held, m.out = 0, flow.BatchScan{}
+	m.held, m.out = 0, batchScan{}
 }
 
 func (m *mergeAgg) Next() (*column.Batch, error) {
 	if !m.ready {
 		if err := m.run(); err != nil {
-			return nil, flow.NameOperator(err, "aggregation")
+			return nil, nameOperator(err, "aggregation")
 		}
 		m.ready = true
 	}
@@ -125,7 +124,7 @@ func (m *mergeAgg) run() error {
 		return err
 	}
 	result, err := merger.finish()
-	m.out = flow.BatchScan{Batch: result}
+	m.out = batchScan{Batch: result}
 	return err
 }
 
@@ -138,7 +137,7 @@ func (m *mergeAgg) pushGroups(emit func(b *column.Batch, finished bool) error) e
 	if p, ok := m.input.(groupPusher); ok && m.node.GroupingSets == nil {
 		return p.pushGroups(&m.node.Pushdown, emit)
 	}
-	return flow.Drain(m.rt, m.input, func(b *column.Batch, _ bool) error { return emit(b, false) })
+	return drain(m.rt, m.input, func(b *column.Batch, _ bool) error { return emit(b, false) })
 }
 
 // partialMerger abstracts over reduce.Merger and reduce.SetsMerger.

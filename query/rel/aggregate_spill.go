@@ -3,7 +3,6 @@ package rel
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/kernel"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 func (m *mergeAgg) nextDone() (*column.Batch, error) {
@@ -21,7 +20,7 @@ func (m *mergeAgg) nextDone() (*column.Batch, error) {
 // are already in memory and spills the other rows to disk.
 func (m *mergeAgg) mergeOrSpill(merger *partialMerger, b *column.Batch) error {
 	growth := merger.growth(b.N)
-	if m.parts == nil && m.held > 0 && merger.find != nil && m.rt.CanSpill() && m.level < flow.MaxSpillLevel && m.rt.Mem.UnderPressure(growth/2) {
+	if m.parts == nil && m.held > 0 && merger.find != nil && m.rt.CanSpill() && m.level < maxSpillLevel && m.rt.Mem.UnderPressure(growth/2) {
 		m.parts = m.rt.NewSpillPartitions("aggregation", m.types, m.level)
 	}
 	if m.parts != nil {
@@ -35,7 +34,7 @@ func (m *mergeAgg) mergeOrSpill(merger *partialMerger, b *column.Batch) error {
 		if len(known) == 0 {
 			return nil
 		}
-		g := flow.Gatherer{}
+		g := gatherer{}
 		b = g.Take(b, known)
 	} else if err := m.rt.Mem.Check(growth); err != nil {
 		return err
@@ -50,10 +49,10 @@ func (m *mergeAgg) mergeOrSpill(merger *partialMerger, b *column.Batch) error {
 
 // bufferFinalized buffers a batch of finalized groups, spilling under memory pressure.
 func (m *mergeAgg) bufferFinalized(b *column.Batch) error {
-	n := flow.BatchBytes(b)
+	n := batchBytes(b)
 	if m.doneSpill == nil && len(m.done) > 0 && m.rt.CanSpill() && m.rt.Mem.UnderPressure(n) {
 		var err error
-		if m.doneSpill, err = m.rt.NewRowFile("aggregation", flow.TypesOf(m.node.Columns())); err != nil {
+		if m.doneSpill, err = m.rt.NewRowFile("aggregation", typesOf(m.node.Columns())); err != nil {
 			return err
 		}
 	}
@@ -108,7 +107,7 @@ func (a *aggregate) openSpilledPartition() (bool, error) {
 // add aggregates a batch into every grouping set. It switches to spilling to disk if the hash
 // tables would grow under memory pressure.
 func (a *aggregate) add(b *column.Batch) error {
-	if !a.spilling && a.held > 0 && a.rt.CanSpill() && a.level < flow.MaxSpillLevel && len(a.groupBy) > 0 {
+	if !a.spilling && a.held > 0 && a.rt.CanSpill() && a.level < maxSpillLevel && len(a.groupBy) > 0 {
 		more := int64(0)
 		for _, g := range a.grouped {
 			// Growing a hash table doubles its arrays and frees the old ones, so only half of the
@@ -133,8 +132,8 @@ func (a *aggregate) addOrSpill(b *column.Batch) error {
 			continue
 		}
 		// Re-evaluate the keys for each grouping set, because the call of fold below overwrites the
-		// vectors that EvalAll returned.
-		groups, err := flow.EvalAll(a.rt.Ctx, a.groupBy, b)
+		// vectors that evalAll returned.
+		groups, err := evalAll(a.rt.Ctx, a.groupBy, b)
 		if err != nil {
 			return err
 		}
@@ -148,7 +147,7 @@ func (a *aggregate) addOrSpill(b *column.Batch) error {
 			return err
 		}
 		if len(known) > 0 {
-			some := flow.Gatherer{}
+			some := gatherer{}
 			if err := a.fold(some.Take(b, known), a.grouped[i:i+1]); err != nil {
 				return err
 			}

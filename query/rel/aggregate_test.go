@@ -7,14 +7,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // partitionWiseLeaves returns finalized groups for k < 3 and partial states for the rest.
 type partitionWiseLeaves struct{ testLeaves }
 
 func (l *partitionWiseLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	m := reduce.NewMerger(1, flow.TypesOf(leaf.Out), leaf.Aggs)
+	m := reduce.NewMerger(1, typesOf(leaf.Out), leaf.Aggs)
 	err := l.RunLeaf(ctx, leaf, func(b *column.Batch) error {
 		var whole, parts []uint32
 		for i, k := range b.Cols[0].Int64s {

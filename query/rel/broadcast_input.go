@@ -4,14 +4,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	jointable "github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // broadcastInput computes the build side of a join that servers execute inside a leaf.
 type broadcastInput struct {
 	q     *query
-	input flow.Operator
-	rows  flow.BatchAccumulator
+	input operator
+	rows  batchAccumulator
 	join  *plan.LeafJoin
 	table *jointable.Table // the join hash table; nil until build is called
 	held  int64            // bytes reserved for the hash table; rows has its own reservation
@@ -36,7 +35,7 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) 
 		build = b.prefetch
 	}
 	op, err := build(j.Build)
-	bi := &broadcastInput{q: b.q, input: op, rows: flow.NewBatchAccumulator(b.Runtime(), flow.TypesOf(j.Build.Columns())), join: j}
+	bi := &broadcastInput{q: b.q, input: op, rows: newBatchAccumulator(b.Runtime(), typesOf(j.Build.Columns())), join: j}
 	if b.sub != nil && b.sub.repeats {
 		w := walker{}
 		w.node(j.Build, 1)
@@ -88,7 +87,7 @@ func (bi *broadcastInput) build() (*jointable.Table, error) {
 		return nil, err
 	}
 	defer bi.end()
-	if err := flow.Drain(bi.q.Runtime, bi.input, bi.add); err != nil {
+	if err := drain(bi.q.queryRuntime, bi.input, bi.add); err != nil {
 		return nil, err
 	}
 	rows, err := bi.rows.Batch()

@@ -4,7 +4,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // cteState is the run-time state of a CTE. The rows are materialized on the first read and shared
@@ -13,10 +12,10 @@ import (
 type cteState struct {
 	q    *query
 	node *plan.CTE
-	plan flow.Operator // the query of a non-recursive CTE; a recursive one uses base and step
-	base flow.Operator
-	step flow.Operator
-	rows *flow.Spool
+	plan operator // the query of a non-recursive CTE; a recursive one uses base and step
+	base operator
+	step operator
+	rows *spool
 	// The cached rows are valid if ready is set and epoch.now() still equals computedAt, which
 	// means that no outer row or work table that the CTE reads has changed.
 	ready      bool
@@ -27,7 +26,7 @@ type cteState struct {
 	rounds  uint64        // number of times that the work table was replaced
 }
 
-func (b *builder) cteScan(n *plan.CTEScan) (flow.Operator, error) {
+func (b *builder) cteScan(n *plan.CTEScan) (operator, error) {
 	definer := &builder{q: b.q, sub: b.sub.ancestor(n.Up)}
 	st, err := definer.cte(n.CTE)
 	return &cteScan{st: st, workTable: n.WorkTable}, err
@@ -52,7 +51,7 @@ func (b *builder) cte(c *plan.CTE) (*cteState, error) {
 	}
 	deps := (&walker{}).cte(c)
 	st := &cteState{
-		q: b.q, node: c, rows: flow.NewSpool(b.Runtime(), "common table expression "+c.Name, flow.TypesOf(c.Out)),
+		q: b.q, node: c, rows: newSpool(b.Runtime(), "common table expression "+c.Name, typesOf(c.Out)),
 		epoch: b.epoch(deps.nearest(), deps.workTables),
 	}
 	if b.sub == nil || len(st.epoch) == 0 {
@@ -93,19 +92,19 @@ func (st *cteState) compute() error {
 }
 
 // read opens, drains and closes an operator.
-func (st *cteState) read(op flow.Operator, add func(*column.Batch) error) error {
+func (st *cteState) read(op operator, add func(*column.Batch) error) error {
 	if err := op.Open(); err != nil {
 		return err
 	}
 	defer op.Close()
-	return flow.Drain(st.q.Runtime, op, func(b *column.Batch, _ bool) error { return add(b) })
+	return drain(st.q.queryRuntime, op, func(b *column.Batch, _ bool) error { return add(b) })
 }
 
 // cteScan reads a CTE.
 type cteScan struct {
 	st        *cteState
 	workTable bool
-	rows      *flow.SpoolReader
+	rows      *spoolReader
 	read      bool
 }
 
@@ -124,7 +123,7 @@ func (c *cteScan) Next() (*column.Batch, error) {
 			if c.st.working == nil {
 				return nil, sqlerr.New(sqlerr.InternalError, "recursive reference to query %q must not appear within its non-recursive term", c.st.node.Name)
 			}
-			c.rows = flow.NewBatchReader(c.st.working)
+			c.rows = newBatchReader(c.st.working)
 			return c.rows.Next()
 		case !c.st.ready || c.st.computedAt != c.st.epoch.now():
 			if err := c.st.compute(); err != nil {

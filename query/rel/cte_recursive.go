@@ -4,7 +4,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/kernel"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // maxRounds limits the number of iterations of a recursive CTE.
@@ -14,7 +13,7 @@ const maxRounds = 100_000
 func (st *cteState) recurse() error {
 	var seen *kernel.RowTable
 	if !st.node.All {
-		seen = kernel.NewRowTable(flow.TypesOf(st.node.Out))
+		seen = kernel.NewRowTable(typesOf(st.node.Out))
 	}
 	defer func() { st.working = nil }()
 	next, err := st.round(st.base, seen)
@@ -32,8 +31,8 @@ func (st *cteState) recurse() error {
 
 // round runs one iteration of a recursive CTE, adds the rows of op to the result and returns them.
 // If seen is not nil, as for UNION without ALL, duplicates are dropped.
-func (st *cteState) round(op flow.Operator, seen *kernel.RowTable) (*column.Batch, error) {
-	fresh := flow.NewBuffer(st.q.Runtime, flow.TypesOf(st.node.Out))
+func (st *cteState) round(op operator, seen *kernel.RowTable) (*column.Batch, error) {
+	fresh := newBuffer(st.q.queryRuntime, typesOf(st.node.Out))
 	defer func() { st.q.Mem.Release(fresh.Held) }()
 	var ids []uint32
 	err := st.read(op, func(b *column.Batch) error {
@@ -43,7 +42,7 @@ func (st *cteState) round(op flow.Operator, seen *kernel.RowTable) (*column.Batc
 		ids = rowsOf(ids, b.N)
 		before := seen.Len()
 		seen.Number(b.Cols, ids)
-		g := flow.Gatherer{}
+		g := gatherer{}
 		return fresh.Add(g.Take(b, kernel.Fresh(ids, before, nil)))
 	})
 	if err != nil {

@@ -6,14 +6,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // distinct streams the first occurrence of each key. Under memory pressure it spills unseen keys to
 // hash partitions and deduplicates them after the input ends.
 type distinct struct {
-	rt    *flow.Runtime
-	input flow.Operator
+	rt    *queryRuntime
+	input operator
 	types []schema.Type   // input types
 	on    []*eval.Program // DISTINCT ON keys; nil means all columns
 
@@ -21,19 +20,19 @@ type distinct struct {
 	held int64
 	ids  []uint32
 	pos  []uint32
-	g    flow.Gatherer
+	g    gatherer
 
 	level int
-	parts *flow.SpillPartitions
+	parts *spillPartitions
 	rest  *distinct
 }
 
-func (b *builder) distinct(n *plan.Distinct) (flow.Operator, error) {
+func (b *builder) distinct(n *plan.Distinct) (operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	types := flow.TypesOf(n.Input.Columns())
+	types := typesOf(n.Input.Columns())
 	if n.On == nil {
 		return &distinct{rt: b.Runtime(), input: input, types: types}, nil
 	}
@@ -82,7 +81,7 @@ func (d *distinct) Next() (*column.Batch, error) {
 			return d.nextRest()
 		}
 		if err := d.add(b); err != nil {
-			return nil, flow.NameOperator(err, "DISTINCT")
+			return nil, nameOperator(err, "DISTINCT")
 		}
 		if len(d.pos) > 0 {
 			return d.g.Take(b, d.pos), nil
@@ -96,16 +95,16 @@ func (d *distinct) add(b *column.Batch) error {
 	cols := b.Cols[:len(d.types)]
 	if d.on != nil {
 		var err error
-		if cols, err = flow.EvalAll(d.rt.Ctx, d.on, b); err != nil {
+		if cols, err = evalAll(d.rt.Ctx, d.on, b); err != nil {
 			return err
 		}
 	}
 	if d.seen == nil {
-		d.seen = kernel.NewRowTable(flow.VectorTypes(cols))
+		d.seen = kernel.NewRowTable(vectorTypes(cols))
 	}
 	d.ids = rowsOf(d.ids, b.N)
 	growth := d.seen.Growth(b.N)
-	if d.parts == nil && d.seen.Len() > 0 && d.rt.CanSpill() && d.level < flow.MaxSpillLevel && d.rt.Mem.UnderPressure(growth/2) {
+	if d.parts == nil && d.seen.Len() > 0 && d.rt.CanSpill() && d.level < maxSpillLevel && d.rt.Mem.UnderPressure(growth/2) {
 		d.parts = d.rt.NewSpillPartitions("DISTINCT", d.types, d.level)
 	}
 	if d.parts != nil {
@@ -157,12 +156,12 @@ func (d *distinct) nextRest() (*column.Batch, error) {
 
 // sortedDistinct implements DISTINCT ON over sorted input by comparing adjacent rows.
 type sortedDistinct struct {
-	rt    *flow.Runtime
-	input flow.Operator
+	rt    *queryRuntime
+	input operator
 	on    []*eval.Program
 	last  []*column.Vector // key of the previous row, or nil
 	pos   []uint32
-	g     flow.Gatherer
+	g     gatherer
 }
 
 // sortedBy reports whether n is a Sort whose leading keys are the expressions in on, in any order.
@@ -196,7 +195,7 @@ func (d *sortedDistinct) Next() (*column.Batch, error) {
 		if err != nil || b == nil {
 			return nil, err
 		}
-		cols, err := flow.EvalAll(d.rt.Ctx, d.on, b)
+		cols, err := evalAll(d.rt.Ctx, d.on, b)
 		if err != nil {
 			return nil, err
 		}
@@ -206,7 +205,7 @@ func (d *sortedDistinct) Next() (*column.Batch, error) {
 				d.pos = append(d.pos, uint32(i))
 			}
 		}
-		own := flow.Gatherer{}
+		own := gatherer{}
 		d.last = own.Take(&column.Batch{N: b.N, Cols: cols}, []uint32{uint32(b.N - 1)}).Cols
 		if len(d.pos) > 0 {
 			return d.g.Take(b, d.pos), nil

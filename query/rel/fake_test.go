@@ -18,7 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -129,7 +128,7 @@ func runLeafBatch(ctx *fn.Context, leaf *plan.Leaf, b *column.Batch) (*column.Ba
 		if err := p.Filter(ctx, b, nil, bits); err != nil {
 			return nil, err
 		}
-		g := flow.Gatherer{}
+		g := gatherer{}
 		b = g.Take(b, bits.Positions(0, nil))
 	}
 	exprs := leaf.Output
@@ -140,7 +139,7 @@ func runLeafBatch(ctx *fn.Context, leaf *plan.Leaf, b *column.Batch) (*column.Ba
 	if err != nil {
 		return nil, err
 	}
-	vecs, err := flow.EvalAll(ctx, progs, b)
+	vecs, err := evalAll(ctx, progs, b)
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +175,7 @@ func addStates(ctx *fn.Context, leaf *plan.Leaf, b, out *column.Batch) error {
 		if err != nil {
 			return err
 		}
-		args, err := flow.EvalAll(ctx, progs, b)
+		args, err := evalAll(ctx, progs, b)
 		if err != nil {
 			return err
 		}

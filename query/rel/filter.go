@@ -4,20 +4,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // filter keeps the rows for which a condition is true.
 type filter struct {
-	rt    *flow.Runtime
-	input flow.Operator
+	rt    *queryRuntime
+	input operator
 	cond  *eval.Program
 	bits  column.Bitmap
 	pos   []uint32
-	g     flow.Gatherer
+	g     gatherer
 }
 
-func (b *builder) filter(n *plan.Filter) (flow.Operator, error) {
+func (b *builder) filter(n *plan.Filter) (operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
@@ -25,7 +24,7 @@ func (b *builder) filter(n *plan.Filter) (flow.Operator, error) {
 	return b.filterOver(input, n.Cond)
 }
 
-func (b *builder) filterOver(input flow.Operator, e plan.Expr) (flow.Operator, error) {
+func (b *builder) filterOver(input operator, e plan.Expr) (operator, error) {
 	cond, err := b.Compile(e)
 	return &filter{rt: b.Runtime(), input: input, cond: cond}, err
 }

@@ -5,24 +5,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // functionScan is a function in FROM.
 type functionScan struct {
-	rt         *flow.Runtime
+	rt         *queryRuntime
 	call       *plan.Call
 	args       []*eval.Program
 	scalar     *eval.Program // the compiled call of a scalar function; nil for a set-returning one
 	ordinality bool
 	types      []schema.Type
-	scan       flow.BatchScan
+	scan       batchScan
 	read       bool
 	held       int64
 }
 
-func (b *builder) functionScan(n *plan.FunctionScan) (flow.Operator, error) {
-	f := &functionScan{rt: b.Runtime(), call: n.Call, ordinality: n.Ordinality, types: flow.TypesOf(n.Out)}
+func (b *builder) functionScan(n *plan.FunctionScan) (operator, error) {
+	f := &functionScan{rt: b.Runtime(), call: n.Call, ordinality: n.Ordinality, types: typesOf(n.Out)}
 	var err error
 	if !n.Call.Fn.Set {
 		f.scalar, err = b.Compile(n.Call)
@@ -38,7 +37,7 @@ func (f *functionScan) Open() error {
 }
 
 func (f *functionScan) Close() {
-	f.read, f.scan = false, flow.BatchScan{}
+	f.read, f.scan = false, batchScan{}
 	f.rt.Mem.Release(f.held)
 	f.held = 0
 }
@@ -49,7 +48,7 @@ func (f *functionScan) Next() (*column.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		f.scan, f.read = flow.BatchScan{Batch: b}, true
+		f.scan, f.read = batchScan{Batch: b}, true
 	}
 	return f.scan.Next(), nil
 }
@@ -69,7 +68,7 @@ func (f *functionScan) rows() (*column.Batch, error) {
 		cols = append(cols[:len(cols):len(cols)], n)
 	}
 	out := &column.Batch{N: b.N, Cols: cols}
-	f.held = flow.BatchBytes(out)
+	f.held = batchBytes(out)
 	return out, f.rt.Mem.Reserve(f.held)
 }
 
@@ -85,7 +84,7 @@ func (f *functionScan) call1() (*column.Batch, error) {
 		own.AppendFrom(v, 0)
 		return &column.Batch{N: 1, Cols: []*column.Vector{own}}, nil
 	}
-	vecs, err := flow.EvalAll(f.rt.Ctx, f.args, one)
+	vecs, err := evalAll(f.rt.Ctx, f.args, one)
 	if err != nil {
 		return nil, err
 	}

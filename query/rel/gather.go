@@ -5,7 +5,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // Gathering describes one execution of a plan.Gather, which runs a subplan on the servers and
@@ -27,7 +26,7 @@ type gather struct {
 	leaves map[*plan.Leaf]*leaf
 }
 
-func (b *builder) gather(n *plan.Gather) (flow.Operator, error) {
+func (b *builder) gather(n *plan.Gather) (operator, error) {
 	g := &gather{q: b.q, node: n, leaves: map[*plan.Leaf]*leaf{}}
 	return g, b.collectLeaves(n.Input, g.leaves)
 }
@@ -75,7 +74,7 @@ func (g *gather) Open() error {
 	return nil
 }
 
-// Push implements flow.Pusher.
+// Push implements pusher.
 func (g *gather) Push(emit func(*column.Batch) error) error {
 	run, err := g.resolve()
 	if err != nil {
@@ -123,7 +122,7 @@ type receive struct {
 	from Source
 }
 
-func (b *builder) receive(n *plan.Redistribute) (flow.Operator, error) {
+func (b *builder) receive(n *plan.Redistribute) (operator, error) {
 	if n.Port >= len(b.q.env.Ports) {
 		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", n.Port, len(b.q.env.Ports))
 	}
@@ -134,7 +133,7 @@ func (r *receive) Open() error                  { return nil }
 func (r *receive) Next() (*column.Batch, error) { return r.from.Next() }
 func (r *receive) Close()                       { r.from.Close() }
 
-// Push implements flow.Pusher.
+// Push implements pusher.
 func (r *receive) Push(emit func(*column.Batch) error) error {
 	for {
 		if err := r.q.Check(); err != nil {

@@ -6,17 +6,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // joiner executes all non-lateral joins. It materializes the right (build) side and streams the
 // left (probe) side. For each left batch, a matcher produces candidate pairs and the residual
 // predicate filters them. Outer, semi and anti joins also track which rows matched.
 type joiner struct {
-	rt          *flow.Runtime
+	rt          *queryRuntime
 	node        *plan.Join
 	flipped     bool // right semi or right anti join
-	left, right flow.Operator
+	left, right operator
 	leftTypes   []schema.Type
 	rightTypes  []schema.Type
 
@@ -42,9 +41,9 @@ type joiner struct {
 	ended        bool // the left input is exhausted
 	tail         int  // next build row to check in rightMatched after probing
 
-	pairsCompared int64        // row pairs compared so far by a join without equality keys; see maxPairs
-	ahead         *flow.Buffer // left rows read ahead for key pushdown, or nil
-	aheadScan     flow.BatchScan
+	pairsCompared int64   // row pairs compared so far by a join without equality keys; see maxPairs
+	ahead         *buffer // left rows read ahead for key pushdown, or nil
+	aheadScan     batchScan
 	aheadAll      bool // true if the buffer ahead holds the entire left input
 
 	lpos, rpos []uint32
@@ -54,7 +53,7 @@ type joiner struct {
 	cols       []*column.Vector // reusable vectors for out
 }
 
-func (b *builder) join(n *plan.Join) (flow.Operator, error) {
+func (b *builder) join(n *plan.Join) (operator, error) {
 	if n.Lateral {
 		return b.lateral(n)
 	}
@@ -70,18 +69,18 @@ func (b *builder) join(n *plan.Join) (flow.Operator, error) {
 	if err != nil || semi {
 		return j, err
 	}
-	return &columnSwap{Operator: j, first: left}, nil
+	return &columnSwap{operator: j, first: left}, nil
 }
 
 // columnSwap restores the column order of a join whose inputs were swapped.
 type columnSwap struct {
-	flow.Operator
+	operator
 	first int // number of trailing columns to move to the front
 	out   column.Batch
 }
 
 func (s *columnSwap) Next() (*column.Batch, error) {
-	b, err := s.Operator.Next()
+	b, err := s.operator.Next()
 	if err != nil || b == nil {
 		return nil, err
 	}
@@ -91,7 +90,7 @@ func (s *columnSwap) Next() (*column.Batch, error) {
 }
 
 func (b *builder) joiner(n *plan.Join, flipped bool) (*joiner, error) {
-	j := &joiner{rt: b.Runtime(), node: n, flipped: flipped, leftTypes: flow.TypesOf(n.Left.Columns()), rightTypes: flow.TypesOf(n.Right.Columns())}
+	j := &joiner{rt: b.Runtime(), node: n, flipped: flipped, leftTypes: typesOf(n.Left.Columns()), rightTypes: typesOf(n.Right.Columns())}
 	var err error
 	if j.left, err = b.Build(n.Left); err != nil {
 		return nil, err
@@ -199,7 +198,7 @@ func (j *joiner) outer() bool { return j.keepsLeft() && j.residual == nil }
 
 func (j *joiner) Next() (*column.Batch, error) {
 	b, err := j.nextRows()
-	return b, flow.NameOperator(err, "join")
+	return b, nameOperator(err, "join")
 }
 
 func (j *joiner) nextRows() (*column.Batch, error) {
@@ -306,16 +305,16 @@ func (j *joiner) advance() (bool, error) {
 	return true, j.matcher.start(j.batch)
 }
 
-// step processes up to BatchRows candidate pairs, or finishes the left batch if none remain.
+// step processes up to batchRows candidate pairs, or finishes the left batch if none remain.
 func (j *joiner) step() (*column.Batch, error) {
 	if j.semi() && j.residual == nil {
 		j.matcher.match(j.leftMatched)
 		return j.endBatch(), nil
 	}
 	if j.lpos == nil {
-		j.lpos, j.rpos = make([]uint32, flow.BatchRows), make([]uint32, flow.BatchRows)
+		j.lpos, j.rpos = make([]uint32, batchRows), make([]uint32, batchRows)
 	}
-	n := j.matcher.next(j.lpos[:flow.BatchRows], j.rpos[:flow.BatchRows])
+	n := j.matcher.next(j.lpos[:batchRows], j.rpos[:batchRows])
 	if n == 0 {
 		return j.endBatch(), nil
 	}
@@ -443,7 +442,7 @@ func (j *joiner) endBatch() *column.Batch {
 		return j.leftRows(b, unset(j.leftMatched, 0, b.N, j.lpos[:0]))
 	case j.keepsLeft() && j.residual != nil:
 		out := j.leftRows(b, unset(j.leftMatched, 0, b.N, j.lpos[:0]))
-		out.Cols = append(out.Cols, flow.NullColumns(j.rightTypes, out.N)...)
+		out.Cols = append(out.Cols, nullColumns(j.rightTypes, out.N)...)
 		return out
 	}
 	return nil
@@ -472,7 +471,7 @@ func (j *joiner) leftRows(b *column.Batch, pos []uint32) *column.Batch {
 func (j *joiner) remainingRightRows() *column.Batch {
 	n := j.side.rows.N
 	for j.marksRight() && j.tail < n {
-		end := min(j.tail+flow.BatchRows, n)
+		end := min(j.tail+batchRows, n)
 		pos := j.rightRows(j.tail, end)
 		j.tail = end
 		if len(pos) == 0 {
@@ -481,7 +480,7 @@ func (j *joiner) remainingRightRows() *column.Batch {
 		j.allocOutput()
 		out := &column.Batch{N: len(pos)}
 		if !j.flipped {
-			out.Cols = flow.NullColumns(j.leftTypes, len(pos))
+			out.Cols = nullColumns(j.leftTypes, len(pos))
 		}
 		for i := range j.rightTypes {
 			dst := j.cols[len(j.leftTypes)+i]

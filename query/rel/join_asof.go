@@ -4,7 +4,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // asofMatcher implements ASOF JOIN. Among the right rows that satisfy the keys, the inequality and
@@ -46,7 +45,7 @@ func (m *asofMatcher) index() error {
 }
 
 func (m *asofMatcher) start(b *column.Batch) error {
-	keys, err := flow.EvalAll(m.j.rt.Ctx, m.j.leftKeys, b)
+	keys, err := evalAll(m.j.rt.Ctx, m.j.leftKeys, b)
 	if err != nil {
 		return err
 	}
@@ -96,10 +95,10 @@ func (m *asofMatcher) choose() error {
 // testCandidates evaluates the residual predicate on the current candidate of each row in todo.
 func (m *asofMatcher) testCandidates() error {
 	j := m.j
-	for from := 0; from < len(m.todo); from += flow.BatchRows {
-		part := m.todo[from:min(from+flow.BatchRows, len(m.todo))]
+	for from := 0; from < len(m.todo); from += batchRows {
+		part := m.todo[from:min(from+batchRows, len(m.todo))]
 		if j.lpos == nil {
-			j.lpos, j.rpos = make([]uint32, flow.BatchRows), make([]uint32, flow.BatchRows)
+			j.lpos, j.rpos = make([]uint32, batchRows), make([]uint32, batchRows)
 		}
 		j.lpos, j.rpos = j.lpos[:len(part)], j.rpos[:len(part)]
 		for k, i := range part {

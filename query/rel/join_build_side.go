@@ -6,13 +6,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/reduce"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // buildSide is the materialized right input of a join: its columns, followed by any computed keys.
 type buildSide struct {
 	j     *joiner
-	input flow.BatchAccumulator
+	input batchAccumulator
 	rows  *column.Batch // all input batches, concatenated
 	keys  []int         // indexes of the key columns in rows
 	table *join.Table
@@ -34,7 +33,7 @@ func newBuildSide(j *joiner) *buildSide {
 		s.keys = append(s.keys, extra)
 		extra++
 	}
-	s.input = flow.NewBatchAccumulator(j.rt, types)
+	s.input = newBatchAccumulator(j.rt, types)
 	return s
 }
 
@@ -50,10 +49,10 @@ func (j *joiner) extraKeys() []*eval.Program {
 }
 
 // fill reads the right side to its end.
-func (s *buildSide) fill(right flow.Operator) error {
+func (s *buildSide) fill(right operator) error {
 	extra, width := s.j.extraKeys(), len(s.j.rightTypes)
-	err := flow.Drain(s.j.rt, right, func(b *column.Batch, owned bool) error {
-		vecs, err := flow.EvalAll(s.j.rt.Ctx, extra, b)
+	err := drain(s.j.rt, right, func(b *column.Batch, owned bool) error {
+		vecs, err := evalAll(s.j.rt.Ctx, extra, b)
 		if err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@ package rel
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/join"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // hashMatcher probes the hash table of a hash join.
@@ -17,7 +16,7 @@ type hashMatcher struct {
 func (m *hashMatcher) index() error { return nil }
 
 func (m *hashMatcher) start(b *column.Batch) error {
-	keys, err := flow.EvalAll(m.j.rt.Ctx, m.j.leftKeys, b)
+	keys, err := evalAll(m.j.rt.Ctx, m.j.leftKeys, b)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // rangeMatcher implements inequality joins. The build side is sorted by one expression, so each
@@ -39,7 +38,7 @@ type limit struct {
 	words []uint64
 }
 
-func (l *limit) eval(rt *flow.Runtime, b *column.Batch) error {
+func (l *limit) eval(rt *queryRuntime, b *column.Batch) error {
 	if l == nil {
 		return nil
 	}

@@ -3,7 +3,6 @@ package rel
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/join"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // graceJoin is a Grace hash join, used when the build side does not fit in memory. Both inputs are
@@ -13,7 +12,7 @@ import (
 // Architecture", 1983.
 type graceJoin struct {
 	j             *joiner
-	lefts, rights *flow.SpillPartitions
+	lefts, rights *spillPartitions
 	read          bool // the left input has been partitioned
 	part          int
 	rest          *joiner
@@ -23,7 +22,7 @@ type graceJoin struct {
 // shouldSpill reports whether to start spilling before adding b.
 func (s *buildSide) shouldSpill(b *column.Batch) bool {
 	j := s.j
-	if j.parts != nil || len(s.keys) == 0 || s.input.Rows == 0 || !j.rt.CanSpill() || j.level == flow.MaxSpillLevel {
+	if j.parts != nil || len(s.keys) == 0 || s.input.Rows == 0 || !j.rt.CanSpill() || j.level == maxSpillLevel {
 		return false
 	}
 	// Besides the hash table, leave memory for concatenating the buffered batches, which
@@ -63,7 +62,7 @@ func (gj *graceJoin) readLeft() error {
 		}
 	}
 	if !j.ended && !j.aheadAll {
-		if err := flow.Drain(j.rt, j.left, func(b *column.Batch, _ bool) error { return gj.addLeft(b) }); err != nil {
+		if err := drain(j.rt, j.left, func(b *column.Batch, _ bool) error { return gj.addLeft(b) }); err != nil {
 			return err
 		}
 	}
@@ -74,7 +73,7 @@ func (gj *graceJoin) readLeft() error {
 }
 
 func (gj *graceJoin) addLeft(b *column.Batch) error {
-	keys, err := flow.EvalAll(gj.j.rt.Ctx, gj.j.leftKeys, b)
+	keys, err := evalAll(gj.j.rt.Ctx, gj.j.leftKeys, b)
 	if err != nil || gj.empty {
 		return err
 	}
@@ -105,7 +104,7 @@ func (gj *graceJoin) next() (*column.Batch, error) {
 			gj.rest.Close()
 			gj.rest = nil
 		}
-		if gj.part == flow.PartitionCount {
+		if gj.part == partitionCount {
 			break
 		}
 		gj.rest = gj.j.over(gj.lefts.Partition(gj.part), gj.rights.Partition(gj.part))
@@ -130,7 +129,7 @@ func (gj *graceJoin) close() {
 
 // over returns a copy of j that joins one spilled partition of the left input with the
 // corresponding partition of the right input.
-func (j *joiner) over(left, right flow.Operator) *joiner {
+func (j *joiner) over(left, right operator) *joiner {
 	node := *j.node
 	node.NullAware = false // graceJoin has already applied the NULL rules of NOT IN
 	sub := &joiner{rt: j.rt, node: &node, flipped: j.flipped, left: left, right: right, leftTypes: j.leftTypes, rightTypes: j.rightTypes,

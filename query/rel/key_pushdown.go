@@ -4,7 +4,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // This file pushes keys down into scans of virtual relations, such as the system catalogs. A
@@ -25,7 +24,7 @@ type keyFilterable interface {
 	limit(col int, keys *column.Vector) bool
 }
 
-func weightOf(op flow.Operator) int {
+func weightOf(op operator) int {
 	if l, ok := op.(keyFilterable); ok {
 		return l.weight()
 	}
@@ -84,9 +83,9 @@ func (j *joiner) limit(col int, keys *column.Vector) bool {
 	return ok && l.limit(col, keys)
 }
 
-func (s *columnSwap) weight() int { return weightOf(s.Operator) }
+func (s *columnSwap) weight() int { return weightOf(s.operator) }
 func (s *columnSwap) limit(col int, keys *column.Vector) bool {
-	j, ok := s.Operator.(*joiner)
+	j, ok := s.operator.(*joiner)
 	if !ok {
 		return false
 	}
@@ -102,11 +101,11 @@ func (s *columnSwap) limit(col int, keys *column.Vector) bool {
 // key filters to its input. cols[i] is the input column of output column i, or -1 if that column is
 // computed.
 type sources struct {
-	input flow.Operator
+	input operator
 	cols  []int
 }
 
-func sourcesOf(input flow.Operator, exprs []plan.Expr) sources {
+func sourcesOf(input operator, exprs []plan.Expr) sources {
 	s := sources{input, make([]int, len(exprs))}
 	for i, e := range exprs {
 		c, ok := columnOf(e)
@@ -129,7 +128,7 @@ func (j *joiner) pushKeysRight() error {
 	if j.node.Lookup != plan.RightSide || weightOf(j.right) <= maxKeys {
 		return nil
 	}
-	rows := flow.NewBuffer(j.rt, j.leftTypes)
+	rows := newBuffer(j.rt, j.leftTypes)
 	j.ahead = rows
 	for rows.Batch.N <= maxKeys && !j.aheadAll {
 		b, err := j.left.Next()
@@ -144,7 +143,7 @@ func (j *joiner) pushKeysRight() error {
 			return err
 		}
 	}
-	j.aheadScan = flow.BatchScan{Batch: rows.Batch}
+	j.aheadScan = batchScan{Batch: rows.Batch}
 	if !j.aheadAll {
 		return nil
 	}
@@ -325,7 +324,7 @@ func (v *virtualScan) begin() (err error) {
 		}
 		for _, l := range limits {
 			if b, err := v.rel.Find(v.rt.Ctx, v.need, l.col, l.keys); b != nil || err != nil {
-				v.scan = flow.BatchScan{Batch: b}
+				v.scan = batchScan{Batch: b}
 				return err
 			}
 		}
@@ -340,6 +339,6 @@ func (v *virtualScan) begin() (err error) {
 		}
 	}
 	b, err := v.rel.Scan(v.rt.Ctx, v.need)
-	v.scan = flow.BatchScan{Batch: b}
+	v.scan = batchScan{Batch: b}
 	return err
 }

@@ -9,15 +9,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
-	"github.com/alluviumdb/alluvium/query/rel/unnest"
 )
 
 // lateral runs the right side once for each row of the left side.
 type lateral struct {
-	rt                  *flow.Runtime
+	rt                  *queryRuntime
 	kind                plan.JoinKind
-	left                flow.Operator
+	left                operator
 	right               *subplan
 	leftKeys, rightKeys []*eval.Program
 	residual            *eval.Program
@@ -28,8 +26,8 @@ type lateral struct {
 	row   int
 }
 
-func (b *builder) lateral(n *plan.Join) (flow.Operator, error) {
-	if j := unnest.Match(n); j != nil {
+func (b *builder) lateral(n *plan.Join) (operator, error) {
+	if j := matchUnnest(n); j != nil {
 		return b.unnest(n, j)
 	}
 	switch n.Kind {
@@ -37,8 +35,8 @@ func (b *builder) lateral(n *plan.Join) (flow.Operator, error) {
 	default:
 		return nil, sqlerr.Unsupported("LATERAL on the nullable side of a join")
 	}
-	l := &lateral{rt: b.Runtime(), kind: n.Kind, leftTypes: flow.TypesOf(n.Left.Columns())}
-	l.types = append(l.leftTypes[:len(l.leftTypes):len(l.leftTypes)], flow.TypesOf(n.Right.Columns())...)
+	l := &lateral{rt: b.Runtime(), kind: n.Kind, leftTypes: typesOf(n.Left.Columns())}
+	l.types = append(l.leftTypes[:len(l.leftTypes):len(l.leftTypes)], typesOf(n.Right.Columns())...)
 	var err error
 	if l.left, err = b.Build(n.Left); err != nil {
 		return nil, err
@@ -56,7 +54,7 @@ func (b *builder) lateral(n *plan.Join) (flow.Operator, error) {
 	return l, err
 }
 
-func (b *builder) unnest(n *plan.Join, j *unnest.Join) (flow.Operator, error) {
+func (b *builder) unnest(n *plan.Join, j *unnestJoin) (operator, error) {
 	op, err := j.Build(b)
 	op = b.instrument(j.Scan, op)
 	if err == nil && j.Filter != nil {
@@ -84,7 +82,7 @@ func (l *lateral) Next() (*column.Batch, error) {
 	for _, t := range l.outTypes() {
 		out.Cols = append(out.Cols, column.New(t, 0))
 	}
-	for out.N < flow.BatchRows {
+	for out.N < batchRows {
 		if l.batch == nil || l.row >= l.batch.N {
 			if l.batch != nil && out.N > 0 {
 				// Return pending output before advancing to the next left batch.
@@ -125,7 +123,7 @@ func (l *lateral) advance() (bool, error) {
 		return false, err
 	}
 	l.batch, l.row = b, 0
-	l.keys, err = flow.EvalAll(l.rt.Ctx, l.leftKeys, b)
+	l.keys, err = evalAll(l.rt.Ctx, l.leftKeys, b)
 	return true, err
 }
 
@@ -165,7 +163,7 @@ func (l *lateral) expand(out *column.Batch) error {
 // matches returns the rows of a right batch that satisfy the condition.
 func (l *lateral) matches(b *column.Batch) ([]uint32, error) {
 	var rows []uint32
-	keys, err := flow.EvalAll(l.rt.Ctx, l.rightKeys, b)
+	keys, err := evalAll(l.rt.Ctx, l.rightKeys, b)
 	if err != nil {
 		return nil, err
 	}

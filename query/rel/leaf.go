@@ -20,7 +20,7 @@ type leaf struct {
 	codes *plan.KeyCodes
 }
 
-// RequestCodes implements sortop.CodeSource.
+// RequestCodes implements codeSource.
 func (l *leaf) RequestCodes(codes *plan.KeyCodes) { l.codes = codes }
 
 func (b *builder) leaf(n *plan.Leaf) (*leaf, error) {
@@ -78,7 +78,7 @@ func (l *leaf) Open() error {
 	return nil
 }
 
-// Push implements flow.Pusher.
+// Push implements pusher.
 func (l *leaf) Push(emit func(*column.Batch) error) error {
 	node, err := l.resolve()
 	if err != nil {

@@ -5,20 +5,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
-	"github.com/alluviumdb/alluvium/query/rel/sortop"
 )
 
 // limiter implements OFFSET and LIMIT.
 type limiter struct {
-	rt            *flow.Runtime
-	input         flow.Operator
+	rt            *queryRuntime
+	input         operator
 	offset, count *eval.Program
 	skip, left    int64 // rows still to skip and to return; left < 0 means no limit
 	ended         bool
 }
 
-func (b *builder) limit(n *plan.Limit) (flow.Operator, error) {
+func (b *builder) limit(n *plan.Limit) (operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
@@ -43,7 +41,7 @@ func (l *limiter) Open() error {
 	if err := l.input.Open(); err != nil {
 		return err
 	}
-	if sortop.SkipRows(l.input, l.skip) {
+	if skipRows(l.input, l.skip) {
 		l.skip = 0
 	}
 	return nil

@@ -9,14 +9,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // prefetcher runs its input in a separate goroutine from the time it is opened, so that independent
 // inputs execute concurrently. Its queue is unbounded until memory pressure applies backpressure.
 type prefetcher struct {
 	q  *query // the background goroutine's own copy of the query state; see query.fork
-	op flow.Operator
+	op operator
 
 	stop context.CancelFunc // cancels the background goroutine; nil if it is not running
 	wg   sync.WaitGroup
@@ -30,7 +29,7 @@ type prefetcher struct {
 }
 
 // prefetch builds n, wrapped in a prefetcher if n is independent of the rest of the plan.
-func (b *builder) prefetch(n plan.Node) (flow.Operator, error) {
+func (b *builder) prefetch(n plan.Node) (operator, error) {
 	if !b.independent(n) {
 		return b.Build(n)
 	}
@@ -79,7 +78,7 @@ func isBlocking(n plan.Node) bool {
 // fork returns a query with a separate memory budget, for use by another goroutine.
 func (q *query) fork() *query {
 	own := *q.Ctx
-	f := &query{Runtime: flow.NewRuntime(&own, q.env.Spill), env: q.env, ctes: map[*plan.CTE]*cteState{}, top: q.top}
+	f := &query{queryRuntime: newQueryRuntime(&own, q.env.Spill), env: q.env, ctes: map[*plan.CTE]*cteState{}, top: q.top}
 	q.forks = append(q.forks, f)
 	return f
 }
@@ -113,7 +112,7 @@ func (p *prefetcher) run() error {
 	if err := p.op.Open(); err != nil {
 		return err
 	}
-	return flow.Drain(p.q.Runtime, p.op, func(b *column.Batch, owned bool) error {
+	return drain(p.q.queryRuntime, p.op, func(b *column.Batch, owned bool) error {
 		if !owned {
 			b = reduce.Concat([]*column.Batch{b})
 		}
@@ -123,7 +122,7 @@ func (p *prefetcher) run() error {
 
 // put enqueues b. Under memory pressure it blocks until the queue is empty.
 func (p *prefetcher) put(b *column.Batch) error {
-	n := flow.BatchBytes(b)
+	n := batchBytes(b)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.bytes > 0 && p.q.Mem.UnderPressure(n) && p.q.Ctx.Err() == nil {
@@ -150,14 +149,14 @@ func (p *prefetcher) Next() (*column.Batch, error) {
 		return nil, p.err
 	}
 	b := p.waiting[0]
-	n := flow.BatchBytes(b)
+	n := batchBytes(b)
 	p.waiting, p.bytes = p.waiting[1:], p.bytes-n
 	p.q.Ctx.Memory.Release(n)
 	p.changed.Broadcast()
 	return b, nil
 }
 
-// Push implements flow.Pusher. It transfers ownership of each batch to emit.
+// Push implements pusher. It transfers ownership of each batch to emit.
 func (p *prefetcher) Push(emit func(*column.Batch) error) error {
 	for {
 		b, err := p.Next()

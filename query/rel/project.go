@@ -5,19 +5,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
-	"github.com/alluviumdb/alluvium/query/rel/sortop"
 )
 
 // project computes expressions per row.
 type project struct {
 	sources
-	rt    *flow.Runtime
+	rt    *queryRuntime
 	progs []*eval.Program
 	out   column.Batch
 }
 
-func (b *builder) project(n *plan.Project) (flow.Operator, error) {
+func (b *builder) project(n *plan.Project) (operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
@@ -28,9 +26,9 @@ func (b *builder) project(n *plan.Project) (flow.Operator, error) {
 		}
 	}
 	if op, ok := input.(*instrumentedOperator); ok {
-		sortop.RestrictOutput(op.Operator, n.Exprs)
+		restrictOutput(op.operator, n.Exprs)
 	} else {
-		sortop.RestrictOutput(input, n.Exprs)
+		restrictOutput(input, n.Exprs)
 	}
 	progs, err := b.CompileAll(n.Exprs)
 	return &project{rt: b.Runtime(), sources: sourcesOf(input, n.Exprs), progs: progs}, err
@@ -44,7 +42,7 @@ func (p *project) Next() (*column.Batch, error) {
 	if err != nil || b == nil {
 		return nil, err
 	}
-	p.out.Cols, err = flow.EvalAll(p.rt.Ctx, p.progs, b)
+	p.out.Cols, err = evalAll(p.rt.Ctx, p.progs, b)
 	p.out.N = b.N
 	return &p.out, err
 }
@@ -53,7 +51,7 @@ func (p *project) Next() (*column.Batch, error) {
 // in lockstep: shorter results are padded with NULL, and scalar columns are repeated.
 type projectSet struct {
 	sources
-	rt    *flow.Runtime
+	rt    *queryRuntime
 	cols  []setColumn
 	types []schema.Type
 
@@ -71,8 +69,8 @@ type setColumn struct {
 	vecs []*column.Vector
 }
 
-func (b *builder) projectSet(n *plan.Project, input flow.Operator) (flow.Operator, error) {
-	p := &projectSet{rt: b.Runtime(), sources: sourcesOf(input, n.Exprs), types: flow.TypesOf(n.Out)}
+func (b *builder) projectSet(n *plan.Project, input operator) (operator, error) {
+	p := &projectSet{rt: b.Runtime(), sources: sourcesOf(input, n.Exprs), types: typesOf(n.Out)}
 	for _, e := range n.Exprs {
 		var c setColumn
 		var err error
@@ -103,7 +101,7 @@ func (p *projectSet) Next() (*column.Batch, error) {
 	for _, t := range p.types {
 		out.Cols = append(out.Cols, column.New(t, 0))
 	}
-	for out.N < flow.BatchRows {
+	for out.N < batchRows {
 		if p.batch == nil || p.row >= p.batch.N {
 			if out.N > 0 && p.batch != nil {
 				p.batch = nil
@@ -142,7 +140,7 @@ func (p *projectSet) advance() (bool, error) {
 		if c.prog != nil {
 			p.plain[i], err = c.prog.Eval(p.rt.Ctx, b, nil)
 		} else {
-			c.vecs, err = flow.EvalAll(p.rt.Ctx, c.args, b)
+			c.vecs, err = evalAll(p.rt.Ctx, c.args, b)
 		}
 		if err != nil {
 			return false, err

@@ -10,13 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
-	"github.com/alluviumdb/alluvium/query/rel/sortop"
 )
 
 // query is the state of one execution of a plan. It is used by one goroutine.
 type query struct {
-	*flow.Runtime
+	*queryRuntime
 	stop context.CancelFunc
 	env  Env
 	ctes map[*plan.CTE]*cteState
@@ -46,7 +44,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		own.Context, stop = context.WithCancel(ctx.Context)
 		ctx = &own
 	}
-	q := &query{Runtime: flow.NewRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
+	q := &query{queryRuntime: newQueryRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
 	if done := env.OnDone; done != nil {
 		var mu sync.Mutex // operators may be closed from several goroutines
 		q.env.OnDone = func(n plan.Node, s Stats) {
@@ -77,7 +75,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 // rows is the result of a plan.
 type rows struct {
 	q    *query
-	op   flow.Operator
+	op   operator
 	cols []plan.OutCol
 	done bool
 }
@@ -114,7 +112,7 @@ type builder struct {
 	replayed bool
 }
 
-func (b *builder) Runtime() *flow.Runtime { return b.q.Runtime }
+func (b *builder) Runtime() *queryRuntime { return b.q.queryRuntime }
 
 func (b *builder) hooks() *hooks {
 	return &hooks{q: b.q, sub: b.sub}
@@ -132,7 +130,7 @@ func (b *builder) CompileAll(exprs []plan.Expr) ([]*eval.Program, error) {
 }
 
 // Build creates the operator for n, instrumented if Env.OnDone is set.
-func (b *builder) Build(n plan.Node) (flow.Operator, error) {
+func (b *builder) Build(n plan.Node) (operator, error) {
 	if b.replays(n) {
 		return b.replay(n)
 	}
@@ -140,14 +138,14 @@ func (b *builder) Build(n plan.Node) (flow.Operator, error) {
 	return b.instrument(n, op), err
 }
 
-func (b *builder) instrument(n plan.Node, op flow.Operator) flow.Operator {
+func (b *builder) instrument(n plan.Node, op operator) operator {
 	if op == nil || b.q.env.OnDone == nil {
 		return op
 	}
-	return &instrumentedOperator{Operator: op, node: n, q: b.q}
+	return &instrumentedOperator{operator: op, node: n, q: b.q}
 }
 
-func (b *builder) operator(n plan.Node) (flow.Operator, error) {
+func (b *builder) operator(n plan.Node) (operator, error) {
 	switch n := n.(type) {
 	case *plan.Leaf:
 		l, err := b.leaf(n)
@@ -164,7 +162,7 @@ func (b *builder) operator(n plan.Node) (flow.Operator, error) {
 	case *plan.Project:
 		return b.project(n)
 	case *plan.Sort:
-		return sortop.NewSort(b, n)
+		return newSort(b, n)
 	case *plan.Limit:
 		return b.limit(n)
 	case *plan.Distinct:
@@ -182,9 +180,9 @@ func (b *builder) operator(n plan.Node) (flow.Operator, error) {
 	case *plan.CTEScan:
 		return b.cteScan(n)
 	case *plan.Window:
-		return sortop.NewWindow(b, n)
+		return newWindow(b, n)
 	case *plan.GapFill:
-		return sortop.NewGapFill(b, n)
+		return newGapFill(b, n)
 	case *plan.Gather:
 		return b.gather(n)
 	case *plan.Redistribute:
@@ -195,7 +193,7 @@ func (b *builder) operator(n plan.Node) (flow.Operator, error) {
 
 // instrumentedOperator collects statistics for Env.OnDone.
 type instrumentedOperator struct {
-	flow.Operator
+	operator
 	node     plan.Node
 	q        *query
 	held     int64 // the query's memory use at Open, which is the baseline for stats.PeakBytes
@@ -206,12 +204,12 @@ type instrumentedOperator struct {
 func (o *instrumentedOperator) Open() error {
 	o.held = o.q.Mem.Used()
 	defer o.since(time.Now())
-	return o.Operator.Open()
+	return o.operator.Open()
 }
 
 func (o *instrumentedOperator) Next() (*column.Batch, error) {
 	defer o.since(time.Now())
-	b, err := o.Operator.Next()
+	b, err := o.operator.Next()
 	if b != nil {
 		o.add(b)
 	}
@@ -228,9 +226,9 @@ func (o *instrumentedOperator) since(start time.Time) {
 	o.stats.PeakBytes = max(o.stats.PeakBytes, o.q.Mem.Used()-o.held)
 }
 
-// RequestCodes implements sortop.CodeSource if the operator does.
+// RequestCodes implements codeSource if the operator does.
 func (o *instrumentedOperator) RequestCodes(codes *plan.KeyCodes) {
-	if s, ok := o.Operator.(sortop.CodeSource); ok {
+	if s, ok := o.operator.(codeSource); ok {
 		s.RequestCodes(codes)
 	}
 }
@@ -241,15 +239,15 @@ func (o *instrumentedOperator) pushGroups(pushdown *plan.GroupPushdown, emit fun
 		o.add(b)
 		return emit(b, finished)
 	}
-	if p, ok := o.Operator.(groupPusher); ok {
+	if p, ok := o.operator.(groupPusher); ok {
 		defer o.since(time.Now())
 		return p.pushGroups(pushdown, count)
 	}
-	return flow.Drain(o.q.Runtime, o.Operator, func(b *column.Batch, _ bool) error { return count(b, false) })
+	return drain(o.q.queryRuntime, o.operator, func(b *column.Batch, _ bool) error { return count(b, false) })
 }
 
 func (o *instrumentedOperator) Close() {
-	o.Operator.Close()
+	o.operator.Close()
 	if !o.reported {
 		o.reported = true
 		o.q.env.OnDone(o.node, o.stats)

@@ -3,16 +3,14 @@ package rel
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
-	"github.com/alluviumdb/alluvium/query/rel/setop"
 )
 
-func (b *builder) setOp(n *plan.SetOp) (flow.Operator, error) {
+func (b *builder) setOp(n *plan.SetOp) (operator, error) {
 	left, err := b.Build(n.Left)
 	if err != nil {
 		return nil, err
 	}
-	var right flow.Operator
+	var right operator
 	if isBlocking(n.Left) && isBlocking(n.Right) {
 		right, err = b.prefetch(n.Right)
 	} else {
@@ -21,9 +19,9 @@ func (b *builder) setOp(n *plan.SetOp) (flow.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	types := flow.TypesOf(n.Out)
+	types := typesOf(n.Out)
 	if n.Kind != plan.SetUnion {
-		return setop.New(b.Runtime(), n, left, right), nil
+		return newIntersect(b.Runtime(), n, left, right), nil
 	}
 	all := &union{left: left, right: right}
 	if n.All {
@@ -34,7 +32,7 @@ func (b *builder) setOp(n *plan.SetOp) (flow.Operator, error) {
 
 // union implements UNION ALL.
 type union struct {
-	left, right flow.Operator
+	left, right operator
 	onRight     bool
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
-	"github.com/alluviumdb/alluvium/query/rel/sortop"
 )
 
 // sortedRows orders a build side by join key, if any, and then by a value. Rows with a NULL key or
@@ -31,7 +30,7 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	if err := s.hold(s.held + int64(n)*sortedRowBytes); err != nil {
 		return nil, err
 	}
-	groups, err := sortop.KeyGroups(s.j.rt, s.table, n)
+	groups, err := keyGroups(s.j.rt, s.table, n)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +51,7 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 		out.rows[i] = o.Row(uint32(excluded + i))
 	}
 	if s.table != nil {
-		out.from, out.to = sortop.GroupRanges(groups)
+		out.from, out.to = groupRanges(groups)
 	}
 	out.words, _ = kernel.OrderWords(nil, value, out.rows)
 	return out, nil

@@ -3,7 +3,6 @@ package rel
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // subplan is a correlated subquery or the right side of a lateral join. It is built once and
@@ -11,7 +10,7 @@ import (
 type subplan struct {
 	q      *query
 	parent *subplan // the enclosing subplan; nil at the top level
-	op     flow.Operator
+	op     operator
 	batch  *column.Batch // batch and row identify the current outer row
 	row    int
 	runs   uint64 // number of calls of run; see epoch

@@ -3,7 +3,6 @@ package rel
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // maxReplayed is the maximum number of rows that a replay operator caches.
@@ -12,10 +11,10 @@ const maxReplayed = 65_536
 // replay caches an uncorrelated part of a correlated subplan, so that servers are queried once. An
 // input with more than maxReplayed rows is re-executed each time.
 type replay struct {
-	rt          *flow.Runtime
-	input       flow.Operator
-	cache       *flow.Buffer
-	scan        flow.BatchScan
+	rt          *queryRuntime
+	input       operator
+	cache       *buffer
+	scan        batchScan
 	state       replayState
 	bypassCache bool // true if a join pushed a key filter into this execution, whose rows must not be cached
 }
@@ -51,15 +50,15 @@ func readsTable(n plan.Node) bool {
 	return false
 }
 
-func (b *builder) replay(n plan.Node) (flow.Operator, error) {
+func (b *builder) replay(n plan.Node) (operator, error) {
 	in := *b
 	in.replayed = true
 	op, err := in.Build(n)
-	return &replay{rt: b.Runtime(), input: op, cache: flow.NewBuffer(b.Runtime(), flow.TypesOf(n.Columns()))}, err
+	return &replay{rt: b.Runtime(), input: op, cache: newBuffer(b.Runtime(), typesOf(n.Columns()))}, err
 }
 
 func (r *replay) Open() error {
-	r.scan, r.bypassCache = flow.BatchScan{}, false
+	r.scan, r.bypassCache = batchScan{}, false
 	if r.state == replayWhole {
 		r.scan.Batch = r.cache.Batch
 		return nil

@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // maxMemo limits the memoized results of a correlated subquery.
@@ -178,7 +177,7 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 	if len(s.refs) > 0 {
 		return r, nil // correlated results are short-lived, so no memory is reserved
 	}
-	return r, s.q.Mem.Reserve(flow.VectorBytes(r.col) + join.MaxBuildBytes(r.col.N))
+	return r, s.q.Mem.Reserve(vectorBytes(r.col) + join.MaxBuildBytes(r.col.N))
 }
 
 // equality reports whether this is an = ANY or <> ALL that a hash lookup can evaluate.

@@ -5,19 +5,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // values is the operator for a VALUES list.
 type values struct {
-	rt    *flow.Runtime
+	rt    *queryRuntime
 	rows  [][]*eval.Program
 	types []schema.Type
 	done  bool
 }
 
-func (b *builder) values(n *plan.Values) (flow.Operator, error) {
-	v := &values{rt: b.Runtime(), types: flow.TypesOf(n.Out)}
+func (b *builder) values(n *plan.Values) (operator, error) {
+	v := &values{rt: b.Runtime(), types: typesOf(n.Out)}
 	for _, r := range n.Rows {
 		progs, err := b.CompileAll(r)
 		if err != nil {

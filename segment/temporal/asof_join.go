@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/temporal/keydict"
 )
 
 // Probes are the probe rows of an ASOF JOIN. Each looks up one key at one instant of valid time.
@@ -148,8 +147,8 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 		return nil, err
 	}
 	for i, k := range keys {
-		if k == keydict.NoKey || int(k) >= r.keys || when.IsNull(i) || !known.overlaps(numberAt(when, i), numberAt(when, i)+1) {
-			keys[i] = keydict.NoKey
+		if k == noKey || int(k) >= r.keys || when.IsNull(i) || !known.overlaps(numberAt(when, i), numberAt(when, i)+1) {
+			keys[i] = noKey
 			continue
 		}
 		at := numberAt(when, i)
@@ -165,7 +164,7 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 	}
 	l.probes, l.instants = make([]probe, l.unresolved), make([]int64, l.unresolved)
 	for i, k := range keys {
-		if k == keydict.NoKey {
+		if k == noKey {
 			continue
 		}
 		g, at := &l.groups[k], numberAt(when, i)

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/temporal/keydict"
 	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
@@ -34,14 +33,14 @@ type index struct {
 	spare  []uint16
 	// encoder maps rows to key IDs. It caches a segment's dictionary IDs, so it is valid only for
 	// that segment, which the field named "of" identifies.
-	encoder *keydict.Encoder
+	encoder *keyEncoder
 	of      *segment.Identity
 	// overhead is the heap memory of the zone maps and the key encoder, in bytes.
 	overhead atomic.Int64
 }
 
 // extend indexes the first n documents. Growth of the index and of k is charged to reserve.
-func (x *index) extend(seg segment.Segment, c *Columns, k *keydict.Keys, n uint32, reserve func(int64) error) error {
+func (x *index) extend(seg segment.Segment, c *Columns, k *keyDict, n uint32, reserve func(int64) error) error {
 	cols := make([]segment.Column, len(c.Key))
 	for i, id := range c.Key {
 		var err error

@@ -2,7 +2,6 @@ package temporal
 
 import (
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/temporal/keydict"
 	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
@@ -29,7 +28,7 @@ func (r *resolver) pin(p indexKey, cacheable bool) *index {
 	t.clock++
 	x := t.indexes[p]
 	if x == nil || !cacheable {
-		x = &indexed{index: index{alloc: t.alloc, least: keydict.NoKey}, cached: cacheable}
+		x = &indexed{index: index{alloc: t.alloc, least: noKey}, cached: cacheable}
 		if cacheable {
 			t.evict(func(_ indexKey, old *indexed) bool { return old.used+staleAfter < t.clock })
 			t.indexes[p] = x

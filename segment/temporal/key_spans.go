@@ -5,7 +5,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/temporal/keydict"
 )
 
 // A key's state during a valid-time span depends only on the events that overlap the span. The
@@ -195,14 +194,14 @@ func (t *Table) ProbeSpans(cols []*column.Vector, at *column.Vector, n int) ([]u
 	set, when := column.NewBitmap(t.keys.Len()), at.Flatten()
 	for i, k := range numbers {
 		if when.IsNull(i) {
-			numbers[i] = keydict.NoKey
-		} else if k != keydict.NoKey {
+			numbers[i] = noKey
+		} else if k != noKey {
 			set.Set(int(k))
 		}
 	}
 	out := newKeySpans(set.Positions(0, []uint32{}), n)
 	for i, k := range numbers {
-		if k != keydict.NoKey {
+		if k != noKey {
 			out.add(k, At(numberAt(when, i)))
 		}
 	}

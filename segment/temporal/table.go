@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/temporal/keydict"
 	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
@@ -14,7 +13,7 @@ import (
 // for concurrent use.
 type Table struct {
 	cols  Columns
-	keys  *keydict.Keys
+	keys  *keyDict
 	alloc *offheap.Allocator
 	batch int // events per batch of key lookups; keyBatchEvents except in tests
 	share int // threshold for updating a cached result incrementally; advanceShare except in tests
@@ -37,7 +36,7 @@ func NewTable(cols Columns) *Table { return NewTableIn(nil, cols) }
 func NewTableIn(m *offheap.Memory, cols Columns) *Table {
 	a := &offheap.Allocator{Memory: m}
 	return &Table{
-		cols: cols, keys: keydict.New(a, len(cols.Key)), alloc: a, indexes: map[indexKey]*indexed{}, refs: 1,
+		cols: cols, keys: newKeyDict(a, len(cols.Key)), alloc: a, indexes: map[indexKey]*indexed{}, refs: 1,
 		batch: keyBatchEvents, share: advanceShare, few: fewLeft,
 	}
 }
@@ -64,7 +63,7 @@ func (t *Table) Release() {
 }
 
 // Keys returns the key dictionary, which covers all segments indexed so far.
-func (t *Table) Keys() *keydict.Keys { return t.keys }
+func (t *Table) Keys() *keyDict { return t.keys }
 
 // Index indexes segs and adds their keys to the key dictionary. It uses only q.Own and q.Reserve.
 func (t *Table) Index(segs []segment.Segment, q *Query) error {

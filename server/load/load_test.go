@@ -13,7 +13,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/ingest/file"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -134,13 +133,13 @@ func TestBuildFailures(t *testing.T) {
 			t.Fatalf("%s: left behind %v %v", name, left, err)
 		}
 	}
-	f("truncated.parquet", data[:len(data)/2], fileerr.ErrCorrupt)
-	f("empty.parquet", nil, fileerr.ErrCorrupt)
+	f("truncated.parquet", data[:len(data)/2], file.ErrCorrupt)
+	f("empty.parquet", nil, file.ErrCorrupt)
 	middle := slices.Clone(data)
 	for i := range 2000 {
 		middle[len(middle)/3+i] ^= 0x55
 	}
-	f("flipped.parquet", middle, fileerr.ErrCorrupt)
+	f("flipped.parquet", middle, file.ErrCorrupt)
 
 	stop := errors.New("no room")
 	_, err = Build(context.Background(), Options{Table: ssbTable(), Dir: t.TempDir()}, mustFind(t, good),

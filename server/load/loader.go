@@ -12,7 +12,6 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/ingest/file"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -156,7 +155,7 @@ func (l *loader) unit(ctx context.Context, i int) error {
 	}
 	name := path.Join(l.opt.Dir, u.name)
 	res, err := build.FromColumns(ctx, l.opt.FS, name, src, l.config(u.name, u, l.parquetWorkers))
-	if e := new(file.Error); !l.opt.Strict && errors.Is(err, fileerr.ErrMismatch) && errors.As(err, &e) && e.Row > 0 {
+	if e := new(file.Error); !l.opt.Strict && errors.Is(err, file.ErrMismatch) && errors.As(err, &e) && e.Row > 0 {
 		src.reportUpTo(0, 0)
 		return l.retryByRows(ctx, i, u)
 	}

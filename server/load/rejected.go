@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest/file"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/transform"
@@ -74,7 +73,7 @@ func (rl *rowLoader) options(in file.Input) file.Options {
 	}
 	opt.Rejected = func(e *file.Error) {
 		if rl.rejected++; len(rl.errors) < mutable.MaxErrors {
-			reason := strings.TrimPrefix(e.Err.Error(), fileerr.ErrMismatch.Error()+": ")
+			reason := strings.TrimPrefix(e.Err.Error(), file.ErrMismatch.Error()+": ")
 			if e.Column != "" {
 				reason = e.Column + ": " + reason
 			}

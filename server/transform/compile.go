@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/rowexpr"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
@@ -24,7 +24,7 @@ import (
 type rule struct {
 	where   string // config path, for error messages
 	name    string // output name; "" for the filter
-	expr    *rowexpr.Expr
+	expr    *sqlbind.RowExpr
 	dialect fn.Dialect
 	// always evaluates the rule even if the record has a value with the output name.
 	always bool
@@ -133,7 +133,7 @@ func (c *compiler) add(r *rule, text string, renames map[string]string) *rule {
 	}
 	text, err := storedexpr.RenameColumns(text, kind, renames)
 	if err == nil {
-		r.expr, err = rowexpr.Parse(text, r.dialect)
+		r.expr, err = sqlbind.ParseRowExpr(text, r.dialect)
 	}
 	if err != nil {
 		c.fail(r.describe(), err)

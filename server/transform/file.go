@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/privacy"
@@ -46,10 +45,10 @@ func FileOptions(t *schema.Table, opt file.Options) file.Options {
 // because they were transformed when they were built.
 func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Options) (file.Reader, error) {
 	if in.Format == file.Pinot && privacy.RedactsRejected(t.Config) {
-		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments cannot be loaded into a table with privacyConfigs", fileerr.ErrUnsupported)}
+		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments cannot be loaded into a table with privacyConfigs", file.ErrUnsupported)}
 	}
 	if err := t.Schema.CheckCSV(); err != nil && in.Format == file.CSV {
-		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: %w", fileerr.ErrMismatch, err)}
+		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: %w", file.ErrMismatch, err)}
 	}
 	if opt = FileOptions(t, opt); !ChangesFiles(t) || in.Format == file.Pinot {
 		return file.Open(ctx, in, t.Schema, opt)
@@ -113,7 +112,7 @@ func (r *fileReader) reportRejected(n int) error {
 	for _, x := range r.out.Rejected {
 		r.count(x.Record + 1 - counted)
 		counted = x.Record + 1
-		e := &file.Error{Path: r.path, Row: r.row, Err: fmt.Errorf("%w: %s", fileerr.ErrMismatch, x.Reason)}
+		e := &file.Error{Path: r.path, Row: r.row, Err: fmt.Errorf("%w: %s", file.ErrMismatch, x.Reason)}
 		if r.rejected == nil {
 			return e
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/file"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/privacy"
@@ -67,9 +66,9 @@ func (p *pipeline) redactRowError(e *file.Error) *file.Error {
 	if !p.redactErrors || e.Row == 0 {
 		return e
 	}
-	own, kind := *e, fileerr.ErrMismatch
-	if errors.Is(e.Err, fileerr.ErrCorrupt) {
-		kind = fileerr.ErrCorrupt
+	own, kind := *e, file.ErrMismatch
+	if errors.Is(e.Err, file.ErrCorrupt) {
+		kind = file.ErrCorrupt
 	}
 	if own.Err = fmt.Errorf("%w %s", kind, privacy.Withheld); e.Column == "" {
 		own.Err = fmt.Errorf("%w: %s", kind, p.redactReason(strings.TrimPrefix(e.Err.Error(), kind.Error()+": ")))

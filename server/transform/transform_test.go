@@ -13,7 +13,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
@@ -460,7 +459,7 @@ func TestPrivacy(t *testing.T) {
 		defer r.Close()
 		_, err = r.Next(t.Context())
 	}
-	if !errors.Is(err, fileerr.ErrMismatch) || strings.Contains(err.Error(), "secret") {
+	if !errors.Is(err, file.ErrMismatch) || strings.Contains(err.Error(), "secret") {
 		t.Error(err)
 	}
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -15,7 +15,7 @@ func TestWholeRecordColumnRejectsCSV(t *testing.T) {
 	if err := Check(tab); err == nil || !strings.Contains(err.Error(), "cannot load CSV") {
 		t.Errorf("got %v", err)
 	}
-	if got, err := loadText(t, tab, "a.csv", "id\n1\n"); !errors.Is(err, fileerr.ErrMismatch) {
+	if got, err := loadText(t, tab, "a.csv", "id\n1\n"); !errors.Is(err, file.ErrMismatch) {
 		t.Errorf("a CSV file: got %q, %v", got, err)
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -56,9 +55,9 @@ type Cluster struct {
 	exchanged     atomic.Int64
 }
 
-var _ sysinfo.Source = (*Cluster)(nil)
+var _ catalog.Source = (*Cluster)(nil)
 
-// Missing implements sysinfo.Source. It returns nil, because no table of a test cluster belongs to
+// Missing implements catalog.Source. It returns nil, because no table of a test cluster belongs to
 // another tenant.
 func (c *Cluster) Missing(context.Context, string) error { return nil }
 

@@ -20,7 +20,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/ingest/file"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -62,7 +61,7 @@ func (in *ingestion) run(ctx context.Context, paths []string) error {
 	}
 	in.inputs = inputs
 	err = in.attempt(ctx)
-	if errors.Is(err, fileerr.ErrMismatch) && in.inferred && !in.readAll {
+	if errors.Is(err, file.ErrMismatch) && in.inferred && !in.readAll {
 		fmt.Fprintf(in.out, "note: the types inferred from a sample do not fit all rows (%v); inferring them from all rows\n", err)
 		if err := in.dropTable(ctx); err != nil {
 			return err
@@ -220,7 +219,7 @@ func (in *ingestion) buildAndCommit(ctx context.Context) (rest.LoadInfo, error) 
 		return rest.LoadInfo{}, err
 	}
 	if len(late.found) > 0 && in.inferred && !in.readAll {
-		return rest.LoadInfo{}, fmt.Errorf("%w: %s", fileerr.ErrMismatch, late.found[0])
+		return rest.LoadInfo{}, fmt.Errorf("%w: %s", file.ErrMismatch, late.found[0])
 	}
 	in.unused, in.rejected = append(in.unused, late.found...), sum.Rejected
 	in.progress.committing()

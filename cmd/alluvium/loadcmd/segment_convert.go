@@ -18,7 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
-	"github.com/alluviumdb/alluvium/server/export"
 )
 
 // conversion holds the state of one invocation of `alluvium segment convert`.
@@ -66,14 +65,14 @@ func (c *conversion) run(ctx context.Context, out io.Writer, path string) error 
 	if c.schema != "" || c.tableConfig != "" {
 		return errors.New("--schema and --table-config require --to segment")
 	}
-	format, err := export.ParseFormat(c.to)
+	format, err := parseExportFormat(c.to)
 	if err != nil {
 		return fmt.Errorf("--to: %w", err)
 	}
 	if c.out == "-" {
-		return export.Write(ctx, out, format, seg)
+		return exportSegment(ctx, out, format, seg)
 	}
-	return writeFileAtomically(c.out, func(w io.Writer) error { return export.Write(ctx, w, format, seg) })
+	return writeFileAtomically(c.out, func(w io.Writer) error { return exportSegment(ctx, w, format, seg) })
 }
 
 // writeFileAtomically writes a temporary file and renames it to path.
@@ -131,7 +130,7 @@ func (c *conversion) table(m *segment.Metadata) (*schema.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := export.SchemaOf(m)
+	s := schemaOf(m)
 	if sch != nil {
 		old := s
 		if s, _, err = pinotconf.ParsePinotSchema(sch); err != nil {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
-	"github.com/alluviumdb/alluvium/cmd/alluvium/shell"
 	"github.com/alluviumdb/alluvium/internal/security/identity"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
@@ -73,10 +72,10 @@ func (f *sqlFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	s, err := shell.Connect(ctx, dsn, f.tokens(cmd), cmd.OutOrStdout(), cmd.ErrOrStderr(), width)
-	if shell.WrongPassword(err) && f.promptPassword(cmd) {
+	s, err := connectShell(ctx, dsn, f.tokens(cmd), cmd.OutOrStdout(), cmd.ErrOrStderr(), width)
+	if wrongPassword(err) && f.promptPassword(cmd) {
 		if dsn, err = f.dsn(args); err == nil {
-			s, err = shell.Connect(ctx, dsn, f.tokens(cmd), cmd.OutOrStdout(), cmd.ErrOrStderr(), width)
+			s, err = connectShell(ctx, dsn, f.tokens(cmd), cmd.OutOrStdout(), cmd.ErrOrStderr(), width)
 		}
 	}
 	if err != nil {
@@ -101,30 +100,30 @@ func (f *sqlFlags) promptPassword(cmd *cobra.Command) bool {
 }
 
 // runInput runs the statements from -c, -f or piped input, or else starts the interactive shell.
-func (f *sqlFlags) runInput(ctx context.Context, cmd *cobra.Command, s *shell.Shell) error {
+func (f *sqlFlags) runInput(ctx context.Context, cmd *cobra.Command, s *shell) error {
 	stdin, isFile := cmd.InOrStdin().(*os.File)
 	switch {
 	case len(f.commands) > 0:
-		return f.script(ctx, s, shell.Script(strings.NewReader(strings.Join(f.commands, ";\n"))))
+		return f.script(ctx, s, newScript(strings.NewReader(strings.Join(f.commands, ";\n"))))
 	case f.file != "":
 		file, err := os.Open(f.file)
 		if err != nil {
 			return err
 		}
 		defer file.Close()
-		return f.script(ctx, s, shell.Script(file))
+		return f.script(ctx, s, newScript(file))
 	case !isFile || !term.IsTerminal(int(stdin.Fd())):
-		return f.script(ctx, s, shell.Script(cmd.InOrStdin()))
+		return f.script(ctx, s, newScript(cmd.InOrStdin()))
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), `Alluvium SQL shell. End statements with a semicolon. Type \? for help or \q to quit.`)
-	t := shell.NewTerminal(ctx, s)
+	t := newTerminal(ctx, s)
 	err := s.Run(ctx, t)
 	return errors.Join(err, t.Close())
 }
 
-func (f *sqlFlags) script(ctx context.Context, s *shell.Shell, in shell.Lines) error {
+func (f *sqlFlags) script(ctx context.Context, s *shell, in lineReader) error {
 	s.StopOnError = true
-	if err := s.Run(ctx, in); errors.Is(err, shell.ErrScript) {
+	if err := s.Run(ctx, in); errors.Is(err, errScript) {
 		return &cli.ExitError{Code: 1} // the shell has printed the error
 	} else {
 		return err

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
@@ -71,7 +70,7 @@ func jobEvents(st *state.State, only *pb.Table) (out []eventInfo) {
 		if only != nil && only.Id != j.TableId || j.Parent != 0 {
 			continue
 		}
-		text := fmt.Sprintf("%s of %s is %s", j.Kind, j.Subject, strings.ToLower(jobstate.JobStatusName(j.Status)))
+		text := fmt.Sprintf("%s of %s is %s", j.Kind, j.Subject, strings.ToLower(state.JobStatusName(j.Status)))
 		if j.Error != "" && !clusterstate.JobQuotesValues(j.Kind) {
 			text += ": " + j.Error
 		}

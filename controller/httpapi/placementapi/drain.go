@@ -17,8 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
-	"github.com/alluviumdb/alluvium/controller/state/segindex"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -98,7 +97,7 @@ func (h *Handlers) drainInstance(r *http.Request) (any, error) {
 		{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: balance.Drain(in.Id, httpapi.Requester(r))}}},
 	}}}})
 	j := h.lastDrain(in.Id)
-	if err == nil || errors.Is(err, api.ErrConflict) && jobstate.JobOpen(j) { // a concurrent request may have started the job
+	if err == nil || errors.Is(err, api.ErrConflict) && state.JobOpen(j) { // a concurrent request may have started the job
 		return httpapi.JobInfoOf(j), nil
 	}
 	return nil, err
@@ -106,7 +105,7 @@ func (h *Handlers) drainInstance(r *http.Request) (any, error) {
 
 // drainOf returns the open job that drains a server, nil if there is none.
 func (h *Handlers) drainOf(id string) *pb.Job {
-	if j := h.lastDrain(id); jobstate.JobOpen(j) {
+	if j := h.lastDrain(id); state.JobOpen(j) {
 		return j
 	}
 	return nil
@@ -128,7 +127,7 @@ func (h *Handlers) drainObstacles(ctx context.Context, id string) []string {
 	cluster := h.Placement.Survey(ctx, st)
 	var out []string
 	for tab := range st.Tables() {
-		if st.Held(tab.Id, id) == (segindex.Held{}) {
+		if st.Held(tab.Id, id) == (state.Held{}) {
 			continue
 		}
 		rules, err := assign.RulesOf(tab)

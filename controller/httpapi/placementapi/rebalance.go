@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/balance"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 func (h *Handlers) rebalanceRoutes() []httpapi.Route {
@@ -203,7 +203,7 @@ func (h *Handlers) postRebalance(r *http.Request, tab *pb.Table) (any, error) {
 func (h *Handlers) cancelRebalance(r *http.Request, tab *pb.Table) (any, error) {
 	ids := []string{}
 	for j := range h.Cluster.State().Jobs() {
-		if j.Kind == balance.KindRebalance && j.TableId == tab.Id && jobstate.JobOpen(j) {
+		if j.Kind == balance.KindRebalance && j.TableId == tab.Id && state.JobOpen(j) {
 			if _, err := h.Jobs.SetStatus(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+cmp.Or(httpapi.Requester(r), "an operator")); err != nil {
 				return nil, err
 			}

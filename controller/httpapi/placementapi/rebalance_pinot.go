@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/balance"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 // pinotRebalance is Pinot's rebalance response.
@@ -113,10 +113,10 @@ func (s *pinotSummary) add(srv rest.ServerPreview) {
 
 // pinotStatus returns Pinot's name for the status of a job.
 func pinotStatus(j *pb.Job) string {
-	if jobstate.JobOpen(j) {
+	if state.JobOpen(j) {
 		return "IN_PROGRESS"
 	}
-	return jobstate.JobStatusName(j.Status)
+	return state.JobStatusName(j.Status)
 }
 
 func (h *Handlers) rebalanceStatus(r *http.Request) (any, error) {

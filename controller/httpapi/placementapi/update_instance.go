@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/segindex"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/plural"
 )
@@ -201,7 +200,7 @@ func (h *Handlers) removeInstance(r *http.Request) (any, error) {
 func (h *Handlers) removalObstacle(ctx context.Context, in *pb.Instance) string {
 	const show = 5
 	st, alive := h.Cluster.State(), h.Liveness.Observe(ctx)[in.Id].Alive
-	if held := st.Held(0, in.Id); held != (segindex.Held{}) {
+	if held := st.Held(0, in.Id); held != (state.Held{}) {
 		var only, some []string
 		for seg := range st.SegmentsOf(in.Id) {
 			if some = append(some, seg.Name); len(seg.Replicas) == 1 && onlyOnServers(seg) {

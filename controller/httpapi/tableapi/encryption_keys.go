@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -65,7 +65,7 @@ func (h *Handlers) getKeys(r *http.Request) (any, error) {
 	st, tables := h.Encryption.Survey(r.Context(), 2*h.KeyCheck)
 	open := map[uint32]string{}
 	for job := range st.Jobs() {
-		if job.Kind == schema.TaskReencrypt && jobstate.JobOpen(job) {
+		if job.Kind == schema.TaskReencrypt && state.JobOpen(job) {
 			open[job.TableId] = job.Id
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
@@ -65,7 +65,7 @@ func (h *Handlers) listJobs(r *http.Request) (any, error) {
 	out := []rest.JobInfo{}
 	for j := range h.Cluster.State().Jobs() {
 		if table != 0 && j.TableId != table || q.Get("kind") != "" && q.Get("kind") != j.Kind ||
-			q.Get("status") != "" && !strings.EqualFold(q.Get("status"), jobstate.JobStatusName(j.Status)) {
+			q.Get("status") != "" && !strings.EqualFold(q.Get("status"), state.JobStatusName(j.Status)) {
 			continue
 		}
 		out = append(out, h.redactedJob(r, j))

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/settings"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -50,7 +50,7 @@ func (h *Handlers) resumeTasks(r *http.Request) (any, error) {
 func (h *Handlers) deleteJobs(ctx context.Context, jobs []*pb.Job) error {
 	f := &pb.DeleteJobs{}
 	for _, job := range jobs {
-		if now := h.Cluster.State().JobByNumber(job.Number); now != nil && !jobstate.JobOpen(now) {
+		if now := h.Cluster.State().JobByNumber(job.Number); now != nil && !state.JobOpen(now) {
 			f.Jobs = append(f.Jobs, job.Number)
 		}
 	}
@@ -113,7 +113,7 @@ func (h *Handlers) releaseTaskLock(r *http.Request) (any, error) {
 	}
 	var held []*pb.Job
 	for job := range h.Cluster.State().Jobs() {
-		if jobstate.JobOpen(job) && job.Kind == kind && job.TableId == tab.Id {
+		if state.JobOpen(job) && job.Kind == kind && job.TableId == tab.Id {
 			held = append(held, job)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -419,7 +419,7 @@ func (h *Handlers) subtaskProgress(r *http.Request) (any, error) {
 func (h *Handlers) eachOpenSubtask(f func(job *pb.Job, subtask int, s *tasks.SubtaskState)) error {
 	st := h.Cluster.State()
 	for job := range st.Jobs() {
-		if tasks.ByName(job.Kind) == nil || !jobstate.JobOpen(job) {
+		if tasks.ByName(job.Kind) == nil || !state.JobOpen(job) {
 			continue
 		}
 		subtasks, _, err := tasks.SubtasksOf(st, job)

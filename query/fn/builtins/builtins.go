@@ -10,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/arrayfn"
-	"github.com/alluviumdb/alluvium/query/fn/binaryfn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/cmpfn"
 	"github.com/alluviumdb/alluvium/query/fn/formatfn"
@@ -39,7 +38,7 @@ var families = []func(*fn.Registry){
 	vectorfn.Register,
 	geofn.Register,
 	netfn.Register,
-	binaryfn.Register,
+	textfn.RegisterBinary,
 	mathfn.RegisterMoney,
 	sysfn.Register,
 	pinotfn.Register, // last, because it reuses overloads of the other families

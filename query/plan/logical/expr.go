@@ -40,7 +40,7 @@ type SubqueryExpr struct {
 	Op    *OpInfo
 	Typ   schema.Type
 	// Syntax and Scope identify the source of the subquery. Subqueries with the same syntax in the
-	// same scope are equal. Scope holds a *scoping.Scope, which this package cannot import, and is
+	// same scope are equal. Scope holds a *sqlbind.scope, which this package cannot import, and is
 	// only compared.
 	Syntax *pg.SubLink
 	Scope  any

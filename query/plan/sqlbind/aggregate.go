@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -305,7 +304,7 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error
 	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, sqltree.HasColumnRef) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "column references are not supported as direct arguments of %s when the query uses grouping sets", name).At(int(f.Location))
 	}
-	return x.expr(desugar.HypotheticalAggregate(f, name))
+	return x.expr(hypotheticalAggregate(f, name))
 }
 
 // constantAtBind reports whether an expression is constant within one execution of the statement.

@@ -15,9 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
-	"github.com/alluviumdb/alluvium/query/plan/temporaljoin"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -34,7 +32,7 @@ type binder struct {
 
 	// chained is the expression depth added by the enclosing calls of Pinot's ADD and MULT, which
 	// expand to nested operators: ADD(a, b, c) becomes a + b + c. It is limited to
-	// desugar.MaxChained.
+	// maxChained.
 	chained int
 	// repeats is the number of times that the current expression gets bound; 0 means once. Some
 	// Pinot aggregates expand to expressions that repeat their arguments, and nesting them
@@ -49,7 +47,7 @@ type binder struct {
 	timePredicates []plan.Expr
 	// horizonCheck, if not nil, makes the join being bound fail at run time when such a column
 	// refers to a time whose history has expired.
-	horizonCheck *temporaljoin.HorizonCheck
+	horizonCheck *horizonCheck
 	uncacheable  bool          // the plan must not be cached
 	periodScans  int           // counts the scans of temporal tables that are not AS OF one valid time
 	times        *timeDefaults // default time clauses for temporal tables, or nil
@@ -166,7 +164,7 @@ func (b *binder) source() sqltree.Source {
 func Standalone(stmt *sql.Statement, n *pg.Node, d fn.Dialect, args []plan.Expr, clause string) (plan.Expr, *typecheck.Checker, error) {
 	b := newBinder(&fn.Context{Context: context.Background(), Dialect: d}, stmt, plan.Options{Catalog: plan.OneTable{}, Dialect: d})
 	b.args = args
-	x := exprBinder{binder: b, sc: &scoping.Scope{}, clause: clause}
+	x := exprBinder{binder: b, sc: &scope{}, clause: clause}
 	e, err := x.expr(n)
 	return e, b.Checker, err
 }

@@ -7,12 +7,11 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
 // with binds the common table expressions of WITH.
-func (b *binder) with(w *pg.WithClause, sc *scoping.Scope) error {
+func (b *binder) with(w *pg.WithClause, sc *scope) error {
 	for i, n := range w.Ctes {
 		c := n.GetCommonTableExpr()
 		for _, later := range w.Ctes[i+1:] {
@@ -32,7 +31,7 @@ func (b *binder) with(w *pg.WithClause, sc *scoping.Scope) error {
 	return nil
 }
 
-func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scoping.Scope) error {
+func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scope) error {
 	loc := int(c.Location)
 	sel := c.Ctequery.GetSelectStmt()
 	if sel == nil {
@@ -63,7 +62,7 @@ func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scoping.Scope) e
 
 // recursiveCTE binds a CTE of the form "base UNION [ALL] step", where the recursive term step
 // references the CTE itself.
-func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *pg.SelectStmt, sc *scoping.Scope) error {
+func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *pg.SelectStmt, sc *scope) error {
 	loc := int(c.Location)
 	if slices.ContainsFunc(sel.WithClause.GetCtes(), func(n *pg.Node) bool { return n.GetCommonTableExpr().Ctename == def.Name }) {
 		return sqlerr.Unsupported("reusing the name of a recursive query in a nested WITH clause").At(loc)
@@ -76,7 +75,7 @@ func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *p
 	}
 	inner := sc
 	if sel.WithClause != nil {
-		inner = &scoping.Scope{Parent: sc}
+		inner = &scope{Parent: sc}
 		if err := b.with(sel.WithClause, inner); err != nil {
 			return err
 		}
@@ -101,7 +100,7 @@ func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *p
 	return b.MatchStep(def, loc)
 }
 
-func ctesOf(inner, sc *scoping.Scope) []*logical.CTEDef {
+func ctesOf(inner, sc *scope) []*logical.CTEDef {
 	if inner == sc {
 		return nil
 	}

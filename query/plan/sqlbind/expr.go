@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -22,7 +21,7 @@ import (
 // exprBinder binds the expressions of one clause.
 type exprBinder struct {
 	*binder
-	sc *scoping.Scope
+	sc *scope
 	// sel is the SELECT that the clause belongs to; nil outside one.
 	sel *selectBinder
 	// clause names the clause in errors.
@@ -150,7 +149,7 @@ func (x *exprBinder) columnRef(c *pg.ColumnRef) (plan.Expr, error) {
 	e, m := it.Find(id, loc)
 	switch m {
 	case logical.NoMatch:
-		return nil, scoping.UndefinedIn(it, id, loc)
+		return nil, undefinedIn(it, id, loc)
 	case logical.AmbiguousMatch:
 		return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference %q is ambiguous", id.Name).At(loc)
 	}
@@ -180,7 +179,7 @@ func (x *exprBinder) bareColumn(id sql.Ident, loc int) (plan.Expr, error) {
 
 // wholeRow binds a whole-row reference. For a function with one result column, it returns that
 // column.
-func (x *exprBinder) wholeRow(it *scoping.Item, loc int) plan.Expr {
+func (x *exprBinder) wholeRow(it *scopeItem, loc int) plan.Expr {
 	cols := it.Columns(loc)
 	if it.Rel != nil && it.Rel.Call != nil && len(cols) == 1 {
 		return cols[0].Expr
@@ -198,7 +197,7 @@ func (x *exprBinder) wholeRow(it *scoping.Item, loc int) plan.Expr {
 
 // qualifiedItem finds the table of a qualified name: table, schema.table or
 // database.schema.table.
-func (x *exprBinder) qualifiedItem(ids []sql.Ident, loc int) (*scoping.Item, error) {
+func (x *exprBinder) qualifiedItem(ids []sql.Ident, loc int) (*scopeItem, error) {
 	schemaName := ""
 	if len(ids) > 1 {
 		schemaName = strings.ToLower(ids[len(ids)-2].Name)

@@ -14,19 +14,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // fromItem binds a FROM item. sc holds the names that are visible to LATERAL.
-func (b *binder) fromItem(n *pg.Node, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
+func (b *binder) fromItem(n *pg.Node, sc *scope) (logical.FromItem, []*scopeItem, error) {
 	switch v := n.Node.(type) {
 	case *pg.Node_RangeVar:
-		return b.notePeriodScans(func() (logical.FromItem, []*scoping.Item, error) { return b.rangeVar(v.RangeVar, sc) })
+		return b.notePeriodScans(func() (logical.FromItem, []*scopeItem, error) { return b.rangeVar(v.RangeVar, sc) })
 	case *pg.Node_RangeSubselect:
-		return b.notePeriodScans(func() (logical.FromItem, []*scoping.Item, error) { return b.rangeSubselect(v.RangeSubselect, sc) })
+		return b.notePeriodScans(func() (logical.FromItem, []*scopeItem, error) { return b.rangeSubselect(v.RangeSubselect, sc) })
 	case *pg.Node_RangeFunction:
 		return b.rangeFunction(v.RangeFunction, sc)
 	case *pg.Node_JoinExpr:
@@ -39,11 +38,11 @@ func (b *binder) fromItem(n *pg.Node, sc *scoping.Scope) (logical.FromItem, []*s
 }
 
 // singleItem wraps a relation as a FROM item and a namespace entry.
-func singleItem(rel *logical.Relation, schemaName string) (logical.FromItem, []*scoping.Item, error) {
-	return &logical.RelItem{Rel: rel}, []*scoping.Item{{Name: rel.Name, Schema: schemaName, Rel: rel, RelVisible: true, ColsVisible: true}}, nil
+func singleItem(rel *logical.Relation, schemaName string) (logical.FromItem, []*scopeItem, error) {
+	return &logical.RelItem{Rel: rel}, []*scopeItem{{Name: rel.Name, Schema: schemaName, Rel: rel, RelVisible: true, ColsVisible: true}}, nil
 }
 
-func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
+func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (logical.FromItem, []*scopeItem, error) {
 	loc := int(r.Location)
 	if r.Schemaname == "" && r != b.stmt.Target {
 		if c := sc.LookupCTE(r.Relname); c != nil {
@@ -159,7 +158,7 @@ func (b *binder) undefinedTable(r *pg.RangeVar, id sql.Ident, schemaName string)
 	return e
 }
 
-func (b *binder) cteItem(c *logical.CTEDef, r *pg.RangeVar) (logical.FromItem, []*scoping.Item, error) {
+func (b *binder) cteItem(c *logical.CTEDef, r *pg.RangeVar) (logical.FromItem, []*scopeItem, error) {
 	c.Refs++
 	b.periodScans += c.PeriodScans
 	rel := &logical.Relation{Name: c.Name, CTE: c}
@@ -173,7 +172,7 @@ func (b *binder) cteItem(c *logical.CTEDef, r *pg.RangeVar) (logical.FromItem, [
 	return singleItem(rel, "")
 }
 
-func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
+func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scope) (logical.FromItem, []*scopeItem, error) {
 	sel := r.Subquery.GetSelectStmt()
 	if sel == nil {
 		return nil, nil, sqlerr.Unsupported("this kind of subquery in FROM")
@@ -182,7 +181,7 @@ func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scoping.Scope) (logica
 	if !r.Lateral {
 		// Without LATERAL, the subquery cannot see the earlier FROM items. They are listed in
 		// Pending only to improve the error message.
-		outer = &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Pending: sc.Items}
+		outer = &scope{Parent: sc.Parent, CTEs: sc.CTEs, Pending: sc.Items}
 	}
 	q, err := b.query(sel, outer)
 	if err != nil {
@@ -231,7 +230,7 @@ func (b *binder) functionRelation(f *pg.FuncCall) (*logical.Relation, error) {
 	return logical.NewTableRelation(found, name), nil
 }
 
-func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
+func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scope) (logical.FromItem, []*scopeItem, error) {
 	if rel, err := b.functionRelation(r.Functions[0].GetList().GetItems()[0].GetFuncCall()); rel != nil || err != nil {
 		if err == nil && r.Alias != nil {
 			rel.Name = r.Alias.Aliasname

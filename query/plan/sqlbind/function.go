@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -45,7 +44,7 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (plan.Expr, error) {
 	if name == "lookup" {
 		return x.lookUp(f)
 	}
-	if desugar.IsHypothetical(f, name) {
+	if isHypothetical(f, name) {
 		return x.hypothetical(f, name)
 	}
 	if _, ok := composedAggs[name]; ok {

@@ -9,9 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
-	"github.com/alluviumdb/alluvium/query/plan/temporaljoin"
 )
 
 // extendJoin applies the ASOF, SEQUENCED, SEMI or ANTI keyword, which the parser records outside
@@ -46,7 +44,7 @@ var joinKinds = map[pg.JoinType]plan.JoinKind{
 	pg.JoinType_JOIN_RIGHT: plan.JoinRight, pg.JoinType_JOIN_FULL: plan.JoinFull,
 }
 
-func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
+func (b *binder) join(j *pg.JoinExpr, sc *scope) (logical.FromItem, []*scopeItem, error) {
 	kind, ok := joinKinds[j.Jointype]
 	if !ok {
 		return nil, nil, sqlerr.Unsupported("this kind of join")
@@ -55,9 +53,9 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 	if err != nil {
 		return nil, nil, err
 	}
-	inner := &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: slices.Clone(sc.Items), Pending: sc.Pending}
+	inner := &scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: slices.Clone(sc.Items), Pending: sc.Pending}
 	if kind == plan.JoinInner || kind == plan.JoinLeft {
-		if err := scoping.AddItems(inner, leftNames); err != nil {
+		if err := addItems(inner, leftNames); err != nil {
 			if j.Alias != nil {
 				// The join's alias hides the duplicate table name, so this is valid SQL. Report it
 				// as unsupported instead of as a name conflict.
@@ -77,21 +75,21 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 		return nil, nil, err
 	}
 	all := append(slices.Clone(leftNames), rightNames...)
-	if err := scoping.AddItems(&scoping.Scope{}, all); err != nil {
+	if err := addItems(&scope{}, all); err != nil {
 		return nil, nil, err
 	}
 	using := sqltree.NameParts(j.UsingClause)
 	if j.IsNatural {
-		using = scoping.NaturalColumns(leftNames, rightNames)
+		using = naturalColumns(leftNames, rightNames)
 	}
 	switch {
 	case len(using) > 0 || j.IsNatural:
-		if all, err = scoping.JoinUsing(b.Checker, item, using, leftNames, rightNames, j); err != nil {
+		if all, err = joinUsing(b.Checker, item, using, leftNames, rightNames, j); err != nil {
 			return nil, nil, err
 		}
 	case j.Quals != nil:
 		// The condition sees the two sides of the join only.
-		x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: all, Pending: sc.Items}, clause: "JOIN conditions"}
+		x := exprBinder{binder: b, sc: &scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: all, Pending: sc.Items}, clause: "JOIN conditions"}
 		cond, err := x.condition(j.Quals, "JOIN/ON")
 		if err != nil {
 			return nil, nil, err
@@ -99,7 +97,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 		item.On = plan.Conjuncts(cond)
 	}
 	if n := b.stmt.JoinOf(j).Match; n != nil {
-		x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: all, Pending: sc.Items}, clause: "JOIN conditions"}
+		x := exprBinder{binder: b, sc: &scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: all, Pending: sc.Items}, clause: "JOIN conditions"}
 		cond, err := x.condition(n.Node, "MATCH_CONDITION")
 		if err != nil {
 			return nil, nil, err
@@ -115,7 +113,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 	}
 	item.On, b.timePredicates = append(item.On, b.timePredicates...), nil
 	if item.Sequenced {
-		if all, err = temporaljoin.Sequenced(b.Checker, item, all, leftNames, rightNames); err != nil {
+		if all, err = sequencedJoin(b.Checker, item, all, leftNames, rightNames); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -123,7 +121,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 		all = leftNames // the right side is not visible after a semi or anti join
 	}
 	if j.Alias != nil {
-		all, err = scoping.AliasJoin(j.Alias, all)
+		all, err = aliasJoin(j.Alias, all)
 	}
 	return demanded.Apply(item), all, err
 }

@@ -10,13 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // limits binds LIMIT and OFFSET.
-func (b *binder) limits(q *logical.Query, s *pg.SelectStmt, sc *scoping.Scope) error {
-	x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc}, clause: "LIMIT"}
+func (b *binder) limits(q *logical.Query, s *pg.SelectStmt, sc *scope) error {
+	x := exprBinder{binder: b, sc: &scope{Parent: sc}, clause: "LIMIT"}
 	var err error
 	if s.LimitCount != nil && !s.LimitCount.GetAConst().GetIsnull() {
 		if q.Limit, err = x.rowCount(s.LimitCount); err != nil {

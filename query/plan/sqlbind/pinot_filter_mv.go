@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -39,8 +38,8 @@ func FilterMVFunc(name string, list schema.Type) (*fn.Func, error) {
 	}
 	ctx := norm.FoldContext(&fn.Context{Context: context.Background(), Dialect: fn.Pinot})
 	b := newBinder(ctx, &sql.Statement{}, plan.Options{Catalog: plan.EmptyCatalog{}, Dialect: fn.Pinot})
-	element := &scoping.Item{Cols: []scoping.Column{{Name: "v", Expr: &plan.ColRef{Name: "v", Typ: list.Elem()}}}, ColsVisible: true}
-	x := &exprBinder{binder: b, sc: &scoping.Scope{Items: []*scoping.Item{element}}, clause: "filterMv"}
+	element := &scopeItem{Cols: []scopeColumn{{Name: "v", Expr: &plan.ColRef{Name: "v", Typ: list.Elem()}}}, ColsVisible: true}
+	x := &exprBinder{binder: b, sc: &scope{Items: []*scopeItem{element}}, clause: "filterMv"}
 	cond, err := x.quotedExpr(sqltree.TextNode(strings.TrimPrefix(name, plan.FilterMVPrefix), -1), func(n *pg.Node) (plan.Expr, error) {
 		if bindsRepeatedly(n) {
 			return nil, sqlerr.Unsupported("a subquery or nested filterMv in a filterMv predicate")

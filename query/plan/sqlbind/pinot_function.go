@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
@@ -30,14 +29,14 @@ func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (plan.Expr, error
 	if f.Over != nil || f.AggStar || f.AggDistinct || f.AggFilter != nil || len(f.AggOrder) > 0 {
 		return nil, nil
 	}
-	if n := desugar.PinotSyntax(name, f.Args, f.Location); n != nil {
-		if desugar.PinotOperators[name] != "" {
+	if n := pinotSyntax(name, f.Args, f.Location); n != nil {
+		if pinotOperators[name] != "" {
 			defer func(before int) { x.chained = before }(x.chained)
-			if x.chained += len(f.Args) - 1; x.chained > desugar.MaxChained {
-				return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", desugar.MaxChained).At(loc)
+			if x.chained += len(f.Args) - 1; x.chained > maxChained {
+				return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", maxChained).At(loc)
 			}
 		}
-		if desugar.PinotOperators[name] == "/" {
+		if pinotOperators[name] == "/" {
 			return x.divide(f)
 		}
 		return x.expr(n)

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -239,14 +238,14 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 // UTC, sees stored NULLs, and reads the current state of other tables.
 func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*exprBinder, *pg.Node) (plan.Expr, error)) (out plan.Expr, err error) {
 	space, name := schema.SplitSchema(rel.Table.Definition().Name)
-	row := &scoping.Item{Name: name, Schema: space, RelVisible: true, ColsVisible: true}
+	row := &scopeItem{Name: name, Schema: space, RelVisible: true, ColsVisible: true}
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		i := rel.Table.Definition().Schema.IndexID(id)
 		if i < 0 {
 			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "%s of table %s references column %q, which does not exist", rule.What, name, rule.Reads[id]).
 				WithHint("The owner of the table or an administrator can change or drop it.")
 		}
-		row.Cols = append(row.Cols, scoping.Column{Name: rule.Reads[id], Expr: rel.Ref(rel.StoredColumn(i), -1)})
+		row.Cols = append(row.Cols, scopeColumn{Name: rule.Reads[id], Expr: rel.Ref(rel.StoredColumn(i), -1)})
 	}
 	ctx, asOf, times, view, reads := b.Ctx, b.asOf, b.times, b.inView, b.storedReads
 	defer func() { b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = ctx, asOf, times, view, false }()
@@ -256,7 +255,7 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 	b.Ctx, b.asOf, b.times, b.inView, b.FixedZone = &plain, "", nil, 0, true
 	err = b.within(rule.Stmt, rule.Catalog, rule.What, func(sel *pg.SelectStmt) (err error) {
 		b.Dialect, b.PinotRules, b.opt.SystemTime = fn.Postgres, plan.PinotRules{}, nil
-		x := &exprBinder{binder: b, sc: &scoping.Scope{Items: []*scoping.Item{row}}, clause: "policy expressions"}
+		x := &exprBinder{binder: b, sc: &scope{Items: []*scopeItem{row}}, clause: "policy expressions"}
 		out, err = bind(x, sel.TargetList[0].GetResTarget().GetVal())
 		return err
 	})

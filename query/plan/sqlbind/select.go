@@ -8,18 +8,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
-	"github.com/alluviumdb/alluvium/query/plan/temporaljoin"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // query binds a query in the scope outer, which may be nil. Untyped literal columns stay untyped
 // until ResolveUnknownColumns.
-func (b *binder) query(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, error) {
+func (b *binder) query(s *pg.SelectStmt, outer *scope) (*logical.Query, error) {
 	sc := outer
 	var ctes []*logical.CTEDef
 	if s.WithClause != nil {
-		sc = &scoping.Scope{Parent: outer}
+		sc = &scope{Parent: outer}
 		if err := b.with(s.WithClause, sc); err != nil {
 			return nil, err
 		}
@@ -33,7 +31,7 @@ func (b *binder) query(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, 
 	}
 	q, err := b.queryBody(s, sc)
 	if err == nil {
-		err = temporaljoin.ExpandLeftJoins(q, b.bindGenerated)
+		err = expandSequencedLeftJoins(q, b.bindGenerated)
 	}
 	if err != nil {
 		return nil, err
@@ -42,7 +40,7 @@ func (b *binder) query(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, 
 	return q, b.limits(q, s, sc)
 }
 
-func (b *binder) queryBody(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, error) {
+func (b *binder) queryBody(s *pg.SelectStmt, sc *scope) (*logical.Query, error) {
 	switch {
 	case s.Op == pg.SetOperation_SETOP_UNION, s.Op == pg.SetOperation_SETOP_INTERSECT, s.Op == pg.SetOperation_SETOP_EXCEPT:
 		return b.setOperation(s, sc)
@@ -55,12 +53,12 @@ func (b *binder) queryBody(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query,
 // selectBinder binds one SELECT.
 type selectBinder struct {
 	*binder
-	sc       *scoping.Scope
+	sc       *scope
 	stmt     *pg.SelectStmt
 	body     *logical.SelectBody
 	cols     []logical.OutputColumn
 	nodes    []*pg.Node // syntax of each target; nil if it was expanded from *
-	windows  scoping.Windows
+	windows  windowDefs
 	setFuncs setFunctions
 	groups   logical.ExprIndex // index over body.GroupBy
 	// groupTargets maps a position in body.GroupBy to the output column that GROUP BY named there.
@@ -80,10 +78,10 @@ type selectBinder struct {
 	hasAggs, hasWindows, hasGrouping bool
 }
 
-func (b *binder) selectQuery(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, error) {
+func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*logical.Query, error) {
 	sb := &selectBinder{
-		binder: b, sc: &scoping.Scope{Parent: outer}, stmt: s,
-		body: &logical.SelectBody{From: &logical.FromGroup{}}, windows: scoping.Windows{},
+		binder: b, sc: &scope{Parent: outer}, stmt: s,
+		body: &logical.SelectBody{From: &logical.FromGroup{}}, windows: windowDefs{},
 	}
 	sb.setFuncs.Body = sb.body
 	sb.sc.Owner = sb
@@ -111,7 +109,7 @@ func (sb *selectBinder) from() error {
 		if err != nil {
 			return err
 		}
-		if err := scoping.AddItems(sb.sc, names); err != nil {
+		if err := addItems(sb.sc, names); err != nil {
 			return err
 		}
 		sb.body.From.Items = append(sb.body.From.Items, item)
@@ -191,7 +189,7 @@ func (sb *selectBinder) addTarget(name string, e plan.Expr, n *pg.Node) {
 }
 
 // expandStar returns the columns of *, t.* or (row).*; nil for anything else.
-func (sb *selectBinder) expandStar(n *pg.Node) ([]scoping.Column, error) {
+func (sb *selectBinder) expandStar(n *pg.Node) ([]scopeColumn, error) {
 	if c := n.GetColumnRef(); c != nil && c.Fields[len(c.Fields)-1].GetAStar() != nil {
 		return sb.expandColumns(c)
 	}
@@ -213,16 +211,16 @@ func (sb *selectBinder) expandStar(n *pg.Node) ([]scoping.Column, error) {
 	if !ok {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "type %s is not composite", e.Type()).At(sql.NodeLoc(n))
 	}
-	out := make([]scoping.Column, len(r.Fields))
+	out := make([]scopeColumn, len(r.Fields))
 	for i := range out {
-		out[i] = scoping.Column{Name: r.Names[i], Expr: r.Fields[i]}
+		out[i] = scopeColumn{Name: r.Names[i], Expr: r.Fields[i]}
 	}
 	return out, nil
 }
 
-func (sb *selectBinder) expandColumns(c *pg.ColumnRef) ([]scoping.Column, error) {
+func (sb *selectBinder) expandColumns(c *pg.ColumnRef) ([]scopeColumn, error) {
 	loc := int(c.Location)
-	out := []scoping.Column{}
+	out := []scopeColumn{}
 	if len(c.Fields) == 1 {
 		if len(sb.stmt.FromClause) == 0 {
 			return nil, sqlerr.New(sqlerr.SyntaxError, "SELECT * with no tables specified is not valid").At(loc)

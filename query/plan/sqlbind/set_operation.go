@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -24,7 +23,7 @@ var setKinds = map[pg.SetOperation]plan.SetOpKind{
 var setNames = [...]string{"UNION", "INTERSECT", "EXCEPT"}
 
 // setOperation binds UNION, INTERSECT or EXCEPT.
-func (b *binder) setOperation(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, error) {
+func (b *binder) setOperation(s *pg.SelectStmt, sc *scope) (*logical.Query, error) {
 	body := &logical.SetBody{Kind: setKinds[s.Op], All: s.All}
 	var err error
 	if body.Left, err = b.query(s.Larg, sc); err != nil {
@@ -108,8 +107,8 @@ func (b *binder) setColumn(q *logical.Query, n *pg.Node) (int, error) {
 }
 
 // values binds VALUES.
-func (b *binder) values(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, error) {
-	x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc}, clause: "VALUES"}
+func (b *binder) values(s *pg.SelectStmt, sc *scope) (*logical.Query, error) {
+	x := exprBinder{binder: b, sc: &scope{Parent: sc}, clause: "VALUES"}
 	body := &logical.ValuesBody{}
 	for _, n := range s.ValuesLists {
 		nodes := n.GetList().GetItems()

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -91,7 +90,7 @@ func (x *exprBinder) namedArgs(list []*pg.Node) (args []plan.Expr, names []strin
 // defaultArg binds the default of a parameter.
 func (x *exprBinder) defaultArg(f *plan.Function, i int) (out plan.Expr, err error) {
 	err = x.withinFunction(f, f.Args[i].Default, func(sel *pg.SelectStmt) error {
-		value := exprBinder{binder: x.binder, sc: &scoping.Scope{}, clause: "a parameter default"}
+		value := exprBinder{binder: x.binder, sc: &scope{}, clause: "a parameter default"}
 		out, err = value.expr(sel.TargetList[0].GetResTarget().Val)
 		return err
 	})
@@ -110,7 +109,7 @@ func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr
 	var out plan.Expr
 	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) error {
 		x.binder.args = args
-		sc := scoping.ArgScope(f, args)
+		sc := argScope(f, args)
 		if e := sqltree.LoneExpr(sel); e != nil {
 			body := exprBinder{binder: x.binder, sc: sc, clause: "a function"}
 			if out, err = body.expr(e); err != nil {
@@ -149,7 +148,7 @@ func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall) (*lo
 	var q *logical.Query
 	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) (err error) {
 		x.binder.args = args
-		if q, err = x.binder.query(sel, scoping.ArgScope(f, args)); err == nil {
+		if q, err = x.binder.query(sel, argScope(f, args)); err == nil {
 			err = x.ResolveUnknownColumns(q, -1)
 		}
 		return err

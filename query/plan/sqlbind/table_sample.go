@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -21,7 +20,7 @@ const (
 )
 
 // tableSample binds a table with TABLESAMPLE.
-func (b *binder) tableSample(r *pg.RangeTableSample, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
+func (b *binder) tableSample(r *pg.RangeTableSample, sc *scope) (logical.FromItem, []*scopeItem, error) {
 	item, names, err := b.fromItem(r.Relation, sc)
 	if err != nil {
 		return nil, nil, err
@@ -63,8 +62,8 @@ func (b *binder) tableSample(r *pg.RangeTableSample, sc *scoping.Scope) (logical
 
 // sampleNumber evaluates a numeric argument of TABLESAMPLE, which must be constant at planning
 // time. code and null are the SQLSTATE and the message of the error for a NULL argument.
-func (b *binder) sampleNumber(n *pg.Node, sc *scoping.Scope, code, null string) (float64, error) {
-	x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs}, clause: "TABLESAMPLE"}
+func (b *binder) sampleNumber(n *pg.Node, sc *scope, code, null string) (float64, error) {
+	x := exprBinder{binder: b, sc: &scope{Parent: sc.Parent, CTEs: sc.CTEs}, clause: "TABLESAMPLE"}
 	e, err := x.expr(n)
 	if err == nil {
 		e, err = x.Coerce(e, schema.Float64, true, sql.NodeLoc(n))

@@ -12,8 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
-	"github.com/alluviumdb/alluvium/query/plan/temporaljoin"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -26,7 +24,7 @@ type timeDefaults struct {
 }
 
 // systemClause binds the FOR SYSTEM_TIME clause of r, or returns nil.
-func (b *binder) systemClause(r *pg.RangeVar, sc *scoping.Scope) (*plan.TimeClause, error) {
+func (b *binder) systemClause(r *pg.RangeVar, sc *scope) (*plan.TimeClause, error) {
 	if own := b.stmt.TimesOf(r); own != nil {
 		return b.timeClause(own.System, schema.TimestampTZ, "FOR SYSTEM_TIME", sc)
 	}
@@ -35,7 +33,7 @@ func (b *binder) systemClause(r *pg.RangeVar, sc *scoping.Scope) (*plan.TimeClau
 
 // withTimes binds a relation under the FOR SYSTEM_TIME and FOR VALID_TIME clauses after its name.
 // system is the result of systemClause, and sc holds the left side of the enclosing join.
-func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, system *plan.TimeClause, sc *scoping.Scope, bind func() (*logical.Relation, error)) (*logical.Relation, error) {
+func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, system *plan.TimeClause, sc *scope, bind func() (*logical.Relation, error)) (*logical.Relation, error) {
 	own := b.stmt.TimesOf(r)
 	if own == nil {
 		return bind()
@@ -54,7 +52,7 @@ func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, system *plan.Ti
 	// outer row.
 	perRow := len(sc.Items) > 0 && (logical.VariesByRow(system) || logical.VariesByRow(period))
 	if perRow {
-		if t.system, err = temporaljoin.PerRowClause(found, system, period); err != nil {
+		if t.system, err = perRowClause(found, system, period); err != nil {
 			return nil, typecheck.ErrorAt(err, own.At)
 		}
 	}
@@ -98,7 +96,7 @@ func (b *binder) temporal(t *schema.Temporal) *plan.Temporal {
 	return out.Clone()
 }
 
-func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc *scoping.Scope) (*plan.TimeClause, error) {
+func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc *scope) (*plan.TimeClause, error) {
 	if c == nil {
 		return nil, nil
 	}
@@ -229,7 +227,7 @@ func (x *exprBinder) hidesValidTime(col *pg.Node) bool {
 
 // notePeriodScans calls bind for a FROM item. It sets ReadsTemporal on the resulting relation if
 // the item reads a temporal table over a range of valid time.
-func (b *binder) notePeriodScans(bind func() (logical.FromItem, []*scoping.Item, error)) (logical.FromItem, []*scoping.Item, error) {
+func (b *binder) notePeriodScans(bind func() (logical.FromItem, []*scopeItem, error)) (logical.FromItem, []*scopeItem, error) {
 	before := b.periodScans
 	item, names, err := bind()
 	if err == nil && b.periodScans > before {

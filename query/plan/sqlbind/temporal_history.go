@@ -11,13 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
-	"github.com/alluviumdb/alluvium/query/plan/viewhistory"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -25,7 +22,7 @@ import (
 // table.
 
 // historyOf returns the relation that HISTORY or DIFF in FROM stands for, nil for other functions.
-func (b *binder) historyOf(f *pg.FuncCall, sc *scoping.Scope) (*logical.Relation, error) {
+func (b *binder) historyOf(f *pg.FuncCall, sc *scope) (*logical.Relation, error) {
 	parts := sqltree.NameParts(f.GetFuncname())
 	if len(parts) != 1 || parts[0] != "history" && parts[0] != "diff" || len(f.Args) == 0 || f.Args[0].GetColumnRef() == nil {
 		return nil, nil
@@ -93,8 +90,8 @@ func (c resolvedCatalog) Relation(ctx context.Context, space, name string, quote
 	return c.Catalog.Relation(ctx, space, name, quoted)
 }
 
-// bindGenerated implements scoping.BindFunc.
-func (b *binder) bindGenerated(what string, stmt *sql.Statement, sc *scoping.Scope, trusted plan.Catalog) (q *logical.Query, err error) {
+// bindGenerated implements bindFunc.
+func (b *binder) bindGenerated(what string, stmt *sql.Statement, sc *scope, trusted plan.Catalog) (q *logical.Query, err error) {
 	err = b.within(stmt, b.opt.Catalog, what, func(sel *pg.SelectStmt) (err error) {
 		if trusted != nil {
 			b.opt.Catalog, b.opt.Guard, b.Dialect, b.PinotRules = trusted, nil, fn.Postgres, plan.PinotRules{}
@@ -109,9 +106,9 @@ func (b *binder) bindGenerated(what string, stmt *sql.Statement, sc *scoping.Sco
 }
 
 // viewHistory binds the function "history" or "diff" of a view.
-func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall, sc *scoping.Scope) (*logical.Relation, error) {
+func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall, sc *scope) (*logical.Relation, error) {
 	restricted, barriers := len(b.restricted), len(b.barriers)
-	view, err := viewhistory.Inspect(b.bindGenerated, name)
+	view, err := inspectView(b.bindGenerated, name)
 	// Inspect binds the view only to analyze it, and that query never runs. Discard the row-level
 	// security work that binding it queued in b.restricted and b.barriers.
 	b.restricted, b.barriers = b.restricted[:restricted], b.barriers[:barriers]
@@ -131,10 +128,10 @@ func (b *binder) historyQuery(t *schema.Table, space, name string, f *pg.FuncCal
 	if len(f.Args) != 1 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY requires a table name")
 	}
-	return desugar.History(t, space, name, b.stmt.Shadowed(f)), nil
+	return desugarHistory(t, space, name, b.stmt.Shadowed(f)), nil
 }
 
-func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, sc *scoping.Scope) (*sql.Statement, error) {
+func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, sc *scope) (*sql.Statement, error) {
 	d := b.stmt.DiffOf(f)
 	if d == nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
@@ -150,7 +147,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, 
 			return nil, err
 		}
 	}
-	return desugar.Diff(storedexpr.WithoutComputedOnRead(t), space, name, d, b.hasExpiredHistory(t))
+	return desugarDiff(storedexpr.WithoutComputedOnRead(t), space, name, d, b.hasExpiredHistory(t))
 }
 
 // hasExpiredHistory reports whether part of a table's history has expired.
@@ -165,7 +162,7 @@ func (b *binder) hasExpiredHistory(t *schema.Table) bool {
 
 // checkKeysPredicate rejects a KEYS WHERE predicate that references non-key columns. Such a
 // predicate could match only one of the two versions of a changed row.
-func (b *binder) checkKeysPredicate(cond string, key []string, table *pg.RangeVar, sc *scoping.Scope) error {
+func (b *binder) checkKeysPredicate(cond string, key []string, table *pg.RangeVar, sc *scope) error {
 	var tree sql.Builder
 	where, err := tree.Expression(cond)
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -131,7 +130,7 @@ func (x *exprBinder) windowFunc(w *plan.WindowCall, f *pg.FuncCall) error {
 }
 
 // over binds a window definition.
-func (x *exprBinder) over(w *plan.WindowCall, d *scoping.Window) error {
+func (x *exprBinder) over(w *plan.WindowCall, d *windowDef) error {
 	parts, err := x.exprs(d.Partition)
 	if err != nil {
 		return err
@@ -147,7 +146,7 @@ func (x *exprBinder) over(w *plan.WindowCall, d *scoping.Window) error {
 		w.OrderBy = append(w.OrderBy, x.OrderedKeys(keys)...)
 	}
 	w.Frame = plan.DefaultFrame
-	if d.Frame.FrameOptions&scoping.FrameNonDefault != 0 {
+	if d.Frame.FrameOptions&frameNonDefault != 0 {
 		w.Frame, err = x.Frame(w.OrderBy, d.Frame, x.frameOffset)
 	}
 	return err

@@ -1,0 +1,27 @@
+package catalog
+
+import "testing"
+
+func TestDefinitionsHaveDistinctOIDs(t *testing.T) {
+	seen := map[uint32]bool{}
+	for _, d := range relationDefs() {
+		if seen[d.OID] || rowTypeDef(d.RowType) != d || rowTypeDef(d.RowType+1) != d {
+			t.Errorf("%s.%s shares OID %d or row type %d", d.Schema, d.Name, d.OID, d.RowType)
+		}
+		seen[d.OID] = true
+	}
+}
+
+func TestRowsetFillsRemainingColumns(t *testing.T) {
+	d := parseDef("system t 1 v id:int8 tags:_text skipped:text flag:bool unset:text", nil)
+	r := newRowset(d.Only([]int{0, 1, 3, 4}), "id", "tags", "skipped")
+	r.Add(7, []string{"a", "b"}, "x")
+	r.Add(8, nil, "y")
+	c := r.Done(map[string]any{"flag": true}).Cols
+	if r.Len() != 2 || c[0].Value(1).I != 8 || c[1].Value(0).List.N != 2 || !c[1].IsNull(1) {
+		t.Errorf("per-row columns: %+v, %+v", c[0], c[1])
+	}
+	if !c[2].IsNull(1) || c[3].Value(1).I != 1 || !c[4].IsNull(1) {
+		t.Errorf("constant columns: %+v, %+v, %+v", c[2], c[3], c[4])
+	}
+}

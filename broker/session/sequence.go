@@ -1,0 +1,269 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// This file implements nextval, currval and setval. A broker allocates ranges of values through the
+// replicated log and serves them from a cache, so values are unique but can have gaps.
+//
+// Lock order: the mutexes in this file are never nested. Only cachedRange.mu is held during a
+// request to the controller.
+
+// sequenceCache holds the values that a broker has allocated, by sequence ID. The zero value is ready to
+// use, and is safe for concurrent use.
+type sequenceCache struct {
+	mu sync.Mutex
+	of map[uint32]*cachedRange
+}
+
+// cachedRange is a range of allocated values that have not been returned yet.
+type cachedRange struct {
+	mu      sync.Mutex // guards the fields below; stays locked while a new range is allocated
+	version uint32     // catalog version of the sequence for which the range is valid
+	def     *catalog.Sequence
+	// next and end delimit the unused part of the range. Both are offsets relative to def.Last,
+	// which catalog.Sequence.Value converts to sequence values.
+	next, end uint64
+	size      uint64 // size of the last allocation
+}
+
+const (
+	minAllocation = 32
+	maxAllocation = 1 << 16
+
+	// maxSetAttempts bounds the attempts of a setval that conflicts with other changes.
+	maxSetAttempts = 4
+)
+
+func (c *sequenceCache) get(id uint32) *cachedRange {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.of == nil {
+		c.of = map[uint32]*cachedRange{}
+	}
+	if c.of[id] == nil {
+		c.of[id] = &cachedRange{}
+	}
+	return c.of[id]
+}
+
+// nextValue returns the next value. It allocates a new range, normally twice as large, if the
+// current one is exhausted or the sequence has changed.
+func (r *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, seq *catalog.ResolvedSequence) (int64, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.version < seq.Object.Version && r.def != nil && *r.def == *seq.Sequence {
+		// Only the version has changed, for example after a rename, so the cached range is still
+		// valid.
+		r.version = seq.Object.Version
+	}
+	if r.next == r.end || r.version < seq.Object.Version {
+		count := min(max(2*r.size, minAllocation), maxAllocation, seq.MaxPrefetch())
+		count = max(count, min(uint64(seq.Cache), maxAllocation))
+		o, err := def.AllocateSequence(ctx, seq.Object.Id, count)
+		if err != nil {
+			return 0, txn.AllocationError(err)
+		}
+		read, err := catalog.ReadSequence(o)
+		if err != nil {
+			return 0, err
+		}
+		r.def, r.version, r.next, r.end, r.size = read, o.Version, o.Allocated-count, o.Allocated, count
+	}
+	r.next++
+	return valueAt(seq.Object.Name, r.def, r.next-1)
+}
+
+func valueAt(name string, seq *catalog.Sequence, n uint64) (int64, error) {
+	v, ok := seq.Value(n)
+	if ok {
+		return v, nil
+	}
+	if seq.Increment < 0 {
+		return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached minimum value of sequence %q (%d)", catalog.BaseName(name), seq.Min)
+	}
+	return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached maximum value of sequence %q (%d)", catalog.BaseName(name), seq.Max)
+}
+
+// lastValues holds a session's currval for each sequence, and the name of the most recently used
+// sequence, which lastval needs.
+type lastValues struct {
+	mu   sync.Mutex
+	of   map[string]int64
+	last string
+}
+
+// sessionSequences executes the sequence functions of one session.
+type sessionSequences struct {
+	cache    *sequenceCache
+	settings *settings.Values
+	txn      *txn.Txn
+	authz    *authz.Checker
+	numbers  lastValues
+}
+
+// newSessionSequences returns the sequence functions of a session. All sessions of a broker share cache.
+func newSessionSequences(cache *sequenceCache, values *settings.Values, tx *txn.Txn, az *authz.Checker) *sessionSequences {
+	return &sessionSequences{cache: cache, settings: values, txn: tx, authz: az}
+}
+
+// Discard clears currval and lastval, as DISCARD SEQUENCES does.
+func (s *sessionSequences) Discard() {
+	l := &s.numbers
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.of, l.last = nil, ""
+}
+
+func (l *lastValues) set(name string, v int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.of == nil {
+		l.of = map[string]int64{}
+	}
+	l.of[name], l.last = v, name
+}
+
+// checkWritable rejects nextval and setval in a read-only session or transaction.
+func (s *sessionSequences) checkWritable(function string) error {
+	switch on, _ := s.settings.Get("transaction_read_only"); {
+	case s.authz.ReadsOnly:
+		return txn.ErrReadOnlyRequest
+	case on == "on":
+		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s() in a read-only transaction", function)
+	case s.txn.DDLApplier == nil:
+		return sqlerr.Unsupported("using sequences on this server")
+	}
+	return s.authz.CheckNotReadOnly()
+}
+
+// NextValue implements fn.Sequences.
+func (s *sessionSequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) {
+	if err := s.checkWritable("nextval"); err != nil {
+		return 0, err
+	}
+	seq, err := s.authz.Sequence(oid, access.Usage|access.Update)
+	if err != nil {
+		return 0, err
+	}
+	if o := s.txn.UncommittedSequence(seq); o != nil {
+		s.numbers.mu.Lock()
+		o.Allocated++
+		n := o.Allocated - 1
+		s.numbers.mu.Unlock()
+		def, err := catalog.ReadSequence(o)
+		if err != nil {
+			return 0, err
+		}
+		v, err = valueAt(o.Name, def, n)
+		if err != nil {
+			return 0, err
+		}
+	} else if v, err = s.cache.get(seq.Object.Id).nextValue(ctx, s.txn.DDLApplier, seq); err != nil {
+		return 0, err
+	}
+	s.numbers.set(seq.Object.Name, v)
+	return v, nil
+}
+
+// CurrentValue implements fn.Sequences.
+func (s *sessionSequences) CurrentValue(oid uint32) (int64, error) {
+	l, name := &s.numbers, ""
+	if oid != 0 {
+		seq, err := s.authz.Sequence(oid, access.Usage|access.Select)
+		if err != nil {
+			return 0, err
+		}
+		name = seq.Object.Name
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if oid == 0 {
+		name = l.last
+	}
+	v, ok := l.of[name]
+	switch {
+	case !ok && oid == 0:
+		return 0, sqlerr.New(sqlerr.ObjectNotInState, "lastval is not yet defined in this session")
+	case !ok:
+		return 0, sqlerr.New(sqlerr.ObjectNotInState, "currval of sequence %q is not yet defined in this session", catalog.BaseName(name))
+	}
+	return v, nil
+}
+
+// SetValue implements fn.Sequences. Like nextval it cannot be rolled back.
+func (s *sessionSequences) SetValue(ctx *fn.Context, oid uint32, value int64, called bool) error {
+	if err := s.checkWritable("setval"); err != nil {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		seq, err := s.authz.Sequence(oid, access.Update)
+		if err != nil {
+			return err
+		}
+		if value < seq.Min || value > seq.Max {
+			return sqlerr.New(sqlerr.NumericOutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)", value, catalog.BaseName(seq.Object.Name), seq.Min, seq.Max)
+		}
+		next := *seq.Sequence
+		next.Last, next.Called, next.Set = value, called, next.Set+1
+		if called {
+			s.numbers.set(seq.Object.Name, value)
+		}
+		put, err := ddl.PutObjectCommand(ddl.CopyObject(seq.Object, seq.Object.Name), catalog.Definition{Sequence: &next})
+		if err != nil {
+			return err
+		}
+		if o := s.txn.UncommittedSequence(seq); o != nil {
+			o.Definition, o.Allocated = put.GetPutObject().Object.Definition, 0
+			return nil
+		}
+		_, err = s.txn.DDLApplier.ApplyDDL(ctx, s.txn.NewDDLRequest(put))
+		if attempt < maxSetAttempts && errors.Is(err, api.ErrConflict) {
+			continue
+		}
+		return txn.DDLError(err, sqlerr.SerializationFailure)
+	}
+}
+
+// SequenceState implements fn.Sequences.
+func (s *sessionSequences) SequenceState(ctx *fn.Context, oid uint32) (last int64, called bool, err error) {
+	seq, err := s.authz.Sequence(oid, access.Usage|access.Select)
+	if err != nil {
+		return 0, false, err
+	}
+	o := s.txn.UncommittedSequence(seq)
+	if o == nil {
+		if o, err = s.txn.DDLApplier.AllocateSequence(ctx, seq.Object.Id, 0); err != nil {
+			return 0, false, txn.AllocationError(err)
+		}
+	}
+	def, err := catalog.ReadSequence(o)
+	if err != nil {
+		return 0, false, err
+	}
+	allocated := o.Allocated
+	// Values that this broker has preallocated but nextval has not returned yet do not count as
+	// used.
+	if r := s.cache.get(seq.Object.Id); o.Id != 0 {
+		r.mu.Lock()
+		if r.end == allocated && r.version == o.Version {
+			allocated = r.next
+		}
+		r.mu.Unlock()
+	}
+	last, called = def.LastOf(allocated)
+	return last, called, nil
+}

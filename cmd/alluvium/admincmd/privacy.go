@@ -1,0 +1,235 @@
+package admincmd
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/alluviumdb/alluvium/api/rest"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/internal/security/privacy"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+)
+
+// This file implements `alluvium privacy`, which finds and erases one person's rows across tables,
+// materialized views and backups. The command coordinates the controller's purge and wipe jobs, and
+// is safe to rerun after a failure.
+
+// NewPrivacy returns the `privacy` command.
+func NewPrivacy() *cobra.Command {
+	c := &rest.Client{}
+	cmd := &cobra.Command{Use: "privacy", Short: "Find and erase one person's data across all tables"}
+	cli.AddClientFlags(cmd, c)
+	cmd.AddCommand(cli.WithOutput(privacyFind(c)), cli.Destructive("permanently erase the matching rows from all tables", privacyErase(c)), privacyWipe(c))
+	return cmd
+}
+
+// target is a table with a column that identifies the person whose data is searched for or erased.
+type target struct {
+	name   string // table name with its _OFFLINE or _REALTIME suffix
+	def    *schema.Table
+	config json.RawMessage
+	// where is the predicate that selects the person's rows. digests maps each identifying column
+	// to the digest of its stored value.
+	where string
+	// hashed holds two predicates that select the same rows as the field where, but compare SHA-256
+	// hashes instead of the person's values. hashed.query is in Pinot's SQL dialect, and hashed.job
+	// in PostgreSQL's. Only these predicates are sent to the cluster, because the audit log, the
+	// job list and the server log would otherwise retain the values.
+	hashed  struct{ query, job string }
+	digests map[string]string
+}
+
+// findTargets returns the tables that have a column named in the COLUMN=VALUE pairs, and the names
+// of all tables. unsearched describes the columns that could hold a value but cannot be searched
+// for it. It is an error if there are only such columns.
+func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (targets []*target, tables, unsearched []string, err error) {
+	values := map[string]string{}
+	for _, pair := range pairs {
+		name, value, _ := strings.Cut(pair, "=")
+		if name = strings.ToLower(name); value == "" || values[name] != "" {
+			return nil, nil, nil, errors.New("arguments must have the form COLUMN=VALUE, and each column may appear only once")
+		}
+		values[name] = value
+	}
+	var list struct{ Tables []string }
+	if err := c.Do(cmd.Context(), "GET", "/tables", nil, &list); err != nil {
+		return nil, nil, nil, err
+	}
+	used := map[string]bool{}
+	for _, name := range list.Tables {
+		parts, err := loadTables(cmd, c, name)
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		for _, t := range parts {
+			for _, err := range t.buildPredicates(values, used) {
+				unsearched = append(unsearched, fmt.Sprintf("table %s: %v", t.name, err))
+			}
+			if t.where != "" {
+				targets = append(targets, t)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if !used[name] {
+			return nil, nil, nil, fmt.Errorf("no table has a column %q", name)
+		}
+	}
+	if len(targets) == 0 && len(unsearched) > 0 {
+		return nil, nil, nil, errors.New(strings.Join(unsearched, "; "))
+	}
+	return targets, list.Tables, unsearched, nil
+}
+
+// loadTables returns the OFFLINE and REALTIME tables of the given name, whichever exist.
+func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*target, err error) {
+	var docs struct{ Schema, Offline, Realtime json.RawMessage }
+	if err := c.Do(cmd.Context(), "GET", "/tableConfigs/"+url.PathEscape(name), nil, &docs); err != nil {
+		return nil, err
+	}
+	s, _, err := pinotconf.ParsePinotSchema(docs.Schema)
+	if err != nil {
+		return nil, fmt.Errorf("invalid schema of table %q: %w", name, err)
+	}
+	for _, doc := range []json.RawMessage{docs.Offline, docs.Realtime} {
+		if len(doc) == 0 || string(doc) == "null" {
+			continue
+		}
+		cfg, _, typ, _, err := pinotconf.ParsePinotTable(doc)
+		if err != nil {
+			return nil, fmt.Errorf("invalid config of table %q: %w", name, err)
+		}
+		tables = append(tables, &target{name: name + "_" + string(typ), def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
+	}
+	return tables, nil
+}
+
+// buildPredicates builds the predicates and digests that identify the person's rows in the table.
+// If a privacy rule hashes a column during ingestion, the predicates match both the hash and the
+// plaintext value, because rows ingested before the rule was added contain the plaintext. It
+// returns an error for each column that cannot be searched.
+func (t *target) buildPredicates(values map[string]string, used map[string]bool) (unsearched []error) {
+	var conditions, ofQuery, ofJob []string
+	t.digests = map[string]string{}
+	for _, f := range t.def.Schema.Fields {
+		text, named := values[strings.ToLower(f.Name)]
+		if !named {
+			continue
+		}
+		used[strings.ToLower(f.Name)] = true
+		value, err := textio.ParseText(&fn.Context{}, []byte(text), schema.Type{ID: f.Type.ID})
+		isDocument := f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB
+		// Skip a column whose type cannot hold the identifying value.
+		if err != nil && !isDocument || f.Type.ID == schema.TypeBool {
+			continue
+		}
+		if !schema.Erasable(f.Type) {
+			unsearched = append(unsearched, fmt.Errorf("column %q has type %s; only string, integer and UUID columns can identify a person", f.Name, f.Type))
+			continue
+		}
+		stored, err := t.storedValue(f.Name, value)
+		if err != nil {
+			unsearched = append(unsearched, err)
+			continue
+		}
+		var forms, hashes []string
+		for _, form := range slices.Compact([]string{textio.FormatValue(&fn.Context{}, value), textio.FormatValue(&fn.Context{}, stored)}) {
+			forms, hashes = append(forms, sqlquote.Literal(form)), append(hashes, fmt.Sprintf("'%x'", sha256.Sum256([]byte(form))))
+		}
+		conditions = append(conditions, sqlquote.Ident(f.Name)+" IN ("+strings.Join(forms, ", ")+")")
+		asText, among := "CAST("+sqlquote.Ident(f.Name)+" AS text)", " IN ("+strings.Join(hashes, ", ")+")"
+		ofQuery = append(ofQuery, "sha256(toUtf8("+asText+"))"+among)
+		ofJob = append(ofJob, "encode(sha256(convert_to("+asText+", 'UTF8')), 'hex')"+among)
+		t.digests[f.Name] = privacy.Digest(stored)
+	}
+	t.where, t.hashed.query, t.hashed.job = strings.Join(conditions, " OR "), strings.Join(ofQuery, " OR "), strings.Join(ofJob, " OR ")
+	return unsearched
+}
+
+// storedValue returns a value as the column stores it after its privacy rule is applied.
+func (t *target) storedValue(name string, value column.Value) (column.Value, error) {
+	for _, rule := range t.def.Config.Ingestion.Privacy {
+		switch {
+		case rule.Column != name || rule.Treatment == "":
+		case rule.Treatment != schema.TreatHash:
+			return value, fmt.Errorf("cannot search for a person by column %q because its values were altered at ingestion (privacy treatment %s)", name, rule.Treatment)
+		default:
+			columns, err := privacy.Columns(&schema.TableConfig{Ingestion: schema.Ingestion{Privacy: []schema.Protection{rule}}}, t.def.Schema)
+			if err != nil {
+				return value, err
+			}
+			return columns[0].Stored(value), nil
+		}
+	}
+	return value, nil
+}
+
+// from returns the table's FROM clause, which covers the entire history of a temporal table.
+func (t *target) from() string {
+	if t.def.Model() == schema.ModelTemporal {
+		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
+	}
+	if view, _, keepsRows := strings.Cut(t.def.Name, "~"); keepsRows {
+		// A name with "~" denotes the backing table of a materialized view, which must be queried
+		// by the view's name.
+		return sqlName(view)
+	}
+	return sqlName(t.name)
+}
+
+func sqlName(name string) string {
+	if space, own := schema.SplitSchema(name); space != "" {
+		return sqlquote.Ident(space) + "." + sqlquote.Ident(own)
+	}
+	return sqlquote.Ident(name)
+}
+
+// withNullHandling makes a Pinot query see NULLs instead of default values, which might equal the
+// value searched for.
+const withNullHandling = "SET enableNullHandling=true; "
+
+func (t *target) count(cmd *cobra.Command, c *rest.Client) (int64, error) {
+	rows, err := rest.Query[[1]int64](cmd.Context(), c, withNullHandling+"SELECT count(*) FROM "+t.from()+" WHERE "+t.hashed.query)
+	if err != nil || len(rows) != 1 {
+		return 0, fmt.Errorf("could not count rows in %s: %w", t.name, cmp.Or(err, errors.New("the query returned no result")))
+	}
+	return rows[0][0], nil
+}
+
+func privacyFind(c *rest.Client) *cobra.Command {
+	return &cobra.Command{
+		Use: "find COLUMN=VALUE...", Short: "Count a person's rows in each table and print the queries that select them", Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			targets, _, unsearched, err := findTargets(cmd, c, args)
+			if err != nil {
+				return err
+			}
+			l := cli.NewListing("table", "rows", "query")
+			for _, t := range targets {
+				n, err := t.count(cmd, c)
+				if err != nil {
+					return err
+				}
+				l.Add(t.name, cli.RowCount(n), "SELECT * FROM "+t.from()+" WHERE "+t.where)
+			}
+			if err := l.Print(cmd); err != nil || len(unsearched) == 0 {
+				return err
+			}
+			return errors.New("some columns were not searched: " + strings.Join(unsearched, "; "))
+		},
+	}
+}

@@ -1,0 +1,101 @@
+package admincmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/alluviumdb/alluvium/api/rest"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// A materialized view that has a column identifying the person is purged like a table. In a view
+// without such a column, the data derived from the person's rows cannot be located, so the view
+// must be refreshed.
+
+// viewsQuery returns a row (view, relation that it reads, whether the view is populated) for each
+// view dependency. Names have no type suffix.
+const viewsQuery = `SELECT CASE vn.nspname WHEN 'public' THEN '' ELSE vn.nspname || '.' END || v.relname,
+	CASE sn.nspname WHEN 'public' THEN '' ELSE sn.nspname || '.' END || s.relname, CAST(v.relispopulated AS text)
+FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_rewrite r ON r.oid = d.objid
+	JOIN pg_catalog.pg_class v ON v.oid = r.ev_class JOIN pg_catalog.pg_namespace vn ON vn.oid = v.relnamespace
+	JOIN pg_catalog.pg_class s ON s.oid = d.refobjid JOIN pg_catalog.pg_namespace sn ON sn.oid = s.relnamespace
+WHERE d.deptype = 'n' ORDER BY 1, 2 LIMIT 2000000000`
+
+// dependentView is a view that reads an erased table, directly or through other views.
+type dependentView struct {
+	name      string
+	populated bool
+}
+
+// dependentViews returns the views that depend on tables, given the rows of viewsQuery. Each view
+// comes after the views that it reads.
+func dependentViews(rows [][3]string, tables []string) (views []dependentView) {
+	reads, seen, depends := map[string][][3]string{}, map[string]bool{}, map[string]bool{}
+	for _, row := range rows {
+		reads[row[0]] = append(reads[row[0]], row)
+	}
+	var visit func(name string) bool
+	visit = func(name string) bool {
+		if !seen[name] {
+			seen[name] = true
+			for _, row := range reads[name] {
+				depends[name] = visit(row[1]) || depends[name]
+			}
+			if depends[name] {
+				views = append(views, dependentView{name, reads[name][0][2] == "true"})
+			}
+		}
+		return depends[name] || slices.Contains(tables, name)
+	}
+	for _, row := range rows {
+		visit(row[0])
+	}
+	return views
+}
+
+// handleViews deals with the materialized views that could not be purged. If refreshes is true, it
+// refreshes them; otherwise it lists them in the receipt.
+func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*target, tables []string, refreshes bool) error {
+	rows, err := rest.Query[[3]string](cmd.Context(), c, viewsQuery)
+	if err != nil {
+		return fmt.Errorf("could not list materialized views: %w", err)
+	}
+	var purged []string
+	for _, t := range targets {
+		name, _, _ := strings.Cut(t.def.Name, "~")
+		purged = append(purged, name)
+	}
+	for _, v := range dependentViews(rows, purged) {
+		store := slices.IndexFunc(tables, func(table string) bool { return strings.HasPrefix(table, v.name+"~") })
+		switch {
+		case store < 0 || slices.Contains(purged, v.name):
+		case !refreshes:
+			r.Left = append(r.Left, fmt.Sprintf("materialized view %q may still contain data derived from the erased rows: use --refresh-views to refresh it", v.name))
+		default:
+			if err := v.refresh(cmd, c, tables[store]); err != nil {
+				return fmt.Errorf("could not refresh materialized view %s: %w", v.name, err) // stop, because later views may read this one
+			}
+			r.RefreshedViews = append(r.RefreshedViews, v.name)
+		}
+	}
+	return nil
+}
+
+// refresh recomputes a view. It then runs a purge that matches no rows, which deletes the old files
+// of the view's backing table.
+func (v dependentView) refresh(cmd *cobra.Command, c *rest.Client, store string) error {
+	if v.populated {
+		if _, err := rest.Query[any](cmd.Context(), c, "REFRESH MATERIALIZED VIEW "+sqlName(v.name)); err != nil {
+			return err
+		}
+	}
+	id, err := c.PurgeForErasure(cmd.Context(), store+"_"+string(schema.Offline), "false", false)
+	if err != nil {
+		return err
+	}
+	return cli.WaitForJob(cmd, c, id)
+}

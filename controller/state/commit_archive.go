@@ -1,0 +1,161 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+)
+
+// A busy stream produces hundreds of thousands of commits a day, so the state keeps only recent
+// commits in full. Older commits are archived into runs. A run summarizes consecutive commits in a
+// few bytes each, which suffices for time travel. Authors, messages and digests move to records in
+// the deep store, or stay in the state if there is no deep store.
+
+func runEntity(r *pb.CommitRun) *pb.Change {
+	return &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: r}}
+}
+
+// Entities yields the log as changes for watchers and snapshots: first the runs of archived
+// commits, then the unarchived commits. It returns false if yield does.
+func (l *commitLog) Entities(yield func(*pb.Change) bool) bool {
+	for r := range valuesWithPrefix(l.runs, "") {
+		if !yield(runEntity(r)) {
+			return false
+		}
+	}
+	for c := range l.All() {
+		if !yield(commitEntity(c)) {
+			return false
+		}
+	}
+	return true
+}
+
+// AddRun stores a run of archived commits, and indexes its idempotency tokens and the tables that
+// it changed.
+func (l *commitLog) AddRun(r *pb.CommitRun) {
+	l.runs.Set(key64(r.GetLast()), r)
+	// Apply the catalog definitions in r only if its commits are new to this log. Otherwise they
+	// were applied when the individual commits were added.
+	if r.GetLast() > l.head {
+		l.addDefinitions(r.Definitions)
+	}
+	l.head = max(l.head, r.GetLast())
+	for _, k := range r.GetTokens() {
+		l.tokens.Set(k.Token, k.Number)
+	}
+	for _, t := range r.GetTables() {
+		key := key32(t.GetTableId())
+		last, _ := l.lastChange.Get(key)
+		l.lastChange.Set(key, max(last, t.GetLast()))
+	}
+}
+
+// RunsFrom returns, in order, the runs of archived commits that end at or after the given commit.
+func (l *commitLog) RunsFrom(number uint64) (runs []*pb.CommitRun) {
+	for _, r := range entriesFrom(l.runs, key64(number)) {
+		runs = append(runs, r)
+	}
+	return runs
+}
+
+// runOf returns the run that contains a commit, or nil if the commit is not archived.
+func (l *commitLog) runOf(number uint64) *pb.CommitRun {
+	for _, r := range entriesFrom(l.runs, key64(number)) {
+		if r.First <= number {
+			return r
+		}
+		break
+	}
+	return nil
+}
+
+// PastCommit returns the time and log index of a commit, archived or not, or zero if it does not
+// exist.
+func (l *commitLog) PastCommit(number uint64) clusterstate.PastCommit {
+	for c := range clusterstate.PastCommits(l.runOf(number)) {
+		if c.Number == number {
+			return c
+		}
+	}
+	c := l.Commit(number)
+	return clusterstate.PastCommit{Number: c.GetNumber(), Micros: c.GetTimeMicros(), Index: c.GetIndex()}
+}
+
+// CommitRecords returns the run of archived commits that starts at commit number first, or nil. It
+// also returns the run's compressed commit records if they are stored in the state instead of the
+// deep store.
+func (l *commitLog) CommitRecords(first uint64) (*pb.CommitRun, []byte) {
+	r := l.runOf(first)
+	if r.GetFirst() != first {
+		return nil, nil
+	}
+	packed, _ := l.packed.Get(key64(first))
+	return r, packed.GetData()
+}
+
+// OldCommits returns the oldest n unarchived commits and the hash of their predecessor. It returns
+// nil if fewer than keep would remain.
+func (l *commitLog) OldCommits(n, keep int) (before []byte, list []*pb.Commit) {
+	if l.commits.Len() < n+keep {
+		return nil, nil
+	}
+	for c := range l.All() {
+		if list = append(list, c); len(list) == n {
+			break
+		}
+	}
+	last, _ := l.runs.Get(key64(list[0].Number - 1))
+	return last.GetHash(), list
+}
+
+// Archive replaces the oldest commits with a run, their compact archived form.
+func (l *commitLog) Archive(e logEntry, c *pb.ArchiveCommits) (proto.Message, error) {
+	r := c.GetRun()
+	if old, ok := l.runs.Get(key64(r.GetLast())); ok && old.First == r.First {
+		return nil, nil
+	}
+	last, first := l.Commit(r.GetLast()), uint64(0)
+	for oldest := range l.All() {
+		first = oldest.Number
+		break
+	}
+	switch {
+	case last == nil || r.GetFirst() != first || !bytes.Equal(last.Hash, r.Hash):
+		return nil, apierr.Conflict("cannot archive commits %d to %d: they do not match the oldest unarchived commits, which begin at commit %d", r.GetFirst(), r.GetLast(), first)
+	case last.Number == l.head:
+		return nil, apierr.Conflict("cannot archive commit %d because it is the latest commit", last.Number)
+	case r.Object == "" && len(c.Records) == 0:
+		return nil, apierr.Invalid("cannot archive commits %d to %d: the request must include either the commit records or their deep store location", r.First, r.Last)
+	}
+	for n := r.First; n <= r.Last; n++ {
+		l.commits.Delete(key64(n))
+	}
+	l.AddRun(r)
+	if r.Object == "" {
+		l.packed.Set(key64(r.First), &pb.CommitRecords{First: r.First, Data: slices.Clone(c.Records)})
+	}
+	e.Emit(runEntity(r))
+	return nil, nil
+}
+
+// Snapshot emits the key hashes, and those archived commit records that are stored in the state
+// instead of the deep store. Entities yields the rest of the log.
+func (l *commitLog) Snapshot(put func(*pb.SnapshotRecord) bool) {
+	for k := range valuesWithPrefix(l.keys, "") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitKeys{CommitKeys: k}})
+	}
+	for r := range valuesWithPrefix(l.packed, "") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitRecords{CommitRecords: r}})
+	}
+}
+
+// Restore loads a record that Snapshot emitted.
+func (l *commitLog) Restore(v *pb.CommitRecords) {
+	l.packed.Set(key64(v.GetFirst()), v)
+}

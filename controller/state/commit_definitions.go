@@ -1,0 +1,91 @@
+package state
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// addDefinitions updates the recorded definitions. Earlier states share the map, so it is copied.
+func (l *commitLog) addDefinitions(changes []*pb.Definition) {
+	if len(changes) == 0 {
+		return
+	}
+	next := clusterstate.Definitions{}
+	maps.Copy(next, l.definitions)
+	next.Apply(changes...)
+	l.definitions = next
+}
+
+// WithDefinitions adds the catalog definitions that a command changed to the command's commit c. If
+// c is nil, it creates a commit when needed. It compares the catalogs before and after the command,
+// so that no kind of DDL can bypass the commit hash chain.
+//
+// Creating a table needs no commit, because an empty table affects no result. DDL also needs no
+// commit until the cluster has its first temporal table. Such definitions are recorded at the start
+// of a later commit.
+func (l *commitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after clusterstate.Catalog, changes []*pb.Change) *pb.Commit {
+	touched := map[uint32]bool{}
+	for _, change := range changes {
+		if o := change.GetObject(); o != nil && clusterstate.MayBeCovered(o) {
+			touched[o.Id] = true
+		} else if t := change.GetTable(); t.GetTemporal() {
+			touched[t.Id] = true
+		}
+	}
+	if len(touched) == 0 && !slices.ContainsFunc(c.GetTables(), func(t *pb.TableCommit) bool { return l.definitions[t.TableId] == nil }) {
+		return c
+	}
+	if c == nil && l.head == 0 && !hasTemporalTable(before) {
+		return nil
+	}
+	old := clusterstate.CoveredDefinitions(before, l.definitions)
+	changed := old.ChangesTo(clusterstate.CoveredDefinitions(after, old))
+	var summary []string
+	for _, d := range changed {
+		if touched[d.Id] && (d.Kind != clusterstate.KindTable || old[d.Id] != nil) {
+			summary = append(summary, describe(old[d.Id], d))
+		}
+	}
+	if len(summary) == 0 && len(c.GetTables()) == 0 {
+		return c
+	}
+	if c == nil {
+		c = &pb.Commit{Author: cmd.User}
+	}
+	if c.Message == "" && len(c.Tables) == 0 {
+		c.Message = strings.Join(summary, "; ")
+	}
+	c.Definitions = append(l.definitions.ChangesTo(old), changed...)
+	for _, d := range c.Definitions {
+		d.Commit = l.head + 1
+	}
+	return c
+}
+
+func hasTemporalTable(c clusterstate.Catalog) bool {
+	for t := range c.Tables() {
+		if t.Temporal {
+			return true
+		}
+	}
+	return false
+}
+
+// describe summarizes a change for the commit message. old is nil for a new object.
+func describe(old, d *pb.Definition) string {
+	kind := strings.ToUpper(d.Kind)
+	switch {
+	case d.Dropped:
+		return fmt.Sprintf("DROP %s %s", kind, d.Name)
+	case old == nil:
+		return fmt.Sprintf("CREATE %s %s", kind, d.Name)
+	case old.Name != d.Name:
+		return fmt.Sprintf("ALTER %s %s RENAME TO %s", kind, old.Name, d.Name)
+	}
+	return fmt.Sprintf("ALTER %s %s", kind, d.Name)
+}

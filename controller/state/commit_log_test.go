@@ -1,0 +1,37 @@
+package state
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+func TestTimeAdvancesDespiteClock(t *testing.T) {
+	l, e := &commitLog{}, logEntry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
+	for _, now := range []int64{100, 50, 200} {
+		e.Command.TimeMicros = now
+		l.Append(e, &pb.Commit{Tables: []*pb.TableCommit{{TableId: 7}}})
+	}
+	if l.CommitMicros(2) != 101 || l.CommitAt(199) != 2 || l.Head() != 3 || l.LastChange(7) != 3 {
+		t.Errorf("commits: %v", slices.Collect(l.All()))
+	}
+}
+
+func TestEraseAndDropRemoveKeyHashes(t *testing.T) {
+	l, e := &commitLog{}, logEntry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
+	for _, table := range []uint32{7, 8, 9} {
+		l.Append(e, &pb.Commit{Tables: []*pb.TableCommit{{TableId: table, EndSeq: 1}}})
+		l.AddKeys(&pb.CommitKeys{TableId: table, Commit: l.Head(), Hashes: []uint32{1}})
+	}
+	l.Append(e, &pb.Commit{Tables: []*pb.TableCommit{{TableId: 7, Removal: &pb.Removal{Erased: true}}}})
+	l.DropTable(8)
+	var tables []uint32
+	l.Snapshot(func(r *pb.SnapshotRecord) bool {
+		tables = append(tables, r.GetCommitKeys().GetTableId())
+		return true
+	})
+	if !slices.Equal(tables, []uint32{9}) {
+		t.Errorf("the snapshot has key hashes of tables %v, want [9]", tables)
+	}
+}

@@ -1,0 +1,195 @@
+package state
+
+import (
+	"iter"
+	"net/http"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+)
+
+// lockTable holds advisory locks and row locks. They are replicated, so they survive a failover. The
+// locks of a broker's sessions belong to a lease that the broker renews; see package broker/locks.
+//
+// A command carries all locks that its session holds rather than a difference, and commands are
+// numbered. A command that is repeated or arrives late therefore cannot undo a later one.
+type lockTable struct {
+	leases sortedMap[*pb.LockLease] // each broker's lease and its sessions' locks, by lease ID
+}
+
+// lockOwner identifies a session.
+type lockOwner struct {
+	lease   string
+	session uint64
+}
+
+// Update renews a lease and sets the locks of a session. checkRows may reject the locks that are
+// about to be granted.
+func (ls *lockTable) Update(e logEntry, c *pb.UpdateLocks, checkRows func([]*pb.Lock) error) (proto.Message, error) {
+	ls.dropLeases(func(l *pb.LockLease) bool {
+		restarted := l.Instance == c.Instance && l.StartedMicros < c.StartedMicros
+		return restarted || leaseExpired(e, l)
+	})
+	old, _ := ls.leases.Get(c.Lease)
+	if old == nil && !c.Create {
+		return nil, api.Errorf(http.StatusPreconditionFailed, "the lock lease of instance %s has expired", c.Instance)
+	}
+	lease := &pb.LockLease{
+		Id: c.Lease, Instance: c.Instance, StartedMicros: c.StartedMicros,
+		ExpiresMicros:   max(old.GetExpiresMicros(), e.Command.TimeMicros+api.LockLeaseTime.Microseconds()),
+		RenewedSequence: old.GetRenewedSequence(), Sessions: slices.Clone(old.GetSessions()),
+	}
+	result := &pb.UpdateLocksResult{}
+	var err error
+	if c.Session != nil {
+		result.Outcome, err = ls.setSessionLocks(lease, c, checkRows)
+	} else {
+		lease.RenewedSequence = max(lease.RenewedSequence, c.Sequence)
+		lease.Sessions = slices.DeleteFunc(lease.Sessions, func(s *pb.SessionLocks) bool {
+			return s.Sequence < c.Sequence && !slices.Contains(c.Live, s.Session)
+		})
+	}
+	ls.leases.Set(lease.Id, lease)
+	return result, err
+}
+
+// setSessionLocks replaces the locks of a session in lease, and grants all wanted locks or none.
+func (ls *lockTable) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks, checkRows func([]*pb.Lock) error) (pb.LockOutcome, error) {
+	at := slices.IndexFunc(lease.Sessions, func(s *pb.SessionLocks) bool { return s.Session == c.Session.Session })
+	// Reject a command that arrives out of order. If the session has no record, a newer lease
+	// renewal may have removed it, so compare with that renewal's sequence number.
+	if at >= 0 && c.Sequence < lease.Sessions[at].Sequence || at < 0 && c.Sequence < lease.RenewedSequence {
+		return pb.LockOutcome_LOCK_STALE, nil
+	}
+	owner, wanted := lockOwner{lease.Id, c.Session.Session}, c.Session.Requested
+	record := &pb.SessionLocks{Session: owner.session, Sequence: c.Sequence, Held: c.Session.Held}
+	outcome := pb.LockOutcome_LOCK_BUSY
+	switch {
+	case !ls.blocked(owner, wanted):
+		if err := checkRows(wanted); err != nil {
+			return 0, err
+		}
+		outcome, record.Held = pb.LockOutcome_LOCK_GRANTED, slices.Concat(record.Held, wanted)
+	case !c.Wait:
+	case ls.waitsFor(owner, wanted, owner, map[lockOwner]bool{}):
+		outcome = pb.LockOutcome_LOCK_DEADLOCK
+	default:
+		record.Requested = wanted
+	}
+	if at < 0 {
+		lease.Sessions = append(lease.Sessions, record)
+	} else {
+		lease.Sessions[at] = record
+	}
+	return outcome, nil
+}
+
+func leaseExpired(e logEntry, l *pb.LockLease) bool {
+	return l.ExpiresMicros <= e.Command.TimeMicros
+}
+
+func (ls *lockTable) dropLeases(drop func(*pb.LockLease) bool) {
+	for _, l := range slices.Collect(valuesWithPrefix(ls.leases, "")) {
+		if drop(l) {
+			ls.leases.Delete(l.Id)
+		}
+	}
+}
+
+// otherSessions iterates over the locks of all sessions except one.
+func (ls *lockTable) otherSessions(except lockOwner) iter.Seq2[lockOwner, *pb.SessionLocks] {
+	return func(yield func(lockOwner, *pb.SessionLocks) bool) {
+		for lease := range valuesWithPrefix(ls.leases, "") {
+			for _, locks := range lease.Sessions {
+				if owner := (lockOwner{lease.Id, locks.Session}); owner != except && !yield(owner, locks) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// blocked reports whether another session holds a lock that conflicts with a wanted one.
+func (ls *lockTable) blocked(owner lockOwner, wanted []*pb.Lock) bool {
+	for _, other := range ls.otherSessions(owner) {
+		if anyConflict(other.Held, wanted) {
+			return true
+		}
+	}
+	return false
+}
+
+// waitsFor reports whether a session that requests the given locks would wait for the session
+// target, directly or through other waiting sessions. It is used to detect deadlocks.
+func (ls *lockTable) waitsFor(waiter lockOwner, wanted []*pb.Lock, target lockOwner, visited map[lockOwner]bool) bool {
+	visited[waiter] = true
+	for owner, other := range ls.otherSessions(waiter) {
+		if anyConflict(other.Held, wanted) && (owner == target || !visited[owner] && ls.waitsFor(owner, other.Requested, target, visited)) {
+			return true
+		}
+	}
+	return false
+}
+
+func anyConflict(held, wanted []*pb.Lock) bool {
+	for _, w := range wanted {
+		for _, h := range held {
+			sameObject := h.TableId == w.TableId && h.Key == w.Key && h.KeyPair == w.KeyPair && h.Segment == w.Segment
+			if sameObject && (!h.Shared || !w.Shared) && (h.Segment == "" || rowsOverlap(h.Rows, w.Rows)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// rowsOverlap reports whether two serialized sets of row numbers intersect. A damaged set is
+// rejected elsewhere, and overlaps nothing.
+func rowsOverlap(a, b []byte) bool {
+	x, err := clusterstate.ParseDeleteBitmap(a)
+	if err != nil {
+		return false
+	}
+	y, err := clusterstate.ParseDeleteBitmap(b)
+	return err == nil && x.Intersects(y)
+}
+
+// CheckCommit fails if a commit updates, deletes or references rows that another session has
+// locked.
+func (ls *lockTable) CheckCommit(e logEntry, c *pb.CommitWrites, tableByID func(uint32) *pb.Table) error {
+	if ls.leases.Len() == 0 {
+		return nil
+	}
+	ls.dropLeases(func(l *pb.LockLease) bool { return leaseExpired(e, l) })
+	for _, other := range ls.otherSessions(lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}) {
+		for _, l := range other.Held {
+			if l.Segment == "" {
+				continue
+			}
+			locked := func(d *pb.SegmentRows) bool { return d.Segment == l.Segment && rowsOverlap(d.Rows, l.Rows) }
+			for _, w := range c.Tables {
+				if w.TableId == l.TableId && (w.Truncate || slices.ContainsFunc(w.Deletes, locked) || l.BlocksReferences && slices.ContainsFunc(w.ReadRows, locked)) {
+					return apierr.Conflict("table %q: another transaction has locked some of the rows", tableByID(w.TableId).GetName())
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// Snapshot emits the snapshot records in a deterministic order.
+func (ls *lockTable) Snapshot(put func(*pb.SnapshotRecord) bool) {
+	for l := range valuesWithPrefix(ls.leases, "") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_LockLease{LockLease: l}})
+	}
+}
+
+// Restore loads a record that Snapshot emitted.
+func (ls *lockTable) Restore(v *pb.LockLease) {
+	ls.leases.Set(v.GetId(), v)
+}

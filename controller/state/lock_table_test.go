@@ -1,0 +1,41 @@
+package state
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// A lock command that arrives late does not undo a later release.
+func TestLateLockCommands(t *testing.T) {
+	ls, e := &lockTable{}, logEntry{Command: &pb.Command{}}
+	lock := []*pb.Lock{{Key: 7}}
+	update := func(sequence uint64, session *pb.SessionLocks, want pb.LockOutcome) {
+		t.Helper()
+		c := &pb.UpdateLocks{Lease: "a", Create: true, Sequence: sequence, Session: session}
+		got, err := ls.Update(e, c, func([]*pb.Lock) error { return nil })
+		if err != nil || !proto.Equal(got, &pb.UpdateLocksResult{Outcome: want}) {
+			t.Errorf("command %d: %v, %v; want %v", sequence, got, err, want)
+		}
+	}
+	request := &pb.SessionLocks{Session: 1, Requested: lock}
+	update(1, request, pb.LockOutcome_LOCK_GRANTED)
+	update(1, request, pb.LockOutcome_LOCK_GRANTED)
+	update(2, &pb.SessionLocks{Session: 1}, pb.LockOutcome_LOCK_GRANTED)
+	update(1, request, pb.LockOutcome_LOCK_STALE)
+	update(3, nil, pb.LockOutcome_LOCK_GRANTED)
+	update(1, request, pb.LockOutcome_LOCK_STALE)
+	update(5, &pb.SessionLocks{Session: 2, Requested: lock}, pb.LockOutcome_LOCK_GRANTED)
+	update(4, nil, pb.LockOutcome_LOCK_GRANTED) // a delayed lease renewal must not drop session 2's lock
+	update(6, &pb.SessionLocks{Session: 3, Requested: lock}, pb.LockOutcome_LOCK_BUSY)
+
+	e.Command.TimeMicros = 1e9
+	if _, err := ls.Update(e, &pb.UpdateLocks{Lease: "a", Sequence: 7}, nil); !errors.Is(err, api.ErrFenced) || !strings.Contains(err.Error(), "expired") {
+		t.Errorf("renewing an expired lease: %v", err)
+	}
+}

@@ -1,0 +1,146 @@
+package state
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
+)
+
+// objectCatalog holds the SQL objects other than tables, and enforces their dependencies.
+type objectCatalog struct {
+	byID sortedMap[*pb.SQLObject]
+}
+
+// relationKinds are the object kinds that share a namespace with tables.
+var relationKinds = []string{"view", "materialized view", "sequence"}
+
+// objectChange wraps an object as a change for watchers and snapshots.
+func objectChange(o *pb.SQLObject) *pb.Change {
+	return &pb.Change{Entity: &pb.Change_Object{Object: o}}
+}
+
+// All iterates over the SQL objects other than tables, in ID order.
+func (objs *objectCatalog) All() iter.Seq[*pb.SQLObject] { return valuesWithPrefix(objs.byID, "") }
+
+// Get returns the object with that id, nil if there is none.
+func (objs *objectCatalog) Get(id uint32) *pb.SQLObject {
+	o, _ := objs.byID.Get(key32(id))
+	return o
+}
+
+// Restore stores an object without notifying watchers.
+func (objs *objectCatalog) Restore(o *pb.SQLObject) { objs.byID.Set(key32(o.GetId()), o) }
+
+// Set stores an object without validating it.
+func (objs *objectCatalog) Set(e logEntry, o *pb.SQLObject) {
+	objs.byID.Set(key32(o.Id), o)
+	e.Emit(objectChange(o))
+}
+
+// Named finds an object by kind and case-insensitive name. A scan suffices, because objects
+// are few and DDL is rare.
+func (objs *objectCatalog) Named(kind, name string) *pb.SQLObject {
+	for o := range objs.All() {
+		if o.Kind == kind && strings.EqualFold(o.Name, name) {
+			return o
+		}
+	}
+	return nil
+}
+
+// CheckRelationName rejects a name used by a view or sequence other than self.
+func (objs *objectCatalog) CheckRelationName(name string, self uint32) error {
+	for _, kind := range relationKinds {
+		if o := objs.Named(kind, name); o != nil && o.Id != self {
+			return apierr.Conflict("%s %q already exists", o.Kind, o.Name)
+		}
+	}
+	return nil
+}
+
+// Delete drops an object that nothing else uses.
+func (objs *objectCatalog) Delete(e logEntry, c *pb.DeleteObject) (proto.Message, error) {
+	o := objs.Get(c.Id)
+	if o == nil {
+		return nil, apierr.NotFound("object with id %d does not exist", c.Id)
+	}
+	if err := objs.CheckUnused(o.Id, o.Kind+" "+o.Name); err != nil {
+		return nil, err
+	}
+	objs.drop(e, o)
+	return nil, nil
+}
+
+func (objs *objectCatalog) drop(e logEntry, o *pb.SQLObject) {
+	objs.byID.Delete(key32(o.Id))
+	c := objectChange(o)
+	c.Deleted = true
+	e.Emit(c)
+	objs.DropDependents(e, o.Id)
+}
+
+// droppedWith reports whether o is dropped automatically when the given object that it depends on
+// is dropped.
+func droppedWith(o *pb.SQLObject, to uint32) bool {
+	if o.Kind == access.KindPolicy {
+		return slices.Index(o.Uses, to) == 0
+	}
+	return o.Kind == "comment" || o.Kind == "index" || o.Kind == "sequence" || o.Kind == access.KindACL
+}
+
+// CheckUnused fails if a dependent object prevents dropping id.
+func (objs *objectCatalog) CheckUnused(id uint32, what string) error {
+	for o := range objs.All() {
+		if !droppedWith(o, id) && slices.Contains(o.Uses, id) {
+			return apierr.Conflict("cannot drop %s because %s %s depends on it", what, o.Kind, o.Name)
+		}
+	}
+	return nil
+}
+
+// DropDependents drops the objects owned by a table or object.
+func (objs *objectCatalog) DropDependents(e logEntry, id uint32) {
+	for o := range objs.All() { // the map is copy-on-write, so the loop may modify it
+		if droppedWith(o, id) && slices.Contains(o.Uses, id) {
+			objs.drop(e, o)
+		}
+	}
+}
+
+// AdvanceSequence allocates sequence values. Watchers are not notified.
+func (objs *objectCatalog) AdvanceSequence(c *pb.AllocateSequence) (proto.Message, error) {
+	o := objs.Get(c.ObjectId)
+	switch {
+	case o == nil:
+		return nil, apierr.NotFound("the sequence was dropped")
+	case c.Count == 0:
+		return o, nil
+	case o.Allocated > math.MaxInt64-min(c.Count, math.MaxInt64):
+		return nil, apierr.Invalid("sequence %q is exhausted", o.Name)
+	}
+	o = proto.CloneOf(o)
+	o.Allocated += c.Count
+	objs.byID.Set(key32(o.Id), o)
+	return o, nil
+}
+
+// InitACL sets the owner of a new table or object and applies its creator's default privileges.
+func (objs *objectCatalog) InitACL(e logEntry, kind access.Kind, id uint32, raw string) {
+	raw, _, _ = strings.Cut(raw, "(") // strip a function's parameter list
+	space, name := schema.SplitSchema(raw)
+	o := access.Object{Kind: kind, ID: id, Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
+	acl := access.Initial(o, cmp.Or(e.Command.Owner, e.Command.User), e.Command.Owner, func(name string) *pb.SQLObject { return objs.Named(access.KindACL, name) })
+	if acl != nil {
+		acl.Version, acl.CreatedMicros = 1, e.Command.TimeMicros
+		objs.Set(e, acl)
+	}
+}

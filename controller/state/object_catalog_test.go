@@ -1,0 +1,22 @@
+package state
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+func TestDeleteFollowsDependencies(t *testing.T) {
+	objs, e := &objectCatalog{}, logEntry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
+	objs.Set(e, &pb.SQLObject{Id: 1, Kind: "view"})
+	objs.Set(e, &pb.SQLObject{Id: 2, Kind: "view", Uses: []uint32{1}})
+	objs.Set(e, &pb.SQLObject{Id: 3, Kind: "comment", Uses: []uint32{2}})
+	if _, err := objs.Delete(e, &pb.DeleteObject{Id: 1}); !errors.Is(err, api.ErrConflict) {
+		t.Errorf("dropping a view that another view uses: %v", err)
+	}
+	if _, err := objs.Delete(e, &pb.DeleteObject{Id: 2}); err != nil || objs.Get(3) != nil {
+		t.Errorf("dropping a view with a comment: %v, comment %v", err, objs.Get(3))
+	}
+}

@@ -1,0 +1,123 @@
+package state
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// SegmentTotals counts the segments and bytes assigned to each server. It is derived from the segments, so
+// snapshots do not store it.
+type SegmentTotals struct {
+	// held is the number and size of the segments assigned to each instance, by table ID and
+	// instance. Table ID 0 holds the sum over all tables.
+	held sortedMap[Held]
+	// unsettled is the set of names of the segments that are moving, have no replica, or are served
+	// by only some of their replicas.
+	unsettled sortedMap[struct{}]
+}
+
+// Held totals the segments assigned to an instance.
+type Held struct {
+	Consuming, Sealed int
+	Bytes             int64
+}
+
+// Held returns the totals of a table's segments that are assigned to an instance. tableID 0 means
+// all tables. The totals are maintained incrementally, so that placement need not scan segments.
+func (t *SegmentTotals) Held(tableID uint32, instance string) Held {
+	h, _ := t.held.Get(key32(tableID) + instance)
+	return h
+}
+
+// Holds iterates, in ID order, over the instances that hold segments of a table, with the totals of
+// those segments.
+func (t *SegmentTotals) Holds(tableID uint32) iter.Seq2[string, Held] {
+	return func(yield func(string, Held) bool) {
+		key := key32(tableID)
+		for k, h := range entriesWithPrefix(t.held, key) {
+			if !yield(k[len(key):], h) {
+				return
+			}
+		}
+	}
+}
+
+// Unsettled iterates over the segments that are moving, have no replica, or are served by only some
+// of their replicas.
+func (t *SegmentTotals) Unsettled(segments *segmentIndex) iter.Seq[*pb.Segment] {
+	return func(yield func(*pb.Segment) bool) {
+		for name := range entriesWithPrefix(t.unsettled, "") {
+			if seg := segments.Get(name); seg != nil && !yield(seg) {
+				return
+			}
+		}
+	}
+}
+
+// NumUnsettled returns the number of segments that Unsettled yields.
+func (t *SegmentTotals) NumUnsettled() int { return t.unsettled.Len() }
+
+func isUnsettled(seg *pb.Segment) bool {
+	return seg != nil && (len(seg.Leaving) > 0 || len(seg.Replicas) == 0 || len(seg.Serving) > 0 && len(seg.Serving) < len(seg.Replicas))
+}
+
+// Update accounts for a segment change. Either argument may be nil.
+func (t *SegmentTotals) Update(old, next *pb.Segment) {
+	if was, is := isUnsettled(old), isUnsettled(next); is && !was {
+		t.unsettled.Set(next.Name, struct{}{})
+	} else if was && !is {
+		t.unsettled.Delete(old.Name)
+	}
+	if old != nil && next != nil && slices.Equal(old.Replicas, next.Replicas) && weigh(old) == weigh(next) {
+		return
+	}
+	for _, id := range old.GetReplicas() {
+		t.hold(old.TableId, id, weigh(old), -1)
+	}
+	for _, id := range next.GetReplicas() {
+		t.hold(next.TableId, id, weigh(next), 1)
+	}
+}
+
+func weigh(seg *pb.Segment) Held {
+	if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+		return Held{Consuming: 1}
+	}
+	return Held{Sealed: 1, Bytes: int64(seg.Bytes)}
+}
+
+func (h Held) plus(o Held, sign int) Held {
+	return Held{h.Consuming + sign*o.Consuming, h.Sealed + sign*o.Sealed, h.Bytes + int64(sign)*o.Bytes}
+}
+
+func (t *SegmentTotals) hold(tableID uint32, instance string, h Held, sign int) {
+	for _, key := range []string{key32(tableID) + instance, key32(0) + instance} {
+		old, _ := t.held.Get(key)
+		if next := old.plus(h, sign); next != (Held{}) {
+			t.held.Set(key, next)
+		} else {
+			t.held.Delete(key)
+		}
+	}
+}
+
+// Rebuild fills empty totals from all segments.
+func (t *SegmentTotals) Rebuild(segments iter.Seq[*pb.Segment]) {
+	sums := map[string]Held{}
+	for seg := range segments {
+		if isUnsettled(seg) {
+			t.unsettled.Set(seg.Name, struct{}{})
+		}
+		for _, id := range seg.Replicas {
+			for _, table := range []uint32{seg.TableId, 0} {
+				key := key32(table) + id
+				sums[key] = sums[key].plus(weigh(seg), 1)
+			}
+		}
+	}
+	for key, h := range sums {
+		t.held.Set(key, h)
+	}
+}

@@ -1,0 +1,227 @@
+package sqlbind
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// This file binds the expressions of ingestion transforms, whose inputs are record fields of
+// possibly unknown type.
+
+// RowExpr is a deterministic expression over a row that is not in a table yet, such as a stream
+// record. It cannot read the clock or any table.
+type RowExpr struct {
+	// Names lists the referenced fields. A dotted name, quoted or not, is a single name.
+	Names   []sql.Ident
+	dialect fn.Dialect
+	stmt    *sql.Statement
+	root    *pg.Node // the syntax tree, with Names[i] replaced by parameter $(i+1)
+}
+
+// ParseRowExpr parses a row-level expression.
+func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
+	stmts, err := sql.Parse("SELECT ("+text+"\n)", d == fn.Pinot)
+	if err != nil {
+		return nil, err
+	}
+	sel := stmts[0].Node.GetSelectStmt()
+	if len(stmts) != 1 || sel == nil || sqltree.LoneExpr(sel) == nil || !sql.Balanced(text) {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a single scalar expression")
+	}
+	e := &RowExpr{dialect: d, stmt: &stmts[0], root: sqltree.LoneExpr(sel)}
+	src, words := sqltree.Source{Stmt: e.stmt, Pinot: d == fn.Pinot}, map[*pg.Node]bool{}
+	sqltree.Walk(e.root.ProtoReflect(), func(m protoreflect.Message) {
+		n, _ := m.Interface().(*pg.Node)
+		switch f, c := n.GetFuncCall(), n.GetColumnRef(); {
+		case n.GetSubLink() != nil || n.GetParamRef() != nil || strings.EqualFold(strings.Join(sqltree.NameParts(f.GetFuncname()), ""), "lookup"):
+			err = sqlerr.New(sqlerr.FeatureNotSupported, "subqueries, parameters and lookup() are not supported in this expression")
+		case sqltree.UnitArgument(f) != nil:
+			words[f.Args[0]] = true
+		case c != nil && !words[n]:
+			n.Node = &pg.Node_ParamRef{ParamRef: &pg.ParamRef{Number: int32(e.number(src.Idents(c))), Location: c.Location}}
+		}
+	})
+	return e, err
+}
+
+// number returns the one-based position of a name in Names, adding it if necessary.
+func (e *RowExpr) number(parts []sql.Ident) int {
+	id := sqltree.DottedName(parts)
+	if !slices.Contains(e.Names, id) {
+		e.Names = append(e.Names, id)
+	}
+	return slices.Index(e.Names, id) + 1
+}
+
+// IsName reports whether the expression is a bare field reference.
+func (e *RowExpr) IsName() bool { return e.root.GetParamRef() != nil }
+
+// clauseName names an RowExpr in errors.
+const clauseName = "a row-level expression"
+
+func (e *RowExpr) bindNode(n *pg.Node, types []schema.Type) (plan.Expr, *typecheck.Checker, error) {
+	args := make([]plan.Expr, len(types))
+	for i, t := range types {
+		args[i] = &plan.ColRef{Index: i, Name: e.Names[i].Name, Typ: t}
+	}
+	return Standalone(e.stmt, n, e.dialect, args, clauseName)
+}
+
+// candidateTypes are tried in order for an untyped field that does not bind as text.
+var candidateTypes = []schema.Type{schema.Float64, schema.Int64, schema.Bool, schema.JSON, schema.Text.AsList(), schema.Float64.AsList(), schema.Int64.AsList()}
+
+// Bind resolves and type-checks the expression. Input column i is the field Names[i] and has type
+// types[i]; unset entries of types are inferred and filled in. Unless the parameter as is the zero
+// Type, the result is converted to that type.
+func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err error) {
+	defer RecoverPanic(&err)
+	var loose []int
+	for i := range types {
+		if types[i].ID == schema.TypeInvalid {
+			types[i], loose = schema.Text, append(loose, i)
+		}
+	}
+	e.typeBySiblings(types, loose)
+	if out, err = e.bind(types, as); err != nil {
+		if out = e.search(types, loose, as); out == nil {
+			return nil, err
+		}
+	}
+	return out, checkDeterministic(out)
+}
+
+// maxTries is the maximum number of field type combinations that RowExpr.search tries.
+const maxTries = 1000
+
+// search retries a failed binding with other types, taken from candidateTypes, for the untyped
+// fields listed in loose. It changes as few entries of types as possible, and returns nil if no
+// attempt succeeds.
+func (e *RowExpr) search(types []schema.Type, loose []int, as schema.Type) (found plan.Expr) {
+	tries := 0
+	var try func(among []int, changes int) bool
+	try = func(among []int, changes int) bool {
+		if changes == 0 {
+			tries++
+			found, _ = e.bind(types, as) // if every attempt fails, the caller reports its own bind error
+			return found != nil
+		}
+		for k, i := range among {
+			was := types[i]
+			for _, t := range candidateTypes {
+				if types[i] = t; tries < maxTries && try(among[k+1:], changes-1) {
+					return true
+				}
+			}
+			types[i] = was
+		}
+		return false
+	}
+	for changes := 1; changes <= len(loose) && !try(loose, changes); changes++ {
+	}
+	return found
+}
+
+func (e *RowExpr) bind(types []schema.Type, as schema.Type) (plan.Expr, error) {
+	out, x, err := e.bindNode(e.root, types)
+	switch {
+	case err != nil:
+		return nil, err
+	case as == schema.Bool:
+		return x.CoerceBool(out, clauseName, -1)
+	case as.ID != schema.TypeInvalid && x.Pinot():
+		return x.PinotCast(out, as, -1)
+	case as.ID != schema.TypeInvalid:
+		return x.Coerce(out, as, true, -1)
+	}
+	return x.ResolveUnknown(logical.AsValue(out), -1)
+}
+
+// typeBySiblings infers the type of each untyped field from the other operands of its operator.
+// Binding such fields as text might succeed, but would compare numbers as strings, so that 10 < 9.
+func (e *RowExpr) typeBySiblings(types []schema.Type, loose []int) {
+	alike := func(numbers bool, nodes ...*pg.Node) {
+		if t := e.siblingType(types, loose, nodes, numbers); t.ID != schema.TypeInvalid {
+			for _, n := range nodes {
+				if i := int(n.GetParamRef().GetNumber()) - 1; slices.Contains(loose, i) {
+					types[i] = t
+				}
+			}
+		}
+	}
+	sqltree.Walk(e.root.ProtoReflect(), func(m protoreflect.Message) {
+		switch n := m.Interface().(type) {
+		case *pg.A_Expr:
+			nodes := []*pg.Node{n.Lexpr, n.Rexpr}
+			if list := n.Rexpr.GetList(); list != nil {
+				nodes = append(nodes[:1], list.Items...)
+			}
+			switch op := strings.Join(sqltree.NameParts(n.Name), ""); op {
+			case "=", "<>", "!=":
+				alike(false, nodes...)
+			case "<", "<=", ">", ">=", "+", "-", "*", "/", "%", "BETWEEN", "NOT BETWEEN":
+				alike(true, nodes...)
+			}
+		case *pg.CoalesceExpr:
+			alike(false, n.Args...)
+		case *pg.MinMaxExpr:
+			alike(true, n.Args...)
+		}
+	})
+}
+
+// siblingType returns the type for the untyped fields among some operands, or the zero Type to
+// leave them unchanged. If numbers is set, the default is a float.
+func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node, numbers bool) schema.Type {
+	for _, n := range nodes {
+		if i := int(n.GetParamRef().GetNumber()) - 1; n == nil || slices.Contains(loose, i) && types[i] == schema.Text {
+			continue
+		}
+		other, _, err := e.bindNode(n, types)
+		if err != nil {
+			continue
+		}
+		switch t := other.Type(); {
+		case t.List:
+		case t.ID == schema.TypeNumeric && n.GetAConst() == nil, t == schema.Int64 && !numbers:
+			return schema.Numeric // comparing a bigint or numeric as a float would lose precision
+		case t.IsNumeric():
+			return schema.Float64
+		case t == schema.Bool || t.IsTime():
+			return typecheck.PlainType(t)
+		}
+		return schema.Type{}
+	}
+	if numbers {
+		return schema.Float64
+	}
+	return schema.Type{}
+}
+
+// checkDeterministic rejects an expression whose value can differ between evaluations.
+func checkDeterministic(e plan.Expr) (err error) {
+	plan.Walk(e, func(x plan.Expr) bool {
+		c, ok := x.(*plan.Call)
+		if !ok {
+			return true
+		}
+		f := c.Fn
+		clock := len(c.Args) == 0 || f.Name == "ago" || f.Name == "agomv" || f.Name == "age" && len(c.Args) == 1
+		if f.Volatility == fn.Volatile || f.NeedsSession || f.Volatility == fn.Stable && clock {
+			err = sqlerr.New("42P17", "cannot use %s() because its result can differ between replicas or when a record is replayed; use %srecordTimestamp for the time of a record", f.Name, schema.MetaPrefix)
+		}
+		return true
+	})
+	return err
+}

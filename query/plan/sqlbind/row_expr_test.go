@@ -1,0 +1,43 @@
+package sqlbind
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+func TestBindInfersFieldTypes(t *testing.T) {
+	f := func(text string, want ...schema.Type) {
+		t.Helper()
+		e, err := ParseRowExpr(text, fn.Postgres)
+		if err != nil {
+			t.Fatal(err)
+		}
+		types := make([]schema.Type, len(e.Names))
+		if _, err := e.Bind(types, schema.Type{}); err != nil || !slices.Equal(types, want) {
+			t.Errorf("%s: got %v, %v, want %v", text, types, err, want)
+		}
+	}
+	f("lower(a.b) || a.b", schema.Text)
+	f("a < b", schema.Float64, schema.Float64)
+	f("a = 'x'", schema.Text)
+	f("a = 10000000000", schema.Numeric)
+	f("NOT a", schema.Bool)
+}
+
+func TestRejectsNondeterministicExpressions(t *testing.T) {
+	for text, code := range map[string]string{
+		"random()": "42P17", "now()": "42P17", "(SELECT 1)": sqlerr.FeatureNotSupported, "$1": sqlerr.FeatureNotSupported,
+	} {
+		e, err := ParseRowExpr(text, fn.Postgres)
+		if err == nil {
+			_, err = e.Bind(nil, schema.Type{})
+		}
+		if err == nil || sqlerr.Code(err) != code {
+			t.Errorf("%s: got %v, want SQLSTATE %s", text, err, code)
+		}
+	}
+}

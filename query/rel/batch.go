@@ -1,0 +1,88 @@
+package rel
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// batchRows is the target batch size.
+const batchRows = 4096
+
+// typesOf returns the types of a node's output columns.
+func typesOf(cols []plan.OutCol) []schema.Type {
+	out := make([]schema.Type, len(cols))
+	for i, c := range cols {
+		out[i] = c.Type
+	}
+	return out
+}
+
+// vectorTypes returns the type of each vector.
+func vectorTypes(cols []*column.Vector) []schema.Type {
+	out := make([]schema.Type, len(cols))
+	for i, v := range cols {
+		out[i] = v.Type
+	}
+	return out
+}
+
+// evalAll computes expressions over a batch.
+func evalAll(ctx *fn.Context, progs []*eval.Program, in *column.Batch) ([]*column.Vector, error) {
+	out := make([]*column.Vector, len(progs))
+	for i, p := range progs {
+		v, err := p.Eval(ctx, in, nil)
+		if err != nil {
+			return nil, err
+		}
+		out[i] = v
+	}
+	return out, nil
+}
+
+// gatherer copies selected rows into a reusable batch.
+type gatherer struct {
+	out column.Batch
+}
+
+// Take returns the rows of b at pos. The result is valid until the next call.
+func (g *gatherer) Take(b *column.Batch, pos []uint32) *column.Batch {
+	for len(g.out.Cols) < len(b.Cols) {
+		g.out.Cols = append(g.out.Cols, &column.Vector{})
+	}
+	g.out.Cols = g.out.Cols[:len(b.Cols)]
+	for i, v := range b.Cols {
+		kernel.Gather(v, pos, g.out.Cols[i])
+	}
+	g.out.N = len(pos)
+	return &g.out
+}
+
+// nullColumns returns one vector of n NULLs for each type.
+func nullColumns(types []schema.Type, n int) []*column.Vector {
+	out := make([]*column.Vector, len(types))
+	for i, t := range types {
+		out[i] = column.NewConst(column.NullValue(t), n)
+	}
+	return out
+}
+
+// batchScan iterates over a materialized batch in slices of batchRows.
+type batchScan struct {
+	Batch *column.Batch
+	pos   int
+}
+
+// Next returns a view of the next rows, or nil at the end.
+func (s *batchScan) Next() *column.Batch {
+	if s.Batch == nil || s.pos >= s.Batch.N {
+		return nil
+	}
+	end := min(s.pos+batchRows, s.Batch.N)
+	out := s.Batch.Slice(s.pos, end)
+	s.pos = end
+	return out
+}

@@ -1,0 +1,101 @@
+package rel
+
+import (
+	"errors"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/reduce"
+)
+
+// budget counts the bytes that the operators of a query hold.
+type budget struct {
+	used  int64
+	share resource.Reservation // amount charged to the statement's account
+}
+
+// Reserve adds n bytes, which may be negative, and updates the statement's account.
+func (b *budget) Reserve(n int64) error {
+	b.used += n
+	return b.share.Set(b.used)
+}
+
+// Release subtracts n bytes. The statement's account is updated by the next Reserve or Check.
+func (b *budget) Release(n int64) { b.used -= n }
+
+// Used returns the number of bytes that are reserved.
+func (b *budget) Used() int64 { return b.used }
+
+// Check returns an error if n more bytes would exceed the limit. It does not reserve them.
+func (b *budget) Check(n int64) error {
+	if err := b.share.Set(b.used); err != nil {
+		return err
+	}
+	if err := b.share.Account.Reserve(n); err != nil {
+		return err
+	}
+	b.share.Account.Release(n)
+	return nil
+}
+
+// UnderPressure reports whether the operator should spill instead of reserving n more bytes.
+func (b *budget) UnderPressure(n int64) bool { return b.share.Account.UnderPressure(n) }
+
+// batchBytes estimates the memory of a batch.
+func batchBytes(b *column.Batch) int64 {
+	n := int64(64)
+	for _, v := range b.Cols {
+		n += vectorBytes(v)
+	}
+	return n
+}
+
+// vectorBytes estimates the memory of a vector.
+func vectorBytes(v *column.Vector) int64 {
+	n := int64(len(v.Nulls))*8 + 64
+	rows := int64(v.N)
+	if v.Const {
+		rows = 1
+	}
+	switch v.Kind() {
+	case schema.KindBool:
+		n += rows
+	case schema.KindInt32, schema.KindFloat32:
+		n += 4 * rows
+	case schema.KindInt64, schema.KindFloat64:
+		n += 8 * rows
+	case schema.KindDecimal:
+		n += 24*rows + int64(len(v.Data))
+	case schema.KindInterval:
+		n += 16 * rows
+	case schema.KindBytes:
+		n += 4 * rows
+		if len(v.Offsets) > 0 {
+			n += int64(v.Offsets[len(v.Offsets)-1] - v.Offsets[0])
+		}
+	case schema.KindList:
+		n += 4 * rows
+		if v.Elems != nil {
+			n += vectorBytes(v.Elems)
+		}
+	}
+	return n
+}
+
+// nameOperator adds the operator's name to the detail of an out-of-memory error that has no detail
+// yet. It returns other errors unchanged.
+func nameOperator(err error, name string) error {
+	var e *sqlerr.Error
+	if !errors.As(err, &e) || e.Code != sqlerr.OutOfMemory || e.Detail != "" {
+		return err
+	}
+	named := *e
+	named.Detail = "The limit was reached in the " + name + "."
+	return &named
+}
+
+// sortBytes estimates the bytes that sorting b allocates: the permutation and a sorted copy of the
+// rows.
+func sortBytes(b *column.Batch) int64 { return batchBytes(b) + reduce.OrderBytes(b.N) }

@@ -1,0 +1,71 @@
+package rel
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// buffer collects the rows of an operator as one batch.
+type buffer struct {
+	rt    *queryRuntime
+	Batch *column.Batch
+	Held  int64
+}
+
+// newBuffer returns an empty buffer whose memory is charged to rt.
+func newBuffer(rt *queryRuntime, types []schema.Type) *buffer {
+	b := &buffer{rt: rt, Batch: &column.Batch{}}
+	for _, t := range types {
+		b.Batch.Cols = append(b.Batch.Cols, column.New(t, 0))
+	}
+	return b
+}
+
+// Add appends a copy of the rows of src.
+func (b *buffer) Add(src *column.Batch) error {
+	n := batchBytes(src)
+	b.Held += n
+	if err := b.rt.Mem.Reserve(n); err != nil {
+		return err
+	}
+	if err := b.rt.Mem.Check(b.Growth(src)); err != nil {
+		return err
+	}
+	for i, v := range src.Cols {
+		growLargeArrays(b.Batch.Cols[i], v)
+		kernel.Concat(b.Batch.Cols[i], v)
+	}
+	b.Batch.N += src.N
+	return nil
+}
+
+// Growth returns an upper bound on the bytes allocated by appending src.
+func (b *buffer) Growth(src *column.Batch) int64 {
+	n := int64(0)
+	for _, v := range b.Batch.Cols {
+		n += kernel.VectorGrowth(v, src.N)
+	}
+	return n
+}
+
+// Drop empties the buffer and allocates new vectors, so references to the old rows stay valid.
+func (b *buffer) Drop() {
+	b.rt.Mem.Release(b.Held)
+	b.Held = 0
+	cols := make([]*column.Vector, len(b.Batch.Cols))
+	for i, v := range b.Batch.Cols {
+		cols[i] = column.New(v.Type, 0)
+	}
+	b.Batch = &column.Batch{Cols: cols}
+}
+
+// Free empties the buffer and retains its vectors for reuse.
+func (b *buffer) Free() {
+	b.rt.Mem.Release(b.Held)
+	b.Held = 0
+	for _, v := range b.Batch.Cols {
+		v.Reset(v.Type)
+	}
+	b.Batch.N = 0
+}

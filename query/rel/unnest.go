@@ -1,0 +1,227 @@
+package rel
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// This file joins rows with the results of a set-returning function of their columns, as in FROM t,
+// jsonb_array_elements(t.a). Unlike a general lateral join, it does not rerun a plan for each row:
+// it evaluates the arguments and repeats the left columns one batch at a time.
+
+// unnestJoin is an inner lateral join with a set-returning function.
+type unnestJoin struct {
+	Scan *plan.FunctionScan
+	// Filter is the condition of a filter node directly above Scan, rewritten over the join's
+	// output columns, or nil. The caller must apply it, followed by the join's residual predicate.
+	Filter plan.Expr
+	left   plan.Node
+	args   []plan.Expr // the function's arguments, over the left input's columns
+}
+
+// matchUnnest recognizes a lateral join that this package can execute. It returns nil if n needs the
+// general lateral join operator.
+func matchUnnest(n *plan.Join) *unnestJoin {
+	if n.Kind != plan.JoinInner && n.Kind != plan.JoinCross || len(n.LeftKeys) > 0 {
+		return nil
+	}
+	j, right, ok := &unnestJoin{left: n.Left}, n.Right, true
+	// overJoin rewrites an expression of the right side to read the join's output columns. It
+	// clears ok if that is not possible.
+	overJoin := func(e plan.Expr) plan.Expr {
+		switch e := e.(type) {
+		case *plan.ColRef:
+			return &plan.ColRef{Index: len(n.Left.Columns()) + e.Index, Typ: e.Typ}
+		case *plan.OuterRef:
+			ok = ok && e.Depth == 1
+			return &plan.ColRef{Index: e.Index, Typ: e.Typ}
+		case *plan.Subquery:
+			ok = false
+		}
+		ok = ok && !plan.IsVolatileCall(e)
+		return e
+	}
+	if f, filtered := right.(*plan.Filter); filtered {
+		j.Filter, right = plan.Rewrite(f.Cond, overJoin), f.Input
+	}
+	if j.Scan, _ = right.(*plan.FunctionScan); j.Scan == nil || !j.Scan.Call.Fn.Set || plan.IsVolatileCall(j.Scan.Call) {
+		return nil
+	}
+	for _, arg := range j.Scan.Call.Args {
+		j.args = append(j.args, plan.Rewrite(arg, overJoin))
+	}
+	if !ok {
+		return nil
+	}
+	return j
+}
+
+// Build returns an operator that yields the left columns followed by those of the function.
+func (j *unnestJoin) Build(b operatorBuilder) (_ operator, err error) {
+	op := &unnestOperator{rt: b.Runtime(), scan: j.Scan, width: len(j.left.Columns()), values: make([]column.Value, len(j.args))}
+	if op.left, err = b.Build(j.left); err != nil {
+		return nil, err
+	}
+	for _, t := range typesOf(j.Scan.Out) {
+		op.right = append(op.right, column.New(t, 0))
+	}
+	op.args, err = b.CompileAll(j.args)
+	return op, err
+}
+
+type unnestOperator struct {
+	rt    *queryRuntime
+	scan  *plan.FunctionScan
+	left  operator
+	width int // number of left columns
+	args  []*eval.Program
+
+	batch   column.Batch     // the current left rows
+	next    int              // the first row of batch for which the function has not been called
+	vectors []*column.Vector // evaluated arguments for batch; nil if evaluation failed
+	values  []column.Value
+	// skipNulls is set once a single-argument function has returned no rows for NULL. Later NULL
+	// arguments then skip the call.
+	skipNulls bool
+
+	set     column.Batch // rows that the function returned for the most recent left row
+	emitted int          // number of rows of set already emitted
+	held    int64        // bytes reserved for set
+
+	pos      []uint32
+	right    []*column.Vector // output columns that hold the function's results
+	repeated gatherer
+	out      column.Batch
+}
+
+// Open implements operator.
+func (op *unnestOperator) Open() error {
+	op.dropSet()
+	op.batch, op.next = column.Batch{}, 0
+	return op.left.Open()
+}
+
+// Close implements operator.
+func (op *unnestOperator) Close() {
+	op.dropSet()
+	op.left.Close()
+}
+
+func (op *unnestOperator) dropSet() {
+	op.rt.Mem.Release(op.held)
+	op.set, op.emitted, op.held = column.Batch{}, 0, 0
+}
+
+// Next implements operator.
+func (op *unnestOperator) Next() (*column.Batch, error) {
+	for i, v := range op.right {
+		v.Reset(op.scan.Out[i].Type)
+	}
+	for op.pos = op.pos[:0]; len(op.pos) < batchRows; {
+		switch {
+		case op.emitted < op.set.N:
+			op.emitRow()
+		case op.next < op.batch.N:
+			if err := op.expand(); err != nil {
+				return nil, err
+			}
+		case len(op.pos) > 0:
+			return op.output(), nil
+		default:
+			if err := op.rt.Check(); err != nil {
+				return nil, err
+			}
+			b, err := op.left.Next()
+			if err != nil || b == nil {
+				return nil, err
+			}
+			op.batch, op.next = column.Batch{N: b.N, Cols: b.Cols[:op.width]}, 0
+			if op.vectors, err = evalAll(op.rt.Ctx, op.args, &op.batch); err != nil {
+				// Fall back to evaluating the arguments row by row, because a LIMIT may end the
+				// query before it reaches the failing row.
+				op.vectors = nil
+			}
+		}
+	}
+	return op.output(), nil
+}
+
+// expand is the fast path that appends the function's results for the next left rows directly to
+// the output batch, as long as they are certain to fit. It falls back to op.call if not even one
+// row is certain to fit, or if the function has no AppendSet.
+func (op *unnestOperator) expand() error {
+	appendSet := op.scan.Call.Fn.AppendSet
+	if appendSet == nil || op.vectors == nil {
+		return op.call()
+	}
+	arg, values, first := op.vectors[0], op.right[0], op.next
+	for ; op.next < op.batch.N; op.next++ {
+		if arg.IsNull(op.next) {
+			continue
+		}
+		text := arg.Bytes(op.next)
+		if values.N+len(text) > batchRows {
+			break
+		}
+		if err := appendSet(values, text); err != nil {
+			return err
+		}
+		for i := range values.N - len(op.pos) {
+			if op.pos = append(op.pos, uint32(op.next)); op.scan.Ordinality {
+				op.right[1].Append(column.IntValue(schema.Int64, int64(i+1)))
+			}
+		}
+	}
+	if op.next == first {
+		return op.call()
+	}
+	return op.rt.Check()
+}
+
+// call evaluates the set-returning function for the next left row and stores the resulting rows in
+// op.set.
+func (op *unnestOperator) call() (err error) {
+	op.dropSet()
+	vectors, row := op.vectors, op.next
+	if op.next++; vectors == nil {
+		if vectors, err = evalAll(op.rt.Ctx, op.args, op.repeated.Take(&op.batch, []uint32{uint32(row)})); err != nil {
+			return err
+		}
+		row = 0
+	}
+	isNull := len(vectors) == 1 && vectors[0].IsNull(row)
+	if isNull && op.skipNulls {
+		return nil
+	}
+	if err := op.rt.Check(); err != nil {
+		return err
+	}
+	for i, v := range vectors {
+		op.values[i] = v.Value(row)
+	}
+	set, err := op.scan.Call.Fn.EvalSet(op.rt.Ctx, op.values)
+	if err != nil {
+		return err
+	}
+	op.skipNulls = op.skipNulls || isNull && set.N == 0
+	op.set, op.held = *set, batchBytes(set)
+	return op.rt.Mem.Reserve(op.held)
+}
+
+func (op *unnestOperator) emitRow() {
+	for i, v := range op.set.Cols {
+		op.right[i].AppendFrom(v, op.emitted)
+	}
+	if op.emitted++; op.scan.Ordinality {
+		op.right[len(op.right)-1].Append(column.IntValue(schema.Int64, int64(op.emitted)))
+	}
+	op.pos = append(op.pos, uint32(op.next-1))
+}
+
+func (op *unnestOperator) output() *column.Batch {
+	left := op.repeated.Take(&op.batch, op.pos)
+	op.out = column.Batch{N: left.N, Cols: append(append(op.out.Cols[:0], left.Cols...), op.right...)}
+	return &op.out
+}

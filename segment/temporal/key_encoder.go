@@ -1,0 +1,93 @@
+package temporal
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
+)
+
+// keyEncoder maps the rows of one segment to key IDs. It is not safe for concurrent use.
+type keyEncoder struct {
+	keys *keyDict
+	// dicts[i] translates the segment's dictionary IDs for key column i to the table-wide codes
+	// that keyDict assigns.
+	dicts [][]uint32
+}
+
+// NewEncoder returns an keyEncoder that adds new keys to k.
+func (k *keyDict) NewEncoder() *keyEncoder {
+	return &keyEncoder{keys: k, dicts: make([][]uint32, len(k.cols))}
+}
+
+// Encode calls f with the key IDs of the documents [from, to), one block at a time, and with the
+// bytes by which the dictionary has grown. f must not retain ids. cols are the key columns, with
+// nil for a column that the segment lacks.
+func (e *keyEncoder) Encode(cols []segment.Column, from, to uint32, f func(ids []uint32, grown int64) error) error {
+	k := e.keys
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	codes, buf := make([][]uint32, len(cols)), &column.Vector{}
+	for from < to {
+		rows, had := min(to-from, segment.BlockRows), k.size()
+		for i := range cols {
+			var err error
+			if codes[i], err = e.codes(codes[i][:0], cols[i], i, &k.cols[i], from, int(rows), buf); err != nil {
+				return err
+			}
+		}
+		if err := k.number(codes); err != nil {
+			return err
+		}
+		if err := f(codes[0], k.size()-had); err != nil {
+			return err
+		}
+		from += rows
+	}
+	return nil
+}
+
+// Bytes returns the heap memory of e, which may be nil.
+func (e *keyEncoder) Bytes() (n int64) {
+	if e == nil {
+		return 0
+	}
+	for _, d := range e.dicts {
+		n += offheap.BytesOf[uint32](cap(d))
+	}
+	return n
+}
+
+// codes appends the dictionary codes of key column i for the documents [from, from+n) to dst.
+func (e *keyEncoder) codes(dst []uint32, col segment.Column, i int, c *dictionary, from uint32, n int, buf *column.Vector) ([]uint32, error) {
+	if col == nil { // the segment predates the column, so all values are NULL
+		code, err := c.addNull()
+		for range n {
+			dst = append(dst, code)
+		}
+		return dst, err
+	}
+	d := col.Dictionary()
+	if d == nil || col.Nulls() != nil {
+		if err := col.Read(from, n, buf); err != nil {
+			return dst, err
+		}
+		return c.appendCodes(dst, buf.Flatten())
+	}
+	if known := len(e.dicts[i]); known < d.Len() {
+		err := d.Values().Each(known, d.Len(), func(_ int, v *column.Vector) (err error) {
+			e.dicts[i], err = c.appendCodes(e.dicts[i], v.Flatten())
+			return err
+		})
+		if err != nil {
+			return dst, err
+		}
+	}
+	at := len(dst)
+	dst = append(dst, make([]uint32, n)...)
+	ids, table := dst[at:], e.dicts[i]
+	col.ReadIDs(from, ids)
+	for j, id := range ids {
+		ids[j] = table[id]
+	}
+	return dst, nil
+}

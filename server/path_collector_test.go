@@ -1,0 +1,95 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/instance/instancetest"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// fixture is a table with one JSON column and one consuming segment, replicated on servers a and b.
+type fixture struct {
+	collector pathCollector
+	state     *clusterview.State
+	segments  *segstore.Set
+	live      *mutable.Segment
+}
+
+func newFixture(t *testing.T) *fixture {
+	table := instancetest.Table("")
+	table.GetTable().SchemaJson = []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"n","dataType":"JSON"}]}`)
+	seg := &pb.Segment{Name: "seg", TableId: instancetest.TableID, Replicas: []string{"a", "b"}}
+	env := instancetest.NewEnv(t, "a", table, &pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
+	f := &fixture{state: env.View.State(), segments: segstore.NewSet()}
+	f.live = instancetest.Consuming(t, env, f.segments, seg.Name, 0)
+	t.Cleanup(f.segments.Close)
+	return f
+}
+
+func (f *fixture) ingest(t *testing.T, docs ...string) {
+	t.Helper()
+	typ := f.state.Tables[instancetest.TableID].Def.Schema.Fields[0].Type
+	v := column.New(typ, len(docs))
+	for _, doc := range docs {
+		v.Append(column.BytesValue(typ, []byte(doc)))
+	}
+	if err := errors.Join(f.live.Append(&column.Batch{N: v.N, Cols: []*column.Vector{v}}), f.live.Commit(mutable.Commit{})); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// counts returns the row counts that a server reports, by path and type.
+func (f *fixture) counts(t *testing.T, server string) map[string]int64 {
+	t.Helper()
+	b, err := f.collector.Rows(t.Context(), f.state, server, f.segments)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := map[string]int64{}
+	for i := range b.N {
+		out[fmt.Sprintf("%s %s", b.Cols[2].Bytes(i), b.Cols[3].Bytes(i))] = b.Cols[4].Int64s[i]
+	}
+	return out
+}
+
+func TestGrowingSegmentCountsEachRowOnce(t *testing.T) {
+	f := newFixture(t)
+	f.ingest(t, `{"a": 1}`, `{"a": 1.5}`)
+	if got, want := f.counts(t, "a"), (map[string]int64{"$ object": 2, "$.a number": 2}); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	f.ingest(t, `{"a": {"b": "x"}}`)
+	if got, want := f.counts(t, "a"), (map[string]int64{"$ object": 3, "$.a number": 2, "$.a object": 1, "$.a.b string": 1}); !maps.Equal(got, want) {
+		t.Errorf("after another row: got %v, want %v", got, want)
+	}
+}
+
+func TestOnlyFirstReplicaCountsSegment(t *testing.T) {
+	f := newFixture(t)
+	f.ingest(t, `{"a": 1}`)
+	if first, second := f.counts(t, "a"), f.counts(t, "b"); len(first) == 0 || len(second) != 0 {
+		t.Errorf("the first replica reports %v and the second %v", first, second)
+	}
+	if n := len(f.collector.cache); n != 0 {
+		t.Errorf("%d segments remain cached although they are no longer counted", n)
+	}
+}
+
+func TestPathLimitKeepsCountingKnownPaths(t *testing.T) {
+	f := newFixture(t)
+	for i := range maxPerSegment {
+		f.ingest(t, fmt.Sprintf(`{"k%d": 1}`, i))
+	}
+	f.counts(t, "a")
+	f.ingest(t, `{"k0": 1, "late": 1}`)
+	if got := f.counts(t, "a"); len(got) != maxPerSegment || got["$.k0 number"] != 2 {
+		t.Errorf("got %d paths and %d rows with k0, want %d and 2", len(got), got["$.k0 number"], maxPerSegment)
+	}
+}

@@ -27,7 +27,7 @@ linters:
               desc: use the standard testing package
         # The pgx driver is slow to compile, so the production binary uses only its pgconn package.
         pgx-in-tests-only:
-          files: ["!$test", "!**/bench/**", "!**/internal/test/clustertest/**", "!**/temporaltest/**"]
+          files: ["!$test", "!**/bench/**", "!**/test/clustertest/**", "!**/temporaltest/**"]
           list-mode: lax
           allow: [github.com/jackc/pgx/v5/pgconn]
           deny:

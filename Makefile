@@ -149,8 +149,8 @@ chaos: export CLUSTER_S3 ?= versitygw
 chaos: build
 	@[ "$$(id -u)" = 0 ] || { echo "make chaos needs root, to create firewall rules and mount disks." >&2; exit 1; }
 	scripts/ci/packages.sh curl nftables default-jdk-headless maven
-	$(GO) test -tags integration,grpcnotrace -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./internal/test/clustertest -long
-	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration,grpcnotrace -count=1 -timeout 3h -v -run TestChaos ./internal/test/clustertest
+	$(GO) test -tags integration,grpcnotrace -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./test/clustertest -long
+	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration,grpcnotrace -count=1 -timeout 3h -v -run TestChaos ./test/clustertest
 
 vulncheck: build
 	scripts/build/vulncheck.sh

@@ -4,12 +4,12 @@ import (
 	"os"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/hits"
 	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/bench/tpch"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/internal/demo"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // IngestOptions configures Ingest.

@@ -9,7 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
-	"github.com/alluviumdb/alluvium/internal/demo"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // kinesisProbed creates a fake Kinesis stream with two shards, consumed by "fan-out" or "polling".

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/bench/proc"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // configFlags writes the schema and table config of a dataset to disk. It returns the flags that

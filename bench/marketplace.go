@@ -21,8 +21,8 @@ import (
 	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 	"github.com/alluviumdb/alluvium/ingest/kpl"
-	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/pages"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // MarketplaceOptions configures Marketplace.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/internal/demo"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // ScaleOptions configures Scale.

@@ -3,9 +3,9 @@ package bench
 import (
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func TestSourcesAreComplete(t *testing.T) {

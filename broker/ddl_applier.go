@@ -12,11 +12,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/txn"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"

@@ -5,15 +5,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/metering"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/write"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/metering"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // QuotaStatuses implements catalog.Source.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 // auditEntries returns the retained audit entries after verifying their hash chain.

@@ -13,18 +13,18 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/alluviumdb/alluvium/api/metering"
 	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/recovery"
-	"github.com/alluviumdb/alluvium/internal/metering"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/attestation"
-	"github.com/alluviumdb/alluvium/internal/security/audit/sink"
-	"github.com/alluviumdb/alluvium/internal/security/certs"
-	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/attestation"
+	"github.com/alluviumdb/alluvium/security/audit/sink"
+	"github.com/alluviumdb/alluvium/security/certs"
+	"github.com/alluviumdb/alluvium/security/keyring"
 	"github.com/alluviumdb/alluvium/segment"
 )
 

@@ -40,10 +40,10 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/simd"
+	"github.com/alluviumdb/alluvium/security/audit"
+	"github.com/alluviumdb/alluvium/security/auth"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // ErrNoPassword is returned when a new cluster would have no way to log in.

@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/internal/testutil/codecs"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
+	"github.com/alluviumdb/alluvium/test/codecs"
 )
 
 func TestMain(m *testing.M) {

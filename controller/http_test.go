@@ -13,9 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/settings"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 func TestHTTPSchemasAndTables(t *testing.T) { testutil.VirtualTime(t, testHTTPSchemasAndTables) }

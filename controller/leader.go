@@ -21,7 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // Intervals of the leader's periodic work.

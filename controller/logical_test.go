@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 func logicalSchema(name string, more ...string) string {

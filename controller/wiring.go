@@ -28,8 +28,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/audit"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // wireServices creates the services, lowest layer first. Each receives only what it uses.

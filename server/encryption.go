@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
+	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // With encryption at rest, all files are written through an encrypting file system
-// (internal/security/crypt). A file's path determines its key.
+// (security/crypt). A file's path determines its key.
 
 // tableDirs maps the subdirectories whose entries start with a table ID to their encrypted file
 // format.

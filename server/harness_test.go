@@ -18,16 +18,15 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/internal/testutil/codecs"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/agg"
@@ -35,6 +34,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/server/segstore"
 	"github.com/alluviumdb/alluvium/server/servertest"
+	"github.com/alluviumdb/alluvium/test/codecs"
 )
 
 func TestMain(m *testing.M) {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // Handler returns the server's HTTP API:

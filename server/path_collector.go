@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/internal/schema"

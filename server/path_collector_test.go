@@ -6,8 +6,8 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance/instancetest"

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/segstore"

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/instance"

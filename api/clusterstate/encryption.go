@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // Encrypts reports whether any controller has a cluster key. known is false until a controller has

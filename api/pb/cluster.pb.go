@@ -5783,7 +5783,7 @@ func (x *Gap) GetGeneration() uint32 {
 	return 0
 }
 
-// User is a PostgreSQL-style role, interpreted by internal/security/access.
+// User is a PostgreSQL-style role, interpreted by security/access.
 type User struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Name              string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`

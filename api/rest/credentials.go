@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/internal/security/certs"
 	"github.com/alluviumdb/alluvium/internal/settings"
+	"github.com/alluviumdb/alluvium/security/certs"
 )
 
 // Credentials holds the paths of the PEM files for TLS, and a bearer token. All are optional. It is

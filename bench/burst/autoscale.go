@@ -13,9 +13,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // peakDuration is how long the autoscaling schedule requests additional servers. It spans several

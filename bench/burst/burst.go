@@ -18,8 +18,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // Env starts the processes that a benchmark needs.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
-	"github.com/alluviumdb/alluvium/internal/demo"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // stream is a Kafka topic or a fake Kinesis stream. It is not safe for concurrent use.

@@ -22,9 +22,9 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/raft"
-	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/simd"
+	"github.com/alluviumdb/alluvium/node"
 )
 
 // Options configures Run.

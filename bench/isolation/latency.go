@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/alluviumdb/alluvium/bench/report"
-	"github.com/alluviumdb/alluvium/internal/demo"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // LatencyOptions configures Latency.

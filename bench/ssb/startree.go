@@ -4,8 +4,8 @@ import (
 	_ "embed"
 	"fmt"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // StarTreesJSON is the starTreeIndexConfigs of a table config whose trees

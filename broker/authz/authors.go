@@ -6,9 +6,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // A statement can run SQL that other users wrote: dashboard panels, views, function bodies,

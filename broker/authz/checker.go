@@ -19,9 +19,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/security/access"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/access"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // Login is the identity with which a session was opened. session.Options documents the fields.

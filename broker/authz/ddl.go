@@ -13,9 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // DDL is authorized by checking the cluster state commands that it compiles to, not its syntax. A

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // MaskText returns the SQL expression of a column mask. If shown is true, the text will be

@@ -1,8 +1,8 @@
 package authz
 
 import (
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // Watch detects changes to privileges and policies while a result is still being read, for example

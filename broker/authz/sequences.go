@@ -2,8 +2,8 @@ package authz
 
 import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // Sequence returns a sequence if the session has any of the given privileges on it. INSERT on the

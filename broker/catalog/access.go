@@ -9,13 +9,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // Viewer is the interface that a session must implement to query the catalog. Rights is not part of

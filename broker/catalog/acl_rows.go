@@ -6,8 +6,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // This file builds the catalog relations and columns that show owners and privileges.

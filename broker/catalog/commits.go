@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // ParseTag decodes the definition of a tag, which is a name for a commit in the history of temporal

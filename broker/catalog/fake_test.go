@@ -7,12 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -20,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // fakeSource is a cluster with a few tables.

@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // tableRelations maps catalog relations to the functions that build their rows, for the relations

@@ -2,7 +2,7 @@ package catalog
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // eachPolicy calls f for each column mask if masks is true, and otherwise for each row-level

@@ -2,8 +2,8 @@ package catalog
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 func rolesRows(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {

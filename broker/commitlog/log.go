@@ -12,8 +12,8 @@ import (
 	"sort"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
 // Log reads the commits of one cluster state. Callers must not modify the records.

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // shopHandler serves the tables that testdata/pinot/README.md describes.

@@ -17,9 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
-	"github.com/alluviumdb/alluvium/internal/security/certs"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/auth"
+	"github.com/alluviumdb/alluvium/security/certs"
 )
 
 // This file implements Pinot's cursors. With getCursor=true, the broker stores the result, returns

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/broker/session"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // list serves Pinot's GET /queries. Non-administrators see only their own statements.

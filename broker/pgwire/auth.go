@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgproto3/v2"
 	"github.com/xdg-go/scram"
 
-	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 const mechanism = "SCRAM-SHA-256"

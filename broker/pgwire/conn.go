@@ -18,8 +18,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/safego"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // conn is a client connection, served by one goroutine. Other goroutines may call only drain,

@@ -18,8 +18,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -3,7 +3,7 @@ package routing
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"

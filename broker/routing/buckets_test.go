@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"

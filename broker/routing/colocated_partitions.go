@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
 // In an upsert table, for example, a row can supersede a row in another segment of the same

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 )
 
 // tableCache holds one immutable value per table ID. It is safe for concurrent use.

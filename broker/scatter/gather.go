@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/peers"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"

@@ -22,14 +22,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/metering"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/metering"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"

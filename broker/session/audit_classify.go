@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 // commandKinds gives the audit kind of Alluvium's own commands, which PostgreSQL's grammar lacks.

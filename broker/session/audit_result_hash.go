@@ -9,9 +9,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 // A query result within these limits is buffered completely, so that the query needs only one audit

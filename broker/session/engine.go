@@ -30,13 +30,13 @@ import (
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/attestation"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/attestation"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 // Config configures an Engine.

@@ -10,13 +10,13 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 // repeatAudit is a prepared REPEAT AUDIT. It reruns an audited query and fails after the last row

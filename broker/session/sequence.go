@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/txn"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // This file implements nextval, currval and setval. A broker allocates ranges of values through the

@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // variableSet executes SET and RESET.

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/broker/snapshot"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 // Values holds the settings of a session. It is not safe for concurrent use.

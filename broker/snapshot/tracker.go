@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 )
 
 // Tracker builds the snapshot of a statement or transaction. It pins each table at its first read,

@@ -28,10 +28,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/attestation"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/attestation"
 )
 
 // Env is the environment in which the statements of one session are prepared and executed. It is

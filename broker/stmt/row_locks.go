@@ -16,10 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // In a transaction, SELECT … FOR UPDATE locks each batch of rows before it returns the batch. A

@@ -5,9 +5,9 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/leaf"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 )
 
 // inlineBudget limits the size of the rows that commits embed in the replicated cluster state.

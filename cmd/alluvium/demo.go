@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
-	"github.com/alluviumdb/alluvium/internal/demo"
-	"github.com/alluviumdb/alluvium/internal/node"
+	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // `alluvium demo` and `alluvium standalone --demo` start a node in this process and feed it an

@@ -20,10 +20,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
-	"github.com/alluviumdb/alluvium/internal/demo"
-	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/pages"
 	"github.com/alluviumdb/alluvium/internal/plural"
+	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // runner runs an example: it starts a temporary database and a stream with the example's records,

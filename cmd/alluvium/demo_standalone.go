@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/rest"
-	"github.com/alluviumdb/alluvium/internal/demo"
-	"github.com/alluviumdb/alluvium/internal/node"
-	"github.com/alluviumdb/alluvium/internal/security/certs"
+	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/node/demo"
+	"github.com/alluviumdb/alluvium/security/certs"
 )
 
 // startStandalone returns a function that starts all roles. If cfg.Demo is set, that function also

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/alluviumdb/alluvium/internal/node"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 func newEmergency() *cobra.Command {

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/alluviumdb/alluvium/internal/node"
+	"github.com/alluviumdb/alluvium/node"
 )
 
 // addEncryptionFlags adds the flags that select the cluster key and configure the key providers.

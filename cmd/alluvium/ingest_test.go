@@ -26,12 +26,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/loadcmd"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )

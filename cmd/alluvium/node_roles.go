@@ -9,12 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/admincmd"
-	"github.com/alluviumdb/alluvium/internal/demo"
-	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/settings"
+	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/node/demo"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 // roleFlags are the flags of the commands that start node roles, such as the controller, broker and

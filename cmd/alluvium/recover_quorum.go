@@ -10,9 +10,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/controller/recovery"
-	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/settings"
+	"github.com/alluviumdb/alluvium/node"
 )
 
 func newRecoverQuorum() *cobra.Command {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/controller/raft"
-	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/plural"
+	"github.com/alluviumdb/alluvium/node"
 )
 
 func newRecover() *cobra.Command {

@@ -19,11 +19,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api/rest"
-	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/reference"
-	"github.com/alluviumdb/alluvium/internal/security/certs"
-	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/security/certs"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 // startReferenceNode starts a standalone node with the sample data. It has a certificate and an

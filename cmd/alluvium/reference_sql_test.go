@@ -12,9 +12,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/node"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )

@@ -11,8 +11,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/controller/recovery"
-	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/settings"
+	"github.com/alluviumdb/alluvium/node"
 )
 
 // addBootstrapFlags adds the flags of the commands that create a cluster from another cluster's

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
-	"github.com/alluviumdb/alluvium/internal/node"
-	"github.com/alluviumdb/alluvium/internal/security/attestation"
-	"github.com/alluviumdb/alluvium/internal/verify"
+	"github.com/alluviumdb/alluvium/cmd/alluvium/verify"
+	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/security/attestation"
 )
 
 type verifyFlags struct {

@@ -31,8 +31,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 func TestMergeBlocks(t *testing.T) {

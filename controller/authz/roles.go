@@ -13,9 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
-	"github.com/alluviumdb/alluvium/internal/security/redact"
+	"github.com/alluviumdb/alluvium/security/access"
+	"github.com/alluviumdb/alluvium/security/auth"
+	"github.com/alluviumdb/alluvium/security/redact"
 )
 
 // RoleDoc is the representation of a role in the API and in `alluvium apply` files.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/controller/proposer/proposertest"
-	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 func TestRoleDocumentsConverge(t *testing.T) {

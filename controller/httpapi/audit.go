@@ -15,9 +15,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/auditlog"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
-	"github.com/alluviumdb/alluvium/internal/security/redact"
+	"github.com/alluviumdb/alluvium/security/audit"
+	"github.com/alluviumdb/alluvium/security/auth"
+	"github.com/alluviumdb/alluvium/security/redact"
 )
 
 // AuditEntriesPath is the route that reads the audit log. Reading it is audited too.

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // Resolver finds the objects that a request names. Missing objects are 404 errors.

@@ -21,9 +21,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/ui"
 	"github.com/alluviumdb/alluvium/internal/invariants"
-	"github.com/alluviumdb/alluvium/internal/security/access"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/access"
+	"github.com/alluviumdb/alluvium/security/audit"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // Server holds the dependencies of the middleware that wraps every route.

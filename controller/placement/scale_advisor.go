@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
@@ -20,7 +21,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/scale"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // ScaleAdvisor recommends replica counts for autoscalers.

@@ -21,8 +21,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
-	"github.com/alluviumdb/alluvium/internal/security/certs"
+	"github.com/alluviumdb/alluvium/security/auth"
+	"github.com/alluviumdb/alluvium/security/certs"
 )
 
 // Config holds the dependencies of Proposer. Options are documented in controller.Config.

@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
-	"github.com/alluviumdb/alluvium/internal/security/certs"
+	"github.com/alluviumdb/alluvium/security/auth"
+	"github.com/alluviumdb/alluvium/security/certs"
 )
 
 // Config holds the dependencies of Client. Options are documented in controller.Config.

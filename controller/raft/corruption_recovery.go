@@ -13,8 +13,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // Recovery is the result of Recover.

@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
-	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/crypt"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 // boxOf returns a cipher whose key is derived from digit. All keys have the same name.

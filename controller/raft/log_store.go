@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/alluviumdb/alluvium/internal/crc32c"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // ErrDamaged indicates a corrupt log entry, a corrupt snapshot or a truncated log.

@@ -26,7 +26,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // Errors of Apply, checked with errors.Is. After each of them the command may

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // Survivor is the state read from the data directory of a stopped controller, for recovery from a

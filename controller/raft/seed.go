@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // seedFile holds the state from which the next start bootstraps a new cluster.

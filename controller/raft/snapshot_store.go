@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // snapshotDir is the subdirectory of the Raft directory in which hashicorp/raft stores snapshots.

@@ -13,7 +13,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // logDir is the subdirectory of the Raft directory that holds the log.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // streamLayer is the Raft transport's connection layer. Each connection starts with mutual

@@ -17,6 +17,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/blockarchive"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
@@ -24,11 +25,10 @@ import (
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/internal/security/attestation"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/attestation"
 )
 
 // Archive maintains the copy of the cluster state in the deep store.

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/security/attestation"
+	"github.com/alluviumdb/alluvium/security/attestation"
 )
 
 const (

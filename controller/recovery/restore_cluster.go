@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // Restored describes a new cluster that starts from another cluster's state.

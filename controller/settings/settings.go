@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
-	"github.com/alluviumdb/alluvium/internal/security/audit/sink"
+	"github.com/alluviumdb/alluvium/security/audit"
+	"github.com/alluviumdb/alluvium/security/audit/sink"
 )
 
 // Names of cluster settings. The durations override the defaults in controller.Config.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // grantedKinds are the kinds of objects that privileges are granted on.

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 // The audit log and the usage totals are built from reports. Each reporting process, called a

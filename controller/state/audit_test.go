@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 func recordAudit(source string, number uint64, entries string) *pb.Command {

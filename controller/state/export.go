@@ -12,7 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // Export writes the state as JSON lines of pb.SnapshotRecord, header first, without cached command

@@ -10,7 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // Objects iterates over the SQL objects other than tables, in ID order.

@@ -5,7 +5,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // MapSecrets applies f, in place, to every stream credential and password verifier in m.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // putSchema creates or replaces a schema. Tables with the same name get a new schema version. The

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/metering"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
-	"github.com/alluviumdb/alluvium/internal/metering"
 )
 
 // Accountant meters storage and enforces storage quotas.

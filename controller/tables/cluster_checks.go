@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // checkBrokers rejects a table that no broker would serve.

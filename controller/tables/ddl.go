@@ -11,12 +11,12 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // ddlChecker validates DDL commands in sequence, applying each to a private copy of the state.

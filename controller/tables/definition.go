@@ -21,6 +21,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/authz"
@@ -31,9 +32,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
-	"github.com/alluviumdb/alluvium/internal/security/keyring"
-	"github.com/alluviumdb/alluvium/internal/security/redact"
+	"github.com/alluviumdb/alluvium/security/keyring"
+	"github.com/alluviumdb/alluvium/security/redact"
 )
 
 // Manager validates and applies changes to tables and schemas.

@@ -23,7 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/awsconf"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/security/keyring"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 // KeyMonitor tracks the status of encryption keys and locks tables accordingly.

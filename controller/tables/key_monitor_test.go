@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/security/keyring"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 func TestLockCommand(t *testing.T) {

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	webtransactions "github.com/alluviumdb/alluvium/examples/web-transactions"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/stream"
-	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/node/demo"
 )
 
 // table parses the example's schema and config, which must produce no warnings.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/apache/arrow/go/v17/parquet/compress"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // describe formats an inferred table: the name, type and role of each field, followed by the time

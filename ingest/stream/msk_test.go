@@ -36,9 +36,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"software.sslmate.com/src/go-pkcs12"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/bucket"
 	"github.com/alluviumdb/alluvium/ingest/kafka"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/redact"
+	"github.com/alluviumdb/alluvium/security/redact"
 )
 
 // References opens streams whose properties refer to local secrets: ${env:NAME} for an environment

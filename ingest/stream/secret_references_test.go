@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/redact"
+	"github.com/alluviumdb/alluvium/security/redact"
 )
 
 func TestReferences(t *testing.T) {

@@ -23,7 +23,7 @@ var mayMakeFiles = map[string]string{
 
 func TestFilesAreCreatedThroughVFS(t *testing.T) {
 	root := os.DirFS("../..")
-	for _, tree := range []string{"broker", "controller", "ingest", "internal/remotebuild", "query", "segment", "server"} {
+	for _, tree := range []string{"broker", "controller", "ingest", "api/remotebuild", "query", "segment", "server"} {
 		err := fs.WalkDir(root, tree, func(name string, d fs.DirEntry, err error) error {
 			switch {
 			case err != nil:

@@ -33,12 +33,12 @@ var rules = []rule{
 	{"query/fn/geofn/h3", nil},
 	{"internal/reference", nil},
 	{"query/sketch", []string{"internal/schema", "internal/column"}},
-	{"internal/security/privacy", []string{"internal/schema", "internal/column"}},
+	{"security/privacy", []string{"internal/schema", "internal/column"}},
 	{"internal/timetext", nil},
 	{"internal/json/jsonmatch", []string{"internal/json/jsontext"}},
 	{"internal/schema", []string{"internal/json/jsonmatch", "internal/timetext"}},
-	{"internal/schema/pinotconf", []string{"segment", "segment/indextype", "internal/schema", "internal/json/jsonmatch", "internal/json/jsontext", "internal/timetext"}},
-	{"internal/security/redact", []string{"segment/indextype", "internal/json/jsontext"}},
+	{"api/pinotconf", []string{"segment", "segment/indextype", "internal/schema", "internal/json/jsonmatch", "internal/json/jsontext", "internal/timetext"}},
+	{"security/redact", []string{"segment/indextype", "internal/json/jsontext"}},
 	{"internal/sqlerr", nil},
 	{"internal/crc32c", nil},
 	{"internal/editdist", nil},
@@ -50,36 +50,36 @@ var rules = []rule{
 	{"internal/vfs", []string{"internal/invariants"}},
 	{"internal/invariants", nil},
 	{"internal/testutil", nil},
-	{"internal/test/workload", nil},
-	{"internal/testutil/codecs", []string{"api/...", "internal/security/audit"}},
+	{"test/workload", nil},
+	{"test/codecs", []string{"api/...", "security/audit"}},
 	{"internal/testutil/hostile", []string{"internal/testutil", "internal/column", "internal/schema", "internal/sqlerr"}},
 	{"internal/obs", nil},
-	{"internal/security/auth", nil},
-	{"internal/security/certs", nil},
-	{"internal/security/identity/identitytest", []string{"internal/security/certs"}},
-	{"internal/security/identity", []string{"internal/security/auth", "internal/security/certs"}},
-	{"internal/security/access", []string{"api/pb", "internal/security/auth"}},
+	{"security/auth", nil},
+	{"security/certs", nil},
+	{"security/identity/identitytest", []string{"security/certs"}},
+	{"security/identity", []string{"security/auth", "security/certs"}},
+	{"security/access", []string{"api/pb", "security/auth"}},
 	{"internal/column", []string{"internal/schema"}},
 	{"internal/json/jsonb", []string{"internal/schema", "internal/column", "internal/json/jsontext"}},
 	{"internal/rowblock", []string{"internal/schema", "internal/column"}},
 	{"internal/awsconf", nil},
 	{"internal/objstore/s3test", nil},
 	{"internal/objstore", []string{"internal/vfs", "internal/awsconf"}},
-	{"internal/security/keyring/keyfake", nil},
-	{"internal/security/keyring", []string{"internal/vfs", "internal/awsconf"}},
-	{"internal/security/crypt", []string{"internal/security/keyring", "internal/objstore", "internal/vfs", "segment"}},
-	{"internal/security/attestation", []string{"api/clusterstate", "internal/objstore", "internal/schema"}},
-	{"internal/blockarchive", []string{"api/pb", "internal/objstore", "segment"}},
+	{"security/keyring/keyfake", nil},
+	{"security/keyring", []string{"internal/vfs", "internal/awsconf"}},
+	{"security/crypt", []string{"security/keyring", "internal/objstore", "internal/vfs", "segment"}},
+	{"security/attestation", []string{"api/clusterstate", "internal/objstore", "internal/schema"}},
+	{"api/blockarchive", []string{"api/pb", "internal/objstore", "segment"}},
 	{"internal/treemap", nil},
-	{"internal/security/audit", []string{"api/pb", "internal/security/auth", "internal/security/redact", "internal/resource"}},
-	{"internal/security/audit/sink", []string{"internal/security/audit", "internal/objstore"}},
-	{"internal/clusterview", []string{"internal/security/access", "internal/security/audit", "internal/treemap", "internal/resource", "api/...", "internal/schema", "internal/security/auth", "segment"}},
-	{"internal/metering", []string{"api/...", "internal/security/access", "internal/resource", "internal/schema"}},
-	{"internal/demo", []string{"internal/...", "examples/...", "ingest/kpl", "ingest/kinesis/kinesisfake"}},
-	{"internal/remotebuild", []string{"api", "api/pb", "ingest/file", "internal/vfs"}},
+	{"security/audit", []string{"api/pb", "security/auth", "security/redact", "internal/resource"}},
+	{"security/audit/sink", []string{"security/audit", "internal/objstore"}},
+	{"api/clusterview", []string{"security/access", "security/audit", "internal/treemap", "internal/resource", "api/...", "internal/schema", "security/auth", "segment"}},
+	{"api/metering", []string{"api/...", "security/access", "internal/resource", "internal/schema"}},
+	{"node/demo", []string{"internal/...", "examples/...", "ingest/kpl", "ingest/kinesis/kinesisfake"}},
+	{"api/remotebuild", []string{"api", "api/pb", "ingest/file", "internal/vfs"}},
 	{"internal/settings", nil},
 	{"internal/pages", nil},
-	{"internal/test/sqllogic", nil},
+	{"test/sqllogic", nil},
 	{"internal/simd", nil},
 	{"internal/simd/simdtest", []string{"internal/simd", "internal/testutil"}},
 
@@ -101,16 +101,16 @@ var rules = []rule{
 	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
 	// These packages may import the object store, because the files of a batch load can be in S3.
 	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
-	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/schema/pinotconf", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
-	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/security/redact", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/awsconf"}},
+	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "api/pinotconf", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
+	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "security/redact", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/awsconf"}},
 
 	{"query/sql", []string{"internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column", "internal/resource"}},
 	{"query/", []string{"query/...", "segment", "segment/indextype", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
 
-	{"api", []string{"api/pb", "internal/security/auth", "internal/security/certs"}},
-	{"api/clusterstate", []string{"api/pb", "internal/schema/...", "internal/security/redact"}},
-	{"api/rest", []string{"api", "api/clusterstate", "api/pb", "internal/schema", "internal/security/certs", "internal/settings"}},
+	{"api", []string{"api/pb", "security/auth", "security/certs"}},
+	{"api/clusterstate", []string{"api/pb", "internal/schema/...", "security/redact"}},
+	{"api/rest", []string{"api", "api/clusterstate", "api/pb", "internal/schema", "security/certs", "internal/settings"}},
 
 	// The controller, server and broker never import each other. Only the server combines segment,
 	// ingest and query.
@@ -127,7 +127,7 @@ var universal = []string{"internal/crc32c", "internal/editdist", "internal/plura
 
 // exempt lists the directory trees that may import any package, because they wire together or test
 // the whole system.
-var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/test/simulation", "internal/test/deploytest", "deploy/sbom", "internal/importrules", "internal/test/modeltest", "internal/node", "internal/verify", "docs/", "examples/"}
+var exempt = []string{"cmd/", "bench", "test/clustertest", "test/simulation", "test/deploytest", "deploy/sbom", "internal/importrules", "test/modeltest", "node", "cmd/alluvium/verify", "docs/", "examples/"}
 
 // forbidden lists exceptions to the tree patterns in rules.
 var forbidden = map[string][]string{
@@ -184,13 +184,13 @@ func dependencies(t *testing.T, root string) map[string]bool {
 // TestNodeWithoutDemo keeps the demo, with its embedded Kafka broker and its example data, out of
 // the package that runs the roles. The command starts the demo on top of a running node.
 func TestNodeWithoutDemo(t *testing.T) {
-	seen := dependencies(t, "internal/node")
+	seen := dependencies(t, "node")
 	if !seen[module+"controller"] {
-		t.Error("internal/node does not use controller: this test checks the wrong package")
+		t.Error("node does not use controller: this test checks the wrong package")
 	}
 	for path := range seen {
-		if matchesAny(strings.TrimPrefix(path, module), []string{"internal/demo", "examples/"}) {
-			t.Errorf("internal/node pulls in %s", path)
+		if matchesAny(strings.TrimPrefix(path, module), []string{"node/demo", "examples/"}) {
+			t.Errorf("node pulls in %s", path)
 		}
 	}
 }
@@ -199,12 +199,12 @@ func TestNodeWithoutDemo(t *testing.T) {
 // nor any test support package.
 func TestProductionBinaryWithoutBenchmarks(t *testing.T) {
 	seen := dependencies(t, "cmd/alluvium")
-	if !seen[module+"internal/node"] {
-		t.Error("cmd/alluvium does not use internal/node: this test checks the wrong package")
+	if !seen[module+"node"] {
+		t.Error("cmd/alluvium does not use node: this test checks the wrong package")
 	}
 	for path := range seen {
 		name, ours := strings.CutPrefix(path, module)
-		if ours && (strings.HasSuffix(name, "test") || matchesAny(name, []string{"bench/", "internal/test/", "internal/testutil/"})) {
+		if ours && (strings.HasSuffix(name, "test") || matchesAny(name, []string{"bench/", "test/", "internal/testutil/"})) {
 			t.Errorf("cmd/alluvium pulls in %s", path)
 		}
 	}
@@ -234,10 +234,10 @@ func TestIndexTypesWithoutStorage(t *testing.T) {
 }
 
 // TestControllerWithoutSegmentBuilder checks that the controller does not depend on the segment
-// builder, even indirectly. TestServersBuildFileLoads in internal/node checks that no callback
+// builder, even indirectly. TestServersBuildFileLoads in node checks that no callback
 // gives a controller the builder either.
 func TestControllerWithoutSegmentBuilder(t *testing.T) {
-	for _, root := range []string{"controller", "internal/remotebuild"} {
+	for _, root := range []string{"controller", "api/remotebuild"} {
 		if seen := dependencies(t, root); !seen[module+"api"] || seen[module+"segment/build"] {
 			t.Errorf("%s must depend on api, and not on segment/build", root)
 		}

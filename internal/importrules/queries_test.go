@@ -100,7 +100,7 @@ func TestNoOptionalInterfaces(t *testing.T) {
 		"query/plan/temporaljoin", "query/plan/typecheck", "query/plan/viewhistory",
 
 		"broker", "broker/catalog", "broker/catalog/sysinfo", "broker/catalog/vtable", "broker/scatter", "broker/write",
-		"internal/security/auth", "query/fn", "query/plan", "query/rel",
+		"security/auth", "query/fn", "query/plan", "query/rel",
 		"query/fn/arrayfn", "query/fn/builtins", "query/fn/castfn", "query/fn/sysfn", "query/fn/textio",
 	}) {
 		for _, file := range parsePackage(t, positions, dir) {

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests deploy/ without AWS, Kubernetes or Docker. Synthesizes and tests the CDK stack, renders and
 # validates the Helm chart, and starts the roles as each deployment method would
-# (internal/test/deploytest). Needs bin/alluvium. Arguments go to `go test`.
+# (test/deploytest). Needs bin/alluvium. Arguments go to `go test`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
@@ -16,7 +16,7 @@ needed=image.repository=alluvium,image.tag=test,deepStore=s3://bucket/prefix
 render() { "$helm" template shop deploy/helm/alluvium --kube-version 1.27 --set $needed "$@"; }
 mkdir "$work/chart"
 render > "$work/chart/usual.yaml"
-render --values internal/test/deploytest/testdata/values.yaml > "$work/chart/other.yaml"
+render --values test/deploytest/testdata/values.yaml > "$work/chart/other.yaml"
 render --set tls.secret=certs,identitySecret=identity > "$work/chart/tls.yaml"
 KUBECONFIG=/dev/null "$validate" --version 1.27 "$work/chart"
 if render --set server.replica=4 &> /dev/null; then
@@ -40,5 +40,5 @@ prometheus=$(scripts/build/external-tool.sh prometheus)
 
 step "roles"
 ALLUVIUM_TEST_TEMPLATE=$work/cdk/Alluvium.template.json ALLUVIUM_TEST_HELM=$helm ALLUVIUM_TEST_PROMETHEUS=$prometheus \
-  go test -tags integration,grpcnotrace -count=1 -timeout 12m ./internal/test/deploytest "$@"
+  go test -tags integration,grpcnotrace -count=1 -timeout 12m ./test/deploytest "$@"
 step "done"

@@ -35,4 +35,4 @@ fi
 
 export ALLUVIUM_TEST_BINARY=${ALLUVIUM_TEST_BINARY:-$PWD/bin/alluvium}
 [ -x "$ALLUVIUM_TEST_BINARY" ] || make build
-${GO:-go} test -tags integration,grpcnotrace -count=1 -timeout 10m -v -run 'TestMotoKMS|TestRealVault|TestEncryptedProcess' ./internal/security/keyring ./internal/node
+${GO:-go} test -tags integration,grpcnotrace -count=1 -timeout 10m -v -run 'TestMotoKMS|TestRealVault|TestEncryptedProcess' ./security/keyring ./node

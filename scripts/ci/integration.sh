@@ -47,14 +47,14 @@ suite_sources() {
   export ALLUVIUM_TEST_KAFKA ALLUVIUM_TEST_S3 ALLUVIUM_TEST_KINESIS ALLUVIUM_TEST_ICEBERG
   export ALLUVIUM_TEST_S3_KEY=$AWS_ACCESS_KEY_ID ALLUVIUM_TEST_S3_SECRET=$AWS_SECRET_ACCESS_KEY
   go_test -timeout 8m -run '^TestReal' ./ingest/kafka ./ingest/kinesis ./internal/objstore ./server
-  go_test -timeout 4m -run 'TestFormatsOverKafka|TestCopyS3|TestTiers|TestIceberg|TestBackupAndClone' ./internal/node
+  go_test -timeout 4m -run 'TestFormatsOverKafka|TestCopyS3|TestTiers|TestIceberg|TestBackupAndClone' ./node
 }
 
 # Compares temporal tables with their reference model, using more random programs than `make
 # test-all`.
 suite_models() {
   go_test -timeout 4m -run TestResolve ./segment/temporal -programmes 2000
-  go_test -timeout 4m -run TestTemporalModel ./internal/node -temporal-programmes 60
+  go_test -timeout 4m -run TestTemporalModel ./node -temporal-programmes 60
 }
 
 # Tests the demo with psql, a browser and Pinot's clients.
@@ -105,10 +105,10 @@ suite_peers() {
 
 # Simulates whole clusters in virtual time with overlapping faults. The seed is fixed so that an
 # unrelated change does not fail on a new fault schedule. `make nightly` uses fresh seeds.
-suite_simulation() { go test -vet=off -count=1 -timeout 20m -v ./internal/test/simulation -sim-seed 2232236 -sim-time 5m; }
+suite_simulation() { go test -vet=off -count=1 -timeout 20m -v ./test/simulation -sim-seed 2232236 -sim-time 5m; }
 
 # Tests multi-process clusters through crashes, upgrades, restores and network partitions.
-suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./internal/test/clustertest; }
+suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./test/clustertest; }
 
 [ $# -gt 0 ] || set -- "${all_suites[@]}"
 for suite; do

@@ -7,4 +7,4 @@ ALLUVIUM_TEST_ETCD=$(scripts/build/external-tool.sh etcd)
 ALLUVIUM_TEST_KUBE_APISERVER=$(scripts/build/external-tool.sh kube-apiserver)
 ALLUVIUM_TEST_KUBE_CONTROLLER_MANAGER=$(scripts/build/external-tool.sh kube-controller-manager)
 export ALLUVIUM_TEST_HELM ALLUVIUM_TEST_ETCD ALLUVIUM_TEST_KUBE_APISERVER ALLUVIUM_TEST_KUBE_CONTROLLER_MANAGER
-${GO:-go} test -tags integration,grpcnotrace -count=1 -timeout 12m -v -run TestChartOnKubernetes ./internal/test/deploytest
+${GO:-go} test -tags integration,grpcnotrace -count=1 -timeout 12m -v -run TestChartOnKubernetes ./test/deploytest

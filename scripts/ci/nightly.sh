@@ -55,8 +55,8 @@ run "hostile arguments, records and files (5 minutes each, fresh seeds)" go test
 suite simulation
 run "random tables (200 seeds)" go test -timeout 60m ./query/exec -seeds 200
 run "replicas in virtual time (5000 seeds)" go test -timeout 60m ./server -run Simulated -sim-runs 5000
-run "whole-cluster simulation (one hour, fresh seeds)" go test -count=1 -timeout 90m -v ./internal/test/simulation -sim-time 1h
-run "feature-interaction model (30 minutes, fresh seeds)" go test -count=1 -timeout 60m ./internal/test/modeltest -model-time 30m
+run "whole-cluster simulation (one hour, fresh seeds)" go test -count=1 -timeout 90m -v ./test/simulation -sim-time 1h
+run "feature-interaction model (30 minutes, fresh seeds)" go test -count=1 -timeout 60m ./test/modeltest -model-time 30m
 
 suite storage
 run "segments cut and restored (60 seeds)" go test -timeout 30m ./segment/mutable -seeds 60
@@ -75,7 +75,7 @@ run "optimizer oracle (30 minutes, fresh seeds)" scripts/compat/compare-postgres
 
 suite cluster
 run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
-run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration,grpcnotrace -count=1 -timeout 90m ./internal/test/clustertest -long
+run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration,grpcnotrace -count=1 -timeout 90m ./test/clustertest -long
 
 suite services
 run "raw sketches and H3 cells compared with the Java libraries" scripts/compat/sketches/run.sh

@@ -24,4 +24,4 @@ for _ in $(seq 100); do
 done
 folder=${1:-testdata}
 [ "$folder" = testdata ] || folder=$(realpath "$folder")
-go test -tags integration,grpcnotrace -count=1 -timeout 12h -v -run TestCorpus ./internal/test/sqllogic -args -corpus "$folder" -every "${2:-1}"
+go test -tags integration,grpcnotrace -count=1 -timeout 12h -v -run TestCorpus ./test/sqllogic -args -corpus "$folder" -every "${2:-1}"

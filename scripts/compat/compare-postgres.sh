@@ -24,7 +24,7 @@ if [ "${1:-}" = oracle ]; then
 fi
 echo "roles, privileges and policies"
 psql -qX -h 127.0.0.1 -p "$port" -U postgres -c 'CREATE USER admin SUPERUSER' -c 'CREATE DATABASE alluvium OWNER admin'
-go test ./internal/node -run TestPrivileges/postgres -count=1 -postgres "host=127.0.0.1 port=$port user=admin dbname=alluvium"
+go test ./node -run TestPrivileges/postgres -count=1 -postgres "host=127.0.0.1 port=$port user=admin dbname=alluvium"
 echo "JSON paths, seed $seed"
 go test ./broker/internal/sqlcompare -run TestJSONPaths -count=1 -seed "$seed" -postgres "host=127.0.0.1 port=$port user=postgres dbname=postgres"
 echo "seed $seed, $count statements of each kind"

@@ -56,7 +56,7 @@ dump > "$work/first.sql"
 source=$port
 serve second
 ALLUVIUM_TEST_DSN="postgres://admin:secret@127.0.0.1:$port/alluvium?sslmode=disable&enforce_constraints=off" \
-  go test -tags integration,grpcnotrace -count=1 -run TestCorpus ./internal/test/sqllogic
+  go test -tags integration,grpcnotrace -count=1 -run TestCorpus ./test/sqllogic
 run -f "$work/first.sql" > /dev/null
 dump > "$work/second.sql"
 diff "$work/first.sql" "$work/second.sql"

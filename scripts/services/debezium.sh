@@ -35,5 +35,5 @@ fi
 pg initdb -U postgres -A trust --locale=C.UTF-8 -E UTF8 --no-sync
 pg pg_ctl -w -l "$work/log" -o "-p $port -k $work -c fsync=off -c timezone=UTC -c wal_level=logical" start
 echo "seed $seed, $changes changes"
-go test ./internal/node -run TestDebeziumConnector -count=1 \
+go test ./node -run TestDebeziumConnector -count=1 \
   -debezium-jars "$libs" -debezium-port "$port" -debezium-changes "$changes" -debezium-seed "$seed"

@@ -12,4 +12,4 @@ for _ in $(seq 600); do
   (exec 3<> "/dev/tcp/127.0.0.1/$port") 2> /dev/null && break
   sleep 0.2
 done
-ALLUVIUM_TEST_MOTO=http://127.0.0.1:$port go test -tags integration,grpcnotrace -count=1 -timeout 5m -run TestMoto ./internal/node
+ALLUVIUM_TEST_MOTO=http://127.0.0.1:$port go test -tags integration,grpcnotrace -count=1 -timeout 5m -run TestMoto ./node

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"

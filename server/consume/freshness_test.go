@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/instance"
 )

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/privacy"
+	"github.com/alluviumdb/alluvium/security/privacy"
 	"github.com/alluviumdb/alluvium/segment/upsert"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/streams"

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
 func TestMissedPartitions(t *testing.T) {

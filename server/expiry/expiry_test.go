@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/temporal"
 )

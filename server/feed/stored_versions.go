@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/safego"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
 // TableLocked reports whether a table is disabled because its encryption key is unavailable.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/metering"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
-	"github.com/alluviumdb/alluvium/internal/metering"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/server/metrics"

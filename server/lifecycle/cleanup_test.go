@@ -3,8 +3,8 @@ package lifecycle
 import (
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
 func TestDeleter(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 	"io"
 	"io/fs"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
-	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/crypt"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"

@@ -17,9 +17,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
-	"github.com/alluviumdb/alluvium/internal/security/keyring"
+	"github.com/alluviumdb/alluvium/security/keyring"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"

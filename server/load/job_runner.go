@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/ingest/file"
-	"github.com/alluviumdb/alluvium/internal/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 

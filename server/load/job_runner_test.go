@@ -8,7 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/remotebuild"
+	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )

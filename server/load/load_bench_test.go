@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/hits"
 	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // ssbTable returns the denormalized Star Schema Benchmark table, sorted by order date and with

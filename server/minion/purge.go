@@ -9,8 +9,8 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/internal/security/privacy"
 	"github.com/alluviumdb/alluvium/query/match"
+	"github.com/alluviumdb/alluvium/security/privacy"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/upsert"

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/server/instance"
 )

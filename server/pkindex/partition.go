@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/upsert"
 	"github.com/alluviumdb/alluvium/server/instance"

@@ -10,12 +10,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // AddUnknownColumns proposes columns for the unknown fields of a batch that was decoded with schema

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/privacy"
+	"github.com/alluviumdb/alluvium/security/privacy"
 )
 
 // Consumer states, as reported in heartbeats and system.consumers.

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/privacy"
+	"github.com/alluviumdb/alluvium/security/privacy"
 )
 
 // ChangesFiles reports whether rows loaded from files into t must pass through a transform

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func TestNULInFileIsNeverTruncated(t *testing.T) {

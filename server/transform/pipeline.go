@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/privacy"
 	"github.com/alluviumdb/alluvium/query/pgtime"
+	"github.com/alluviumdb/alluvium/security/privacy"
 )
 
 // pipeline converts decoded record fields to table rows, one column at a time. It is not safe for

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/privacy"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
+	"github.com/alluviumdb/alluvium/security/privacy"
 )
 
 // compileToRun is like compile but also loads the privacy rules and their pseudonymization keys.

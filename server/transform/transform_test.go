@@ -11,14 +11,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
-	"github.com/alluviumdb/alluvium/internal/security/privacy"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/security/privacy"
 )
 
 // table builds a table from ingestionConfig members and a column list such as "id:INT tags:STRING[]

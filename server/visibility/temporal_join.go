@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"

@@ -7,15 +7,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/blockarchive"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/blockarchive"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// The leading controller copies committed blocks to the deep store (internal/blockarchive). A server
+// The leading controller copies committed blocks to the deep store (api/blockarchive). A server
 // reads these copies when no server has a block, as after a restore. It writes them only when it
 // shuts down, because the leader cannot fetch its blocks afterwards.
 

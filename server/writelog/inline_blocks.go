@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/server/blocks"
 	"github.com/alluviumdb/alluvium/server/metrics"

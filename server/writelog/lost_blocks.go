@@ -5,8 +5,8 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api/blockarchive"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
-	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/node"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )

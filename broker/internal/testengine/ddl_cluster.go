@@ -12,11 +12,11 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // entities is an immutable list of tables, SQL objects and roles.

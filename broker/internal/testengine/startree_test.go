@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // salesTable returns the fields, the config and two parts of rows, of which the

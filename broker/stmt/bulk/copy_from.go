@@ -19,9 +19,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // copyFromPlan is a prepared COPY FROM.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/hive"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // SQLSTATEs for file access errors.

@@ -10,12 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // RowCheck is a CHECK constraint.

@@ -15,9 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/grant"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // alterTable executes ALTER TABLE. Outside a transaction it retries after a conflict with a

@@ -17,9 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/history"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // dropObjects executes DROP.

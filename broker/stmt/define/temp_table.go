@@ -15,9 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // createTemporaryIndex executes CREATE INDEX on a temporary table. It builds nothing and only

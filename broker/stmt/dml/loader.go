@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // Loader is an INSERT whose rows the caller supplies, as COPY FROM does. It applies defaults,

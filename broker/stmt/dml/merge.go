@@ -13,10 +13,10 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // mergePlan is a prepared MERGE. One query left-joins the source to the target, and computes the

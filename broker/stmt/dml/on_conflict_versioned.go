@@ -12,10 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // conflictKey defines when two rows of an append-only (temporal or upsert) table conflict: they

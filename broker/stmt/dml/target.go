@@ -12,10 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // ResolveTarget resolves the table that a statement modifies, and checks the privileges on columns,

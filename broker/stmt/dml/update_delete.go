@@ -13,11 +13,11 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // updateClauses are the parts of an UPDATE or DELETE.

@@ -15,9 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // maskCommand is a prepared CREATE MASK or DROP MASK.

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // ChangeOwner transfers an object to a role, together with its sequences and its storage table.

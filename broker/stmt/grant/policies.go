@@ -16,11 +16,11 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // policyTable is a table whose policies are changed.

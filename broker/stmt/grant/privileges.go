@@ -18,10 +18,10 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // SQLSTATEs for statements that manage roles and privileges.

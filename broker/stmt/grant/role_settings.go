@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // AlterSettings executes ALTER ROLE … SET and ALTER DATABASE … SET, which store defaults for

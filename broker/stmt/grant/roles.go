@@ -19,9 +19,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // roleEdits are the roles that a statement changes.

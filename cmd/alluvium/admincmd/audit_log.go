@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/plural"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 func newAudit() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 func TestAuditVerify(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
-	"github.com/alluviumdb/alluvium/internal/security/certs"
+	"github.com/alluviumdb/alluvium/security/certs"
 )
 
 // certFlags are the flags of `alluvium certs`.

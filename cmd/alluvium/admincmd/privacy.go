@@ -13,15 +13,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
-	"github.com/alluviumdb/alluvium/internal/security/privacy"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/security/privacy"
 )
 
 // This file implements `alluvium privacy`, which finds and erases one person's rows across tables,

@@ -8,11 +8,11 @@ import (
 	"net/url"
 	"reflect"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
-	"github.com/alluviumdb/alluvium/internal/security/redact"
+	"github.com/alluviumdb/alluvium/security/redact"
 )
 
 // findTable returns the target table. With --create, it first creates a table that does not exist.

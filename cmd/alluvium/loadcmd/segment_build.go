@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/server/load"
 )
 

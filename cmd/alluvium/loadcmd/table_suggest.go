@@ -17,13 +17,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )

@@ -9,9 +9,9 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // logicalNames returns the sorted names of a cluster's logical tables (unions of physical tables),

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // pinotUser is a Pinot user entry. Pinot has a separate entry for each component (controller,

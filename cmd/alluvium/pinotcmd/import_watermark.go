@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // Pinot's RealtimeToOfflineSegmentsTask has moved all rows before its watermark. The import copies

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/rest"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // dsn returns the connection string. With a CA, a client certificate or a token, sslmode defaults

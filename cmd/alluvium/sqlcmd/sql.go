@@ -15,8 +15,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
-	"github.com/alluviumdb/alluvium/internal/security/identity"
 	"github.com/alluviumdb/alluvium/internal/settings"
+	"github.com/alluviumdb/alluvium/security/identity"
 )
 
 // sqlFlags are the flags of `alluvium sql`.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/rest"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 func TestDSN(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/internal/security/access"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/access"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 func (h *Handlers) roleRoutes() []httpapi.Route {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // sessionRoutes returns the login and logout routes. A session cookie lets the web console

@@ -18,9 +18,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
-	"github.com/alluviumdb/alluvium/internal/security/redact"
+	"github.com/alluviumdb/alluvium/security/access"
+	"github.com/alluviumdb/alluvium/security/auth"
+	"github.com/alluviumdb/alluvium/security/redact"
 )
 
 func (h *Handlers) userRoutes() []httpapi.Route {

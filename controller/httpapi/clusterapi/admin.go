@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/internal/obs"
-	"github.com/alluviumdb/alluvium/internal/security/access"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/access"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 func (h *Handlers) adminRoutes() []httpapi.Route {

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/auditlog"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/internal/security/access"
-	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/security/access"
+	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 func (h *Handlers) auditRoutes() []httpapi.Route {

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/access"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // docAuthor identifies the author of a dashboard or saved query. It is stored as part of the

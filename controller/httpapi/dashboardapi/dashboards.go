@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // The object kinds of dashboards and saved queries, which this package calls documents. Any user

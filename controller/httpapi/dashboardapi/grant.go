@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // grant is the capability encoded in a share link. It permits one action on behalf of a user until

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 type accountsOf map[string]auth.Account

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/proposer"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // Config holds the dependencies of the handlers. Options are documented in controller.Config.

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // runPanel runs a panel's query with the intersection of the caller's and the dashboard author's

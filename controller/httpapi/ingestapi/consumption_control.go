@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -21,7 +22,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // consumptionRoutes returns the routes that control ingestion. They store the desired state, which

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -16,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // abandonWrites resumes a bucket (a partition that holds SQL writes) that stopped because its

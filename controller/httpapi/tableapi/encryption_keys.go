@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 func (h *Handlers) keyRoutes() []httpapi.Route {

@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 // Handlers implements this package's routes.

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func (h *Handlers) logicalRoutes() []httpapi.Route {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 type recordToPreview struct {

@@ -6,12 +6,12 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func (h *Handlers) schemaRoutes() []httpapi.Route {

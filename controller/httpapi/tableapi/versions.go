@@ -8,13 +8,13 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func (h *Handlers) versionRoutes() []httpapi.Route {

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 func (h *Handlers) jobRoutes() []httpapi.Route {

@@ -19,8 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 func (h *Handlers) postWipe(r *http.Request) (any, error) {

@@ -1,0 +1,206 @@
+// Package verify checks temporal tables and receipts offline. It trusts only the public keys that
+// the caller supplies, and never writes to the deep store.
+//
+// The commits of temporal tables form a hash chain. A head is a signed statement of the hash of one
+// commit, and a receipt is a signed statement that a query returned a result (see package
+// attestation). Either one authenticates the chain up to its commit. The chain in turn
+// authenticates the object definitions and the digests of the rows. The result of a receipt is
+// recomputed from the verified files by a temporary standalone node.
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/security/attestation"
+	"github.com/alluviumdb/alluvium/server/expiry"
+)
+
+// Verification can fail with these errors, a *ForgeryError, attestation.ErrWrongKey or
+// attestation.ErrBadSignature.
+var (
+	ErrTruncated      = errors.New("the commit hash chain is truncated")
+	ErrUnsigned       = errors.New("commits are not signed")
+	ErrExpired        = errors.New("the data for this receipt has expired")
+	ErrErased         = errors.New("the data for this receipt has been erased")
+	ErrResultMismatch = errors.New("the result does not match the receipt")
+)
+
+// ForgeryError reports that the deep store contradicts the signed hash chain, and names the
+// affected commits.
+type ForgeryError = expiry.MismatchError
+
+func forged(commit uint64, format string, args ...any) error {
+	return &ForgeryError{First: commit, Last: commit, Reason: fmt.Sprintf(format, args...)}
+}
+
+// Options selects what to verify.
+type Options struct {
+	Store objstore.Store
+	Keys  attestation.PublicKeys
+	// Cluster may be "" if the store holds only one cluster.
+	Cluster string
+	// Receipt is the output of the RECEIPT statement. If Receipt is nil, Tables names the tables to
+	// verify. If Tables is empty too, all temporal tables are verified.
+	Receipt []byte
+	Tables  []string
+	// AllowUnsigned accepts commits after the last signature, which a running cluster usually has.
+	AllowUnsigned bool
+	// Export, if set, receives the evidence as JSON lines for an independent verifier.
+	Export io.Writer
+}
+
+// Report describes a successful verification.
+type Report struct {
+	Cluster string
+	Commits uint64
+	// Head is the latest signed head of the hash chain, or nil. Signed is the latest commit that is
+	// covered by the signature of Head or of the receipt.
+	Head    *attestation.Head
+	Signed  uint64
+	Tables  []TableReport
+	Receipt *attestation.Receipt
+	// Rounded is true if the recomputed result differs by floating-point rounding.
+	Rounded bool
+}
+
+// TableReport holds the row counts that expiry.RowVerifier reported for one table.
+type TableReport struct {
+	Name                         string
+	Verified, Removed, Uncovered uint64
+}
+
+// verifier is the state of one verification.
+type verifier struct {
+	Options
+	report  Report
+	dir     string // temporary directory
+	st      *state.State
+	heads   []string     // deep store keys of the signed chain heads, oldest first
+	commits []*pb.Commit // commit records as read from the deep store
+	hashes  [][]byte     // recomputed hash of each commit
+	// definedBy holds the commit that last changed each definition, by ID.
+	definedBy map[uint32]uint64
+	// verified holds the segments and unsealed blocks from which the result of a receipt is
+	// recomputed.
+	verified []*pb.Change
+}
+
+// Run verifies the hash chain, the definitions, and either tables or a receipt.
+func Run(ctx context.Context, opt Options) (_ *Report, err error) {
+	v := &verifier{Options: opt}
+	var signed attestation.SignedReceipt
+	if opt.Receipt != nil {
+		if v.report.Receipt, err = openReceipt(opt, &signed); err != nil {
+			return nil, fmt.Errorf("receipt: %w", err)
+		}
+	}
+	if v.dir, err = os.MkdirTemp("", "alluvium-verify-"); err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(v.dir)
+	for _, step := range []func(context.Context) error{v.readState, v.readChain, v.checkSignatures, v.checkMetadata, v.checkTables} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if opt.Receipt != nil {
+		err = v.checkResult(ctx, signed.Result)
+	} else {
+		err = v.checkSigned(v.report.Commits)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &v.report, nil
+}
+
+func openReceipt(opt Options, signed *attestation.SignedReceipt) (*attestation.Receipt, error) {
+	if err := decodeStrictly(opt.Receipt, signed); err != nil {
+		return nil, fmt.Errorf("the file is not the output of a RECEIPT statement: %w", err)
+	}
+	r := &attestation.Receipt{}
+	if err := signed.Open(opt.Keys, r); err != nil {
+		return nil, err
+	}
+	if signed.Result != nil && signed.Result.Hash() != r.ResultHash {
+		return nil, fmt.Errorf("%w: the rows in the file do not match the signed hash", ErrResultMismatch)
+	}
+	return r, nil
+}
+
+// readState reads the cluster state and the list of signed chain heads from the deep store. It
+// lists the heads first: a running cluster writes the state before the head, so no listed head is
+// newer than the state.
+func (v *verifier) readState(ctx context.Context) error {
+	ids, err := archive.Clusters(ctx, v.Store)
+	if err != nil {
+		return err
+	}
+	if v.Cluster == "" && len(ids) == 1 {
+		v.Cluster = ids[0]
+	}
+	if v.Cluster != "" {
+		if v.heads, err = attestation.ListHeads(ctx, v.Store, v.Cluster); err != nil {
+			return err
+		}
+	}
+	v.report.Cluster = v.Cluster
+	v.st, err = archive.Read(ctx, v.Store, v.Cluster, "")
+	return err
+}
+
+// checkSigned fails if no signature covers a commit.
+func (v *verifier) checkSigned(commit uint64) error {
+	switch signed := v.report.Signed; {
+	case signed == 0:
+		return fmt.Errorf("%w: the deep store has no signature for the hash chain; start the controllers with --signing-key", ErrUnsigned)
+	case commit > signed && !v.AllowUnsigned:
+		return fmt.Errorf("%w: no signature covers commits %d to %d; if the cluster is running, retry or pass --allow-unsigned", ErrUnsigned, signed+1, commit)
+	}
+	return nil
+}
+
+// selectTables returns the tables whose rows are verified.
+func (v *verifier) selectTables() (tables []*pb.Table, _ error) {
+	if r := v.report.Receipt; r != nil {
+		for _, id := range r.Tables {
+			if v.st.Table(id) == nil {
+				return nil, v.droppedError(id)
+			}
+			tables = append(tables, v.st.Table(id))
+		}
+		return tables, nil
+	}
+	for _, name := range v.Tables {
+		t := v.st.TableByName(name)
+		if !t.GetTemporal() {
+			return nil, fmt.Errorf("temporal table %q does not exist", name)
+		}
+		tables = append(tables, t)
+	}
+	if len(tables) > 0 {
+		return tables, nil
+	}
+	return slices.DeleteFunc(slices.Collect(v.st.Tables()), func(t *pb.Table) bool { return !t.Temporal || t.Pending != nil }), nil
+}
+
+func (v *verifier) droppedError(table uint32) error {
+	for _, c := range v.commits {
+		for _, d := range c.Definitions {
+			if d.Id == table && d.Dropped {
+				return cmp.Or(v.checkSigned(c.Number), fmt.Errorf("%w: commit %d dropped table %q", ErrErased, c.Number, d.Name))
+			}
+		}
+	}
+	return fmt.Errorf("the receipt refers to table %d, which does not exist", table)
+}

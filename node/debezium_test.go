@@ -1,0 +1,331 @@
+package node
+
+import (
+	"bufio"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+var (
+	debeziumJars    = flag.String("debezium-jars", "", "directory with the jars of Debezium's PostgreSQL connector; see scripts/services/debezium.sh")
+	debeziumPort    = flag.Int("debezium-port", 0, "port of an empty PostgreSQL with wal_level=logical")
+	debeziumChanges = flag.Int("debezium-changes", 1000, "number of random changes in each source table")
+	debeziumSeed    = flag.Uint64("debezium-seed", 1, "seed of the random changes")
+)
+
+const cdcOptions = "stream.decoder = debezium, mode = upsert, deleted_by = '__deleted'"
+
+// fakeKafka starts an in-process Kafka and returns a producer and its address.
+func fakeKafka(t *testing.T, topics ...kfake.Opt) (*kgo.Client, string) {
+	t.Helper()
+	kafka, err := kfake.NewCluster(append(topics, kfake.NumBrokers(1))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(kafka.Close)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()[0]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(producer.Close)
+	return producer, kafka.ListenAddrs()[0]
+}
+
+func produceValues(t *testing.T, producer *kgo.Client, topic string, values ...string) {
+	t.Helper()
+	for _, v := range values {
+		if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte(v)}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func streamTableSQL(name, columns, brokers, topic, options string) string {
+	return fmt.Sprintf("CREATE TABLE %s (%s) WITH (stream = kafka, stream.brokers = '%s', stream.topic = '%s', stream.start = smallest, %s)",
+		name, columns, brokers, topic, options)
+}
+
+// textRows returns the rows of a query in PostgreSQL's text format, with | between the values.
+func textRows(t *testing.T, conn *pgx.Conn, sql string) ([]string, error) {
+	result := conn.PgConn().ExecParams(t.Context(), sql, nil, nil, nil, nil).Read()
+	var out []string
+	for _, row := range result.Rows {
+		cells := make([]string, len(row))
+		for i, v := range row {
+			if cells[i] = string(v); v == nil {
+				cells[i] = "NULL"
+			}
+		}
+		out = append(out, strings.Join(cells, "|"))
+	}
+	return out, result.Err
+}
+
+// awaitTextRows waits until a query returns the given rows.
+func awaitTextRows(t *testing.T, conn *pgx.Conn, sql string, want ...string) {
+	t.Helper()
+	testutil.Eventually(t, func() error {
+		got, err := textRows(t, conn, sql)
+		if err != nil || slices.Equal(got, want) {
+			return err
+		}
+		a, b, at := strings.Join(got, "\n"), strings.Join(want, "\n"), 0
+		for at < len(a) && at < len(b) && a[at] == b[at] {
+			at++
+		}
+		from := max(at-60, 0) // rows can be long, so print only the text near the first difference
+		return fmt.Errorf("%s: %d rows, want %d; they differ in row %d:\n got %.300q\nwant %.300q", sql, len(got), len(want),
+			strings.Count(a[:at], "\n"), a[from:], b[from:])
+	})
+}
+
+// TestDebeziumChanges applies deletes, omitted values, a key change and TRUNCATE across segments,
+// a merge and a restart.
+func TestDebeziumChanges(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "notes"), kfake.SeedTopics(2, "split"))
+	c := newBatchCluster(t)
+	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s"}`), nil)
+	c.do("DELETE", "/tables/sales", nil, nil)
+	conn := c.connect()
+	const columns = "id int PRIMARY KEY, at timestamp, body text NOT NULL, __deleted boolean"
+	script(t, conn, streamTableSQL("sales", columns, brokers, "notes", cdcOptions+", time_column = at"),
+		streamTableSQL("split", columns, brokers, "split", cdcOptions))
+	// Give delete and truncate events the same date as the rows (2020-01-01), so that all segments
+	// cover one day and can be merged.
+	const source = `"source":{"ts_ms":1577836800000}`
+	const omitted, truncate = "__debezium_unavailable_value", `{"op":"t",` + source + `}`
+	put := func(op string, id, hour int, body string) string {
+		return fmt.Sprintf(`{"op":%q,"after":{"id":%d,"at":"2020-01-01 %02d:00","body":%q}}`, op, id, hour, body)
+	}
+	remove := func(id int) string {
+		return fmt.Sprintf(`{"op":"d","before":{"id":%d,"at":null,"body":null},%s}`, id, source)
+	}
+	const query = "SELECT id, extract(hour FROM at)::int, body FROM sales ORDER BY id"
+	sealed := int64(0)
+	f := func(events []string, want ...string) {
+		t.Helper()
+		produceValues(t, producer, "notes", events...)
+		awaitTextRows(t, conn, query, want...)
+		c.do("POST", "/tables/sales/forceCommit", nil, nil)
+		sealed++
+		c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", sealed)
+	}
+	f([]string{put("r", 1, 9, "a"), put("r", 2, 9, "b"), put("r", 3, 9, "c")}, "1|9|a", "2|9|b", "3|9|c")
+	f([]string{put("u", 1, 8, omitted), put("u", 9, 9, omitted), remove(3), remove(2)}, "1|8|a")
+	f([]string{put("c", 4, 9, omitted)}, "1|8|a", "4|9|b")
+	f([]string{truncate, put("c", 1, 1, "new")}, "1|1|new")
+	awaitTextRows(t, conn, "SELECT offset_text, left(reason, 42) FROM system.ingestion_errors", "4|body: the event omits this unchanged value")
+	for hour := 5; hour > 0; hour-- { // enough segments for a merge
+		f([]string{put("u", 1, hour, omitted)}, fmt.Sprintf("1|%d|new", hour))
+	}
+	c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"sales"}`)
+	c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", 2)
+	awaitTextRows(t, conn, query, "1|1|new")
+
+	produceValues(t, producer, "split", truncate)
+	awaitTextRows(t, conn, "SELECT reason FROM system.ingestion_errors WHERE table_name LIKE 'split%'",
+		"TRUNCATE is not supported for a stream with more than one partition")
+
+	conn.Close(t.Context())
+	c.restart()
+	awaitTextRows(t, c.connect(), query, "1|1|new")
+}
+
+// TestIngestionMismatches checks that system.ingestion_mismatches lists record fields and columns
+// whose names do not match, until the table is fixed.
+func TestIngestionMismatches(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "visits"))
+	const record = `{"userId":7,"event_name":"open"}`
+	produceValues(t, producer, "visits", record)
+	script(t, conn, streamTableSQL("mismatched", "userId int, eventName text", brokers, "visits", "stream.decoder = json"))
+	const query = "SELECT kind, name, rows_read FROM system.ingestion_mismatches WHERE table_name LIKE 'mismatched%'"
+	awaitTextRows(t, conn, "SELECT * FROM mismatched", "7|NULL")
+	awaitTextRows(t, conn, query, "column without values|eventname|1", "field without column|event_name|1")
+	script(t, conn, "ALTER TABLE mismatched ADD COLUMN event_name text")
+	awaitTextRows(t, conn, query)
+	script(t, conn, "DROP TABLE mismatched")
+}
+
+// sourceColumns lists the non-key columns of the PostgreSQL source tables, each with an expression
+// for a random value. Long values are TOASTed, so change events omit them if they are unchanged.
+var sourceColumns = []struct{ name, typ, random string }{
+	{"changed", "timestamptz NOT NULL", "'2020-01-01'::timestamptz + random() * interval '2000 days'"},
+	{"token", "uuid NOT NULL", "md5(random()::text)::uuid"},
+	{"at", "timestamp", "CASE WHEN random() < 0.1 THEN 'infinity' ELSE '1900-01-01'::timestamp + random() * interval '70000 days' END"},
+	{"day", "date", "'1900-01-01'::date + (random() * 70000)::int"},
+	{"clock", "time", "'00:00'::time + random() * interval '23 hours'"},
+	{"price", "numeric(12,2)", "(random() - 0.5) * 1e9"},
+	// The Debezium connector drops trailing zeros, so trim_scale removes them from the source too.
+	{"amount", "numeric", "trim_scale(round(((random() - 0.5) * 1e6)::numeric, (random() * 8)::int))"},
+	// Whole seconds, because the connector computes the microseconds in floating point.
+	{"span", "interval", "justify_hours(((random() - 0.5) * 3e6)::int * interval '1 second')"},
+	{"ratio", "float8", "random()"},
+	{"flag", "boolean", "random() < 0.5"},
+	{"address", "inet", "'10.0.0.0'::inet + (random() * 60000)::int"},
+	{"days", "date[]", "ARRAY['2000-01-01'::date + (random() * 9000)::int, NULL]"},
+	{"prices", "numeric(8,2)[]", "ARRAY[random() * 1000, -1]"},
+	{"body", "text", "repeat(md5(random()::text), (random() * 150)::int)"},
+	{"raw", "bytea", "decode(repeat(md5(random()::text), (random() * 300)::int), 'hex')"},
+	{"doc", "jsonb", "CASE WHEN random() < 0.2 THEN '\"text\"' ELSE jsonb_build_object('k', repeat(md5(random()::text), (random() * 150)::int)) END"},
+	{"tags", "text[]", "array_fill(md5(random()::text), ARRAY[(random() * 120)::int])"},
+	{"counts", "int[]", "array_fill((random() * 1000)::int, ARRAY[(random() * 1000)::int])"},
+}
+
+// randomSourceChange returns a statement that changes a source table.
+func randomSourceChange(rng *rand.Rand, table string, mayTruncate bool) string {
+	value := func(i int) string {
+		if c := sourceColumns[i]; strings.HasSuffix(c.typ, "NOT NULL") || rng.IntN(8) > 0 {
+			return c.random
+		}
+		return "NULL"
+	}
+	id := rng.IntN(60)
+	switch n := rng.IntN(200); {
+	case n == 0 && mayTruncate:
+		return "TRUNCATE " + table
+	case n < 25:
+		return fmt.Sprintf("DELETE FROM %s WHERE id = %d", table, id)
+	case n < 50:
+		return fmt.Sprintf("UPDATE %[1]s SET id = %[2]d WHERE id = %[3]d AND NOT EXISTS (SELECT FROM %[1]s WHERE id = %[2]d)", table, rng.IntN(60), id)
+	case n < 120:
+		i := rng.IntN(len(sourceColumns))
+		return fmt.Sprintf("UPDATE %s SET %s = %s WHERE id BETWEEN %d AND %d", table, sourceColumns[i].name, value(i), id, id+rng.IntN(3))
+	}
+	values := []string{fmt.Sprint(id)}
+	for i := range sourceColumns {
+		values = append(values, value(i))
+	}
+	return fmt.Sprintf("INSERT INTO %s VALUES (%s) ON CONFLICT DO NOTHING", table, strings.Join(values, ", "))
+}
+
+// relayDebezium runs the connector and copies its events to Kafka. It returns after the first event.
+// Apart from enabling TRUNCATE events, the connector has its default settings.
+func relayDebezium(t *testing.T, producer *kgo.Client) {
+	properties := filepath.Join(t.TempDir(), "connector.properties")
+	if err := os.WriteFile(properties, fmt.Appendf(nil, `name=test
+connector.class=io.debezium.connector.postgresql.PostgresConnector
+offset.storage=org.apache.kafka.connect.storage.MemoryOffsetBackingStore
+database.hostname=127.0.0.1
+database.port=%d
+database.user=postgres
+database.dbname=postgres
+plugin.name=pgoutput
+topic.prefix=shop
+skipped.operations=none
+`, *debeziumPort), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(*debeziumJars, "*"), "../scripts/services/debezium/Relay.java", properties)
+	cmd.Stderr = os.Stderr
+	stdout, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := bufio.NewScanner(stdout)
+	lines.Buffer(nil, 1<<20)
+	started, done := lines.Scan(), make(chan struct{})
+	go func() {
+		defer close(done)
+		for more := started; more; more = lines.Scan() {
+			fields := strings.SplitN(lines.Text(), "\t", 3)
+			r := &kgo.Record{Topic: fields[0], Key: []byte(fields[1])}
+			if fields[2] != "" {
+				r.Value = []byte(fields[2])
+			}
+			producer.Produce(t.Context(), r, nil) // a lost event fails the comparison
+		}
+		_ = cmd.Wait() // the process is killed when the test ends
+	}()
+	t.Cleanup(func() { <-done })
+	if !started {
+		t.Fatal("the connector stopped before its first event")
+	}
+}
+
+// TestDebeziumConnector compares tables with their PostgreSQL sources after random changes. One has
+// the default replica identity and one partition, the other REPLICA IDENTITY FULL and three.
+// Each source fills an upsert table and a system-versioned table.
+func TestDebeziumConnector(t *testing.T) {
+	if *debeziumJars == "" {
+		t.Skip("scripts/services/debezium.sh runs this test")
+	}
+	source, err := pgx.Connect(t.Context(), fmt.Sprintf("host=127.0.0.1 port=%d user=postgres", *debeziumPort))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close(t.Context())
+	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "shop.public.items"), kfake.SeedTopics(3, "shop.public.spread"))
+	c := newBatchCluster(t)
+	conn := c.connect()
+	columns, names := "id int PRIMARY KEY", "id"
+	for _, col := range sourceColumns {
+		columns, names = columns+", "+col.name+" "+col.typ, names+", "+col.name
+	}
+	names = strings.Replace(names, "doc", "doc::jsonb", 1) // a stream table stores jsonb as json
+	rng := rand.New(rand.NewPCG(*debeziumSeed, 0))
+	script(t, source, fmt.Sprintf("SELECT setseed(%f)", rng.Float64()))
+	tables := []string{"items", "spread"}
+	for _, table := range tables {
+		script(t, source, fmt.Sprintf("CREATE TABLE %s (%s)", table, columns))
+		for _, long := range []string{"body", "raw", "doc", "tags", "counts"} {
+			script(t, source, fmt.Sprintf("ALTER TABLE %s ALTER %s SET STORAGE EXTERNAL", table, long))
+		}
+		script(t, conn, streamTableSQL(table, columns+", __deleted boolean", brokers, "shop.public."+table, cdcOptions+", time_column = changed"))
+		history := streamTableSQL(table+"_history", columns, brokers, "shop.public."+table, "stream.decoder = debezium")
+		script(t, conn, strings.Replace(history, "WITH", "WITH SYSTEM VERSIONING WITH", 1))
+	}
+	script(t, source, "ALTER TABLE spread REPLICA IDENTITY FULL")
+	change := func(n int) {
+		for range n {
+			script(t, source, randomSourceChange(rng, "items", true), randomSourceChange(rng, "spread", false))
+		}
+	}
+	compare := func() {
+		t.Helper()
+		for _, table := range tables {
+			query := fmt.Sprintf("SELECT %s FROM %s ORDER BY id", names, table)
+			want, err := textRows(t, source, query)
+			if err != nil {
+				t.Fatal(err)
+			}
+			awaitTextRows(t, conn, query, want...)
+			awaitTextRows(t, conn, strings.Replace(query, table, table+"_history", 1), want...)
+		}
+		awaitTextRows(t, conn, "SELECT table_name, reason FROM system.ingestion_errors")
+	}
+	change(50) // rows for the connector's initial snapshot
+	relayDebezium(t, producer)
+	const rounds = 10
+	for round := range rounds {
+		change(*debeziumChanges / rounds)
+		if round%3 == 0 { // seal the segments while events are arriving
+			c.do("POST", "/tables/items/forceCommit", nil, nil)
+		}
+		compare()
+		if round == rounds/2 {
+			conn.Close(t.Context())
+			c.restart()
+			conn = c.connect()
+			compare()
+		}
+	}
+}

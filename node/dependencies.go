@@ -1,0 +1,79 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+
+	"google.golang.org/grpc"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/ingest/stream"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/startree"
+	"github.com/alluviumdb/alluvium/security/crypt"
+	"github.com/alluviumdb/alluvium/server/transform"
+)
+
+func (n *Node) dialControllers() (*api.Client, error) {
+	if len(n.cfg.Controllers) == 0 {
+		return nil, errors.New("--controllers is required: specify the gRPC addresses of the controllers")
+	}
+	if n.cfg.Secret == "" {
+		return nil, errNoSecret("this node needs it to authenticate to the controllers")
+	}
+	fence := &clusterFence{}
+	n.clusterID = fence.clusterID
+	c, err := api.Dial(n.cfg.Controllers, n.cfg.Secret, api.WithDialer(n.dialer()),
+		grpc.WithChainUnaryInterceptor(fence.sendID), grpc.WithChainStreamInterceptor(fence.learnID))
+	if err != nil {
+		return nil, err
+	}
+	n.onClose(func(context.Context) { c.Close() })
+	return c, nil
+}
+
+// references returns the resolver for the local secrets that stream configs may reference.
+func (n *Node) references() *stream.References {
+	r := &stream.References{EnvPrefixes: n.cfg.SecretEnv, Dirs: n.cfg.SecretDirs, S3Endpoint: n.cfg.S3Endpoint}
+	if len(r.Dirs) == 0 {
+		r.Dirs = []string{"/run/secrets"}
+		if dir, err := filepath.Abs(filepath.Join(n.cfg.DataDir, "secrets")); err == nil {
+			r.Dirs = append(r.Dirs, dir)
+		}
+	}
+	return r
+}
+
+func (n *Node) deepStoreURI() (string, error) {
+	if n.cfg.DeepStore != "" {
+		return n.cfg.DeepStore, nil
+	}
+	dir, err := filepath.Abs(filepath.Join(n.cfg.DataDir, "deep-store"))
+	return "file://" + filepath.ToSlash(dir), err
+}
+
+func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
+	uri, err := n.deepStoreURI()
+	if err != nil {
+		return nil, err
+	}
+	deep, err := objstore.Open(ctx, uri, n.s3Options())
+	if err != nil {
+		return nil, err
+	}
+	deep = n.requireFormat(n.cfg.Platform.wrapDeepStore(deep))
+	archives := crypt.Store(n.keys, deep, n.cfg.Encryption.AcceptClear)
+	guarded := archive.NewGuard(deep, archives, func() string { return n.clusterID() }, n.log)
+	return crypt.Store(n.keys, guarded, n.cfg.Encryption.AcceptClear), nil
+}
+
+func (n *Node) s3Options() objstore.Options { return objstore.Options{S3Endpoint: n.cfg.S3Endpoint} }
+
+// checkTable runs the table validations that need the query engine or the decoders, which the
+// controller does not import.
+func (n *Node) checkTable(t *schema.Table) error {
+	return errors.Join(startree.Check(t), transform.Check(t), n.references().CheckPrivacyKeys(t.Config))
+}

@@ -1,0 +1,131 @@
+package node
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/security/keyring"
+)
+
+// TestRestoreUnsealedWrites restores an encrypted node from its deep store, twice in a row, with
+// unsealed rows in every kind of table.
+func TestRestoreUnsealedWrites(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	deep, keys := t.TempDir(), t.TempDir()
+	if err := os.WriteFile(filepath.Join(keys, "k"), bytes.Repeat([]byte("a"), 64), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg := testConfig(t)
+	cfg.DeepStore, cfg.Secret = "file://"+deep, testSecret
+	cfg.Encryption = Encryption{Config: keyring.Config{ClusterKey: "file:k", Dir: keys}}
+	n := start(t, cfg)
+	conn := connect(t, n)
+	run(t, conn,
+		"CREATE TABLE accounts (id int PRIMARY KEY, balance int)",
+		"INSERT INTO accounts SELECT g, 100 FROM generate_series(1, 20000) g")
+	post(t, n, "/v1/tables/accounts/backup", `{"name":"sealed"}`)
+	run(t, conn,
+		"CREATE TABLE transfers (id serial, note text)",
+		"BEGIN",
+		"UPDATE accounts SET balance = balance - 1 WHERE id <= 10000",
+		"UPDATE accounts SET balance = balance + 10000 WHERE id = 20000",
+		"INSERT INTO transfers (note) VALUES ('"+marker+"')",
+		"COMMIT",
+		"DELETE FROM accounts WHERE id = 15000",
+		"MERGE INTO accounts a USING (VALUES (1), (15000)) s (id) ON a.id = s.id WHEN MATCHED THEN UPDATE SET balance = 0 WHEN NOT MATCHED THEN INSERT VALUES (s.id, 199)",
+		"CREATE TABLE stock (sku text PRIMARY KEY, quantity int) WITH (mode = upsert)",
+		"INSERT INTO stock VALUES ('a', 1), ('b', 2)",
+		"INSERT INTO stock VALUES ('a', 5)",
+		"CREATE TABLE rates (k int, v int, vf date, KEY (k), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING",
+		"INSERT INTO rates VALUES (1, 1, '2024-01-01')",
+		"UPDATE rates SET v = 2",
+		"CREATE TABLE spread (k int, v int, vf date, KEY (k), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING WITH (buckets = 4)",
+		"INSERT INTO spread SELECT g, g, '2024-01-01' FROM generate_series(1, 40000) g",
+		"CREATE MATERIALIZED VIEW stored WITH (refresh = manual) AS SELECT sku FROM stock",
+		"CREATE TABLE altered (a int)",
+		"INSERT INTO altered VALUES (0)",
+		"TRUNCATE altered",
+		"INSERT INTO altered VALUES (1)",
+		"ALTER TABLE altered ADD COLUMN b int",
+		"INSERT INTO altered VALUES (2, 2)")
+
+	for round := 1; round <= 2; round++ {
+		lastCommit := time.Now()
+		run(t, conn, "INSERT INTO transfers (note) VALUES ('last')", "UPDATE spread SET v = v + 1 WHERE k <= 100")
+		n.Close()
+		st := n.controller.State()
+		cfg.DataDir = t.TempDir()
+		res, err := Restore(t.Context(), cfg, st.ClusterID, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if res.MissingRows() != 0 || res.Index != st.Index || res.Time.Before(lastCommit) {
+			t.Fatalf("round %d: got %+v, want index %d, a time after %v and no missing rows", round, res, st.Index, lastCommit)
+		}
+		n = start(t, cfg)
+		conn = connect(t, n)
+		for sql, want := range map[string]string{
+			"SELECT count(*), sum(balance) FROM accounts":  "20000|2000000",
+			"SELECT count(DISTINCT id) FROM transfers":     fmt.Sprint(1 + round),
+			"SELECT count(*), sum(quantity) FROM stock":    "2|7",
+			"SELECT max(v) FROM rates":                     "2",
+			"SELECT count(*), sum(v - k) FROM spread":      fmt.Sprint("40000|", 100*round),
+			"SELECT count(*) FROM stored":                  "2",
+			"SELECT count(*), sum(a), sum(b) FROM altered": "2|3|2",
+		} {
+			awaitAnswer(t, conn, sql, want)
+		}
+	}
+	n.Close()
+	if found := plaintextFiles(t, deep); len(found) > 0 {
+		t.Errorf("not encrypted: %v", found)
+	}
+
+	if err := os.RemoveAll(filepath.Join(deep, "writes")); err != nil {
+		t.Fatal(err)
+	}
+	if res, err := Restore(t.Context(), cfg, n.controller.State().ClusterID, true); err != nil || res.MissingRows() < 10000 {
+		t.Errorf("without the packs: got %+v, %v; want the updated rows to be missing", res, err)
+	}
+}
+
+func TestWipeDeletesArchivedBlocks(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	deep := t.TempDir()
+	cfg := testConfig(t)
+	cfg.DeepStore = "file://" + deep
+	n := start(t, cfg)
+	conn := connect(t, n)
+	packsWithMarker := func() (found []string) {
+		// An error means that the node has just deleted the file.
+		_ = filepath.WalkDir(filepath.Join(deep, "writes"), func(path string, _ fs.DirEntry, _ error) error {
+			if raw, _ := os.ReadFile(path); bytes.Contains(raw, []byte(marker)) {
+				found = append(found, path)
+			}
+			return nil
+		})
+		return found
+	}
+	run(t, conn, "CREATE TABLE people (name text)", "INSERT INTO people VALUES ('"+marker+"'), ('other')")
+	testutil.Eventually(t, func() error {
+		if len(packsWithMarker()) == 0 {
+			return fmt.Errorf("no pack has the row with %s", marker)
+		}
+		return nil
+	})
+	post(t, n, "/v1/tables/people/purge", `{"where":"name <> 'other'"}`)
+	awaitAnswer(t, conn, "SELECT count(*) FROM people", "1")
+	post(t, n, "/v1/wipe", "")
+	awaitAnswer(t, conn, "SELECT lower(status) FROM system.jobs WHERE kind = 'wipe'", "done")
+	if found := packsWithMarker(); len(found) > 0 {
+		t.Errorf("the purged row is still in %v", found)
+	}
+}

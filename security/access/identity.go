@@ -1,0 +1,51 @@
+package access
+
+import (
+	"crypto/rand"
+	"maps"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/security/auth"
+)
+
+// idAttribute is the role attribute that stores a random ID, which distinguishes a role from a
+// dropped role of the same name. User-supplied attribute names are folded to lower case, so no user
+// can read or set this attribute. The administrator that is created with the cluster has no ID.
+const idAttribute = "ID"
+
+// ID returns the ID of a role, or "" if it has none or is nil.
+func ID(u *pb.User) string { return u.GetAttributes()[idAttribute] }
+
+// AssignID gives a new role its ID.
+func AssignID(u *pb.User) { setAttribute(u, idAttribute, rand.Text()) }
+
+// KeepID copies the ID of old, which may be nil, to the role that replaces it.
+func KeepID(old, next *pb.User) {
+	if id := ID(old); id != "" {
+		setAttribute(next, idAttribute, id)
+	}
+}
+
+// UserAttributes returns a copy of a role's attributes without its ID.
+func UserAttributes(u *pb.User) map[string]string {
+	out := maps.Clone(u.GetAttributes())
+	delete(out, idAttribute)
+	return out
+}
+
+// setAttribute sets an attribute of u. It copies the map first, because several pb.User values can
+// share it.
+func setAttribute(u *pb.User, name, value string) {
+	attributes := map[string]string{}
+	maps.Copy(attributes, u.Attributes)
+	attributes[name] = value
+	u.Attributes = attributes
+}
+
+// accountID returns the auth.Account.ID of a role. It is never empty, even if the role has no ID.
+func accountID(u *pb.User) string { return "role:" + ID(u) }
+
+// logsIn reports whether u, which may be nil, is enabled and is the role that p authenticated as.
+func logsIn(p *auth.Principal, u *pb.User) bool {
+	return u != nil && !u.NoLogin && (p.AccountID == "" || p.AccountID == accountID(u))
+}

@@ -1,0 +1,342 @@
+package simulation
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/server/servertest"
+	"github.com/alluviumdb/alluvium/test/workload"
+)
+
+const (
+	password      = "simulation"
+	clusterSecret = "the cluster secret of the simulation"
+
+	httpPort = 9000
+	raftPort = 9001
+	grpcPort = 9002
+	pgPort   = 5432
+)
+
+var (
+	errKilled        = errors.New("the process was killed")
+	errDeepStoreDown = errors.New("the deep store is down")
+)
+
+// machine is a host that runs one node.
+type machine struct {
+	name, role string
+	ip         netip.Addr
+	disk       disk   // a server's simulated in-memory disk; unused by other roles
+	dataDir    string // a controller's data directory on the real file system; unused by other roles
+	// join makes a controller with an empty data directory wait until it is added to the cluster.
+	join bool
+
+	// The remaining fields are nil while the node is down. Only the test's goroutine uses them.
+	process *process
+	node    *node.Node
+}
+
+func (m *machine) addr(port uint16) string { return netip.AddrPortFrom(m.ip, port).String() }
+
+// cluster implements workload.Cluster.
+type cluster struct {
+	t        *testing.T
+	rng      *rand.Rand
+	log      *slog.Logger
+	net      *network
+	client   *process
+	http     *http.Client
+	machines []*machine
+
+	deepStore     string
+	deepStoreDown atomic.Bool
+	streams       sync.Map // table name to *servertest.Stream
+	// exiting counts killed nodes whose goroutines are still running.
+	exiting sync.WaitGroup
+}
+
+func startCluster(t *testing.T, seed uint64, log *slog.Logger) *cluster {
+	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 2)), log: log, net: newNetwork(), deepStore: "file://" + filepath.ToSlash(t.TempDir())}
+	c.client = c.net.newProcess(clientHost, netip.MustParseAddr("10.0.9.1"))
+	c.http = &http.Client{Transport: &http.Transport{DialContext: c.client.dialContext}, Timeout: requestTimeout}
+	for subnet, role := range []struct {
+		name  string
+		count int
+	}{{"controller", 3}, {"broker", 2}, {"server", 3}, {"minion", 1}} {
+		for i := range role.count {
+			m := &machine{name: fmt.Sprintf("%s-%d", role.name, i), role: role.name, ip: netip.AddrFrom4([4]byte{10, 0, byte(subnet + 1), byte(i)})}
+			c.wipe(m)
+			c.machines = append(c.machines, m)
+		}
+	}
+	t.Cleanup(func() {
+		c.killAll()
+		c.client.kill()
+		c.exiting.Wait()
+	})
+	for _, m := range c.machines {
+		c.start(m)
+	}
+	return c
+}
+
+func (c *cluster) role(role string) []*machine {
+	var machines []*machine
+	for _, m := range c.machines {
+		if m.role == role {
+			machines = append(machines, m)
+		}
+	}
+	return machines
+}
+
+func (c *cluster) machine(name string) *machine {
+	for _, m := range c.machines {
+		if m.name == name {
+			return m
+		}
+	}
+	panic("no machine " + name)
+}
+
+func controllerID(m *machine) string { return fmt.Sprintf("Controller_%s_%d", m.ip, httpPort) }
+
+func serverID(m *machine) string { return fmt.Sprintf("Server_%s_%d", m.ip, grpcPort) }
+
+// wipe replaces a machine's disk with an empty one. The machine's node must not be running.
+func (c *cluster) wipe(m *machine) {
+	m.disk.mem = vfs.NewMem()
+	if m.role == "controller" {
+		m.dataDir = c.t.TempDir()
+	}
+}
+
+func (c *cluster) config(m *machine) node.Config {
+	cfg := node.Config{
+		DataDir: m.dataDir, DeepStore: c.deepStore, Secret: clusterSecret, AdminPassword: password,
+		ControllerAddr: m.addr(httpPort), ControllerGRPCAddr: m.addr(grpcPort), RaftAddr: m.addr(raftPort),
+		BrokerAddr: m.addr(httpPort), PGAddr: m.addr(pgPort),
+		ServerAddr: m.addr(grpcPort), ServerHTTPAddr: m.addr(httpPort), MinionAddr: m.addr(httpPort),
+		SpillBytes: -1, BlockDiskBytes: -1, DrainTime: 5 * time.Second, Logger: c.log.With("node", m.name),
+	}
+	if cfg.DataDir == "" {
+		// Use a new directory, because a killed process may still hold the lock on the previous
+		// directory.
+		cfg.DataDir = c.t.TempDir()
+	}
+	for _, peer := range c.role("controller") {
+		cfg.Controllers = append(cfg.Controllers, peer.addr(grpcPort))
+		cfg.Peers = append(cfg.Peers, controllerID(peer)+"="+peer.addr(raftPort)+"="+peer.addr(grpcPort))
+	}
+	if m.join {
+		cfg.Peers, cfg.Join = nil, cfg.Controllers
+	}
+	return cfg
+}
+
+func (c *cluster) start(m *machine) {
+	p, cfg := c.net.newProcess(m.name, m.ip), c.config(m)
+	cfg.Platform = node.Platform{
+		Listen: p.listen, Dial: p.dial, ServerFS: m.disk.mount(p, cfg.DataDir), DisableHedging: !*hedging,
+		OpenSource: func(_ context.Context, cfg *schema.StreamConfig, _ ingest.Events) (ingest.Source, []string, error) {
+			return remoteSource{c.stream(cfg.Topic), p}, nil, nil
+		},
+		DeepStoreHooks: &objstore.Hooks{Before: func(ctx context.Context, _ objstore.Op, _ string) error {
+			if err := p.request(ctx, deepStoreHost); err != nil || !c.deepStoreDown.Load() {
+				return err
+			}
+			return errDeepStoreDown
+		}},
+	}
+	cfg.Logger = slog.New(untilKilled{cfg.Logger.Handler(), p})
+	start := map[string]func(context.Context, node.Config) (*node.Node, error){
+		"controller": node.StartController, "broker": node.StartBroker, "server": node.StartServer, "minion": node.StartMinion,
+	}[m.role]
+	n, err := start(context.Background(), cfg)
+	if err != nil {
+		c.t.Fatalf("starting %s: %v", m.name, err)
+	}
+	m.process, m.node = p, n
+}
+
+// untilKilled drops the log records of a process after it has been killed.
+type untilKilled struct {
+	slog.Handler
+	owner *process
+}
+
+func (k untilKilled) Enabled(ctx context.Context, level slog.Level) bool {
+	return k.owner.ctx.Err() == nil && k.Handler.Enabled(ctx, level)
+}
+
+func (k untilKilled) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return untilKilled{k.Handler.WithAttrs(attrs), k.owner}
+}
+
+// stop shuts a node down as SIGTERM does.
+func (c *cluster) stop(m *machine) {
+	m.node.Close()
+	m.process.kill()
+	m.process, m.node = nil, nil
+}
+
+// kill ends a node as SIGKILL does. The node is cut off from the network, its disk and the deep
+// store first, so its shutdown has no effect on the cluster.
+func (c *cluster) kill(m *machine) {
+	m.process.kill()
+	if m.role == "controller" {
+		m.node.Close() // wait for the shutdown, because the restarted node opens the same Raft log
+	} else {
+		c.exiting.Go(m.node.Close)
+	}
+	m.process, m.node = nil, nil
+}
+
+// killAll kills all nodes at the same instant.
+func (c *cluster) killAll() {
+	for _, m := range c.machines {
+		if m.node != nil {
+			m.process.kill()
+		}
+	}
+	for _, m := range c.machines {
+		if m.node != nil {
+			c.kill(m)
+		}
+	}
+}
+
+// restore wipes every machine and restores the cluster from the deep store, following
+// docs/operations/backup-restore.md.
+func (c *cluster) restore(ctx context.Context) error {
+	for _, m := range c.machines {
+		c.wipe(m)
+	}
+	controllers := c.role("controller")
+	restored, err := node.Restore(ctx, c.config(controllers[0]), "", false)
+	if err != nil {
+		return err
+	}
+	for _, table := range restored.Tables {
+		// Ignore the tables of the migrations workload. It drops tables, and DROP TABLE deletes
+		// files immediately, so a restore cannot recover them (docs/known-limitations.md).
+		if missing := table.MissingSegmentRows + table.MissingUnsealedRows; missing > 0 && !strings.HasPrefix(table.Name, "migration_") {
+			return fmt.Errorf("the deep store lacks %d rows of %s that were committed before the recovery point", missing, table.Name)
+		}
+	}
+	for _, m := range c.machines {
+		m.join = m.role == "controller" && m != controllers[0]
+		c.start(m)
+	}
+	for _, m := range controllers[1:] {
+		c.eventually(func() error { return c.Call(ctx, "POST", "/v1/controllers/"+controllerID(m), nil, nil) })
+	}
+	return nil
+}
+
+// eventually waits for at most three minutes until check succeeds.
+func (c *cluster) eventually(check func() error) {
+	c.t.Helper()
+	deadline := time.Now().Add(3 * time.Minute)
+	for err := check(); err != nil; err = check() {
+		if time.Now().After(deadline) {
+			c.t.Fatal(err)
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+func (c *cluster) stream(table string) *servertest.Stream {
+	s, _ := c.streams.Load(table)
+	return s.(*servertest.Stream)
+}
+
+func (c *cluster) CreateTopic(table string, partitions int) string {
+	s := servertest.NewStream(partitions)
+	// Randomize fetch sizes, so that the replicas of a partition see different batch boundaries.
+	s.RandomizeBatches(20)
+	c.streams.Store(table, s)
+	return fmt.Sprintf("stream = kafka, stream.brokers = 'stream:9092', stream.topic = '%s'", table)
+}
+
+func (c *cluster) Produce(table string, partition int, records []string) error {
+	c.stream(table).Add(uint32(partition), records...)
+	return nil
+}
+
+func (c *cluster) Connect(ctx context.Context, broker int) (workload.Conn, error) {
+	return workload.Connect(ctx, c.client.dialContext, c.role("broker")[broker].addr(pgPort), password)
+}
+
+func (c *cluster) Ready(ctx context.Context) error {
+	for _, m := range c.machines {
+		if err := c.ready(ctx, m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *cluster) ready(ctx context.Context, m *machine) error {
+	if err := c.call(ctx, m, "GET", "/health/readiness", nil, nil); err != nil {
+		health, _ := m.node.Health()
+		return fmt.Errorf("%w; health: %q", err, health)
+	}
+	return nil
+}
+
+func (c *cluster) Call(ctx context.Context, method, path string, body []byte, out any) error {
+	var errs []error
+	for _, m := range c.role("controller") {
+		err := c.call(ctx, m, method, path, body, out)
+		if err == nil {
+			return nil
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+func (c *cluster) call(ctx context.Context, m *machine, method, path string, body []byte, out any) error {
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+m.addr(httpPort)+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	req.SetBasicAuth("admin", password)
+	req.Header.Set("Content-Type", "application/json")
+	res, err := c.http.Do(req)
+	if err != nil {
+		return fmt.Errorf("%s: %w", m.name, err)
+	}
+	defer res.Body.Close()
+	raw, err := io.ReadAll(res.Body)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%s: %w", m.name, err)
+	case res.StatusCode >= 300:
+		return fmt.Errorf("%s: %s %s: HTTP %d: %s", m.name, method, path, res.StatusCode, bytes.TrimSpace(raw))
+	case out == nil:
+		return nil
+	}
+	return json.Unmarshal(raw, out)
+}

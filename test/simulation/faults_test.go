@@ -1,0 +1,215 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/server/servertest"
+	"github.com/alluviumdb/alluvium/test/workload"
+)
+
+func (c *cluster) names(role string) []string {
+	var names []string
+	for _, m := range c.role(role) {
+		names = append(names, m.name)
+	}
+	return names
+}
+
+// faults returns every fault that the simulation can inject.
+func (c *cluster) faults(ctx context.Context) []workload.Fault {
+	var faults []workload.Fault
+	add := func(role, name string, destructive bool, inject func(*machine) (heal func())) {
+		faults = append(faults, workload.Fault{Name: name, Victims: c.names(role), Destructive: destructive,
+			Inject: func(victim string) func() { return inject(c.machine(victim)) }})
+	}
+	for _, role := range []string{"controller", "broker", "server"} {
+		add(role, "clean restart", false, c.restartCleanly)
+		add(role, "kill -9", false, c.crash)
+		add(role, "pause", false, c.pause)
+	}
+	add("minion", "kill -9", false, c.crash)
+	add("minion", "pause", false, c.pause)
+	add("broker", "lost responses of controllers", false, c.loseResponses)
+	add("controller", "wiped disk", true, c.loseDisk)
+	add("server", "wiped disk", true, c.loseDisk)
+	add("server", "stale disk", true, c.revertDisk)
+	add("server", "power loss", false, c.losePower)
+	add("server", "repeated short pauses", false, c.stutter)
+	add("server", "full disk", false, fillDisk)
+	add("server", "drain", false, func(m *machine) func() { return c.drain(ctx, m) })
+
+	faults = append(faults,
+		workload.Fault{Name: "outage", Victims: []string{deepStoreHost}, Inject: func(string) func() {
+			c.deepStoreDown.Store(true)
+			return func() { c.deepStoreDown.Store(false) }
+		}},
+		workload.Fault{Name: "trimmed stream, then wiped disk", Victims: c.names("server"), Exclusive: true, Inject: func(victim string) func() {
+			c.trimStreams(ctx)
+			return c.loseDisk(c.machine(victim))
+		}},
+		workload.Fault{Name: "rolling replacement with empty disks", Victims: []string{"servers"}, Exclusive: true, Inject: func(string) func() {
+			c.replaceServers(ctx)
+			return func() {}
+		}})
+	// Double the weight of the faults so far. Otherwise the many link faults below would dominate.
+	faults = append(faults, faults...)
+
+	for _, link := range []struct{ role, peers string }{
+		{"controller", "controller"}, {"controller", "broker"}, {"broker", "controller"}, {"broker", "server"},
+		{"server", "controller"}, {"server", "broker"}, {"server", "server"}, {"server", streamHost}, {"server", deepStoreHost},
+	} {
+		for _, kind := range linkFaultKinds {
+			add(link.role, fmt.Sprintf(kind.name, link.peers), false, func(m *machine) func() {
+				return c.net.inject(&linkFault{delay: kind.delay, matches: func(from, to string) bool {
+					return kind.outbound && from == m.name && strings.HasPrefix(to, link.peers) ||
+						kind.inbound && to == m.name && strings.HasPrefix(from, link.peers)
+				}})
+			})
+			faults[len(faults)-1].StallsIngestion = link.peers == streamHost
+		}
+	}
+	return faults
+}
+
+var linkFaultKinds = []struct {
+	name              string
+	outbound, inbound bool
+	delay             time.Duration
+}{
+	{"link to %s cut", true, false, 0},
+	{"link from %s cut", false, true, 0},
+	{"links to and from %s cut", true, true, 0},
+	{"links to and from %s delayed", true, true, time.Second},
+}
+
+func (c *cluster) restartCleanly(m *machine) (heal func()) {
+	c.stop(m)
+	return func() { c.start(m) }
+}
+
+func (c *cluster) crash(m *machine) (heal func()) {
+	c.kill(m)
+	return func() { c.start(m) }
+}
+
+// pause holds back everything that a node sends or receives. Unlike under SIGSTOP, its timers keep
+// running.
+func (c *cluster) pause(m *machine) (heal func()) {
+	return c.net.inject(&linkFault{matches: func(from, to string) bool { return from == m.name || to == m.name }})
+}
+
+// stutter pauses a node repeatedly, each time too briefly for its peers to declare it dead.
+func (c *cluster) stutter(m *machine) (heal func()) {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	go func() {
+		for ctx.Err() == nil {
+			resume := c.pause(m)
+			time.Sleep(rand.N(time.Second))
+			resume()
+			time.Sleep(rand.N(time.Second))
+		}
+	}()
+	return cancel
+}
+
+// loseResponses makes a node retry requests that the controllers have already executed.
+func (c *cluster) loseResponses(m *machine) (heal func()) {
+	return c.net.inject(&linkFault{resetRate: 0.03, matches: func(from, to string) bool {
+		return to == m.name && strings.HasPrefix(from, "controller")
+	}})
+}
+
+// losePower kills a node and discards its unsynced writes. Its peers get no notification.
+func (c *cluster) losePower(m *machine) (heal func()) {
+	reconnect := c.pause(m)
+	c.kill(m)
+	m.disk.mem = m.disk.mem.CrashClone()
+	return func() {
+		reconnect()
+		c.start(m)
+	}
+}
+
+func (c *cluster) loseDisk(m *machine) (heal func()) {
+	c.kill(m)
+	c.wipe(m)
+	return func() { c.start(m) }
+}
+
+// revertDisk takes a snapshot of the disk. Healing restarts the server from that snapshot.
+func (c *cluster) revertDisk(m *machine) (heal func()) {
+	snapshot := m.disk.mem.CrashClone()
+	return func() {
+		c.kill(m)
+		m.disk.mem = snapshot
+		c.start(m)
+	}
+}
+
+func fillDisk(m *machine) (heal func()) {
+	m.disk.full.Store(true)
+	return func() { m.disk.full.Store(false) }
+}
+
+// drain moves the segments off a server. Other faults may delay or prevent the request, so it runs
+// in the background.
+func (c *cluster) drain(ctx context.Context, m *machine) (heal func()) {
+	path, ended := "/v1/instances/"+serverID(m)+"/drain", make(chan struct{})
+	go func() {
+		if err := c.Call(ctx, "POST", path, nil, nil); err != nil {
+			c.log.Warn("could not start the drain", "err", err)
+		}
+		select {
+		case <-ended:
+		case <-ctx.Done():
+		}
+		for ctx.Err() == nil && c.Call(ctx, "DELETE", path, nil, nil) != nil {
+			time.Sleep(time.Second)
+		}
+	}()
+	return func() { close(ended) }
+}
+
+// trimStreams deletes all records that are older than a few seconds. In a healthy cluster, both
+// replicas have written them to disk by then, and many are not in the deep store yet.
+func (c *cluster) trimStreams(ctx context.Context) {
+	var trims []func()
+	for _, value := range c.streams.Range {
+		stream := value.(*servertest.Stream)
+		partitions, err := stream.Partitions(ctx)
+		must(c.t, err)
+		for _, p := range partitions {
+			_, end, err := stream.Bounds(ctx, p.ID)
+			must(c.t, err)
+			zero, err := stream.ParseOffset("0")
+			must(c.t, err)
+			trims = append(trims, func() { stream.Trim(p.ID, int(stream.Distance(zero, end))) })
+		}
+	}
+	time.Sleep(5 * time.Second)
+	for _, trim := range trims {
+		trim()
+	}
+}
+
+// replaceServers simulates a rolling update on a platform without persistent disks. It moves on to
+// the next server as soon as the replacement reports that it is ready.
+func (c *cluster) replaceServers(ctx context.Context) {
+	for _, m := range c.role("server") {
+		c.stop(m)
+		c.wipe(m)
+		// Slow down replication to the new server. Otherwise it would receive the simulation's few
+		// rows before the first readiness probe, which would hide a server that reports readiness
+		// too early.
+		endDelay := c.net.inject(&linkFault{delay: 500 * time.Millisecond, matches: func(from, to string) bool {
+			return to == m.name && strings.HasPrefix(from, "server")
+		}})
+		time.AfterFunc(2*time.Second, endDelay)
+		c.start(m)
+		c.eventually(func() error { return c.ready(ctx, m) })
+	}
+}

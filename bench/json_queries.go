@@ -17,7 +17,7 @@ const (
 		langs = $.commit.record.langs, facets = $.commit.record.facets, body = $.commit.record.text'`
 )
 
-// jsonSyntax selects the SQL expressions with which the placeholders in Queries are replaced.
+// jsonSyntax selects the SQL expressions with which the placeholders in jsonQueries are replaced.
 type jsonSyntax int
 
 // There is one jsonSyntax for each way of storing the documents: a jsonb column (documentTable), typed

@@ -16,8 +16,8 @@ type jsonRun struct {
 	Seconds, MergeSeconds float64
 	Bytes                 int64
 	Segments              string
-	Millis                []float64     // time of each query in Queries, followed by wholeDocuments
-	Answers               []answer.Rows // result of each query in Queries
+	Millis                []float64     // time of each query in jsonQueries, followed by wholeDocuments
+	Answers               []answer.Rows // result of each query in jsonQueries
 }
 
 // compareJSONRuns returns an error if any run's query results differ from the first run's.
@@ -32,7 +32,7 @@ func compareJSONRuns(runs []*jsonRun) error {
 	return nil
 }
 
-// geometricMean returns the mean time of Queries in milliseconds.
+// geometricMean returns the mean time of jsonQueries in milliseconds.
 func (r *jsonRun) geometricMean() float64 {
 	sum := 0.0
 	for i := range jsonQueries {

@@ -50,7 +50,7 @@ func longNamesTable() data.Table {
 	}
 }
 
-// nameQueries are the queries on the table that Names returns, which has a very large dictionary.
+// nameQueries are the queries on the table that longNamesTable returns, which has a very large dictionary.
 var nameQueries = []wideQuery{
 	{"count", `SELECT count(*) FROM names`},
 	{"one value", `SELECT amount FROM names WHERE name = '` + name(4711) + `'`},
@@ -60,7 +60,7 @@ var nameQueries = []wideQuery{
 	{"top 10 groups", `SELECT name, sum(amount) AS s FROM names GROUP BY name ORDER BY s DESC, name LIMIT 10`},
 }
 
-// columnSource generates the rows of the table that Columns describes.
+// columnSource generates the rows of the table that manyColumnsTable describes.
 type columnSource struct {
 	schema     *schema.Schema
 	rows, done int
@@ -95,7 +95,7 @@ func (c *columnSource) row(b *column.Batch) {
 	}
 }
 
-// nameSource generates the rows of the table that Names describes.
+// nameSource generates the rows of the table that longNamesTable describes.
 type nameSource struct {
 	schema     *schema.Schema
 	rows, done int

@@ -218,7 +218,7 @@ func TestDimensionTable(t *testing.T) {
 	write("teams/b.csv", "id,wins\n2,10\n")
 	create("teams", "teams", "REFRESH")
 	create("history", "teams", "APPEND")
-	create("outside", "..", "APPEND")
+	create("outside", "../..", "APPEND")
 	conn := c.connect()
 	script(t, conn, "CREATE TABLE games (id int)", "INSERT INTO games VALUES (1), (1), (2), (3)")
 	const points = "SELECT sum(lookup('teams', 'points', 'id', id))::bigint FROM games"

@@ -1,6 +1,6 @@
 // Package adhoc measures queries that the engines have not seen before, on tables with default
 // settings. The queries come from the workload families (generated datasets with query templates,
-// see package workload), from TPC-DS and from a performance fuzzer.
+// see family.go), from TPC-DS and from a performance fuzzer.
 //
 // Disabling the result cache leaves the caches of plans, predicate matches and document bitmaps
 // enabled, so repeating a query says little about a new one. This package therefore picks new
@@ -26,7 +26,7 @@ import (
 type Options struct {
 	bench.Options
 	// Families selects workload families (a dataset with its queries) by name. Empty means the six
-	// families of package workload.
+	// workload families.
 	Families []string
 	// Match selects queries by name.
 	Match *regexp.Regexp

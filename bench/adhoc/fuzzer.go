@@ -49,7 +49,7 @@ func (fz *fuzzer) addJoins(t *table) {
 var symbolPattern = regexp.MustCompile(`([$#])([a-z]+)(\d?)`)
 
 // expansion is the SQL to which a grammar symbol expands. If the symbol is a column, constant is a
-// Template fragment for a typical value of that column.
+// template fragment for a typical value of that column.
 type expansion struct{ sql, constant string }
 
 // expand replaces the symbols of a production. It fails if the tables lack a required column.

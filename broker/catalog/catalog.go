@@ -1,7 +1,6 @@
 // Package catalog resolves SQL names for the planner and implements pg_catalog, information_schema
 // and the system schema as virtual relations, which the ordinary query engine reads. All cluster
-// metadata and runtime state comes from a Source. Package vtable defines the relations'
-// columns.
+// metadata and runtime state comes from a Source.
 package catalog
 
 import (

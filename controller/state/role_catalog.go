@@ -13,7 +13,7 @@ import (
 
 // roleCatalog holds the users and roles.
 //
-// The proposer authorizes role changes. Roles enforces the invariants that concurrent changes
+// The proposer authorizes role changes. roleCatalog enforces the invariants that concurrent changes
 // could break: an administrator remains, membership has no cycles, and no grant names a dropped
 // role, whose privileges a new role of that name would inherit.
 type roleCatalog struct {

@@ -14,7 +14,8 @@ type sortedKey string
 // Compare implements treemap.Key.
 func (k sortedKey) Compare(o sortedKey) int { return strings.Compare(string(k), string(o)) }
 
-// sortedMap is a persistent sorted map with string keys. The zero value is empty.
+// sortedMap is a persistent sorted map with string keys. Copying it takes constant time, and it may
+// be modified during iteration. The zero value is empty.
 //
 // Go instantiates the methods of each sortedMap in State again in every package that imports it. To
 // keep build times low, the methods are thin wrappers around one untyped tree, and the iterators
@@ -25,8 +26,8 @@ type sortedMap[V any] struct {
 
 type untypedTree = treemap.Map[sortedKey, any]
 
-// get, set and remove must not be inlined, or every importing package would compile its own copy of
-// the generic tree code.
+// These three functions must not be inlined, or every importing package would compile its own copy
+// of the generic tree code.
 
 //go:noinline
 func treeGet(m untypedTree, key string) (any, bool) { return treemap.Get(m, sortedKey(key)) }
@@ -72,7 +73,7 @@ func entriesWithPrefix[V any](m sortedMap[V], prefix string) iter.Seq2[string, V
 	}
 }
 
-// valuesWithPrefix is like All, but yields only the values.
+// valuesWithPrefix is like entriesWithPrefix, but yields only the values.
 func valuesWithPrefix[V any](m sortedMap[V], prefix string) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		for _, v := range entriesWithPrefix(m, prefix) {
@@ -86,5 +87,5 @@ func valuesWithPrefix[V any](m sortedMap[V], prefix string) iter.Seq[V] {
 // key32 encodes a number so that keys sort in numeric order.
 func key32(id uint32) string { return string(binary.BigEndian.AppendUint32(nil, id)) }
 
-// key64 is Key32 for 64-bit numbers.
+// key64 is key32 for 64-bit numbers.
 func key64(index uint64) string { return string(binary.BigEndian.AppendUint64(nil, index)) }

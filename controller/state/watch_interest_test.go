@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// fakeState has one table. Package state tests the filters against random command sequences.
+// fakeState has one table. Other tests run the filters on random command sequences.
 type fakeState struct {
 	watchedState
 	table    *pb.Table
@@ -31,7 +31,7 @@ func (s *fakeState) setSegment(watcher Interest, seg *pb.Segment) []*pb.Change {
 	return watcher.Filter(s, segmentChange(seg), before)
 }
 
-const isDurable, consuming = pb.SegmentStatus_SEGMENT_DURABLE, pb.SegmentStatus_SEGMENT_CONSUMING
+const statusDurable, statusConsuming = pb.SegmentStatus_SEGMENT_DURABLE, pb.SegmentStatus_SEGMENT_CONSUMING
 
 func newSegment(sequence uint64, status pb.SegmentStatus, server string) *pb.Segment {
 	return &pb.Segment{Name: fmt.Sprint("seg", sequence), TableId: 1, Sequence: sequence, Status: status, Replicas: []string{server}}
@@ -54,13 +54,13 @@ func expect(t *testing.T, step string, changes []*pb.Change, want ...string) {
 
 func TestServerReceivesRelevantSegments(t *testing.T) {
 	s, a := &fakeState{}, Interest{Server: "a"}
-	expect(t, "consuming elsewhere", s.setSegment(a, newSegment(1, consuming, "b")), "seg1")
-	expect(t, "becomes durable elsewhere", s.setSegment(a, newSegment(1, isDurable, "b")), "hide seg1")
-	expect(t, "moves between other servers", s.setSegment(a, newSegment(1, isDurable, "c")))
-	expect(t, "takes over the partition", s.setSegment(a, newSegment(2, consuming, "a")), "seg1", "seg2")
-	expect(t, "becomes durable here", s.setSegment(a, newSegment(2, isDurable, "a")), "seg2")
-	expect(t, "continues the partition", s.setSegment(a, newSegment(3, consuming, "a")), "seg3")
-	expect(t, "moves away from a consumer", s.setSegment(a, newSegment(2, isDurable, "b")), "seg2")
+	expect(t, "consuming elsewhere", s.setSegment(a, newSegment(1, statusConsuming, "b")), "seg1")
+	expect(t, "becomes durable elsewhere", s.setSegment(a, newSegment(1, statusDurable, "b")), "hide seg1")
+	expect(t, "moves between other servers", s.setSegment(a, newSegment(1, statusDurable, "c")))
+	expect(t, "takes over the partition", s.setSegment(a, newSegment(2, statusConsuming, "a")), "seg1", "seg2")
+	expect(t, "becomes durable here", s.setSegment(a, newSegment(2, statusDurable, "a")), "seg2")
+	expect(t, "continues the partition", s.setSegment(a, newSegment(3, statusConsuming, "a")), "seg3")
+	expect(t, "moves away from a consumer", s.setSegment(a, newSegment(2, statusDurable, "b")), "seg2")
 }
 
 func TestBrokerFollowsTenantChanges(t *testing.T) {
@@ -77,11 +77,11 @@ func TestBrokerFollowsTenantChanges(t *testing.T) {
 		return append(broker.Filter(s, tableChange(s.table), nil), advance(0)...)
 	}
 	expect(t, "foreign table", assign("other"), "hide t")
-	expect(t, "foreign segment", s.setSegment(broker, newSegment(1, isDurable, "a")))
+	expect(t, "foreign segment", s.setSegment(broker, newSegment(1, statusDurable, "a")))
 	expect(t, "assigned", assign("own"), "hide t", "seg1", "t")
 	expect(t, "unassigned", assign("other"), "t")
 	expect(t, "within the grace period", advance(linger-1))
-	expect(t, "segment of a lingering table", s.setSegment(broker, newSegment(2, isDurable, "a")), "seg2")
+	expect(t, "segment of a lingering table", s.setSegment(broker, newSegment(2, statusDurable, "a")), "seg2")
 	expect(t, "after the grace period", advance(1), "hide t")
-	expect(t, "segment of a hidden table", s.setSegment(broker, newSegment(3, isDurable, "a")))
+	expect(t, "segment of a hidden table", s.setSegment(broker, newSegment(3, statusDurable, "a")))
 }

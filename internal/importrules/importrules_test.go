@@ -1,5 +1,5 @@
-// Package importrules enforces the package dependencies that ARCHITECTURE.md describes, limits on
-// package and type sizes, and other structural rules of the source tree.
+// Package importrules enforces the package dependencies that ARCHITECTURE.md describes, and
+// other structural rules of the source tree.
 package importrules
 
 import (
@@ -92,9 +92,6 @@ var rules = []rule{
 	{"internal/csvtext", nil},
 	{"ingest/avroschema", []string{"ingest", "internal/schema"}},
 	{"ingest/decode/jsonscan", []string{"internal/column"}},
-	{"ingest/file/fileerr", nil},
-	{"ingest/file/filemem", []string{"ingest/file/fileerr", "internal/resource"}},
-	{"ingest/file/parquetfmt", []string{"ingest", "ingest/decode", "ingest/file/fileerr", "ingest/file/filemem", "internal/schema", "internal/column"}},
 	{"ingest/kpl", nil},
 	{"ingest/payload", []string{"ingest", "ingest/decode/jsonscan", "internal/schema", "internal/json/jsontext"}},
 	{"ingest/pinotseg", nil},
@@ -109,17 +106,18 @@ var rules = []rule{
 	{"query/", []string{"query/...", "segment", "segment/indextype", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
 
 	{"api", []string{"api/pb", "security/auth", "security/certs"}},
-	{"api/clusterstate", []string{"api/pb", "internal/schema/...", "security/redact"}},
+	{"api/clusterstate", []string{"api/pb", "api/pinotconf", "internal/schema", "security/redact"}},
 	{"api/rest", []string{"api", "api/clusterstate", "api/pb", "internal/schema", "security/certs", "internal/settings"}},
 
 	// The controller, server and broker never import each other. Only the server combines segment,
 	// ingest and query.
-	{"controller", []string{"controller/...", "api/...", "segment", "segment/format", "segment/indextype", "internal/..."}},
-	{"server", []string{"server/...", "api/...", "segment", "segment/...", "ingest", "ingest/...", "query/...", "internal/..."}},
-	{"broker", []string{"broker/...", "api/...", "segment", "segment/indextype", "query/...", "internal/..."}},
+	{"controller", []string{"controller/...", "api/...", "segment", "segment/format", "segment/indextype", "security/...", "internal/..."}},
+	{"server", []string{"server/...", "api/...", "segment", "segment/...", "ingest", "ingest/...", "query/...", "security/...", "internal/..."}},
+	{"broker", []string{"broker/...", "api/...", "segment", "segment/indextype", "query/...", "security/...", "internal/..."}},
+	{"node", []string{"broker/...", "controller/...", "server/...", "api/...", "security/...", "segment/...", "ingest/...", "query/...", "internal/..."}},
 	// This test-only package provides in-memory tables for the broker's tests, so it may import the
 	// storage packages.
-	{testTables, []string{"broker/...", "api/...", "segment", "segment/build", "segment/immutable", "segment/mutable", "segment/temporal", "query/...", "internal/..."}},
+	{testTables, []string{"broker/...", "api/...", "segment", "segment/build", "segment/immutable", "segment/mutable", "segment/temporal", "query/...", "security/...", "internal/..."}},
 }
 
 // universal lists the small libraries that every package may import.
@@ -127,7 +125,7 @@ var universal = []string{"internal/crc32c", "internal/editdist", "internal/plura
 
 // exempt lists the directory trees that may import any package, because they wire together or test
 // the whole system.
-var exempt = []string{"cmd/", "bench", "test/clustertest", "test/simulation", "test/deploytest", "deploy/sbom", "internal/importrules", "test/modeltest", "node", "cmd/alluvium/verify", "docs/", "examples/"}
+var exempt = []string{"cmd/", "bench", "test/clustertest", "test/simulation", "test/deploytest", "deploy/sbom", "internal/importrules", "test/modeltest", "docs/", "examples/"}
 
 // forbidden lists exceptions to the tree patterns in rules.
 var forbidden = map[string][]string{
@@ -153,6 +151,21 @@ func TestImports(t *testing.T) {
 		for _, imp := range p.Imports {
 			if target, ours := strings.CutPrefix(imp, module); ours {
 				check(t, rel, target, r)
+			}
+		}
+	}
+}
+
+// TestInternalIsTheLowestLayer checks that the libraries in internal import nothing else of this
+// module.
+func TestInternalIsTheLowestLayer(t *testing.T) {
+	for _, p := range packages(t) {
+		if !strings.HasPrefix(p.ImportPath, module+"internal/") {
+			continue
+		}
+		for _, imp := range p.Imports {
+			if strings.HasPrefix(imp, module) && !strings.HasPrefix(imp, module+"internal/") {
+				t.Errorf("%s imports %s, so it does not belong in internal", p.ImportPath, imp)
 			}
 		}
 	}

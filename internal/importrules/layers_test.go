@@ -12,34 +12,33 @@ import (
 // packages of one layer are independent of each other.
 var layers = map[string][]string{
 	"broker": {
-		"commitlog", "snapshot iceberg locks ddl catalog/*", "settings routing commitview", "internal/syntax peers", "catalog", "txn pastcatalog", "authz",
-		"leaf sequence", "stmt scatter", "write",
+		"commitlog", "snapshot iceberg locks ddl", "settings routing", "internal/syntax peers", "catalog", "txn pastcatalog", "authz",
+		"leaf", "stmt scatter", "write",
 		"stmt/constraint stmt/object", "stmt/dml stmt/grant", "stmt/history", "stmt/define",
-		"stmt/bulk stmt/explain stmt/inspect cursor auditlog",
+		"stmt/bulk cursor",
 		"session", "pgwire httpapi", ". internal/testengine internal/sqlcompare",
 	},
-	"cmd/alluvium": {"cli shell", "sqlcmd", "loadcmd", "*cmd", "."},
+	"cmd/alluvium": {"cli verify", "sqlcmd", "loadcmd", "*cmd", "."},
 	"controller": {
-		"apierr state/sortedmap state/logentry state/recordio state/cmdversion state/entity", "state/segindex", "state/*",
+		"apierr state/*",
 		"state dashboard ui", "raft assign ledger", "balance archive", "scale tasks",
 		"jsondoc", "lookup settings", "proposer", "members authz proposer/proposertest", "proxy jobs",
 		"placement", "status", "tables", "recovery", "loads", "gc", "subtasks auditlog",
 		"httpapi", "httpapi/*", ".",
 	},
-	"query/agg":  {"accum", "approx rank internal/aggtest", "."},
+	"query/agg":  {"accum", "approx internal/aggtest", "."},
 	"query/exec": {"cache", "pool", "scan", "probe", "filter", "domain", "group", ". internal/testseg"},
 	"query/fn": {
 		". geofn/h3", "textio", "castfn", "cmpfn mathfn", "textfn", "timefn", "arrayfn formatfn",
-		"jsonfn vectorfn netfn binaryfn geofn", "sysfn pinotfn", "builtins fntest sqltest",
+		"jsonfn vectorfn netfn geofn", "sysfn pinotfn", "builtins fntest sqltest",
 	},
 	"query/plan": {
-		"optrule sqltree", "desugar .", "pruning storedexpr logical", "norm", "rls typecheck", "scoping", "temporaljoin viewhistory",
-		"sqlbind costmodel", "rowexpr rewrite fragcodec", "physical finalize", "distribute planprint", "plantest",
+		"optrule sqltree", ".", "pruning storedexpr logical", "norm", "rls typecheck",
+		"sqlbind costmodel", "rewrite fragcodec", "physical finalize", "distribute planprint", "plantest",
 	},
-	"query/rel": {"flow", "setop sortop unnest", "."},
 	"server": {
-		"blocks transform expiry export metrics servertest", "load instance pushed", "minion segstore peer",
-		"pathstats pkindex writelog instance/instancetest", "streams", "feed visibility", "lifecycle", "consume executor", ".",
+		"blocks transform expiry metrics servertest", "load instance pushed", "minion segstore peer",
+		"pkindex writelog instance/instancetest", "streams", "feed visibility", "lifecycle", "consume executor", ".",
 	},
 }
 

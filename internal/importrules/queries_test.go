@@ -33,7 +33,7 @@ func parsePackage(t *testing.T, positions *token.FileSet, dir string) (files []*
 
 // statementPackages are the directories, or patterns, of the packages that execute SQL statements.
 var statementPackages = []string{
-	"broker/auditlog", "broker/authz", "broker/cursor", "broker/internal/syntax", "broker/leaf", "broker/sequence",
+	"broker/authz", "broker/cursor", "broker/internal/syntax", "broker/leaf",
 	"broker/session", "broker/settings", "broker/stmt", "broker/stmt/*", "broker/txn",
 }
 
@@ -93,13 +93,12 @@ func TestNoOptionalInterfaces(t *testing.T) {
 	positions, interfaces := token.NewFileSet(), map[string]bool{}
 	assertions := map[token.Pos]string{}
 	for _, dir := range slices.Concat(statementPackages, []string{
-		"query/compiler", "query/plan/costmodel", "query/plan/desugar", "query/plan/distribute", "query/plan/finalize",
+		"query/compiler", "query/plan/costmodel", "query/plan/distribute", "query/plan/finalize",
 		"query/plan/fragcodec", "query/plan/logical", "query/plan/norm", "query/plan/optrule", "query/plan/physical",
-		"query/plan/planprint", "query/plan/pruning", "query/plan/rewrite", "query/plan/rls", "query/plan/rowexpr",
-		"query/plan/scoping", "query/plan/sqlbind", "query/plan/sqltree", "query/plan/storedexpr",
-		"query/plan/temporaljoin", "query/plan/typecheck", "query/plan/viewhistory",
+		"query/plan/planprint", "query/plan/pruning", "query/plan/rewrite", "query/plan/rls",
+		"query/plan/sqlbind", "query/plan/sqltree", "query/plan/storedexpr", "query/plan/typecheck",
 
-		"broker", "broker/catalog", "broker/catalog/sysinfo", "broker/catalog/vtable", "broker/scatter", "broker/write",
+		"broker", "broker/catalog", "broker/scatter", "broker/write",
 		"security/auth", "query/fn", "query/plan", "query/rel",
 		"query/fn/arrayfn", "query/fn/builtins", "query/fn/castfn", "query/fn/sysfn", "query/fn/textio",
 	}) {

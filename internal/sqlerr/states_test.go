@@ -54,8 +54,8 @@ func TestStatesAreListed(t *testing.T) {
 		known[s.Code] = true
 	}
 	isCode := regexp.MustCompile(`^[0-9][0-9A-Z]{4}$|^(XX|HV|P0)[0-9]{3}$`)
-	for _, dir := range []string{"../../broker", "../../query", "../../internal", "../../server"} {
-		err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	for _, dir := range []string{"api", "broker", "cmd", "internal", "node", "query", "security", "server"} {
+		err := filepath.WalkDir(filepath.Join("../..", dir), func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}

@@ -21,7 +21,7 @@ type batchInput struct {
 
 func (in *batchInput) Next() (*column.Batch, error) { return in.scan.Next(), nil }
 
-// Window functions and gap filling are tested through SQL, in package rel.
+// Window functions and gap filling are tested through SQL, in other files.
 func TestSort(t *testing.T) {
 	const rows = 100_000
 	values := column.New(schema.Int64, rows)

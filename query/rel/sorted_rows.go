@@ -4,6 +4,7 @@ import (
 	"sort"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -30,7 +31,7 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	if err := s.hold(s.held + int64(n)*sortedRowBytes); err != nil {
 		return nil, err
 	}
-	groups, err := keyGroups(s.j.rt, s.table, n)
+	groups, err := s.keyGroups()
 	if err != nil {
 		return nil, err
 	}
@@ -90,4 +91,44 @@ func (s *sortedRows) search(from, to int, v *column.Vector, i int, orEqual bool)
 		}
 	}
 	return from
+}
+
+// keyGroups returns, for each build row, the first row with the same key, or join.None. Without
+// join keys, all rows form one group. A large build side is probed on all cores.
+func (s *buildSide) keyGroups() ([]uint32, error) {
+	const step = 1 << 15
+	groups := make([]uint32, s.rows.N)
+	if s.table == nil {
+		return groups, nil
+	}
+	workers := min(resource.Cores(), len(groups)/step+1)
+	return groups, runConcurrently(workers, func(worker int) error {
+		for from := worker * step; from < len(groups); from += workers * step {
+			if err := s.j.rt.Check(); err != nil {
+				return err
+			}
+			to := min(from+step, len(groups))
+			s.table.First(s.keysOf(s.rows.Slice(from, to)), groups[from:to])
+		}
+		return nil
+	})
+}
+
+// groupRanges returns the range [from[g], to[g]) that each group g occupies once the rows are
+// sorted by group. Rows in the group join.None are not counted.
+func groupRanges(groups []uint32) (from, to []uint32) {
+	from, to = make([]uint32, len(groups)), make([]uint32, len(groups))
+	for _, g := range groups {
+		if g != join.None {
+			to[g]++
+		}
+	}
+	at := uint32(0)
+	for g, n := range to {
+		if n > 0 {
+			from[g], to[g] = at, at+n
+			at += n
+		}
+	}
+	return from, to
 }

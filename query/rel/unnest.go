@@ -21,7 +21,7 @@ type unnestJoin struct {
 	args   []plan.Expr // the function's arguments, over the left input's columns
 }
 
-// matchUnnest recognizes a lateral join that this package can execute. It returns nil if n needs the
+// matchUnnest recognizes a lateral join that unnestOperator can execute. It returns nil if n needs the
 // general lateral join operator.
 func matchUnnest(n *plan.Join) *unnestJoin {
 	if n.Kind != plan.JoinInner && n.Kind != plan.JoinCross || len(n.LeftKeys) > 0 {

@@ -11,7 +11,7 @@ min_total=80
 min_core=70
 # The packages of the query and write paths.
 core='^(broker|query|segment|server|ingest|controller/(state|raft|proposer)|internal/(column|rowblock|resource|json))(/|$)'
-excluded='^(api/pb|bench|cmd/alluvium-bench|examples|internal/(test|testutil|pages))(/|$)|(test|fake|/testengine|/testseg|/sqlcompare)$'
+excluded='^(api/pb|bench|cmd/alluvium-bench|examples|test|internal/(testutil|pages))(/|$)|(test|fake|/testengine|/testseg|/sqlcompare)$'
 
 "${GO:-go}" tool covdata textfmt -i "$dir" -o "$dir/profile.txt"
 

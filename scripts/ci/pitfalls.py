@@ -17,7 +17,7 @@ T = "segment/temporal"
 
 # Each entry is (pitfall name, file, code of the fix, code that reverts it, package, test).
 PITFALLS = [
-    ("non-monotonic system time", "controller/state/commitlog/log.go",
+    ("non-monotonic system time", "controller/state/commit_log.go",
      "max(e.Command.TimeMicros, last.GetTimeMicros()+1)", "e.Command.TimeMicros", "controller/state", "TestCommits"),
     ("distant period ends and stale keys force a full scan", T + "/asof_lookup.go",
      "*lookUpCost < rows", "*lookUpCost < 0", T, "TestInstantQueryAvoidsFullScan"),

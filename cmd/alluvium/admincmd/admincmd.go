@@ -1,5 +1,6 @@
 // Package admincmd implements the administration commands, such as table, backup, instance and
-// user. They are thin wrappers around the HTTP API, except for certs and size, which run locally.
+// user, and the Kubernetes hooks. They are clients of the HTTP API, except for certs and size,
+// which run locally.
 package admincmd
 
 import (

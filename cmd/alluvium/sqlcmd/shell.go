@@ -69,7 +69,7 @@ func (s *shell) connect(ctx context.Context) (err error) {
 	return err
 }
 
-// wrongPassword reports whether Connect failed because the password was rejected.
+// wrongPassword reports whether connectShell failed because the password was rejected.
 func wrongPassword(err error) bool {
 	var pe *pgconn.PgError
 	return errors.As(err, &pe) && pe.Code == "28P01"

@@ -1,5 +1,5 @@
 // Package sqlcmd implements `alluvium sql`. It builds the connection string, authenticates, and
-// runs package shell on a script or a terminal.
+// runs the shell on a script or a terminal.
 package sqlcmd
 
 import (

@@ -144,7 +144,7 @@ func (x *exprBinder) owningSelect(a plan.Expr) *selectBinder {
 		}
 	})
 	for sc := x.sc; sc != nil && len(read) > 0; sc = sc.Parent {
-		if sel, ok := sc.Owner.(*selectBinder); ok && logical.RelsOf(sel.body.From).Intersects(read) {
+		if sel := sc.Owner; sel != nil && logical.RelsOf(sel.body.From).Intersects(read) {
 			return sel
 		}
 	}

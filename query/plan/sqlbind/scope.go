@@ -16,9 +16,8 @@ import (
 // scope holds the names that are visible at one query level.
 type scope struct {
 	Parent *scope // the enclosing query
-	// Owner is the sqlbind.selectBinder of the SELECT that this scope belongs to, or nil. Its type
-	// is any because this package cannot import sqlbind.
-	Owner any
+	// Owner binds the SELECT that this scope belongs to. It is nil outside of a SELECT.
+	Owner *selectBinder
 	Items []*scopeItem
 	CTEs  []*logical.CTEDef
 	// Pending holds FROM items that exist but are not visible here, for error messages.

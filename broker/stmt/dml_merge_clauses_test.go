@@ -25,3 +25,15 @@ func TestMergeAppliesFirstMatchingClause(t *testing.T) {
 		select * from t order by k => 1|9 2|20 3|9
 	`)
 }
+
+func TestMergeIntoIdentityColumn(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (id int generated always as identity)
+		create table s as select 1 n
+		merge into t using s on false when not matched then insert values (7) => 428C9
+		merge into t using s on false when not matched then insert values (default)
+		merge into t using s on false when not matched then insert overriding user value values (7)
+		merge into t using s on false when not matched then insert overriding system value values (7)
+		select id from t order by id => 1 2 7
+	`)
+}

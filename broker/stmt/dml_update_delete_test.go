@@ -91,3 +91,14 @@ func TestWritesAcceptOnlyScalarExpressions(t *testing.T) {
 		update t set a = (select max(n) from generate_series(1, 2) n) returning a => 2
 	`)
 }
+
+func TestVersionedUpdateOfIdentityColumn(t *testing.T) {
+	testengine.RunScript(t, `
+		create table latest (k int primary key, version int, id int generated always as identity) with (mode = upsert, compare_by = version)
+		update latest set id = 1 => 428C9
+		update latest set id = default => UPDATE 0
+		create table versions (k int, id int generated always as identity, key (k)) with system versioning
+		update versions set id = 1 => 428C9
+		update versions set id = default => UPDATE 0
+	`)
+}

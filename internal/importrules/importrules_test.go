@@ -210,6 +210,16 @@ func TestProductionBinaryWithoutBenchmarks(t *testing.T) {
 	}
 }
 
+// TestProductionBinaryWithoutArrowCompute keeps package pqarrow out of the binary. It imports
+// Arrow's compute kernels and Flight, which Alluvium does not use and which are very slow to compile.
+func TestProductionBinaryWithoutArrowCompute(t *testing.T) {
+	for path := range dependencies(t, "cmd/alluvium") {
+		if strings.HasSuffix(path, "/parquet/pqarrow") || strings.HasSuffix(path, "/arrow/compute") {
+			t.Errorf("cmd/alluvium pulls in %s", path)
+		}
+	}
+}
+
 // TestBrokerWithoutLeafExecutor checks that the broker does not depend on the server-side (leaf)
 // executor, even indirectly.
 func TestBrokerWithoutLeafExecutor(t *testing.T) {

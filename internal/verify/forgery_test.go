@@ -383,7 +383,7 @@ func namesCommit(err error, commit uint64) bool {
 // testRemovalRejectsForgeries checks that expiry.VerifyBeforeRemoval detects a forged row, whether
 // or not rows have been removed from the table before.
 func testRemovalRejectsForgeries(t *testing.T, authentic *forger) {
-	for i := range 40 {
+	for i := range testutil.Scale(8, 40) {
 		f := authentic.attempt()
 		target, forge := pick(f, f.sealedSegments()), i%4 > 0
 		want := f.rewriteSegment(target, func(rows *column.Batch, row int) []*column.Batch {

@@ -2,9 +2,11 @@ package columnar
 
 import (
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/apache/arrow/go/v17/arrow/ipc"
@@ -57,6 +59,68 @@ func TestArrowTypesAndValues(t *testing.T) {
 			}
 			if c := record.Column(0); c.DataType().Name() != tc.wantType || !c.IsNull(0) || c.ValueStr(1) != tc.wantValue {
 				t.Errorf("got %s [%s %s], want %s [(null) %s]", c.DataType().Name(), c.ValueStr(0), c.ValueStr(1), tc.wantType, tc.wantValue)
+			}
+		})
+	}
+}
+
+func TestParquetTypes(t *testing.T) {
+	for _, tc := range []struct {
+		col               Column
+		text              string
+		physical, logical string
+		bound             string // the encoded minimum, in hexadecimal
+	}{
+		{Column{Type: schema.Bool}, "t", "BOOLEAN", "None", "01"},
+		{Column{Type: schema.Int16}, "-7", "INT32", "Int(bitWidth=16, isSigned=true)", "f9ffffff"},
+		{Column{Type: schema.Int64, NotNull: true}, "2", "INT64", "Int(bitWidth=64, isSigned=true)", "0200000000000000"},
+		{Column{Type: schema.Float32}, "1.5", "FLOAT", "None", "0000c03f"},
+		{Column{Type: schema.Date}, "1970-01-03", "INT32", "Date", "02000000"},
+		{Column{Type: schema.TimestampTZ}, "1970-01-01 00:00:00.000001Z", "INT64", "Timestamp(isAdjustedToUTC=true", "0100000000000000"},
+		{Column{Type: schema.NumericOf(5, 2)}, "-2.56", "FIXED_LEN_BYTE_ARRAY", "Decimal(precision=5, scale=2)", "ffff00"},
+		{Column{Type: schema.NumericOf(1, 2)}, "0.01", "BYTE_ARRAY", "String", "302e3031"},
+		{Column{Type: schema.Bytea}, `\x00ff`, "BYTE_ARRAY", "None", "00ff"},
+		{Column{Type: schema.Text.AsList()}, "{b,NULL,a}", "BYTE_ARRAY", "String", "61"},
+	} {
+		t.Run(tc.col.Type.String(), func(t *testing.T) {
+			value, err := textio.ParseText(&fn.Context{Context: t.Context()}, []byte(tc.text), tc.col.Type)
+			if err != nil {
+				t.Fatal(err)
+			}
+			v := column.New(tc.col.Type, 2)
+			v.Append(value)
+			if !tc.col.NotNull {
+				v.Append(column.NullValue(tc.col.Type))
+			}
+			var out bytes.Buffer
+			w, err := NewParquet(&out, []Column{tc.col}, 10)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := errors.Join(w.Add([]*column.Vector{v}, v.N), w.Close()); err != nil {
+				t.Fatal(err)
+			}
+			r, err := file.NewParquetReader(bytes.NewReader(out.Bytes()))
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := r.MetaData().Schema.Column(0)
+			if c.PhysicalType().String() != tc.physical || !strings.HasPrefix(c.LogicalType().String(), tc.logical) {
+				t.Errorf("type is %v %v, want %s %s", c.PhysicalType(), c.LogicalType(), tc.physical, tc.logical)
+			}
+			if required := c.MaxDefinitionLevel() == 0; required != tc.col.NotNull || r.NumRows() != int64(v.N) {
+				t.Errorf("required is %v, with %d rows", required, r.NumRows())
+			}
+			chunk, err := r.MetaData().RowGroup(0).ColumnChunk(0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			stats, err := chunk.Statistics()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := hex.EncodeToString(stats.EncodeMin()); got != tc.bound {
+				t.Errorf("the minimum is %s, want %s", got, tc.bound)
 			}
 		})
 	}

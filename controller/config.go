@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -250,26 +249,6 @@ func addrOf(l net.Listener, addr string) string {
 		return l.Addr().String()
 	}
 	return addr
-}
-
-// ParsePeers reads "id=host:port,id=host:port,…", the Raft addresses of the
-// voters.
-func ParsePeers(s string) (map[string]string, error) {
-	peers := map[string]string{}
-	for _, p := range strings.Split(s, ",") {
-		if p = strings.TrimSpace(p); p == "" {
-			continue
-		}
-		id, addr, ok := strings.Cut(p, "=")
-		if _, _, err := net.SplitHostPort(addr); !ok || id == "" || err != nil {
-			return nil, fmt.Errorf("invalid peer %q: expected id=host:port", p)
-		}
-		if peers[id] != "" {
-			return nil, fmt.Errorf("peer %q is specified more than once", id)
-		}
-		peers[id] = addr
-	}
-	return peers, nil
 }
 
 // instanceID builds an ID in Pinot's form from an address.

@@ -31,18 +31,6 @@ func TestNewRejectsInvalidConfig(t *testing.T) {
 	f("no address", "HTTP address is missing", func(c *Config) { c.AdvertiseHTTP = "" })
 }
 
-func TestParsePeers(t *testing.T) {
-	p, err := ParsePeers("a=127.0.0.1:1, b=127.0.0.1:2")
-	if err != nil || len(p) != 2 || p["b"] != "127.0.0.1:2" {
-		t.Errorf("peers %v, %v", p, err)
-	}
-	for _, bad := range []string{"a", "a=b", "=127.0.0.1:1", "a=127.0.0.1:1,a=127.0.0.1:2"} {
-		if _, err := ParsePeers(bad); err == nil {
-			t.Errorf("%q is accepted", bad)
-		}
-	}
-}
-
 // TestCompletion takes a consuming segment through each step of the segment completion protocol.
 func TestCompletion(t *testing.T) { testutil.VirtualTime(t, testCompletion) }
 

@@ -12,16 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func TestNames(t *testing.T) {
-	name := Name("web__events", 3, 12, "20261124T0800Z")
-	table, p, seq, created, ok := ParseName(name)
-	if !ok || table != "web__events" || p != 3 || seq != 12 || created != "20261124T0800Z" {
-		t.Errorf("%q: %q %d %d %q %v", name, table, p, seq, created, ok)
-	}
-	for _, bad := range []string{"", "a", "a__b", "a__1__2", "__1__2__x", "a__x__2__y", "a__1__-2__y"} {
-		if _, _, _, _, ok := ParseName(bad); ok {
-			t.Errorf("%q accepted", bad)
-		}
+func TestName(t *testing.T) {
+	if got, want := Name("web__events", 3, 12, "20261124T0800Z"), "web__events__3__12__20261124T0800Z"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -283,9 +283,10 @@ func (l *simLine) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watc
 	if at == 0 {
 		at = l.st.Index
 		ev = &pb.WatchEvent{Index: at, ClusterId: "sim", Snapshot: true, SnapshotEnd: true}
-		for c := range state.AllEntities(l.st) {
+		state.Interest{}.Entities(l.st, func(c *pb.Change) bool {
 			ev.Changes = append(ev.Changes, c)
-		}
+			return true
+		})
 	}
 	l.mu.Unlock()
 	if err := f(ev); err != nil {

@@ -2,7 +2,6 @@ package data
 
 import (
 	"bytes"
-	"encoding/json"
 	"slices"
 	"testing"
 
@@ -59,18 +58,6 @@ func TestParquetHoldsTheNextRows(t *testing.T) {
 		if columns := pf.MetaData().Schema.NumColumns(); pf.NumRows() != want || columns != 7 {
 			t.Fatalf("%d rows, %d columns", pf.NumRows(), columns)
 		}
-	}
-}
-
-func TestJSONIsValid(t *testing.T) {
-	var b column.Batch
-	(&counter{left: 10}).Next(10, &b)
-	var row map[string]any
-	if err := json.Unmarshal(AppendJSON(nil, testSchema, &b, 3), &row); err != nil {
-		t.Fatal(err)
-	}
-	if len(row) != 7 || row["day"] != "2011-01-26" || row["at"] != "2013-07-01 00:00:00" || row["money"] != -12.5 {
-		t.Fatalf("%d fields: %v", len(row), row)
 	}
 }
 

@@ -532,9 +532,10 @@ func TestDeterminism(t *testing.T) {
 			t.Fatalf("seed %d: different states", seed)
 		}
 		whole := map[string]string{}
-		for c := range AllEntities(a) {
+		Interest{}.Entities(a, func(c *pb.Change) bool {
 			watch(whole, c)
-		}
+			return true
+		})
 		if fmt.Sprint(whole) != fmt.Sprint(watched) {
 			t.Fatalf("seed %d: a watcher has\n%v\nand a snapshot gives\n%v", seed, watched, whole)
 		}

@@ -101,11 +101,6 @@ func (i Interest) Entities(s watchedState, yield func(*pb.Change) bool) {
 		yieldChanges(s.SegmentIndex().Of(i.Server), yield, segmentChange) && yieldChanges(i.others(s), yield, segmentChange)
 }
 
-// AllEntities iterates over the snapshot of an unfiltered watcher.
-func AllEntities(s watchedState) iter.Seq[*pb.Change] {
-	return func(yield func(*pb.Change) bool) { Interest{}.Entities(s, yield) }
-}
-
 // others iterates over the segments that the watching server must know about although it is not one
 // of their replicas: all segments that are not in the deep store yet, and the earlier segments of
 // the partitions that it consumes.

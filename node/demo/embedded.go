@@ -94,9 +94,6 @@ func Start(ctx context.Context, o Options) (*Stream, error) {
 // Brokers returns the addresses to connect to.
 func (s *Stream) Brokers() []string { return []string{s.addr} }
 
-// Topic returns the name of the topic.
-func (s *Stream) Topic() string { return Topic }
-
 // Close ends the producer and the stream.
 func (s *Stream) Close() {
 	s.cancel()

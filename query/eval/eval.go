@@ -144,23 +144,6 @@ func (p *Program) Filter(ctx *fn.Context, in *column.Batch, sel, dst column.Bitm
 	return nil
 }
 
-// Value computes an expression without input columns, such as a LIMIT or a
-// constant default.
-func Value(ctx *fn.Context, e plan.Expr) (column.Value, error) {
-	if c, ok := e.(*plan.Const); ok {
-		return c.Value, nil
-	}
-	p, err := Compile(e, nil)
-	if err != nil {
-		return column.Value{}, err
-	}
-	v, err := p.Eval(ctx, &column.Batch{N: 1}, nil)
-	if err != nil {
-		return column.Value{}, err
-	}
-	return v.Value(0), nil
-}
-
 // truth evaluates the boolean expression x. It marks the rows that are TRUE in t and the rows that
 // are NULL in null.
 func truth(x node, fr *frame, t, null column.Bitmap) error {

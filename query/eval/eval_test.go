@@ -254,16 +254,6 @@ func TestHooks(t *testing.T) {
 	}
 }
 
-func TestValue(t *testing.T) {
-	v, err := Value(&fn.Context{}, apply(div, num(8), num(2)))
-	if err != nil || v.I != 4 {
-		t.Errorf("%v, %v", v, err)
-	}
-	if _, err := Value(&fn.Context{}, apply(div, num(8), num(0))); !errors.Is(err, errZero) {
-		t.Errorf("%v", err)
-	}
-}
-
 func TestCast(t *testing.T) {
 	wide := &plan.Cast{Arg: ref(0, schema.Int32), Typ: schema.Int64}
 	if got := run(t, wide, nil); got != "0 1 2 3 4 5 -" {

@@ -10,26 +10,34 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/plantest"
 )
 
-func TestTimeRangeIsSound(t *testing.T) {
+// If SplitHybrid reads only one of the two tables, every row that passes the filter must belong to
+// that table.
+func TestSplitHybridIsSound(t *testing.T) {
 	g := plantest.NewRandomFilters(10)
 	s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "i", Type: schema.Int64}}}
-	tbl := &schema.Table{Schema: s, Config: &schema.TableConfig{TimeColumn: "i"}}
+	config := &schema.TableConfig{TimeColumn: "i"}
+	realtime, offline := &schema.Table{Schema: s, Config: config}, &schema.Table{Schema: s, Config: config}
 	z := norm.Normalizer{Ctx: plantest.NewContext(), Dialect: fn.Postgres, Stable: true}
-	bounded := 0
-	for range 20_000 {
-		leaf := &plan.Leaf{Table: tbl, Cols: g.Cols, Filter: z.Expr(g.Condition(2))}
-		from, to, ok := plan.TimeRange(leaf)
-		if !ok {
+	single := 0
+	for i := range int64(20_000) {
+		leaf := &plan.Leaf{Table: realtime, Offline: offline, Cols: g.Cols, Filter: z.Expr(g.Condition(2))}
+		row := g.Row()
+		boundary := row[0].I - i%2 // the row is the last of the OFFLINE table, or the first after it
+		parts, err := leaf.SplitHybrid(boundary)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(parts) > 1 {
 			continue
 		}
-		bounded++
-		row := g.Row()
-		if plantest.IsTrue(plantest.Truth(t, leaf.Filter, row)) && (row[0].Null || row[0].I < from || row[0].I > to) {
-			t.Fatalf("%s: [%d, %d] leaves out %v", plan.ExprString(leaf.Filter), from, to, row[0])
+		single++
+		inOffline := !row[0].Null && row[0].I <= boundary
+		if plantest.IsTrue(plantest.Truth(t, leaf.Filter, row)) && inOffline != (parts[0].Table == offline) {
+			t.Fatalf("%s: the boundary %d leaves out %v", plan.ExprString(leaf.Filter), boundary, row[0])
 		}
 	}
-	if bounded < 500 {
-		t.Errorf("only %d filters bound the time", bounded)
+	if single < 500 {
+		t.Errorf("only %d filters select a single table", single)
 	}
 }
 

@@ -7,18 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TimeRange returns the inclusive bounds that the filter of a leaf puts on the table's time column,
-// in the column's stored unit (µs since 1970 for timestamps). ok is false if the filter has no
-// such bound. An empty range has from > to.
-func TimeRange(l *Leaf) (from, to int64, ok bool) {
-	i := timeColumn(l)
-	if i < 0 || l.Filter == nil {
-		return 0, 0, false
-	}
-	s := spanOf(l.Filter, i)
-	return s.from, s.to, s != unboundedSpan
-}
-
 // timeColumn returns the index of the time column in the leaf, -1 for none.
 func timeColumn(l *Leaf) int {
 	if l.Table == nil || l.Table.Config == nil || l.Table.Schema == nil {

@@ -41,9 +41,6 @@ func NewMerger(groups int, groupTypes []schema.Type, aggs []plan.AggCall) *Merge
 	return m
 }
 
-// Groups returns the number of groups so far.
-func (m *Merger) Groups() int { return m.n }
-
 // Bytes returns the memory that the merger holds.
 func (m *Merger) Bytes() int64 {
 	n := m.table.Bytes()

@@ -2,6 +2,7 @@ package reduce
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -86,8 +87,8 @@ func TestMerger(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if m.Groups() != 3 || m.Bytes() <= 0 {
-		t.Errorf("%d groups, %d bytes", m.Groups(), m.Bytes())
+	if m.n != 3 || m.Bytes() <= 0 {
+		t.Errorf("%d groups, %d bytes", m.n, m.Bytes())
 	}
 	b, err := m.Finish()
 	if err != nil {
@@ -119,7 +120,7 @@ func TestMergerRejectsWrongColumns(t *testing.T) {
 	f(&column.Batch{N: 1, Cols: []*column.Vector{texts("a"), texts("b"), n, n}})
 }
 
-func TestSortAndMergeSorted(t *testing.T) {
+func TestSortAndMergeRuns(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	keys := []SortKey{{Col: 0, Desc: true, NullsFirst: true}, {Col: 1}}
 	for range 50 {
@@ -138,7 +139,7 @@ func TestSortAndMergeSorted(t *testing.T) {
 		limit := int64(r.IntN(40) - 5)
 		all := Concat(parts)
 		if all == nil {
-			if MergeSorted(parts, keys, limit) != nil {
+			if mergeRuns(t, parts, keys, limit) != nil {
 				t.Fatal("empty input produced rows")
 			}
 			continue
@@ -152,7 +153,7 @@ func TestSortAndMergeSorted(t *testing.T) {
 		for i := range parts {
 			parts[i] = Sort(parts[i], keys, -1)
 		}
-		if got := show(MergeSorted(parts, keys, limit)); got != want {
+		if got := show(mergeRuns(t, parts, keys, limit)); got != want {
 			t.Fatalf("merged\n%s\nwant\n%s", got, want)
 		}
 		if got := show(Sort(all, keys, limit)); got != want {
@@ -171,4 +172,23 @@ func compareText(x, y string) int {
 		return 1
 	}
 	return strings.Compare(x[2:], y[2:])
+}
+
+// mergeRuns returns the first limit rows of the merged batches, or all rows if limit is negative.
+func mergeRuns(t *testing.T, batches []*column.Batch, keys []SortKey, limit int64) *column.Batch {
+	var sources []func() (*column.Batch, error)
+	for _, b := range batches {
+		sources = append(sources, func() (next *column.Batch, _ error) {
+			next, b = b, nil
+			return next, nil
+		})
+	}
+	if limit < 0 {
+		limit = math.MaxInt32
+	}
+	merged, err := NewRuns(keys, sources).Next(int(limit))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return merged
 }

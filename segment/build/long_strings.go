@@ -24,7 +24,7 @@ func (d *data) skipDictionary(p *plan) (bool, error) {
 // needed both to choose the encoding and to write it.
 func (d *data) chunked(p *plan) (_ []byte, err error) {
 	if d.chunksOf != d.values {
-		d.chunks, err = encoding.AppendChunkedYielding(nil, d.values, p.codec, p.chunkBytes, p.yield)
+		d.chunks, err = encoding.AppendChunked(nil, d.values, p.codec, p.chunkBytes, p.yield)
 		d.chunksOf = d.values
 	}
 	return d.chunks, err

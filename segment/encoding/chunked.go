@@ -307,15 +307,10 @@ func (c *Chunked) cached(i int) (*chunk, error) {
 	return ch, nil
 }
 
-// AppendChunked appends values as compressed chunks. NULL rows are written as
-// empty values.
-func AppendChunked(dst []byte, v *column.Vector, codec Codec) ([]byte, error) {
-	return AppendChunkedYielding(dst, v, codec, 0, func() {})
-}
-
-// AppendChunkedYielding is like AppendChunked, but calls yield after every 64 chunks. target is the
-// uncompressed size of a chunk in bytes, or 0 for the default.
-func AppendChunkedYielding(dst []byte, v *column.Vector, codec Codec, target int, yield func()) ([]byte, error) {
+// AppendChunked appends values as compressed chunks, and calls yield after every 64 chunks. NULL rows
+// are written as empty values. target is the uncompressed size of a chunk in bytes, or 0 for the
+// default.
+func AppendChunked(dst []byte, v *column.Vector, codec Codec, target int, yield func()) ([]byte, error) {
 	var entries []chunkEntry
 	var raw, body []byte
 	for from := 0; from < v.N; {

@@ -13,7 +13,7 @@ func TestGatherFromManySmallChunks(t *testing.T) {
 	for i := range 5000 {
 		values.AppendString(strconv.Itoa(i))
 	}
-	buf, err := AppendChunkedYielding(nil, values, CodecZSTD, 64, func() {})
+	buf, err := AppendChunked(nil, values, CodecZSTD, 64, func() {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func TestGatherFromSmallChunks(t *testing.T) {
 			}
 			v.AppendBytes(bytes.Repeat([]byte{byte(i)}, n))
 		}
-		buf, err := AppendChunkedYielding(nil, v, CodecLZ4, c.target, func() {})
+		buf, err := AppendChunked(nil, v, CodecLZ4, c.target, func() {})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ func TestChunkedEqualsValues(t *testing.T) {
 	rng := rand.New(rand.NewPCG(11, 12))
 	for _, codec := range []Codec{CodecNone, CodecLZ4, CodecZSTD} {
 		v := randomTexts(rng, 6000)
-		buf, err := AppendChunked(nil, v, codec)
+		buf, err := AppendChunked(nil, v, codec, 0, func() {})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +61,7 @@ func TestChunkedEqualsValues(t *testing.T) {
 func FuzzChunked(f *testing.F) {
 	rng := rand.New(rand.NewPCG(13, 14))
 	for _, codec := range []Codec{CodecNone, CodecLZ4, CodecZSTD} {
-		b, err := AppendChunked(nil, randomTexts(rng, 50), codec)
+		b, err := AppendChunked(nil, randomTexts(rng, 50), codec, 0, func() {})
 		if err != nil {
 			f.Fatal(err)
 		}

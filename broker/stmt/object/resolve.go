@@ -36,8 +36,6 @@ type Name struct {
 	Schema string
 }
 
-func (name Name) String() string { return name.Base }
-
 // ResolveNewName chooses the schema of a new object and validates its name.
 func ResolveNewName(env *stmt.Env, schemaName, name string, loc int) (Name, error) {
 	if schemaName == "" {

@@ -127,7 +127,7 @@ func TestPathKeys(t *testing.T) {
 		if got := p.String(); got != path {
 			t.Errorf("%s is printed as %s", path, got)
 		}
-		if got := PathOfKey(p.Key()).String(); got != path {
+		if got := pathOfKey(p.Key()).String(); got != path {
 			t.Errorf("the key of %s means %s", path, got)
 		}
 	}
@@ -171,4 +171,25 @@ func FuzzParse(f *testing.F) {
 		c.Joins()
 		_, _ = NewMatcher(c).Match([]byte(doc))
 	})
+}
+
+// pathOfKey converts the result of Path.Key back to a path, to check that keys are unambiguous.
+func pathOfKey(key string) Path {
+	var p Path
+	for i := 0; i < len(key); i++ {
+		switch c := key[i]; {
+		case c == keyElement:
+			p = append(p, Step{Array: true, Index: AnyElement})
+		case c == keyMember:
+			p = append(p, Step{})
+		case len(p) == 0 || p[len(p)-1].Array:
+			return p // malformed key
+		case c == keyEscape && i+1 < len(key):
+			i++
+			p[len(p)-1].Key += string([]byte{key[i] - keyElement - 1})
+		default:
+			p[len(p)-1].Key += key[i : i+1]
+		}
+	}
+	return p
 }

@@ -184,27 +184,6 @@ func (p Path) Key() string {
 	return string(key)
 }
 
-// PathOfKey converts the result of Path.Key back to a path, for display.
-func PathOfKey(key string) Path {
-	var p Path
-	for i := 0; i < len(key); i++ {
-		switch c := key[i]; {
-		case c == keyElement:
-			p = append(p, Step{Array: true, Index: AnyElement})
-		case c == keyMember:
-			p = append(p, Step{})
-		case len(p) == 0 || p[len(p)-1].Array:
-			return p // malformed key
-		case c == keyEscape && i+1 < len(key):
-			i++
-			p[len(p)-1].Key += string([]byte{key[i] - keyElement - 1})
-		default:
-			p[len(p)-1].Key += key[i : i+1]
-		}
-	}
-	return p
-}
-
 // lastArray returns the length of the longest prefix of p that ends in an array step, or 0 if p has
 // no array step.
 func (p Path) lastArray() int {

@@ -119,7 +119,7 @@ func errorDependsOnOrder(ctx *fn.Context, e plan.Expr) bool {
 	return plan.Contains(e, func(x plan.Expr) bool {
 		var fails, null bool
 		plan.EachChild(x, func(arg plan.Expr) {
-			v, err := eval.Value(ctx, arg)
+			v, err := evalConstant(ctx, arg)
 			fails, null = fails || err != nil, null || err == nil && v.Null
 		})
 		switch x := x.(type) {
@@ -190,4 +190,17 @@ func TestFoldingAgreesWithEval(t *testing.T) {
 	if min(seen["value"], seen["null"], seen["error"]) < 200 {
 		t.Errorf("the generator rarely produces one of the outcomes: %v", seen)
 	}
+}
+
+// evalConstant computes an expression without input columns.
+func evalConstant(ctx *fn.Context, e plan.Expr) (column.Value, error) {
+	p, err := eval.Compile(e, nil)
+	if err != nil {
+		return column.Value{}, err
+	}
+	v, err := p.Eval(ctx, &column.Batch{N: 1}, nil)
+	if err != nil {
+		return column.Value{}, err
+	}
+	return v.Value(0), nil
 }

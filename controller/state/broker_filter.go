@@ -144,7 +144,7 @@ func servesAny(in *pb.Instance, parts []*pb.Table) bool {
 func (f *BrokerFilter) entities(s watchedState, yield func(*pb.Change) bool) {
 	in, had := f.in(s), f.has
 	f.has, f.lingering, f.dirty, f.all = map[uint32]bool{}, map[uint32]time.Time{}, map[string]bool{}, false
-	ok := s.BrokerEntities(yield)
+	ok := s.brokerEntities(yield)
 	for t := range s.Tables() {
 		switch own := servesAny(in, s.TablesNamed(t.Name)); {
 		case !ok:
@@ -161,7 +161,7 @@ func (f *BrokerFilter) entities(s watchedState, yield func(*pb.Change) bool) {
 // yieldTables yields the contents of the tables, then the table entities.
 func yieldTables(s watchedState, tables []*pb.Table, yield func(*pb.Change) bool) bool {
 	for _, t := range tables {
-		if !s.TableMetadata(t.Id, yield) || !yieldChanges(s.SegmentIndex().Table(t.Id), yield, brokerSegmentEntity) {
+		if !s.tableMetadata(t.Id, yield) || !yieldChanges(s.segmentIndex().Table(t.Id), yield, brokerSegmentEntity) {
 			return false
 		}
 	}

@@ -22,7 +22,7 @@ func runEntity(r *pb.CommitRun) *pb.Change {
 
 // Entities yields the log as changes for watchers and snapshots: first the runs of archived
 // commits, then the unarchived commits. It returns false if yield does.
-func (l *commitLog) Entities(yield func(*pb.Change) bool) bool {
+func (l *CommitLog) Entities(yield func(*pb.Change) bool) bool {
 	for r := range valuesWithPrefix(l.runs, "") {
 		if !yield(runEntity(r)) {
 			return false
@@ -38,7 +38,7 @@ func (l *commitLog) Entities(yield func(*pb.Change) bool) bool {
 
 // AddRun stores a run of archived commits, and indexes its idempotency tokens and the tables that
 // it changed.
-func (l *commitLog) AddRun(r *pb.CommitRun) {
+func (l *CommitLog) AddRun(r *pb.CommitRun) {
 	l.runs.Set(key64(r.GetLast()), r)
 	// Apply the catalog definitions in r only if its commits are new to this log. Otherwise they
 	// were applied when the individual commits were added.
@@ -57,7 +57,7 @@ func (l *commitLog) AddRun(r *pb.CommitRun) {
 }
 
 // RunsFrom returns, in order, the runs of archived commits that end at or after the given commit.
-func (l *commitLog) RunsFrom(number uint64) (runs []*pb.CommitRun) {
+func (l *CommitLog) RunsFrom(number uint64) (runs []*pb.CommitRun) {
 	for _, r := range entriesFrom(l.runs, key64(number)) {
 		runs = append(runs, r)
 	}
@@ -65,7 +65,7 @@ func (l *commitLog) RunsFrom(number uint64) (runs []*pb.CommitRun) {
 }
 
 // runOf returns the run that contains a commit, or nil if the commit is not archived.
-func (l *commitLog) runOf(number uint64) *pb.CommitRun {
+func (l *CommitLog) runOf(number uint64) *pb.CommitRun {
 	for _, r := range entriesFrom(l.runs, key64(number)) {
 		if r.First <= number {
 			return r
@@ -77,7 +77,7 @@ func (l *commitLog) runOf(number uint64) *pb.CommitRun {
 
 // PastCommit returns the time and log index of a commit, archived or not, or zero if it does not
 // exist.
-func (l *commitLog) PastCommit(number uint64) clusterstate.PastCommit {
+func (l *CommitLog) PastCommit(number uint64) clusterstate.PastCommit {
 	for c := range clusterstate.PastCommits(l.runOf(number)) {
 		if c.Number == number {
 			return c
@@ -90,7 +90,7 @@ func (l *commitLog) PastCommit(number uint64) clusterstate.PastCommit {
 // CommitRecords returns the run of archived commits that starts at commit number first, or nil. It
 // also returns the run's compressed commit records if they are stored in the state instead of the
 // deep store.
-func (l *commitLog) CommitRecords(first uint64) (*pb.CommitRun, []byte) {
+func (l *CommitLog) CommitRecords(first uint64) (*pb.CommitRun, []byte) {
 	r := l.runOf(first)
 	if r.GetFirst() != first {
 		return nil, nil
@@ -101,7 +101,7 @@ func (l *commitLog) CommitRecords(first uint64) (*pb.CommitRun, []byte) {
 
 // OldCommits returns the oldest n unarchived commits and the hash of their predecessor. It returns
 // nil if fewer than keep would remain.
-func (l *commitLog) OldCommits(n, keep int) (before []byte, list []*pb.Commit) {
+func (l *CommitLog) OldCommits(n, keep int) (before []byte, list []*pb.Commit) {
 	if l.commits.Len() < n+keep {
 		return nil, nil
 	}
@@ -115,7 +115,7 @@ func (l *commitLog) OldCommits(n, keep int) (before []byte, list []*pb.Commit) {
 }
 
 // Archive replaces the oldest commits with a run, their compact archived form.
-func (l *commitLog) Archive(e logEntry, c *pb.ArchiveCommits) (proto.Message, error) {
+func (l *CommitLog) Archive(e logEntry, c *pb.ArchiveCommits) (proto.Message, error) {
 	r := c.GetRun()
 	if old, ok := l.runs.Get(key64(r.GetLast())); ok && old.First == r.First {
 		return nil, nil
@@ -146,7 +146,7 @@ func (l *commitLog) Archive(e logEntry, c *pb.ArchiveCommits) (proto.Message, er
 
 // Snapshot emits the key hashes, and those archived commit records that are stored in the state
 // instead of the deep store. Entities yields the rest of the log.
-func (l *commitLog) Snapshot(put func(*pb.SnapshotRecord) bool) {
+func (l *CommitLog) Snapshot(put func(*pb.SnapshotRecord) bool) {
 	for k := range valuesWithPrefix(l.keys, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitKeys{CommitKeys: k}})
 	}
@@ -156,6 +156,6 @@ func (l *commitLog) Snapshot(put func(*pb.SnapshotRecord) bool) {
 }
 
 // Restore loads a record that Snapshot emitted.
-func (l *commitLog) Restore(v *pb.CommitRecords) {
+func (l *CommitLog) Restore(v *pb.CommitRecords) {
 	l.packed.Set(key64(v.GetFirst()), v)
 }

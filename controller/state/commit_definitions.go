@@ -11,7 +11,7 @@ import (
 )
 
 // addDefinitions updates the recorded definitions. Earlier states share the map, so it is copied.
-func (l *commitLog) addDefinitions(changes []*pb.Definition) {
+func (l *CommitLog) addDefinitions(changes []*pb.Definition) {
 	if len(changes) == 0 {
 		return
 	}
@@ -28,7 +28,7 @@ func (l *commitLog) addDefinitions(changes []*pb.Definition) {
 // Creating a table needs no commit, because an empty table affects no result. DDL also needs no
 // commit until the cluster has its first temporal table. Such definitions are recorded at the start
 // of a later commit.
-func (l *commitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after clusterstate.Catalog, changes []*pb.Change) *pb.Commit {
+func (l *CommitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after clusterstate.Catalog, changes []*pb.Change) *pb.Commit {
 	touched := map[uint32]bool{}
 	for _, change := range changes {
 		if o := change.GetObject(); o != nil && clusterstate.MayBeCovered(o) {

@@ -18,14 +18,14 @@ func keysID(commit uint64, table uint32) string {
 }
 
 // AddKeys stores the key hashes of a commit.
-func (l *commitLog) AddKeys(k *pb.CommitKeys) { l.keys.Set(keysID(k.GetCommit(), k.GetTableId()), k) }
+func (l *CommitLog) AddKeys(k *pb.CommitKeys) { l.keys.Set(keysID(k.GetCommit(), k.GetTableId()), k) }
 
 // recordKeys stores the hashes of the row keys that a new commit wrote, for conflict detection, and
 // drops hashes that are keyWindow commits old.
 //
 // INVARIANT: a table's hashes are stored only if the commit did nothing to the table but add rows
 // with these keys. A batch command may contain DDL, so no hashes are stored for its commit.
-func (l *commitLog) recordKeys(e logEntry, c *pb.Commit) {
+func (l *CommitLog) recordKeys(e logEntry, c *pb.Commit) {
 	if c.Number > keyWindow {
 		for _, k := range slices.Collect(valuesWithPrefix(l.keys, key64(c.Number-keyWindow))) {
 			l.keys.Delete(keysID(k.Commit, k.TableId))
@@ -51,7 +51,7 @@ func (l *commitLog) recordKeys(e logEntry, c *pb.Commit) {
 
 // dropKeys drops all key hashes of a table. A short key can be recovered from its hash, so the hashes
 // must not outlive an erasure or the table. Missing hashes only make CheckReads inconclusive.
-func (l *commitLog) dropKeys(table uint32) {
+func (l *CommitLog) dropKeys(table uint32) {
 	for _, k := range slices.Collect(valuesWithPrefix(l.keys, "")) {
 		if k.TableId == table {
 			l.keys.Delete(keysID(k.Commit, table))
@@ -82,7 +82,7 @@ func writtenKeys(c *pb.CommitWrites, table uint32) (hashes []uint32) {
 // rows from the stream: the offset check orders the records of one partition, and different
 // partitions have no order. Otherwise the servers that ingest the stream would abort each other's
 // commits whenever a commit has too many keys to list.
-func (l *commitLog) CheckReads(info *pb.CommitInfo, streamed bool, table func(id uint32) *pb.Table) error {
+func (l *CommitLog) CheckReads(info *pb.CommitInfo, streamed bool, table func(id uint32) *pb.Table) error {
 	const message = "table %q was modified concurrently by commit %d"
 	for _, id := range info.Reads {
 		i := slices.IndexFunc(info.ReadKeys, func(k *pb.CommitKeys) bool { return k.TableId == id })
@@ -98,7 +98,7 @@ func (l *commitLog) CheckReads(info *pb.CommitInfo, streamed bool, table func(id
 }
 
 // mayConflict reports whether a commit in (read.Commit, last] may have changed one of the keys.
-func (l *commitLog) mayConflict(read *pb.CommitKeys, last uint64, streamed bool) bool {
+func (l *CommitLog) mayConflict(read *pb.CommitKeys, last uint64, streamed bool) bool {
 	for n := last; n > read.Commit; n-- {
 		c := l.Commit(n)
 		if c == nil || l.head-n >= keyWindow {

@@ -15,9 +15,9 @@ import (
 // commit's number, time and hash, because they depend on the previous commit, which the proposer
 // cannot know.
 
-// commitLog is the commit history of the temporal tables. It holds recent commits in full. Older commits
+// CommitLog is the commit history of the temporal tables. It holds recent commits in full. Older commits
 // are archived as runs, each a compact summary of consecutive commits.
-type commitLog struct {
+type CommitLog struct {
 	commits sortedMap[*pb.Commit] // unarchived commits, by number
 	// runs holds the summaries of archived commit ranges, by last commit number.
 	runs sortedMap[*pb.CommitRun]
@@ -37,25 +37,25 @@ type commitLog struct {
 }
 
 // Head returns the number of the latest commit, or 0.
-func (l *commitLog) Head() uint64 { return l.head }
+func (l *CommitLog) Head() uint64 { return l.head }
 
 // ByToken returns the number of the commit that used an idempotency token.
-func (l *commitLog) ByToken(token string) (uint64, bool) { return l.tokens.Get(token) }
+func (l *CommitLog) ByToken(token string) (uint64, bool) { return l.tokens.Get(token) }
 
 // LastChange returns the latest commit that transactions on a table can conflict with, or 0.
-func (l *commitLog) LastChange(tableID uint32) uint64 {
+func (l *CommitLog) LastChange(tableID uint32) uint64 {
 	last, _ := l.lastChange.Get(key32(tableID))
 	return last
 }
 
 // DropTable forgets the LastChange and the key hashes of a table. Its commits stay in the hash chain.
-func (l *commitLog) DropTable(tableID uint32) {
+func (l *CommitLog) DropTable(tableID uint32) {
 	l.lastChange.Delete(key32(tableID))
 	l.dropKeys(tableID)
 }
 
 // Append assigns the number, time and hash of c, and stores it.
-func (l *commitLog) Append(e logEntry, c *pb.Commit) {
+func (l *CommitLog) Append(e logEntry, c *pb.Commit) {
 	last := l.Commit(l.head)
 	c.Number, c.Index = l.head+1, e.Index
 	c.TimeMicros = max(e.Command.TimeMicros, last.GetTimeMicros()+1)
@@ -70,16 +70,16 @@ func commitEntity(c *pb.Commit) *pb.Change {
 }
 
 // All iterates over the unarchived commits in order.
-func (l *commitLog) All() iter.Seq[*pb.Commit] { return valuesWithPrefix(l.commits, "") }
+func (l *CommitLog) All() iter.Seq[*pb.Commit] { return valuesWithPrefix(l.commits, "") }
 
 // Commit returns a commit, or nil if it is archived or does not exist.
-func (l *commitLog) Commit(number uint64) *pb.Commit {
+func (l *CommitLog) Commit(number uint64) *pb.Commit {
 	c, _ := l.commits.Get(key64(number))
 	return c
 }
 
 // Add stores a commit and indexes its token and tables.
-func (l *commitLog) Add(c *pb.Commit) {
+func (l *CommitLog) Add(c *pb.Commit) {
 	l.commits.Set(key64(c.GetNumber()), c)
 	l.head = max(l.head, c.GetNumber())
 	l.addDefinitions(c.GetDefinitions())
@@ -102,13 +102,13 @@ func onlyExpires(t *pb.TableCommit) bool {
 }
 
 // IsRetryOf reports whether the proposed changes have the same content as the commit with that number.
-func (l *commitLog) IsRetryOf(number uint64, is []*pb.TableCommit) bool {
+func (l *CommitLog) IsRetryOf(number uint64, is []*pb.TableCommit) bool {
 	return bytes.Equal(l.contentOf(number), clusterstate.CommitContent(is))
 }
 
 // contentOf returns the hash of a commit's changes to temporal tables, which is used to recognize a
 // retry of the commit. It returns nil if the hash is unknown.
-func (l *commitLog) contentOf(number uint64) []byte {
+func (l *CommitLog) contentOf(number uint64) []byte {
 	if c := l.Commit(number); c != nil {
 		return clusterstate.CommitContent(c.Tables)
 	}
@@ -122,7 +122,7 @@ func (l *commitLog) contentOf(number uint64) []byte {
 
 // CommitAt returns the number of the latest commit at or before a Unix time in microseconds, or 0
 // if there is none.
-func (l *commitLog) CommitAt(micros int64) uint64 {
+func (l *CommitLog) CommitAt(micros int64) uint64 {
 	for r := range valuesWithPrefix(l.runs, "") {
 		if r.LastMicros <= micros {
 			continue
@@ -139,11 +139,11 @@ func (l *commitLog) CommitAt(micros int64) uint64 {
 }
 
 // CommitMicros returns the time of a commit, 0 for none.
-func (l *commitLog) CommitMicros(commit uint64) int64 { return l.PastCommit(commit).Micros }
+func (l *CommitLog) CommitMicros(commit uint64) int64 { return l.PastCommit(commit).Micros }
 
 // Changed reports whether a commit in (after, last] changed a temporal table, not counting history
 // expiry and erasure. Archived commits can cause false positives.
-func (l *commitLog) Changed(tab *pb.Table, after, last uint64) bool {
+func (l *CommitLog) Changed(tab *pb.Table, after, last uint64) bool {
 	for n := last; n > after; {
 		if r := l.runOf(n); r != nil {
 			if slices.ContainsFunc(r.Tables, func(t *pb.TableRun) bool { return clusterstate.OwnCommit(tab, t.TableId, t.First) }) {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestTimeAdvancesDespiteClock(t *testing.T) {
-	l, e := &commitLog{}, logEntry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
+	l, e := &CommitLog{}, logEntry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
 	for _, now := range []int64{100, 50, 200} {
 		e.Command.TimeMicros = now
 		l.Append(e, &pb.Commit{Tables: []*pb.TableCommit{{TableId: 7}}})
@@ -19,7 +19,7 @@ func TestTimeAdvancesDespiteClock(t *testing.T) {
 }
 
 func TestEraseAndDropRemoveKeyHashes(t *testing.T) {
-	l, e := &commitLog{}, logEntry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
+	l, e := &CommitLog{}, logEntry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
 	for _, table := range []uint32{7, 8, 9} {
 		l.Append(e, &pb.Commit{Tables: []*pb.TableCommit{{TableId: table, EndSeq: 1}}})
 		l.AddKeys(&pb.CommitKeys{TableId: table, Commit: l.Head(), Hashes: []uint32{1}})

@@ -10,22 +10,22 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
 )
 
-// ServerEntities yields the parts of the state that every server watches: everything except write
+// serverEntities yields the parts of the state that every server watches: everything except write
 // blocks and segments. Tables come before their contents. It stops and returns false if yield
 // returns false.
-func (s *State) ServerEntities(yield func(*pb.Change) bool) bool {
+func (s *State) serverEntities(yield func(*pb.Change) bool) bool {
 	return s.clusterEntities(yield) && s.tableEntities(yield)
 }
 
-// BrokerEntities is like ServerEntities, but yields the entities that every broker watches.
-func (s *State) BrokerEntities(yield func(*pb.Change) bool) bool {
+// brokerEntities is like serverEntities, but yields the entities that every broker watches.
+func (s *State) brokerEntities(yield func(*pb.Change) bool) bool {
 	return s.clusterEntities(yield) && yieldChanges(s.Jobs(), yield, jobChange) &&
 		yieldChanges(s.Objects(), yield, objectChange) && s.commits.Entities(yield)
 }
 
-// TableMetadata is like ServerEntities, but yields one table's versions, partitions, gaps and
+// tableMetadata is like serverEntities, but yields one table's versions, partitions, gaps and
 // history.
-func (s *State) TableMetadata(tableID uint32, yield func(*pb.Change) bool) bool {
+func (s *State) tableMetadata(tableID uint32, yield func(*pb.Change) bool) bool {
 	key := key32(tableID)
 	return yieldChanges(s.TableVersions(tableID), yield, versionChange) && yieldChanges(s.TablePartitions(tableID), yield, partitionChange) &&
 		yieldChanges(valuesWithPrefix(s.gaps, key), yield, gapChange) && yieldChanges(valuesWithPrefix(s.histories, key), yield, historyChange)

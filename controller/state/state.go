@@ -45,7 +45,7 @@ type State struct {
 	// copy rolls them back.
 	segments segmentIndex
 	totals   SegmentTotals
-	commits  commitLog
+	commits  CommitLog
 	work     jobTracker
 	roles    roleCatalog
 	objects  objectCatalog
@@ -101,8 +101,8 @@ func (s *State) Segment(name string) *pb.Segment {
 // Segments iterates over all segments by table, partition and sequence.
 func (s *State) Segments() iter.Seq[*pb.Segment] { return s.segments.All() }
 
-// SegmentIndex returns the index of all segments. Callers must not modify it.
-func (s *State) SegmentIndex() *segmentIndex { return &s.segments }
+// segmentIndex returns the index of all segments. Callers must not modify it.
+func (s *State) segmentIndex() *segmentIndex { return &s.segments }
 
 // Blocks iterates over the committed blocks of SQL writes, ordered by table and row sequence
 // number.
@@ -199,7 +199,7 @@ func (s *State) Unsettled() iter.Seq[*pb.Segment] { return s.totals.Unsettled(&s
 func (s *State) NumUnsettled() int { return s.totals.NumUnsettled() }
 
 // CommitLog returns a copy of the commit log of the temporal tables.
-func (s *State) CommitLog() *commitLog {
+func (s *State) CommitLog() *CommitLog {
 	c := s.commits
 	return &c
 }

@@ -13,13 +13,13 @@ type watchedState interface {
 	Table(id uint32) *pb.Table
 	Tables() iter.Seq[*pb.Table]
 	TablesNamed(name string) []*pb.Table
-	SegmentIndex() *segmentIndex
+	segmentIndex() *segmentIndex
 	Deleted() iter.Seq[*pb.Segment]
 	Blocks() iter.Seq[*pb.WriteBlock]
 	BucketBlocks(tableID uint32, from uint64) iter.Seq[*pb.WriteBlock]
-	ServerEntities(yield func(*pb.Change) bool) bool
-	BrokerEntities(yield func(*pb.Change) bool) bool
-	TableMetadata(tableID uint32, yield func(*pb.Change) bool) bool
+	serverEntities(yield func(*pb.Change) bool) bool
+	brokerEntities(yield func(*pb.Change) bool) bool
+	tableMetadata(tableID uint32, yield func(*pb.Change) bool) bool
 }
 
 // Interest filters the state for a watcher. The zero value passes everything.
@@ -46,13 +46,13 @@ func (i Interest) Filter(s watchedState, c *pb.Change, before *pb.Segment) []*pb
 		return nil
 	case i.Broker != nil:
 		return []*pb.Change{withoutDeletedRows(c)}
-	case block != nil && i.Server != "" && !c.Deleted && !s.SegmentIndex().Consumes(i.Server, blockPartition(block)):
+	case block != nil && i.Server != "" && !c.Deleted && !s.segmentIndex().Consumes(i.Server, blockPartition(block)):
 		return nil
 	case seg == nil || c.Deleted || i.Server == "":
 		return []*pb.Change{c}
 	case isPending(seg) && holdsSegment(seg, i.Server) && (before == nil || !holdsSegment(before, i.Server)):
 		return append(i.backlog(s, seg, before == nil), c)
-	case i.wants(seg) || before != nil && i.wants(before) && s.SegmentIndex().Consumes(i.Server, seg):
+	case i.wants(seg) || before != nil && i.wants(before) && s.segmentIndex().Consumes(i.Server, seg):
 		return []*pb.Change{c}
 	case before != nil && i.wants(before):
 		return []*pb.Change{{Hidden: true, Entity: &pb.Change_Segment{Segment: seg}}}
@@ -65,7 +65,7 @@ func (i Interest) Filter(s watchedState, c *pb.Change, before *pb.Segment) []*pb
 // new, as opposed to reassigned. If seg is new and the server holds the preceding segment, the
 // server is up to date and backlog returns nil.
 func (i Interest) backlog(s watchedState, seg *pb.Segment, opened bool) (out []*pb.Change) {
-	for last := range s.SegmentIndex().At(seg.TableId, seg.Partition, seg.Sequence-1) {
+	for last := range s.segmentIndex().At(seg.TableId, seg.Partition, seg.Sequence-1) {
 		if opened && holdsSegment(last, i.Server) {
 			return nil
 		}
@@ -75,7 +75,7 @@ func (i Interest) backlog(s watchedState, seg *pb.Segment, opened bool) (out []*
 			out = append(out, blockChange(b))
 		}
 	}
-	for old := range s.SegmentIndex().Partition(seg.TableId, seg.Partition) {
+	for old := range s.segmentIndex().Partition(seg.TableId, seg.Partition) {
 		if !i.wants(old) {
 			out = append(out, segmentChange(old))
 		}
@@ -90,15 +90,15 @@ func (i Interest) Entities(s watchedState, yield func(*pb.Change) bool) {
 		i.Broker.entities(s, yield)
 		return
 	}
-	if !deletedEntities(s, yield) || !s.ServerEntities(yield) {
+	if !deletedEntities(s, yield) || !s.serverEntities(yield) {
 		return
 	}
 	if i.Server == "" {
-		_ = yieldChanges(s.Blocks(), yield, blockChange) && yieldChanges(s.SegmentIndex().All(), yield, segmentChange)
+		_ = yieldChanges(s.Blocks(), yield, blockChange) && yieldChanges(s.segmentIndex().All(), yield, segmentChange)
 		return
 	}
 	_ = yieldChanges(i.blocks(s), yield, blockChange) &&
-		yieldChanges(s.SegmentIndex().Of(i.Server), yield, segmentChange) && yieldChanges(i.others(s), yield, segmentChange)
+		yieldChanges(s.segmentIndex().Of(i.Server), yield, segmentChange) && yieldChanges(i.others(s), yield, segmentChange)
 }
 
 // others iterates over the segments that the watching server must know about although it is not one
@@ -109,7 +109,7 @@ func (i Interest) others(s watchedState) func(yield func(*pb.Segment) bool) {
 		// last prevents yielding a partition's segments twice. It holds the table ID and the
 		// partition number plus one, so that the zero value matches no partition.
 		var last [2]uint32
-		for seg := range s.SegmentIndex().Pending() {
+		for seg := range s.segmentIndex().Pending() {
 			if !holdsSegment(seg, i.Server) {
 				if !yield(seg) {
 					return
@@ -118,7 +118,7 @@ func (i Interest) others(s watchedState) func(yield func(*pb.Segment) bool) {
 			}
 			if at := [2]uint32{seg.TableId, seg.Partition + 1}; at != last {
 				last = at
-				for old := range s.SegmentIndex().Partition(seg.TableId, seg.Partition) {
+				for old := range s.segmentIndex().Partition(seg.TableId, seg.Partition) {
 					if !i.wants(old) && !yield(old) {
 						return
 					}
@@ -141,7 +141,7 @@ func (i Interest) blocks(s watchedState) iter.Seq[*pb.WriteBlock] {
 		wanted := false
 		for b := range s.Blocks() {
 			if b.TableId != last.GetTableId() || b.Bucket != last.GetBucket() {
-				last, wanted = b, s.SegmentIndex().Consumes(i.Server, blockPartition(b))
+				last, wanted = b, s.segmentIndex().Consumes(i.Server, blockPartition(b))
 			}
 			if wanted && !yield(b) {
 				return

@@ -20,9 +20,9 @@ type fakeState struct {
 func (s *fakeState) Table(uint32) *pb.Table                         { return s.table }
 func (s *fakeState) Tables() iter.Seq[*pb.Table]                    { return slices.Values([]*pb.Table{s.table}) }
 func (s *fakeState) TablesNamed(string) []*pb.Table                 { return []*pb.Table{s.table} }
-func (s *fakeState) SegmentIndex() *segmentIndex                    { return &s.segments }
+func (s *fakeState) segmentIndex() *segmentIndex                    { return &s.segments }
 func (*fakeState) Instance(string) *pb.Instance                     { return nil }
-func (*fakeState) TableMetadata(uint32, func(*pb.Change) bool) bool { return true }
+func (*fakeState) tableMetadata(uint32, func(*pb.Change) bool) bool { return true }
 
 // setSegment applies a segment change and returns what the watcher receives.
 func (s *fakeState) setSegment(watcher Interest, seg *pb.Segment) []*pb.Change {

@@ -116,10 +116,10 @@ func (x *exprBinder) setCall(c *plan.Call, loc int) (plan.Expr, error) {
 		return nil, sqlerr.Unsupported("a set-returning function in " + x.clause).At(loc)
 	}
 	if len(c.Fn.SetCols) <= 1 {
-		x.sel.setFuncs.HasCalls = true
+		x.sel.setFuncs.hasCalls = true
 		return c, nil
 	}
-	rel := x.sel.setFuncs.Relation(c)
+	rel := x.sel.setFuncs.relation(c)
 	rec := &logical.RecordExpr{}
 	for i := range rel.Cols {
 		rec.Names = append(rec.Names, rel.Cols[i].Name)

@@ -55,7 +55,7 @@ func (sb *selectBinder) groupByElements() error {
 	switch {
 	case sb.elements == nil:
 		return nil
-	case sb.body.GroupingSets != nil || sb.setFuncs.HasCalls || sb.body.PinotGaps != nil || sb.body.AggOwner != nil:
+	case sb.body.GroupingSets != nil || sb.setFuncs.hasCalls || sb.body.PinotGaps != nil || sb.body.AggOwner != nil:
 		return sqlerr.New(sqlerr.FeatureNotSupported, "grouping by a multi-value column is not supported in a query that uses grouping sets, GAPFILL or set-returning functions")
 	}
 	sb.body.Targets, sb.cols, sb.nodes, sb.body.GroupBy, sb.groups = nil, nil, nil, nil, logical.ExprIndex{}

@@ -83,7 +83,7 @@ func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*logical.Query, er
 		binder: b, sc: &scope{Parent: outer}, stmt: s,
 		body: &logical.SelectBody{From: &logical.FromGroup{}}, windows: windowDefs{},
 	}
-	sb.setFuncs.Body = sb.body
+	sb.setFuncs.body = sb.body
 	sb.sc.Owner = sb
 	sb.findSharedKeys(s.GroupClause)
 	for _, step := range []func() error{
@@ -299,7 +299,7 @@ func (sb *selectBinder) targetNamed(id sql.Ident, loc int, clause string) (plan.
 }
 
 func (sb *selectBinder) placeSetFunctions() error {
-	return sb.setFuncs.Place(sb.hasAggs || sb.hasWindows)
+	return sb.setFuncs.place(sb.hasAggs || sb.hasWindows)
 }
 
 // rejectClauses returns an error if a SELECT has an unsupported clause or combination of clauses.

@@ -13,14 +13,14 @@ import (
 
 // setFunctions collects the set-returning functions of a select list while it is bound.
 type setFunctions struct {
-	Body     *logical.SelectBody
-	HasCalls bool                // some expression calls a single-column set-returning function
-	rels     []*logical.Relation // function relations that Place will append to the FROM clause
+	body     *logical.SelectBody
+	hasCalls bool                // some expression calls a single-column set-returning function
+	rels     []*logical.Relation // function relations that place will append to the FROM clause
 }
 
-// Relation returns the relation for a set-returning function of the select list. Equal calls
+// relation returns the relation for a set-returning function of the select list. Equal calls
 // share one relation.
-func (s *setFunctions) Relation(c *plan.Call) *logical.Relation {
+func (s *setFunctions) relation(c *plan.Call) *logical.Relation {
 	for _, r := range s.rels {
 		if plan.SameExpr(r.Call, c) {
 			return r
@@ -31,24 +31,24 @@ func (s *setFunctions) Relation(c *plan.Call) *logical.Relation {
 	return rel
 }
 
-// Place decides where the set-returning functions of the select list are evaluated. If there are
+// place decides where the set-returning functions of the select list are evaluated. If there are
 // several and each is an entire output column, the projection runs them in lockstep. Otherwise they
 // move to FROM as a lateral join, which allows them anywhere in an expression. aggregated is true
 // if the SELECT has aggregates or window functions. In that case, or with GROUP BY, the functions
 // that are not group keys stay in the projection, and each must be an entire output column.
-func (s *setFunctions) Place(aggregated bool) error {
-	if !s.HasCalls && len(s.rels) == 0 {
+func (s *setFunctions) place(aggregated bool) error {
+	if !s.hasCalls && len(s.rels) == 0 {
 		return nil
 	}
 	if err := s.groupedSets(); err != nil {
 		return err
 	}
-	grouped := aggregated || s.Body.Grouped
+	grouped := aggregated || s.body.Grouped
 	calls := s.innermostSets()
 	if n := len(calls) + len(s.rels); n > 1 && len(s.rels) > 0 || grouped && len(s.rels) > 0 {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "this set-returning function is not supported in a select list that has aggregates or other set-returning functions")
 	}
-	if len(s.Body.DistinctOn) > 0 && len(calls)+len(s.rels) > 0 && !s.sortsBySet() {
+	if len(s.body.DistinctOn) > 0 && len(calls)+len(s.rels) > 0 && !s.sortsBySet() {
 		// If no sort key uses the set-returning functions, PostgreSQL evaluates them after DISTINCT
 		// ON has removed duplicates. This planner does not support that order.
 		return sqlerr.Unsupported("a set-returning function in the select list of DISTINCT ON")
@@ -59,7 +59,7 @@ func (s *setFunctions) Place(aggregated bool) error {
 		}
 	}
 	for _, r := range s.rels {
-		s.Body.From.Items = append(s.Body.From.Items, &logical.RelItem{Rel: r})
+		s.body.From.Items = append(s.body.From.Items, &logical.RelItem{Rel: r})
 	}
 	return s.checkSets()
 }
@@ -73,8 +73,8 @@ func hasInnerSet(e plan.Expr) bool {
 
 // sortKeyExprs returns the expressions of DISTINCT ON and ORDER BY.
 func (s *setFunctions) sortKeyExprs() []plan.Expr {
-	out := slices.Clone(s.Body.DistinctOn)
-	for _, k := range s.Body.Order {
+	out := slices.Clone(s.body.DistinctOn)
+	for _, k := range s.body.Order {
 		out = append(out, k.Expr)
 	}
 	return out
@@ -100,7 +100,7 @@ func (s *setFunctions) innermostSets() []*plan.Call {
 		}
 		return true
 	}
-	for _, t := range s.Body.Targets {
+	for _, t := range s.body.Targets {
 		plan.Walk(t.Expr, collect)
 	}
 	for _, e := range s.sortKeyExprs() {
@@ -116,7 +116,7 @@ func (s *setFunctions) joinSets(calls []*plan.Call) {
 	if len(calls) > 1 {
 		call = lockstep(calls)
 	}
-	rel := s.Relation(call)
+	rel := s.relation(call)
 	for i, c := range calls {
 		s.replace(c, rel.Ref(i, -1))
 	}
@@ -126,7 +126,7 @@ func (s *setFunctions) joinSets(calls []*plan.Call) {
 // aggregation.
 func (s *setFunctions) groupedSets() error {
 	var calls []*plan.Call
-	for _, g := range s.Body.GroupBy {
+	for _, g := range s.body.GroupBy {
 		plan.Walk(g, func(e plan.Expr) bool {
 			c, ok := e.(*plan.Call)
 			if ok && c.Fn.Set && !slices.ContainsFunc(calls, func(o *plan.Call) bool { return plan.SameExpr(o, c) }) {
@@ -143,7 +143,7 @@ func (s *setFunctions) groupedSets() error {
 		return sqlerr.Unsupported("GROUP BY with multiple set-returning functions")
 	}
 	rel := logical.NewFunctionRelation(calls[0].Fn.Name, calls[0], false)
-	s.Body.From.Items = append(s.Body.From.Items, &logical.RelItem{Rel: rel})
+	s.body.From.Items = append(s.body.From.Items, &logical.RelItem{Rel: rel})
 	now := rel.Ref(0, -1)
 	s.replace(calls[0], now)
 	f := func(e plan.Expr) plan.Expr {
@@ -152,7 +152,7 @@ func (s *setFunctions) groupedSets() error {
 		}
 		return e
 	}
-	s.Body.GroupBy, _ = plan.RewriteList(s.Body.GroupBy, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
+	s.body.GroupBy, _ = plan.RewriteList(s.body.GroupBy, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
 	return nil
 }
 
@@ -164,16 +164,16 @@ func (s *setFunctions) replace(old, now plan.Expr) {
 		}
 		return e
 	}
-	for i := range s.Body.Targets {
-		s.Body.Targets[i].Expr = plan.Rewrite(s.Body.Targets[i].Expr, f)
+	for i := range s.body.Targets {
+		s.body.Targets[i].Expr = plan.Rewrite(s.body.Targets[i].Expr, f)
 	}
-	s.Body.Order, _ = plan.RewriteKeys(s.Body.Order, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
-	s.Body.DistinctOn, _ = plan.RewriteList(s.Body.DistinctOn, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
+	s.body.Order, _ = plan.RewriteKeys(s.body.Order, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
+	s.body.DistinctOn, _ = plan.RewriteList(s.body.DistinctOn, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
 }
 
 // checkSets rejects a set-returning function that is nested in an output expression.
 func (s *setFunctions) checkSets() error {
-	for _, t := range s.Body.Targets {
+	for _, t := range s.body.Targets {
 		if hasInnerSet(t.Expr) {
 			return sqlerr.Unsupported("combining a nested set-returning function with other set-returning functions")
 		}

@@ -1,16 +1,17 @@
-package ingest
+package ingest_test
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/kpl"
 )
 
 func TestEnvelopeReason(t *testing.T) {
 	f := func(value, want string) {
 		t.Helper()
-		got := EnvelopeReason([]byte(value))
+		got := ingest.EnvelopeReason([]byte(value))
 		if (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%q: %q, want %q", value, got, want)
 		}

@@ -1,49 +1,51 @@
-package ingest
+package ingest_test
 
 import (
 	"context"
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
 )
 
 // countedSource has partitions with the given numbers of records. Each record names its partition.
 type countedSource struct {
-	Source
+	ingest.Source
 	records []int
 }
 
-func (s countedSource) Partitions(context.Context) ([]Partition, error) {
-	parts := make([]Partition, len(s.records))
+func (s countedSource) Partitions(context.Context) ([]ingest.Partition, error) {
+	parts := make([]ingest.Partition, len(s.records))
 	for i := range parts {
 		parts[i].ID = uint32(i)
 	}
 	return parts, nil
 }
 
-func (countedSource) Bounds(context.Context, uint32) (earliest, end Offset, err error) {
+func (countedSource) Bounds(context.Context, uint32) (earliest, end ingest.Offset, err error) {
 	return "0", "1", nil
 }
 
-func (s countedSource) Open(_ context.Context, partition uint32, _ Position) (Reader, error) {
-	b := &RawBatch{Next: "1"}
+func (s countedSource) Open(_ context.Context, partition uint32, _ ingest.Position) (ingest.Reader, error) {
+	b := &ingest.RawBatch{Next: "1"}
 	for range s.records[partition] {
-		b.Records = append(b.Records, Record{Value: fmt.Appendf(nil, "%03d", partition)})
+		b.Records = append(b.Records, ingest.Record{Value: fmt.Appendf(nil, "%03d", partition)})
 	}
 	return oneBatch{b}, nil
 }
 
-type oneBatch struct{ batch *RawBatch }
+type oneBatch struct{ batch *ingest.RawBatch }
 
 func (b oneBatch) LastResponse() (time.Time, bool) { return time.Time{}, false }
 
-func (b oneBatch) Fetch(context.Context) (*RawBatch, error) { return b.batch, nil }
-func (oneBatch) Close() error                               { return nil }
+func (b oneBatch) Fetch(context.Context) (*ingest.RawBatch, error) { return b.batch, nil }
+func (oneBatch) Close() error                                      { return nil }
 
 func TestSampleCoversAllPartitions(t *testing.T) {
 	f := func(records []int, most, bytes int, want []int) {
 		t.Helper()
-		sample, err := Sample(t.Context(), countedSource{records: records}, most, bytes)
+		sample, err := ingest.Sample(t.Context(), countedSource{records: records}, most, bytes)
 		counts := map[string]int{}
 		for _, r := range sample {
 			counts[string(r)]++

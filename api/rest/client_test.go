@@ -1,4 +1,4 @@
-package rest
+package rest_test
 
 import (
 	"encoding/json"
@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/api/rest"
 )
 
 func serve(t *testing.T, handler http.HandlerFunc) string {
@@ -21,9 +23,9 @@ func serve(t *testing.T, handler http.HandlerFunc) string {
 
 func TestNodeURL(t *testing.T) {
 	for _, c := range [][2]string{
-		{NodeURL("db:9000", nil), "http://db:9000"},
-		{NodeURL("db:9000", &Credentials{CA: "ca.crt"}), "https://db:9000"},
-		{NodeURL("https://db/", nil), "https://db"},
+		{rest.NodeURL("db:9000", nil), "http://db:9000"},
+		{rest.NodeURL("db:9000", &rest.Credentials{CA: "ca.crt"}), "https://db:9000"},
+		{rest.NodeURL("https://db/", nil), "https://db"},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("got %s, want %s", c[0], c[1])
@@ -39,7 +41,7 @@ func TestAuthorization(t *testing.T) {
 		}
 		json.NewEncoder(w).Encode(got)
 	})
-	check := func(c *Client, want string) {
+	check := func(c *rest.Client, want string) {
 		t.Helper()
 		c.Address = address
 		var got string
@@ -53,18 +55,18 @@ func TestAuthorization(t *testing.T) {
 	}
 	t.Setenv("ALLUVIUM_ADMIN_PASSWORD_FILE", path)
 	t.Setenv("ALLUVIUM_ADMIN_PASSWORD", "")
-	check(&Client{}, "from file")
+	check(&rest.Client{}, "from file")
 	t.Setenv("ALLUVIUM_ADMIN_PASSWORD", "from environment")
-	check(&Client{}, "from environment")
-	check(&Client{Credentials: &Credentials{Token: "t"}}, "Bearer t")
-	check(&Client{Credentials: &Credentials{Token: "t"}, Password: "explicit"}, "explicit")
-	check(&Client{External: true}, "")
-	check(&Client{External: true, Authorization: "Bearer pinot"}, "Bearer pinot")
+	check(&rest.Client{}, "from environment")
+	check(&rest.Client{Credentials: &rest.Credentials{Token: "t"}}, "Bearer t")
+	check(&rest.Client{Credentials: &rest.Credentials{Token: "t"}, Password: "explicit"}, "explicit")
+	check(&rest.Client{External: true}, "")
+	check(&rest.Client{External: true, Authorization: "Bearer pinot"}, "Bearer pinot")
 }
 
 func TestRequests(t *testing.T) {
 	// The server echoes each request as its error message.
-	c := &Client{Address: serve(t, func(w http.ResponseWriter, r *http.Request) {
+	c := &rest.Client{Address: serve(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.WriteHeader(http.StatusConflict)
 		json.NewEncoder(w).Encode(map[string]string{"error": fmt.Sprintf("%s %s %s", r.Method, r.RequestURI, body)})
@@ -80,10 +82,10 @@ func TestRequests(t *testing.T) {
 		{errOf(c.Purge(ctx, "a/b", "x", true)), `POST /v1/tables/a%2Fb/purge {"dryRun":true,"where":"x"}`},
 		{errOf(c.PurgeForErasure(ctx, "t", "x", true)), `POST /v1/tables/t/purge {"filtered":true,"where":"x"}`},
 		{errOf(c.SeekTable(ctx, "t", "largest", []uint{3}, true)), `POST /v1/tables/t/offsets?dryRun=true {"partitions":[3],"to":"largest"}`},
-		{errOf(c.Apply(ctx, nil, ApplyOptions{Prune: true})), `POST /v1/apply?dryRun=false&prune=true&force=false {"documents":null}`},
-		{errOf(Query[any](ctx, c, "SELECT 1")), `POST /sql {"sql":"SELECT 1"}`},
+		{errOf(c.Apply(ctx, nil, rest.ApplyOptions{Prune: true})), `POST /v1/apply?dryRun=false&prune=true&force=false {"documents":null}`},
+		{errOf(rest.Query[any](ctx, c, "SELECT 1")), `POST /sql {"sql":"SELECT 1"}`},
 	} {
-		if !HasStatus(r.err, http.StatusConflict) || r.err.Error() != r.want {
+		if !rest.HasStatus(r.err, http.StatusConflict) || r.err.Error() != r.want {
 			t.Errorf("got %v, want %s", r.err, r.want)
 		}
 	}
@@ -95,21 +97,21 @@ func TestLoadClientRetries(t *testing.T) {
 	}
 	up, down, denied := respond(http.StatusOK), respond(http.StatusServiceUnavailable), respond(http.StatusForbidden)
 	begin := func(addresses string, timeout time.Duration) (id uint64, retries int, err error) {
-		l, err := NewLoadClient(&Client{Address: addresses})
+		l, err := rest.NewLoadClient(&rest.Client{Address: addresses})
 		if err != nil {
 			t.Fatal(err)
 		}
 		l.RetryTimeout, l.OnRetry = timeout, func(error) { retries++ }
-		load, err := l.Begin(t.Context(), "t", BeginRequest{})
+		load, err := l.Begin(t.Context(), "t", rest.BeginRequest{})
 		return load.ID, retries, err
 	}
 	if id, retries, err := begin(down+","+up, time.Minute); id != 7 || retries != 1 || err != nil {
 		t.Errorf("failover: load %d after %d retries, error %v", id, retries, err)
 	}
-	if _, retries, err := begin(denied+","+up, time.Minute); retries != 0 || !HasStatus(err, http.StatusForbidden) {
+	if _, retries, err := begin(denied+","+up, time.Minute); retries != 0 || !rest.HasStatus(err, http.StatusForbidden) {
 		t.Errorf("permanent error: %v after %d retries", err, retries)
 	}
-	if _, _, err := begin(down, 0); !errors.As(err, new(*UnavailableError)) {
+	if _, _, err := begin(down, 0); !errors.As(err, new(*rest.UnavailableError)) {
 		t.Errorf("timeout: %v", err)
 	}
 }
@@ -125,7 +127,7 @@ func TestCertificateErrorIsPermanent(t *testing.T) {
 	if err == nil {
 		res.Body.Close()
 	}
-	if err == nil || IsTransient(WithTLSHint(err)) {
+	if err == nil || rest.IsTransient(rest.WithTLSHint(err)) {
 		t.Errorf("got %v, want a permanent error", err)
 	}
 }

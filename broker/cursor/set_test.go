@@ -1,4 +1,4 @@
-package cursor
+package cursor_test
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/cursor"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -35,16 +36,16 @@ func (c *counter) Resume()                {}
 func (c *counter) Close()                 { c.closed = true }
 
 func TestCursorLifetimes(t *testing.T) {
-	s := NewSet(nil, time.Now)
+	s := cursor.NewSet(nil, time.Now)
 	declare := func(name string, savepoints int, options int32) *counter {
 		c := &counter{}
-		spec := Spec{Name: name, Savepoints: savepoints, Start: func() (Source, *authz.Watch, error) { return c, nil, nil }}
+		spec := cursor.Spec{Name: name, Savepoints: savepoints, Start: func() (cursor.Source, *authz.Watch, error) { return c, nil, nil }}
 		if err := s.Declare(spec, options, true); err != nil {
 			t.Fatal(err)
 		}
 		return c
 	}
-	plain, hold, nested := declare("plain", 0, 0), declare("hold", 0, OptionHold), declare("nested", 1, OptionHold)
+	plain, hold, nested := declare("plain", 0, 0), declare("hold", 0, cursor.OptionHold), declare("nested", 1, cursor.OptionHold)
 	if s.RollbackTo(0); !nested.closed || plain.closed || hold.closed {
 		t.Error("ROLLBACK TO closed the wrong cursors")
 	}
@@ -59,7 +60,7 @@ func TestCursorLifetimes(t *testing.T) {
 }
 
 func TestStoredResultPages(t *testing.T) {
-	r, err := StoreResult(nil, "id", nil, &counter{}, nil, nil)
+	r, err := cursor.StoreResult(nil, "id", nil, &counter{}, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

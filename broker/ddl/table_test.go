@@ -1,4 +1,4 @@
-package ddl
+package ddl_test
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/api/pinotconf"
+	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -20,7 +21,7 @@ import (
 
 // stored encodes a table definition as JSON and decodes it again, as a round trip through the
 // controller does.
-func stored(t *testing.T, def *Table) *schema.Table {
+func stored(t *testing.T, def *ddl.Table) *schema.Table {
 	t.Helper()
 	schemaJSON, configJSON, err := def.Documents()
 	if err != nil {
@@ -41,17 +42,17 @@ func stored(t *testing.T, def *Table) *schema.Table {
 }
 
 // run executes "create table t" followed by text, which may contain further statements on t.
-func run(t *testing.T, text string) (def *Table, indexes []*Index, err error) {
+func run(t *testing.T, text string) (def *ddl.Table, indexes []*ddl.Index, err error) {
 	t.Helper()
 	list, err := sql.Parse("create table t "+text, false)
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
-	def = New("t")
+	def = ddl.New("t")
 	def.Versioning = list[0].Versioning()
 	err = def.Create(list[0].Node.GetCreateStmt(), nil)
 	for i := 1; i < len(list) && err == nil; i++ {
-		if def, err = Open(stored(t, def)); err != nil {
+		if def, err = ddl.Open(stored(t, def)); err != nil {
 			t.Fatal(err)
 		}
 		switch n := list[i].Node.Node.(type) {
@@ -64,7 +65,7 @@ func run(t *testing.T, text string) (def *Table, indexes []*Index, err error) {
 				_, err = def.RenameConstraint(r.Subname, r.Newname)
 			}
 		case *pg.Node_IndexStmt:
-			var x *Index
+			var x *ddl.Index
 			x, err = def.CreateIndex(n.IndexStmt, n.IndexStmt.Idxname)
 			indexes = append(indexes, x)
 		default:
@@ -76,7 +77,7 @@ func run(t *testing.T, text string) (def *Table, indexes []*Index, err error) {
 
 // describe formats a table definition and the follow-up work, such as backfills and validations,
 // that its last statement requires.
-func describe(t *testing.T, def *Table) string {
+func describe(t *testing.T, def *ddl.Table) string {
 	var out []string
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	for _, f := range def.Schema.Fields {
@@ -116,7 +117,7 @@ func describe(t *testing.T, def *Table) string {
 	for _, text := range def.Notices {
 		add("notice: %s", text)
 	}
-	return strings.Join(append(out, TableOptions(stored(t, def), nil)...), "; ")
+	return strings.Join(append(out, ddl.TableOptions(stored(t, def), nil)...), "; ")
 }
 
 func TestDefinitions(t *testing.T) {
@@ -148,10 +149,10 @@ func TestDropIndexKeepsSharedColumns(t *testing.T) {
 		t.Fatal(err)
 	}
 	def.DropIndex(indexes[0], "x", indexes[1:])
-	if got := TableOptions(stored(t, def), nil); !slices.Equal(got, []string{"range=b"}) {
+	if got := ddl.TableOptions(stored(t, def), nil); !slices.Equal(got, []string{"range=b"}) {
 		t.Errorf("got %v, want range=b", got)
 	}
-	if got := TableOptions(stored(t, def), indexes[1:]); got != nil {
+	if got := ddl.TableOptions(stored(t, def), indexes[1:]); got != nil {
 		t.Errorf("options repeat an index: %v", got)
 	}
 }
@@ -162,7 +163,7 @@ func TestOpenLeavesTheOriginalUnchanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	original := stored(t, def)
-	opened, err := Open(original)
+	opened, err := ddl.Open(original)
 	if err != nil {
 		t.Fatal(err)
 	}

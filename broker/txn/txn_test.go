@@ -1,4 +1,4 @@
-package txn
+package txn_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -17,7 +18,7 @@ import (
 
 // fakeWriter records the row counts of the blocks that are committed and discarded.
 type fakeWriter struct {
-	Writer
+	txn.Writer
 	err                  error
 	committed, discarded []uint64
 }
@@ -44,7 +45,7 @@ func (w *fakeWriter) Discard(blocks []*pb.WriteBlock) {
 
 func TestWriteBufferAndSavepoints(t *testing.T) {
 	w, table := &fakeWriter{}, &schema.Table{ID: 1}
-	tx := New(Config{Writer: w}, settings.New())
+	tx := txn.New(txn.Config{Writer: w}, settings.New())
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -64,7 +65,7 @@ func TestWriteBufferAndSavepoints(t *testing.T) {
 	}
 	must(tx.FlushWrites(t.Context()))
 	savepoint := tx.Savepoint()
-	must(tx.Apply(t.Context(), Change{Table: 1, Block: &pb.WriteBlock{Rows: 7}}))
+	must(tx.Apply(t.Context(), txn.Change{Table: 1, Block: &pb.WriteBlock{Rows: 7}}))
 	insert("c")
 	tx.RollbackTo(savepoint)
 	insert("d")
@@ -77,8 +78,8 @@ func TestWriteBufferAndSavepoints(t *testing.T) {
 func TestAmbiguousCommitKeepsBlocks(t *testing.T) {
 	for code, discarded := range map[string]int{sqlerr.SerializationFailure: 1, sqlerr.TransactionUnknown: 0} {
 		w := &fakeWriter{err: sqlerr.New(code, "failed")}
-		tx := New(Config{Writer: w}, settings.New())
-		err := tx.Atomically(t.Context(), func() error { return tx.Apply(t.Context(), Change{Table: 1, Block: &pb.WriteBlock{Rows: 1}}) })
+		tx := txn.New(txn.Config{Writer: w}, settings.New())
+		err := tx.Atomically(t.Context(), func() error { return tx.Apply(t.Context(), txn.Change{Table: 1, Block: &pb.WriteBlock{Rows: 1}}) })
 		if sqlerr.Code(err) != code || len(w.discarded) != discarded || tx.DefersCommit() {
 			t.Errorf("%s: error %v, discarded %v", code, err, w.discarded)
 		}
@@ -86,7 +87,7 @@ func TestAmbiguousCommitKeepsBlocks(t *testing.T) {
 }
 
 func TestRowSetMapsRowsToOwnBlocks(t *testing.T) {
-	var set RowSet
+	var set txn.RowSet
 	set.AddRow([]byte(clusterstate.UncommittedSegment("a")), 12)
 	dead, err := set.Encode([]*pb.WriteBlock{{Id: "a", Rows: 10}, {Id: "b", Rows: 10}})
 	if err != nil || len(dead) != 1 || dead[0].Segment != "b" {

@@ -1,17 +1,18 @@
-package authz
+package authz_test
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer/proposertest"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
 func TestRoleDocumentsConverge(t *testing.T) {
-	az := &Authorizer{Cluster: proposertest.New(t)}
+	az := &authz.Authorizer{Cluster: proposertest.New(t)}
 	// The member is listed before the role that it joins.
-	docs := []*RoleDoc{{Name: "interns", MemberOf: []string{"staff"}}, {Name: "staff"}}
+	docs := []*authz.RoleDoc{{Name: "interns", MemberOf: []string{"staff"}}, {Name: "staff"}}
 	cmds, err := az.RoleState(az.Cluster.State()).Commands(docs...)
 	if err != nil {
 		t.Fatal(err)
@@ -33,7 +34,7 @@ func TestRoleDocumentsConverge(t *testing.T) {
 }
 
 func TestAnonymousCallerHasNoPrivileges(t *testing.T) {
-	az := &Authorizer{Cluster: proposertest.New(t)}
+	az := &authz.Authorizer{Cluster: proposertest.New(t)}
 	for _, action := range []access.Action{access.Monitor, access.Operate, access.Administer} {
 		if az.Require(t.Context(), action) == nil {
 			t.Errorf("%v was allowed", action)

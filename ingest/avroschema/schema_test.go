@@ -1,14 +1,15 @@
-package avroschema
+package avroschema_test
 
 import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/avroschema"
 )
 
 func TestAvroSchemasWithRepetitions(t *testing.T) {
 	for _, fields := range []string{`{"name":"a","type":["R","R"]}`, `{"name":"a","type":"R"},{"name":"a","type":"R"}`} {
-		if _, err := Parse(`{"type":"record","name":"R","fields":[` + fields + `]}`); err == nil {
+		if _, err := avroschema.Parse(`{"type":"record","name":"R","fields":[` + fields + `]}`); err == nil {
 			t.Errorf("%s was accepted", fields)
 		}
 	}
@@ -24,14 +25,14 @@ func TestLenientSchemas(t *testing.T) {
 		`{"type":"fixed","name":"f","size":1}},{"name":"b","type":{"type":"fixed","name":"f","size":1}`,
 		`{"type":"fixed","name":"x.f","size":1}},{"name":"b","type":"f"`,
 	} {
-		if _, err := Parse(`{"type":"record","name":"R","fields":[{"name":"a","type":` + field + `}]}`); err != nil {
+		if _, err := avroschema.Parse(`{"type":"record","name":"R","fields":[{"name":"a","type":` + field + `}]}`); err != nil {
 			t.Errorf("%s: %v", field, err)
 		}
 	}
 }
 
 func TestValueTypeOfRecursiveRecord(t *testing.T) {
-	typ, err := Parse(`{"type":"enum","name":"E","symbols":["x"]}`, `{"type":"record","name":"R","fields":[
+	typ, err := avroschema.Parse(`{"type":"enum","name":"E","symbols":["x"]}`, `{"type":"record","name":"R","fields":[
 		{"name":"next","type":["null","R"]},{"name":"tags","type":{"type":"array","items":"E"}},
 		{"name":"days","type":{"type":"map","values":{"type":"int","connect.name":"io.debezium.time.Date"}}}]}`)
 	if err != nil {

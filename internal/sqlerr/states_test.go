@@ -1,4 +1,4 @@
-package sqlerr
+package sqlerr_test
 
 import (
 	"flag"
@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/error-codes.md")
@@ -28,7 +30,7 @@ func TestErrorsPage(t *testing.T) {
 	const page = "../../docs/reference/error-codes.md"
 	var b strings.Builder
 	b.WriteString(errorsHead)
-	for _, s := range States {
+	for _, s := range sqlerr.States {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", s.Code, s.Name, s.Meaning, s.Advice)
 	}
 	if *rewrite {
@@ -39,7 +41,7 @@ func TestErrorsPage(t *testing.T) {
 	if have, err := os.ReadFile(page); err != nil || string(have) != b.String() {
 		t.Errorf("docs/reference/error-codes.md is not what states.go says (%v): go test ./internal/sqlerr -rewrite", err)
 	}
-	if !slices.IsSortedFunc(States, func(a, b State) int { return strings.Compare(a.Code, b.Code) }) {
+	if !slices.IsSortedFunc(sqlerr.States, func(a, b sqlerr.State) int { return strings.Compare(a.Code, b.Code) }) {
 		t.Error("the list is not sorted by code")
 	}
 }
@@ -50,7 +52,7 @@ var raised = regexp.MustCompile(`(?:sqlerr\.New\(|^\s*\w+\s*(?::?=)\s*)"([0-9A-Z
 // TestStatesAreListed checks that every SQLSTATE in the source code is listed in States.
 func TestStatesAreListed(t *testing.T) {
 	known := map[string]bool{}
-	for _, s := range States {
+	for _, s := range sqlerr.States {
 		known[s.Code] = true
 	}
 	isCode := regexp.MustCompile(`^[0-9][0-9A-Z]{4}$|^(XX|HV|P0)[0-9]{3}$`)

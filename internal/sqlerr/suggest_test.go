@@ -1,12 +1,16 @@
-package sqlerr
+package sqlerr_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
 
 func TestNearest(t *testing.T) {
 	names := []string{"id", "ok", "e", "from", "round", "price", "department", "creationTimestamp"}
 	f := func(name, want string) {
 		t.Helper()
-		if got, ok := Nearest(name, names); ok != (want != "") || ok && got != want {
+		if got, ok := sqlerr.Nearest(name, names); ok != (want != "") || ok && got != want {
 			t.Errorf("Nearest(%q) = %q, %v; want %q", name, got, ok, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"errors"
@@ -6,28 +6,30 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
 // implementations returns each FS under test with an empty directory.
 func implementations(t *testing.T) map[string]struct {
-	fs  FS
+	fs  vfs.FS
 	dir string
 } {
-	mem := NewMem()
+	mem := vfs.NewMem()
 	if err := mem.MkdirAll("/data/x"); err != nil {
 		t.Fatal(err)
 	}
 	return map[string]struct {
-		fs  FS
+		fs  vfs.FS
 		dir string
-	}{"os": {OS, t.TempDir()}, "mem": {mem, "/data/x"}}
+	}{"os": {vfs.OS, t.TempDir()}, "mem": {mem, "/data/x"}}
 }
 
 func TestFileSystems(t *testing.T) {
 	for name, im := range implementations(t) {
 		t.Run(name, func(t *testing.T) {
 			a, b := filepath.Join(im.dir, "a"), filepath.Join(im.dir, "b")
-			if err := WriteFile(im.fs, a, []byte("hello")); err != nil {
+			if err := vfs.WriteFile(im.fs, a, []byte("hello")); err != nil {
 				t.Fatal(err)
 			}
 			appendTo(t, im.fs, a, " world")
@@ -70,7 +72,7 @@ func TestFileSystems(t *testing.T) {
 	}
 }
 
-func appendTo(t *testing.T, fsys FS, name, more string) {
+func appendTo(t *testing.T, fsys vfs.FS, name, more string) {
 	t.Helper()
 	f, err := fsys.OpenReadWrite(name)
 	if err != nil {
@@ -82,7 +84,7 @@ func appendTo(t *testing.T, fsys FS, name, more string) {
 	}
 }
 
-func truncate(t *testing.T, fsys FS, name string) {
+func truncate(t *testing.T, fsys vfs.FS, name string) {
 	t.Helper()
 	f, err := fsys.OpenReadWrite(name)
 	if err != nil {
@@ -97,9 +99,9 @@ func truncate(t *testing.T, fsys FS, name string) {
 	}
 }
 
-func checkContent(t *testing.T, fsys FS, name, want string) {
+func checkContent(t *testing.T, fsys vfs.FS, name, want string) {
 	t.Helper()
-	if b, err := ReadFile(fsys, name); err != nil || string(b) != want {
+	if b, err := vfs.ReadFile(fsys, name); err != nil || string(b) != want {
 		t.Errorf("ReadFile: %q, %v", b, err)
 	}
 	m, err := fsys.Map(name)
@@ -118,7 +120,7 @@ func TestRenameDirectory(t *testing.T) {
 	for name, im := range implementations(t) {
 		t.Run(name, func(t *testing.T) {
 			from, to := filepath.Join(im.dir, "a.tmp"), filepath.Join(im.dir, "a")
-			err := errors.Join(im.fs.MkdirAll(from), WriteFile(im.fs, filepath.Join(from, "f"), []byte("rows")), im.fs.Rename(from, to))
+			err := errors.Join(im.fs.MkdirAll(from), vfs.WriteFile(im.fs, filepath.Join(from, "f"), []byte("rows")), im.fs.Rename(from, to))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -126,7 +128,7 @@ func TestRenameDirectory(t *testing.T) {
 			if _, err := im.fs.Stat(from); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("old name: %v", err)
 			}
-			if mem, ok := im.fs.(*MemFS); ok {
+			if mem, ok := im.fs.(*vfs.MemFS); ok {
 				checkContent(t, mem.CrashClone(), filepath.Join(to, "f"), "rows")
 			}
 		})
@@ -134,7 +136,7 @@ func TestRenameDirectory(t *testing.T) {
 }
 
 func TestCrashCloneLosesUnsynced(t *testing.T) {
-	m := NewMem()
+	m := vfs.NewMem()
 	write := func(name, data string, sync bool) {
 		f, err := m.Create(name)
 		if err != nil {
@@ -158,7 +160,7 @@ func TestCrashCloneLosesUnsynced(t *testing.T) {
 	c := m.CrashClone()
 	f := func(name, want string, exists bool) {
 		t.Helper()
-		b, err := ReadFile(c, name)
+		b, err := vfs.ReadFile(c, name)
 		if (err == nil) != exists || string(b) != want {
 			t.Errorf("%s: %q, %v", name, b, err)
 		}
@@ -173,14 +175,14 @@ func TestCrashCloneLosesUnsynced(t *testing.T) {
 // the new content survives.
 func TestWriteFileIsAtomic(t *testing.T) {
 	for n := int64(1); ; n++ {
-		m := NewMem()
-		if err := WriteFile(m, "f", []byte("old")); err != nil {
+		m := vfs.NewMem()
+		if err := vfs.WriteFile(m, "f", []byte("old")); err != nil {
 			t.Fatal(err)
 		}
-		e := NewErrorFS(m, n)
+		e := vfs.NewErrorFS(m, n)
 		e.Sticky = true
-		err := WriteFile(e, "f", []byte("new"))
-		b, rerr := ReadFile(m.CrashClone(), "f")
+		err := vfs.WriteFile(e, "f", []byte("new"))
+		b, rerr := vfs.ReadFile(m.CrashClone(), "f")
 		if rerr != nil || string(b) != "old" && string(b) != "new" {
 			t.Fatalf("operation %d: %q, %v", n, b, rerr)
 		}
@@ -194,14 +196,14 @@ func TestWriteFileIsAtomic(t *testing.T) {
 }
 
 func TestErrorFSFailsOnce(t *testing.T) {
-	e := NewErrorFS(NewMem(), 2)
+	e := vfs.NewErrorFS(vfs.NewMem(), 2)
 	steps := []func() error{
 		func() error { return e.MkdirAll("d") },
 		func() error { return e.SyncDir("d") },
 		func() error { _, err := e.List("d"); return err },
 	}
 	for i, step := range steps {
-		if err := step(); errors.Is(err, ErrInjected) != (i == 1) {
+		if err := step(); errors.Is(err, vfs.ErrInjected) != (i == 1) {
 			t.Errorf("step %d: %v", i, err)
 		}
 	}
@@ -213,7 +215,7 @@ func TestErrorFSFailsOnce(t *testing.T) {
 func TestDir(t *testing.T) {
 	f := func(name, want string) {
 		t.Helper()
-		if got := Dir(name); got != want {
+		if got := vfs.Dir(name); got != want {
 			t.Errorf("Dir(%q) = %q", name, got)
 		}
 	}

@@ -1,17 +1,18 @@
-package pgtype
+package pgtype_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 func parseTypes(t *testing.T, list string) []schema.Type {
 	t.Helper()
 	var out []schema.Type
 	for _, name := range strings.Fields(list) {
-		typ, ok := ParseTypeName(name)
+		typ, ok := pgtype.ParseTypeName(name)
 		if !ok {
 			t.Fatalf("no type %q", name)
 		}
@@ -23,7 +24,7 @@ func parseTypes(t *testing.T, list string) []schema.Type {
 func TestCommonType(t *testing.T) {
 	f := func(list, want string) {
 		t.Helper()
-		got, ok := CommonType(parseTypes(t, list))
+		got, ok := pgtype.CommonType(parseTypes(t, list))
 		if !ok {
 			got = schema.Type{ID: schema.TypeVoid}
 		}
@@ -60,10 +61,10 @@ func TestCanCast(t *testing.T) {
 	f := func(from, to string, implicit, explicit bool) {
 		t.Helper()
 		a, b := parseTypes(t, from)[0], parseTypes(t, to)[0]
-		if got := CanCast(a, b, false); got != implicit {
+		if got := pgtype.CanCast(a, b, false); got != implicit {
 			t.Errorf("CanCast(%s, %s) = %v", from, to, got)
 		}
-		if got := CanCast(a, b, true); got != explicit {
+		if got := pgtype.CanCast(a, b, true); got != explicit {
 			t.Errorf("CanCast(%s, %s, explicit) = %v", from, to, got)
 		}
 	}
@@ -86,7 +87,7 @@ func TestCanCast(t *testing.T) {
 func TestParseTypeName(t *testing.T) {
 	f := func(name, want string) {
 		t.Helper()
-		got, ok := ParseTypeName(name)
+		got, ok := pgtype.ParseTypeName(name)
 		if !ok {
 			got = schema.Type{}
 		}

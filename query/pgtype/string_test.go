@@ -1,9 +1,11 @@
-package pgtype
+package pgtype_test
 
 import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 func TestRuneCount(t *testing.T) {
@@ -12,7 +14,7 @@ func TestRuneCount(t *testing.T) {
 			if !utf8.ValidString(s[from:]) {
 				continue
 			}
-			if got, want := RuneCount([]byte(s[from:])), utf8.RuneCountInString(s[from:]); got != want {
+			if got, want := pgtype.RuneCount([]byte(s[from:])), utf8.RuneCountInString(s[from:]); got != want {
 				t.Errorf("%q has %d characters, not %d", s[from:], want, got)
 			}
 		}

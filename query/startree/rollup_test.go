@@ -1,4 +1,4 @@
-package startree
+package startree_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/query/startree"
 )
 
 var sales = &schema.Table{ID: 1, Name: "sales", Config: &schema.TableConfig{}, Schema: &schema.Schema{Name: "sales", Fields: []schema.Field{
@@ -36,7 +37,7 @@ func TestRollup(t *testing.T) {
 	ctx := &fn.Context{Context: context.Background()}
 	f := func(text, want string, answers ...string) {
 		t.Helper()
-		_, tree, err := Rollup(ctx, planned(t, text))
+		_, tree, err := startree.Rollup(ctx, planned(t, text))
 		got := ""
 		if err != nil {
 			got = err.Error()
@@ -51,7 +52,7 @@ func TestRollup(t *testing.T) {
 		}
 		for _, a := range answers {
 			q, yes := strings.CutPrefix(a, "+")
-			if tree != nil && Covers(ctx, tree, plan.OnlyLeaf(planned(t, q[strings.Index(q, "SELECT"):]))) != yes {
+			if tree != nil && startree.Covers(ctx, tree, plan.OnlyLeaf(planned(t, q[strings.Index(q, "SELECT"):]))) != yes {
 				t.Errorf("%s: answers %s: want %v", text, q, yes)
 			}
 		}

@@ -1,4 +1,4 @@
-package inspect
+package inspect_test
 
 import (
 	"errors"
@@ -8,15 +8,16 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/inspect"
 )
 
 func TestBench(t *testing.T) {
 	fs, _ := events(t)
-	cols, err := Bench(ctx, fs, "seg", BenchOptions{Time: time.Microsecond})
+	cols, err := inspect.Bench(ctx, fs, "seg", inspect.BenchOptions{Time: time.Microsecond})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := Describe(fs, "seg", Options{})
+	r, err := inspect.Describe(fs, "seg", inspect.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,10 +37,10 @@ func TestBench(t *testing.T) {
 		t.Errorf("no index bytes: %+v", cols[1])
 	}
 	var b strings.Builder
-	if err := WriteBench(&b, cols); err != nil || strings.Count(b.String(), "\n") != len(cols)+1 {
+	if err := inspect.WriteBench(&b, cols); err != nil || strings.Count(b.String(), "\n") != len(cols)+1 {
 		t.Errorf("%v:\n%s", err, b.String())
 	}
-	if cols, err = Bench(ctx, fs, "seg", BenchOptions{Columns: []string{"price"}}); err != nil || len(cols) != 1 {
+	if cols, err = inspect.Bench(ctx, fs, "seg", inspect.BenchOptions{Columns: []string{"price"}}); err != nil || len(cols) != 1 {
 		t.Errorf("%d columns, %v", len(cols), err)
 	}
 }
@@ -50,7 +51,7 @@ func TestBenchFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := Describe(fs, "seg", Options{Columns: []string{"price"}})
+	r, err := inspect.Describe(fs, "seg", inspect.Options{Columns: []string{"price"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +59,7 @@ func TestBenchFaults(t *testing.T) {
 	if err := vfs.WriteFile(fs, "bad", b); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Bench(ctx, fs, "bad", BenchOptions{}); !errors.Is(err, segment.ErrCorrupt) {
+	if _, err := inspect.Bench(ctx, fs, "bad", inspect.BenchOptions{}); !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("corrupt column: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package inspect
+package inspect_test
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/hnsw/hnswtest"
+	"github.com/alluviumdb/alluvium/segment/inspect"
 )
 
 // TestIndexDetails describes and verifies a segment with JSON, text, geo and vector indexes.
@@ -45,7 +46,7 @@ func TestIndexDetails(t *testing.T) {
 	if _, err := build.FromBatches(ctx, mem, "seg", []*column.Batch{{N: rows, Cols: cols}}, cfg); err != nil {
 		t.Fatal(err)
 	}
-	r, err := Describe(mem, "seg", Options{})
+	r, err := inspect.Describe(mem, "seg", inspect.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +63,7 @@ func TestIndexDetails(t *testing.T) {
 			t.Errorf("the dump lacks %q:\n%s", want, b.String())
 		}
 	}
-	if _, err := Verify(ctx, mem, "seg"); err != nil {
+	if _, err := inspect.Verify(ctx, mem, "seg"); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,4 +1,4 @@
-package inspect
+package inspect_test
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/inspect"
 )
 
 // TestDumpEncodings shows which encoding typical columns get, with the sizes
@@ -59,7 +60,7 @@ func TestDumpEncodings(t *testing.T) {
 	if _, err := build.FromBatches(ctx, mem, "seg", []*column.Batch{{N: rows, Cols: cols}}, cfg); err != nil {
 		t.Fatal(err)
 	}
-	r, err := Describe(mem, "seg", Options{Samples: 2})
+	r, err := inspect.Describe(mem, "seg", inspect.Options{Samples: 2})
 	if err != nil {
 		t.Fatal(err)
 	}

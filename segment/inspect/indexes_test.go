@@ -1,4 +1,4 @@
-package inspect
+package inspect_test
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/bloom"
 	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/inspect"
 )
 
 // TestDumpIndexes pins the bytes of the indexes and encodings that other golden files do not cover.
@@ -74,10 +75,10 @@ func TestDumpIndexes(t *testing.T) {
 	if _, err := build.FromBatches(ctx, mem, "seg", []*column.Batch{batch}, cfg); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Verify(ctx, mem, "seg"); err != nil {
+	if _, err := inspect.Verify(ctx, mem, "seg"); err != nil {
 		t.Fatal(err)
 	}
-	r, err := Describe(mem, "seg", Options{Samples: 2})
+	r, err := inspect.Describe(mem, "seg", inspect.Options{Samples: 2})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package inspect
+package inspect_test
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/bloom"
 	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/inspect"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
@@ -94,7 +95,7 @@ func golden(t *testing.T, name string, got []byte) {
 // so the test also detects changes to the file format.
 func TestDumpGolden(t *testing.T) {
 	fs, _ := events(t)
-	r, err := Describe(fs, "seg", Options{})
+	r, err := inspect.Describe(fs, "seg", inspect.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +112,7 @@ func TestDumpGolden(t *testing.T) {
 
 func TestDescribeNamedColumns(t *testing.T) {
 	fs, _ := events(t)
-	r, err := Describe(fs, "seg", Options{Columns: []string{"user"}, Samples: -1})
+	r, err := inspect.Describe(fs, "seg", inspect.Options{Columns: []string{"user"}, Samples: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +123,7 @@ func TestDescribeNamedColumns(t *testing.T) {
 
 func TestVerify(t *testing.T) {
 	fs, res := events(t)
-	v, err := Verify(ctx, fs, "seg")
+	v, err := inspect.Verify(ctx, fs, "seg")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +140,7 @@ func TestVerify(t *testing.T) {
 			t.Fatal(err)
 		}
 		b[pos] ^= 4
-		if _, err := Verify(ctx, fs, "bad"); !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, segment.ErrUnsupported) {
+		if _, err := inspect.Verify(ctx, fs, "bad"); !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, segment.ErrUnsupported) {
 			t.Fatalf("flipped bit of byte %d: %v", pos, err)
 		}
 	}
@@ -147,7 +148,7 @@ func TestVerify(t *testing.T) {
 
 func TestDescribeNamesFaults(t *testing.T) {
 	fs, _ := events(t)
-	r, err := Describe(fs, "seg", Options{Columns: []string{"price"}})
+	r, err := inspect.Describe(fs, "seg", inspect.Options{Columns: []string{"price"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +160,7 @@ func TestDescribeNamesFaults(t *testing.T) {
 	if err := vfs.WriteFile(fs, "bad", b); err != nil {
 		t.Fatal(err)
 	}
-	if r, err = Describe(fs, "bad", Options{Columns: []string{"price"}}); err != nil {
+	if r, err = inspect.Describe(fs, "bad", inspect.Options{Columns: []string{"price"}}); err != nil {
 		t.Fatal(err)
 	}
 	if r.Columns[0].Error == "" {
@@ -170,7 +171,7 @@ func TestDescribeNamesFaults(t *testing.T) {
 func TestText(t *testing.T) {
 	f := func(v column.Value, want string) {
 		t.Helper()
-		if got := Text(v); got != want {
+		if got := inspect.Text(v); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package inspect
+package inspect_test
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/inspect"
 	"github.com/alluviumdb/alluvium/segment/startree/treetest"
 )
 
@@ -45,7 +46,7 @@ func treeFile(t *testing.T) vfs.FS {
 // TestStarTreeGolden compares a star-tree dump with a golden file, which also detects changes to
 // the stored format.
 func TestStarTreeGolden(t *testing.T) {
-	r, err := Describe(treeFile(t), "seg", Options{})
+	r, err := inspect.Describe(treeFile(t), "seg", inspect.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +63,7 @@ func TestStarTreeGolden(t *testing.T) {
 
 func TestStarTreeFaults(t *testing.T) {
 	fs := treeFile(t)
-	r, err := Describe(fs, "seg", Options{})
+	r, err := inspect.Describe(fs, "seg", inspect.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,10 +75,10 @@ func TestStarTreeFaults(t *testing.T) {
 	if err := vfs.WriteFile(fs, "bad", b); err != nil {
 		t.Fatal(err)
 	}
-	if r, err = Describe(fs, "bad", Options{}); err != nil || r.StarTrees[0].Error == "" {
+	if r, err = inspect.Describe(fs, "bad", inspect.Options{}); err != nil || r.StarTrees[0].Error == "" {
 		t.Errorf("no fault shown for a corrupt star-tree (%v)", err)
 	}
-	if _, err := Verify(ctx, fs, "bad"); !errors.Is(err, segment.ErrCorrupt) {
+	if _, err := inspect.Verify(ctx, fs, "bad"); !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("verify: %v", err)
 	}
 }

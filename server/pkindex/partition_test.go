@@ -1,4 +1,4 @@
-package pkindex
+package pkindex_test
 
 import (
 	"testing"
@@ -6,12 +6,13 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance/instancetest"
+	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-func newPartition(t *testing.T) (*Partition, *mutable.Segment) {
+func newPartition(t *testing.T) (*pkindex.Partition, *mutable.Segment) {
 	env, segments := instancetest.NewEnv(t, "a", instancetest.Table(`,"upsertConfig":{"mode":"FULL"}`)), segstore.NewSet()
-	s := NewSet(env, segments, nil)
+	s := pkindex.NewSet(env, segments, nil)
 	t.Cleanup(s.Close)
 	instancetest.Append(t, instancetest.Consuming(t, env, segments, "first", 0), 1, 2, 1)
 	live := instancetest.Consuming(t, env, segments, "second", 3)
@@ -49,7 +50,7 @@ func TestAppendOnlyTableHasNoIndex(t *testing.T) {
 	env, segments := instancetest.NewEnv(t, "a", instancetest.Table("")), segstore.NewSet()
 	instancetest.Consuming(t, env, segments, "s", 9)
 	h := segments.Get("s")
-	part := NewSet(env, segments, nil).Attach(h, env.View.State().Tables[instancetest.TableID].Def)
+	part := pkindex.NewSet(env, segments, nil).Attach(h, env.View.State().Tables[instancetest.TableID].Def)
 	if part != nil || !h.Indexed(&pb.Segment{FirstSeq: 9}) {
 		t.Error("the segment waits for a primary-key index")
 	}

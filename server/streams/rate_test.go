@@ -1,14 +1,16 @@
-package streams
+package streams_test
 
 import (
 	"math"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // A new meter reports the true rate immediately.
 func TestRateMeterBegins(t *testing.T) {
-	var r RateMeter
+	var r streams.RateMeter
 	now := time.Unix(0, 0)
 	if r.PerSecond(now) != 0 {
 		t.Error("there is a rate before anything was counted")
@@ -25,7 +27,7 @@ func TestRateMeterBegins(t *testing.T) {
 
 func TestRateLimiter(t *testing.T) {
 	now := time.Unix(1000, 0)
-	var l RateLimiter
+	var l streams.RateLimiter
 	f := func(n int, rate float64, want time.Duration) {
 		t.Helper()
 		l.Add(now, n, rate)
@@ -41,7 +43,7 @@ func TestRateLimiter(t *testing.T) {
 }
 
 func TestRateMeter(t *testing.T) {
-	var r RateMeter
+	var r streams.RateMeter
 	now := time.Unix(1000, 0)
 	for range 600 {
 		r.Add(now, 50)

@@ -1,4 +1,4 @@
-package streams
+package streams_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/servertest"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 func TestReader(t *testing.T) {
@@ -20,7 +21,7 @@ func TestReader(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var r Reader
+		var r streams.Reader
 		defer r.Close()
 		fetch := func() (*ingest.RawBatch, bool, error) {
 			if err := r.Open(t.Context(), stream, 0, ingest.Position{Offset: start}); err != nil {
@@ -57,7 +58,7 @@ func TestReader(t *testing.T) {
 
 func TestSwitchTimer(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		var timer SwitchTimer
+		var timer streams.SwitchTimer
 		f := func(after time.Duration, stream string, want bool) {
 			t.Helper()
 			time.Sleep(after)
@@ -66,8 +67,8 @@ func TestSwitchTimer(t *testing.T) {
 			}
 		}
 		f(0, "", false) // a stream without an identity
-		f(SwitchDelay, "a", false)
-		f(SwitchDelay-1, "a", false)
+		f(streams.SwitchDelay, "a", false)
+		f(streams.SwitchDelay-1, "a", false)
 		f(1, "a", true)
 		timer.Reset()
 		f(0, "a", false)

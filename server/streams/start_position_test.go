@@ -1,4 +1,4 @@
-package streams
+package streams_test
 
 import (
 	"strings"
@@ -6,12 +6,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 func TestParseStart(t *testing.T) {
 	f := func(text string, want ingest.Start) {
 		t.Helper()
-		got, err := ParseStart(&schema.StreamConfig{Start: text})
+		got, err := streams.ParseStart(&schema.StreamConfig{Start: text})
 		if err != nil || got != want {
 			t.Errorf("%q: %+v, %v", text, got, err)
 		}
@@ -23,7 +24,7 @@ func TestParseStart(t *testing.T) {
 	f("offset:42", ingest.Start{Kind: ingest.StartExplicit, Offset: "42"})
 	f("1700000000000", ingest.Start{Kind: ingest.StartTimestamp, Timestamp: 1700000000000})
 	f("2023-11-14T22:13:20Z", ingest.Start{Kind: ingest.StartTimestamp, Timestamp: 1700000000000})
-	if _, err := ParseStart(&schema.StreamConfig{Start: "yesterday"}); err == nil || !strings.Contains(err.Error(), "yesterday") {
+	if _, err := streams.ParseStart(&schema.StreamConfig{Start: "yesterday"}); err == nil || !strings.Contains(err.Error(), "yesterday") {
 		t.Errorf("err = %v", err)
 	}
 }

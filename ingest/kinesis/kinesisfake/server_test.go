@@ -1,4 +1,4 @@
-package kinesisfake
+package kinesisfake_test
 
 import (
 	"context"
@@ -15,14 +15,16 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
 	"github.com/aws/smithy-go"
 	"go.uber.org/goleak"
+
+	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // connect starts a server with one stream and returns an AWS SDK client for it.
-func connect(t *testing.T, shards int32) (*Server, *kinesis.Client) {
+func connect(t *testing.T, shards int32) (*kinesisfake.Server, *kinesis.Client) {
 	t.Helper()
-	s, err := Start()
+	s, err := kinesisfake.Start()
 	if err != nil {
 		t.Fatal(err)
 	}

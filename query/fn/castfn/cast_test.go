@@ -1,4 +1,4 @@
-package castfn
+package castfn_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/fntest"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -41,12 +42,12 @@ func FuzzCast(f *testing.F) {
 				return
 			}
 		}
-		one, err := CastValue(ctx, v, tt)
+		one, err := castfn.CastValue(ctx, v, tt)
 		vec, out := column.New(ft, 3), column.New(tt, 3)
 		vec.AppendNull()
 		vec.Append(v)
 		vec.AppendNull()
-		err2 := Cast(ctx, vec, tt, nil, out)
+		err2 := castfn.Cast(ctx, vec, tt, nil, out)
 		if (err == nil) != (err2 == nil) {
 			t.Fatalf("%s to %s: %v and %v", ft, tt, err, err2)
 		}
@@ -66,34 +67,34 @@ func FuzzCast(f *testing.F) {
 func TestCastSelection(t *testing.T) {
 	v := fntest.Texts("1", "x", "3")
 	out := &column.Vector{}
-	if err := Cast(nil, v, schema.Int32, fntest.Selection(3, 0, 2), out); err != nil {
+	if err := castfn.Cast(nil, v, schema.Int32, fntest.Selection(3, 0, 2), out); err != nil {
 		t.Fatal(err)
 	}
 	if out.N != 3 || out.Int32s[0] != 1 || out.Int32s[2] != 3 {
 		t.Errorf("%+v", out)
 	}
-	if err := Cast(nil, v, schema.Int32, nil, out); sqlerr.Code(err) != sqlerr.InvalidText {
+	if err := castfn.Cast(nil, v, schema.Int32, nil, out); sqlerr.Code(err) != sqlerr.InvalidText {
 		t.Errorf("all rows: %v", err)
 	}
 	c := column.NewConst(column.TextValue("x"), 3)
-	if err := Cast(nil, c, schema.Int32, fntest.Selection(3), out); err != nil || out.N != 3 {
+	if err := castfn.Cast(nil, c, schema.Int32, fntest.Selection(3), out); err != nil || out.N != 3 {
 		t.Errorf("a constant that nobody wants: %v", err)
 	}
 	wide := fntest.Ints(schema.Int64, 1, 1<<40)
-	if err := Cast(nil, wide, schema.Int32, fntest.Selection(2, 0), out); err != nil {
+	if err := castfn.Cast(nil, wide, schema.Int32, fntest.Selection(2, 0), out); err != nil {
 		t.Error(err)
 	}
-	if err := Cast(nil, wide, schema.Int32, nil, out); sqlerr.Code(err) != sqlerr.NumericOutOfRange {
+	if err := castfn.Cast(nil, wide, schema.Int32, nil, out); sqlerr.Code(err) != sqlerr.NumericOutOfRange {
 		t.Errorf("out of range: %v", err)
 	}
 	scaled := schema.Type{ID: schema.TypeNumeric, Precision: 10, Scale: 2}
-	if err := Cast(nil, fntest.Floats(1.005, 2), scaled, nil, out); err != nil || out.Int64s[1] != 200 {
+	if err := castfn.Cast(nil, fntest.Floats(1.005, 2), scaled, nil, out); err != nil || out.Int64s[1] != 200 {
 		t.Errorf("scaled: %v %v", out.Int64s, err)
 	}
 }
 
 func TestFunctions(t *testing.T) {
-	fntest.Run(t, Register, `
+	fntest.Run(t, castfn.Register, `
 		int4(float8) 2.5 => 2
 		int4(numeric) 2.5 => 3
 		int2(int4) 40000 => ERROR 22003

@@ -1,4 +1,4 @@
-package jsonfn
+package jsonfn_test
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/fntest"
+	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
@@ -31,7 +32,7 @@ func TestJSONPathLimits(t *testing.T) {
 		{"1" + strings.Repeat("0", 400), "$ > 1", sqlerr.FeatureNotSupported},
 		{"[1, 2]", "$ ? ($[0,1] == 3" + strings.Repeat(" || $[0,1] == 3", 40) + ")", ""},
 	} {
-		_, err := fntest.Call(t, Register, "jsonb_path_query_array",
+		_, err := fntest.Call(t, jsonfn.Register, "jsonb_path_query_array",
 			column.BytesValue(schema.JSONB, []byte(c.document)), column.BytesValue(schema.Type{ID: schema.TypeJSONPath}, []byte(c.path)))
 		if (err == nil) != (c.code == "") || err != nil && sqlerr.Code(err) != c.code {
 			t.Errorf("%.60s: got %v, want SQLSTATE %q", c.path, err, c.code)
@@ -41,13 +42,13 @@ func TestJSONPathLimits(t *testing.T) {
 
 func TestJSONPrettyChargesIndentation(t *testing.T) {
 	deep := strings.Repeat("[", 3000) + strings.Repeat("1,", 5000) + "1" + strings.Repeat("]", 3000)
-	if _, err := fntest.Call(t, Register, "jsonb_pretty", column.BytesValue(schema.JSONB, []byte(deep))); sqlerr.Code(err) != sqlerr.OutOfMemory {
+	if _, err := fntest.Call(t, jsonfn.Register, "jsonb_pretty", column.BytesValue(schema.JSONB, []byte(deep))); sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Errorf("got %v, want out of memory", err)
 	}
 }
 
 func TestFunctions(t *testing.T) {
-	fntest.Run(t, Register, `
+	fntest.Run(t, jsonfn.Register, `
 		->(jsonb,int4) [1,2]; -1 => 2
 		#>>(jsonb,text[]) {"a":["x"]}; {a,0} => x
 		->>(json,text) {"a":null}; a => NULL

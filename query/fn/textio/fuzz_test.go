@@ -1,4 +1,4 @@
-package textio
+package textio_test
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // FuzzParseText checks that parsing never panics and that text output round-trips.
@@ -24,16 +25,16 @@ func FuzzParseText(f *testing.F) {
 			typ.List = false
 		}
 		ctx := &fn.Context{Context: context.Background(), Zone: "Europe/Paris"}
-		v, err := ParseText(ctx, s, typ)
+		v, err := textio.ParseText(ctx, s, typ)
 		if err != nil {
 			return
 		}
-		text := FormatValue(ctx, v)
-		again, err := ParseText(ctx, []byte(text), typ)
+		text := textio.FormatValue(ctx, v)
+		again, err := textio.ParseText(ctx, []byte(text), typ)
 		if err != nil {
 			t.Fatalf("%s: %q parses, but its output %q does not: %v", typ, s, text, err)
 		}
-		if back := FormatValue(ctx, again); back != text {
+		if back := textio.FormatValue(ctx, again); back != text {
 			t.Fatalf("%s: %q prints as %q and then as %q", typ, s, text, back)
 		}
 	})

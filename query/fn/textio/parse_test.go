@@ -1,9 +1,10 @@
-package textio
+package textio_test
 
 import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -26,10 +27,10 @@ func TestCanonicalText(t *testing.T) {
 		{"regtype", "int4", "integer"},
 	} {
 		var got string
-		if v, err := ParseText(nil, []byte(c.in), pgtype.MustType(c.typ)); err != nil {
+		if v, err := textio.ParseText(nil, []byte(c.in), pgtype.MustType(c.typ)); err != nil {
 			got = "ERROR " + sqlerr.Code(err)
 		} else {
-			got = FormatValue(nil, v)
+			got = textio.FormatValue(nil, v)
 		}
 		if got != c.want {
 			t.Errorf("%s %q: got %s, want %s", c.typ, c.in, got, c.want)

@@ -1,4 +1,4 @@
-package sqlbind
+package sqlbind_test
 
 import (
 	"slices"
@@ -7,12 +7,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 )
 
 func TestBindInfersFieldTypes(t *testing.T) {
 	f := func(text string, want ...schema.Type) {
 		t.Helper()
-		e, err := ParseRowExpr(text, fn.Postgres)
+		e, err := sqlbind.ParseRowExpr(text, fn.Postgres)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -32,7 +33,7 @@ func TestRejectsNondeterministicExpressions(t *testing.T) {
 	for text, code := range map[string]string{
 		"random()": "42P17", "now()": "42P17", "(SELECT 1)": sqlerr.FeatureNotSupported, "$1": sqlerr.FeatureNotSupported,
 	} {
-		e, err := ParseRowExpr(text, fn.Postgres)
+		e, err := sqlbind.ParseRowExpr(text, fn.Postgres)
 		if err == nil {
 			_, err = e.Bind(nil, schema.Type{})
 		}

@@ -1,13 +1,15 @@
-package sqltree
+package sqltree_test
 
 import (
 	"testing"
+
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
 func TestReadsOnly(t *testing.T) {
 	f := func(want bool, text string) {
 		t.Helper()
-		if got := ReadsOnly(text); got != want {
+		if got := sqltree.ReadsOnly(text); got != want {
 			t.Errorf("%s: %v", text, got)
 		}
 	}

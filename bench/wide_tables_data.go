@@ -15,8 +15,8 @@ import (
 // wideQuery is one benchmark query.
 type wideQuery struct{ Name, SQL string }
 
-// manyColumnsTable returns a table with an ID and n columns that alternate between small integers, words and
-// high-cardinality numbers.
+// manyColumnsTable returns a table with an ID and n columns that alternate between small integers,
+// words and high-cardinality numbers.
 func manyColumnsTable(n int) data.Table {
 	s := &schema.Schema{Name: "wide", Version: 1}
 	data.Fields(s, schema.Int64, schema.Dimension, "id")
@@ -50,7 +50,8 @@ func longNamesTable() data.Table {
 	}
 }
 
-// nameQueries are the queries on the table that longNamesTable returns, which has a very large dictionary.
+// nameQueries are the queries on the table that longNamesTable returns, which has a very large
+// dictionary.
 var nameQueries = []wideQuery{
 	{"count", `SELECT count(*) FROM names`},
 	{"one value", `SELECT amount FROM names WHERE name = '` + name(4711) + `'`},

@@ -40,7 +40,8 @@ type relation struct {
 	descending bool
 }
 
-// newCommitsRelation returns system.commits. access gives the session's access to a commit to the named tables.
+// newCommitsRelation returns system.commits. access gives the session's access to a commit to the
+// named tables.
 func newCommitsRelation(d *relationDef, log func() commitlog.Log, access func(ctx *fn.Context, tables []string) commitAccess) *plan.Virtual {
 	r := relation{def: d, log: log, access: access}
 	v := &plan.Virtual{Schema: d.Schema, Name: d.Name, OID: d.OID, Cols: d.Cols, Where: r.scan}

@@ -22,8 +22,8 @@ import (
 // Lock order: the mutexes in this file are never nested. Only cachedRange.mu is held during a
 // request to the controller.
 
-// sequenceCache holds the values that a broker has allocated, by sequence ID. The zero value is ready to
-// use, and is safe for concurrent use.
+// sequenceCache holds the values that a broker has allocated, by sequence ID. The zero value is
+// ready to use, and is safe for concurrent use.
 type sequenceCache struct {
 	mu sync.Mutex
 	of map[uint32]*cachedRange
@@ -115,7 +115,8 @@ type sessionSequences struct {
 	numbers  lastValues
 }
 
-// newSessionSequences returns the sequence functions of a session. All sessions of a broker share cache.
+// newSessionSequences returns the sequence functions of a session. All sessions of a broker share
+// cache.
 func newSessionSequences(cache *sequenceCache, values *settings.Values, tx *txn.Txn, az *authz.Checker) *sessionSequences {
 	return &sessionSequences{cache: cache, settings: values, txn: tx, authz: az}
 }

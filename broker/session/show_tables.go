@@ -108,8 +108,8 @@ func describeTable(ctx context.Context, env *stmt.Env, table *pg.RangeVar) (rows
 	return rows, nil
 }
 
-// prepareShowTables prepares c if it is SHOW TABLES, SHOW CREATE TABLE or DESCRIBE. It returns false for any
-// other command.
+// prepareShowTables prepares c if it is SHOW TABLES, SHOW CREATE TABLE or DESCRIBE. It returns
+// false for any other command.
 func prepareShowTables(p *stmt.Prepared, c *sql.Command) bool {
 	insp := inspection{c}
 	if insp.columns() == nil {

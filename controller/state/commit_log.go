@@ -15,8 +15,8 @@ import (
 // commit's number, time and hash, because they depend on the previous commit, which the proposer
 // cannot know.
 
-// CommitLog is the commit history of the temporal tables. It holds recent commits in full. Older commits
-// are archived as runs, each a compact summary of consecutive commits.
+// CommitLog is the commit history of the temporal tables. It holds recent commits in full. Older
+// commits are archived as runs, each a compact summary of consecutive commits.
 type CommitLog struct {
 	commits sortedMap[*pb.Commit] // unarchived commits, by number
 	// runs holds the summaries of archived commit ranges, by last commit number.

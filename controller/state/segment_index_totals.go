@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// SegmentTotals counts the segments and bytes assigned to each server. It is derived from the segments, so
-// snapshots do not store it.
+// SegmentTotals counts the segments and bytes assigned to each server. It is derived from the
+// segments, so snapshots do not store it.
 type SegmentTotals struct {
 	// held is the number and size of the segments assigned to each instance, by table ID and
 	// instance. Table ID 0 holds the sum over all tables.

@@ -16,10 +16,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// parquetAssembler rebuilds one value of each row from the definition and repetition levels of its leaves
-// (Melnik et al., "Dremel", 2010), and writes it as JSON the way PostgreSQL's to_json does: times in
-// ISO 8601, bytes in hexadecimal, and NaN and infinities as strings. Maps become objects. Fields of
-// a struct that are unsupported are omitted. The assembler holds one page of each leaf at a time.
+// parquetAssembler rebuilds one value of each row from the definition and repetition levels of its
+// leaves (Melnik et al., "Dremel", 2010), and writes it as JSON the way PostgreSQL's to_json does:
+// times in ISO 8601, bytes in hexadecimal, and NaN and infinities as strings. Maps become objects.
+// Fields of a struct that are unsupported are omitted. The assembler holds one page of each leaf at
+// a time.
 type parquetAssembler struct {
 	root         valueCursor
 	cursors      []*leafCursor

@@ -26,7 +26,8 @@ type parquetFile struct {
 	chunks [][]columnChunk // indexed by row group, then by leaf column
 }
 
-// openParquetFile reads the footer of a file of size bytes. The caller keeps r open while it reads pages.
+// openParquetFile reads the footer of a file of size bytes. The caller keeps r open while it reads
+// pages.
 func openParquetFile(ctx context.Context, r readerAt, size int64) (*parquetFile, error) {
 	footer, err := readFooter(ctx, r, size)
 	if err != nil {

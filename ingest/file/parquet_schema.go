@@ -205,7 +205,8 @@ type parquetNode struct {
 	Unsupported error
 }
 
-// parquetLeaf describes a primitive column of the schema. Each row group has one column chunk per parquetLeaf.
+// parquetLeaf describes a primitive column of the schema. Each row group has one column chunk per
+// parquetLeaf.
 type parquetLeaf struct {
 	index          int // position among the chunks of a row group
 	Physical       parquet.Type

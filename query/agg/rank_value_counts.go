@@ -90,8 +90,8 @@ type rankConfig struct {
 	ManyRanks bool
 }
 
-// newRankAccumulator returns an accumulator whose Final calls finish to append the result of each non-empty group.
-// Calls for different groups may be concurrent.
+// newRankAccumulator returns an accumulator whose Final calls finish to append the result of each
+// non-empty group. Calls for different groups may be concurrent.
 func newRankAccumulator(cfg rankConfig, finish func(*column.Vector, ranking) error) accum.Accumulator {
 	a := &valueCounts{cfg: cfg, finish: finish}
 	switch cfg.Type.Kind() {

@@ -14,8 +14,8 @@ import (
 // sampleBlock is the number of consecutive rows that TABLESAMPLE SYSTEM selects as a unit.
 const sampleBlock = 128
 
-// sampleSegments masks segs to a random sample. The sample depends only on the seed and segment name, so
-// replicas agree and appending rows does not affect earlier ones.
+// sampleSegments masks segs to a random sample. The sample depends only on the seed and segment
+// name, so replicas agree and appending rows does not affect earlier ones.
 func sampleSegments(s *plan.Sample, segs []segment.Segment) []segment.Segment {
 	seed := s.Seed
 	if seed == 0 {

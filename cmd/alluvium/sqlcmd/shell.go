@@ -46,9 +46,9 @@ type shell struct {
 	in          lineReader // source of statements and of COPY data
 }
 
-// connectShell opens a session. dsn is a URL or a libpq keyword/value string. If password is not nil, it
-// is called for each connection, including reconnects. width returns the terminal's width in
-// columns.
+// connectShell opens a session. dsn is a URL or a libpq keyword/value string. If password is not
+// nil, it is called for each connection, including reconnects. width returns the terminal's width
+// in columns.
 func connectShell(ctx context.Context, dsn string, password func(context.Context) (string, error), out, errOut io.Writer, width func() int) (*shell, error) {
 	conf, err := pgconn.ParseConfig(dsn)
 	if err != nil {

@@ -41,9 +41,9 @@ func desugarHistory(t *schema.Table, space, name string, shadowed bool) *sql.Sta
 	return tree.Statement(q.Node())
 }
 
-// desugarDiff returns the query for DIFF, which compares two states of a table. It splits the valid-time
-// periods at the boundaries of both states, compares each piece, and coalesces adjacent pieces with
-// the same change. expired is true if part of the table's history has expired.
+// desugarDiff returns the query for DIFF, which compares two states of a table. It splits the
+// valid-time periods at the boundaries of both states, compares each piece, and coalesces adjacent
+// pieces with the same change. expired is true if part of the table's history has expired.
 func desugarDiff(t *schema.Table, space, name string, args *sql.Diff, expired bool) (*sql.Statement, error) {
 	d := &diffBuilder{table: sql.Table(space, name, ""), args: args, expired: expired}
 	var keys, values []*pg.Node

@@ -14,8 +14,9 @@ import (
 // The implicit valid-time predicates of ASOF JOIN and SEQUENCED JOIN are derived after the binder
 // has bound both inputs.
 
-// addAsofBounds adds the validity and tolerance predicates to an ASOF JOIN with the given inequality. far is
-// the TOLERANCE, or nil. perRow is true if the right side is read as of a column of the left side.
+// addAsofBounds adds the validity and tolerance predicates to an ASOF JOIN with the given
+// inequality. far is the TOLERANCE, or nil. perRow is true if the right side is read as of a column
+// of the left side.
 func addAsofBounds(tc *typecheck.Checker, item *logical.JoinItem, by plan.Inequality, far plan.Expr, perRow bool) error {
 	left, at, op := by.Left, by.Right, by.Op
 	right := stripCasts(at)

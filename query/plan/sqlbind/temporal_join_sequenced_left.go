@@ -30,8 +30,9 @@ const (
 	pieceEnd     = "CASE piece WHEN 1 THEN least(lt, rt) WHEN 2 THEN rf ELSE lt END"
 )
 
-// expandSequencedLeftJoins replaces each SEQUENCED LEFT JOIN in the FROM clause of q with a derived table. It
-// runs after q has been bound, so that the derived table reads only the columns that q uses.
+// expandSequencedLeftJoins replaces each SEQUENCED LEFT JOIN in the FROM clause of q with a derived
+// table. It runs after q has been bound, so that the derived table reads only the columns that q
+// uses.
 func expandSequencedLeftJoins(q *logical.Query, bind bindFunc) error {
 	body, ok := q.Body.(*logical.SelectBody)
 	if !ok {

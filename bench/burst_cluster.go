@@ -29,5 +29,11 @@ func startBurstCluster(ctx context.Context, servers int, cores float64) (*burst.
 	if err != nil {
 		return nil, err
 	}
-	return &burst.Cluster{Connect: f.connect, Call: f.send, Close: func() { f.close() }, Servers: func() []*exec.Cmd { return f.servers }, AddServer: f.addServer}, nil
+	return &burst.Cluster{
+		Connect:   f.connect,
+		Call:      f.send,
+		Close:     func() { f.close() },
+		Servers:   func() []*exec.Cmd { return f.servers },
+		AddServer: f.addServer,
+	}, nil
 }

@@ -215,7 +215,8 @@ func Freshness(ctx context.Context, w io.Writer, o FreshnessOptions) error {
 	slices.Sort(lags)
 	fmt.Fprint(w, "| Broker | Background rows/s | Probes | p50 ms | p90 ms | p99 ms | Max ms |\n|---|--:|--:|--:|--:|--:|--:|\n")
 	fmt.Fprintf(w, "| %s | %s | %d | %.2f | %.2f | %.2f | %.2f |\n", stream.name, report.WithCommas(float64(o.Rate)), len(lags),
-		report.Millis(report.Quantile(lags, 0.5)), report.Millis(report.Quantile(lags, 0.9)), report.Millis(report.Quantile(lags, 0.99)), report.Millis(lags[len(lags)-1]))
+		report.Millis(report.Quantile(lags, 0.5)), report.Millis(report.Quantile(lags, 0.9)),
+		report.Millis(report.Quantile(lags, 0.99)), report.Millis(lags[len(lags)-1]))
 	return nil
 }
 

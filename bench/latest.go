@@ -79,7 +79,8 @@ func writeLatest(ctx context.Context, w io.Writer, a *alluvium, o LatestOptions,
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s. %d rows with %d keys in %d sealed and %d consuming segments.\n\n", report.Machine(), o.Rows, o.Keys, sealed, consuming)
 	fmt.Fprintf(&b, "| clients | ingested records/s | QPS | p50 ms | p99 ms | max ms | errors |\n|---|---|---|---|---|---|---|\n")
-	fmt.Fprintf(&b, "| %d | %.0f | %.0f | %.2f | %.2f | %.2f | %s |\n", o.Clients, rate, r.QPS, report.Millis(r.P50), report.Millis(r.P99), report.Millis(r.Max), showErrors(r))
+	fmt.Fprintf(&b, "| %d | %.0f | %.0f | %.2f | %.2f | %.2f | %s |\n",
+		o.Clients, rate, r.QPS, report.Millis(r.P50), report.Millis(r.P99), report.Millis(r.Max), showErrors(r))
 	if err := report.WriteAll(w, b.Bytes()); err != nil {
 		return err
 	}

@@ -38,7 +38,8 @@ func workloads(rows int) []workload {
 	}
 	return []workload{
 		{"Lookup of one key (d01)", sql["d01"], 0},
-		{"Lookup of a random key", "SELECT count(*) AS cnt, sum(lo_revenue) AS revenue, max(lo_orderdate) AS last_order FROM lineorder_flat WHERE lo_custkey = $1",
+		{"Lookup of a random key",
+			"SELECT count(*) AS cnt, sum(lo_revenue) AS revenue, max(lo_orderdate) AS last_order FROM lineorder_flat WHERE lo_custkey = $1",
 			ssb.Customers(rows)},
 		{"Top 10 customers (d02)", sql["d02"], 0},
 		{"Daily totals (d03)", sql["d03"], 0},

@@ -90,7 +90,8 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	}
 	defer emptyStore(context.WithoutCancel(ctx), lake)
 	half := fmt.Sprint(o.CacheBytes / 2)
-	a, err := startAlluvium(ctx, "--deep-store", prefix+"/store", "--s3-endpoint", "http://"+proxy.addr, "--block-cache-memory-bytes", half, "--block-cache-disk-bytes", half)
+	a, err := startAlluvium(ctx, "--deep-store", prefix+"/store", "--s3-endpoint", "http://"+proxy.addr,
+		"--block-cache-memory-bytes", half, "--block-cache-disk-bytes", half)
 	if err != nil {
 		return err
 	}
@@ -146,7 +147,9 @@ func (r *remoteRun) restartCold(ctx context.Context, a *alluvium) (err error) {
 	if a.conn, err = a.connect(ctx); err != nil {
 		return err
 	}
-	if err := awaitRecovery(ctx, a.conn, fmt.Sprintf("SELECT least(coalesce(sum(segments), 0), %d)::int FROM system.remote_reads", r.data.days), r.data.days); err != nil {
+	if err := awaitRecovery(ctx, a.conn,
+		fmt.Sprintf("SELECT least(coalesce(sum(segments), 0), %d)::int FROM system.remote_reads", r.data.days),
+		r.data.days); err != nil {
 		return err
 	}
 	r.proxy.latency.Store(int64(r.o.Latency))
@@ -156,7 +159,8 @@ func (r *remoteRun) restartCold(ctx context.Context, a *alluvium) (err error) {
 // measure returns the measurements as a Markdown table. It fails if the engines' results differ.
 func (r *remoteRun) measure(ctx context.Context, engines []remoteEngine) ([]byte, error) {
 	var b bytes.Buffer
-	b.WriteString("| Query | Engine | Cold p50 / p99, ms | Runs | Requests | MB | Warm p50 / p99, ms | Runs | Requests | MB |\n|---|---|--:|--:|--:|--:|--:|--:|--:|--:|\n")
+	b.WriteString("| Query | Engine | Cold p50 / p99, ms | Runs | Requests | MB | Warm p50 / p99, ms | Runs | Requests | MB |\n" +
+		"|---|---|--:|--:|--:|--:|--:|--:|--:|--:|\n")
 	for _, q := range remoteQueries {
 		var first answer.Rows
 		for i, e := range engines {
@@ -225,7 +229,8 @@ func (r *remoteRun) runs(ctx context.Context, e engine, next func() (*query, err
 // String formats table cells, with requests and bytes averaged per run.
 func (s *remoteStats) String() string {
 	n := float64(len(s.ms))
-	return fmt.Sprintf("%s / %s | %d | %.0f | %.1f", report.Number(report.Median(s.ms), true), report.Number(report.P99(s.ms), true), len(s.ms), float64(s.requests)/n, float64(s.bytes)/n/(1<<20))
+	return fmt.Sprintf("%s / %s | %d | %.0f | %.1f", report.Number(report.Median(s.ms), true),
+		report.Number(report.P99(s.ms), true), len(s.ms), float64(s.requests)/n, float64(s.bytes)/n/(1<<20))
 }
 
 func (r *remoteRun) preamble(duckDB string) []byte {
@@ -233,7 +238,8 @@ func (r *remoteRun) preamble(duckDB string) []byte {
 	b := fmt.Appendf(nil, "%s. %d days of %d rows: %d MB of segments and a block cache of %d MB, half of it in memory; %v of latency added to each request.",
 		report.Machine(), d.days, dayRows, int64(d.days)*d.segmentBytes>>20, r.o.CacheBytes>>20, r.o.Latency)
 	if duckDB != "" {
-		b = fmt.Appendf(b, " DuckDB %s reads %d MB of Parquet with %d threads, and its cache has no such limit.", duckDB, int64(d.days)*d.parquetBytes>>20, duckThreads())
+		b = fmt.Appendf(b, " DuckDB %s reads %d MB of Parquet with %d threads, and its cache has no such limit.",
+			duckDB, int64(d.days)*d.parquetBytes>>20, duckThreads())
 	}
 	return append(b, "\n\n"...)
 }

@@ -88,7 +88,10 @@ func loadRemote(ctx context.Context, a *alluvium, lake objstore.Store, size int6
 		return nil, err
 	}
 	rows, fs := dayRowsOf(def.Schema), vfs.NewMem()
-	if _, err := build.FromBatches(ctx, fs, "day", []*column.Batch{rows}, build.Config{Table: def, Meta: &segment.Metadata{Table: def.Name, TableID: def.ID}}); err != nil {
+	if _, err := build.FromBatches(ctx, fs, "day", []*column.Batch{rows}, build.Config{
+		Table: def,
+		Meta:  &segment.Metadata{Table: def.Name, TableID: def.ID},
+	}); err != nil {
 		return nil, err
 	}
 	file, err := vfs.ReadFile(fs, "day")

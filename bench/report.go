@@ -135,7 +135,8 @@ func (t *table) variants(w io.Writer) {
 
 // loads writes the table of load statistics.
 func (t *table) loads(w io.Writer) {
-	fmt.Fprintf(w, "\n| | load s | rows/s | CPU s | rows per CPU-second | merge s | CPU s | on disk MB | peak MB loading | peak MB in a query |\n|---|---|---|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(w, "\n| | load s | rows/s | CPU s | rows per CPU-second | merge s | CPU s | on disk MB | peak MB loading | peak MB in a query |\n"+
+		"|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, e := range append(slices.Clone(t.result.Engines), t.result.Variants...) {
 		l := e.Load
 		if l.Seconds == 0 {

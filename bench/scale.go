@@ -66,7 +66,8 @@ func fillTopic(ctx context.Context, broker, topic string, rows int) error {
 // measureScaleOut measures each cluster size, and one cluster with a replication factor of 2.
 func measureScaleOut(ctx context.Context, w io.Writer, broker string, o ScaleOptions) error {
 	fmt.Fprintf(w, "%d demo records are ingested from %d partitions, then 8 clients run `%s`.\n\n", o.Rows, scalePartitions, scaleQuery)
-	fmt.Fprint(w, "| servers | replicas | rows/s | × linear | rows per CPU-second per replica | × | queries/s | × linear | p99 ms |\n|---|---|---|---|---|---|---|---|---|\n")
+	fmt.Fprint(w, "| servers | replicas | rows/s | × linear | rows per CPU-second per replica | × | queries/s | × linear | p99 ms |\n"+
+		"|---|---|---|---|---|---|---|---|---|\n")
 	var first scaleResult
 	for i, n := range o.Servers {
 		s, err := measureSize(ctx, broker, n, 1, o)

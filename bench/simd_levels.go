@@ -112,7 +112,8 @@ func compareLevels(ctx context.Context, runs []*levelRun, q *query, round, times
 // levelTable formats the times of each query, and its CPU time relative to scalar code.
 func levelTable(runs []*levelRun, queries []query, o LevelOptions) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s. %d rows; fastest of %d × %d interleaved warm runs of each query at each `--simd` level.\n\n| query |", report.Machine(), o.Rows, o.Rounds, o.Runs)
+	fmt.Fprintf(&b, "%s. %d rows; fastest of %d × %d interleaved warm runs of each query at each `--simd` level.\n\n| query |",
+		report.Machine(), o.Rows, o.Rounds, o.Runs)
 	line := "|---|"
 	off := runs[len(runs)-1]
 	for _, r := range runs {

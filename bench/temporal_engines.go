@@ -63,7 +63,8 @@ func (h alluviumHistory) settle(ctx context.Context, rows int, probes string) (i
 	}
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		var sealed, bytes int64
-		err := h.conn.QueryRow(ctx, "SELECT coalesce(sum(rows), 0)::bigint, coalesce(sum(bytes), 0)::bigint FROM system.segments WHERE table_name LIKE 'px%' AND uri IS NOT NULL").Scan(&sealed, &bytes)
+		err := h.conn.QueryRow(ctx,
+			"SELECT coalesce(sum(rows), 0)::bigint, coalesce(sum(bytes), 0)::bigint FROM system.segments WHERE table_name LIKE 'px%' AND uri IS NOT NULL").Scan(&sealed, &bytes)
 		if err != nil || sealed == int64(rows) {
 			return bytes, err
 		}

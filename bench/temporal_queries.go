@@ -29,11 +29,16 @@ var temporalQueries = []temporalQuery{
 		Own:    "SELECT * FROM px FOR SYSTEM_TIME AS OF VERSION {{.Commit}} FOR VALID_TIME AS OF DATE '{{.Day}}' WHERE instrument = {{.Instrument}}",
 		Events: "SELECT * " + eventsThen + " AND instrument = {{.Instrument}} ORDER BY seq DESC LIMIT 1",
 	}, {
-		Name: "(c) aggregate as of a commit and a day", Wanted: "10",
+		Name:   "(c) aggregate as of a commit and a day",
+		Wanted: "10",
 		Own:    "SELECT currency, count(*), sum(price * volume) FROM px FOR SYSTEM_TIME AS OF VERSION {{.Commit}} FOR VALID_TIME AS OF DATE '{{.Day}}' GROUP BY currency",
-		Events: "SELECT currency, count(*), sum(price * volume) FROM (SELECT arg_max(currency, seq) AS currency, arg_max(price, seq) AS price, arg_max(volume, seq) AS volume " + eventsThen + " GROUP BY instrument) AS s GROUP BY currency",
-		Overrides: map[string]string{"PostgreSQL": "SELECT currency, count(*), sum(price * volume) FROM (SELECT DISTINCT ON (instrument) currency, price, volume " + eventsThen +
-			" ORDER BY instrument, seq DESC) AS s GROUP BY currency"},
+		Events: "SELECT currency, count(*), sum(price * volume) FROM (SELECT arg_max(currency, seq) AS currency, arg_max(price, seq) AS price, arg_max(volume, seq) AS volume " +
+			eventsThen + " GROUP BY instrument) AS s GROUP BY currency",
+		Overrides: map[string]string{
+			"PostgreSQL": "SELECT currency, count(*), sum(price * volume) FROM (SELECT DISTINCT ON (instrument) currency, price, volume " +
+				eventsThen +
+				" ORDER BY instrument, seq DESC) AS s GROUP BY currency",
+		},
 	}, {
 		Name: "(d) history of an instrument", Wanted: "2",
 		Own:    "SELECT vf, vt, price, _sys_from, _sys_to FROM px FOR SYSTEM_TIME ALL WHERE instrument = {{.Instrument}}",
@@ -45,8 +50,10 @@ var temporalQueries = []temporalQuery{
 		Own: "SELECT * FROM DIFF(px, VERSION {{.Before}}, VERSION {{.Last}})",
 		Events: "SELECT * FROM (SELECT instrument, arg_max(price, seq) FILTER (WHERE c < {{.Last}}) AS was, arg_max(price, seq) AS later FROM ev" +
 			" WHERE instrument IN (SELECT instrument FROM ev WHERE c = {{.Last}}) AND vf <= DATE '{{.Day}}' AND vt > DATE '{{.Day}}' GROUP BY instrument) AS s WHERE was <> later",
-		Overrides: map[string]string{"PostgreSQL": "SELECT * FROM (SELECT instrument, (array_agg(price ORDER BY seq DESC) FILTER (WHERE c < {{.Last}}))[1] AS was, (array_agg(price ORDER BY seq DESC))[1] AS later FROM ev" +
-			" WHERE instrument IN (SELECT instrument FROM ev WHERE c = {{.Last}}) AND vf <= DATE '{{.Day}}' AND vt > DATE '{{.Day}}' GROUP BY instrument) AS s WHERE was <> later"},
+		Overrides: map[string]string{
+			"PostgreSQL": "SELECT * FROM (SELECT instrument, (array_agg(price ORDER BY seq DESC) FILTER (WHERE c < {{.Last}}))[1] AS was, (array_agg(price ORDER BY seq DESC))[1] AS later FROM ev" +
+				" WHERE instrument IN (SELECT instrument FROM ev WHERE c = {{.Last}}) AND vf <= DATE '{{.Day}}' AND vt > DATE '{{.Day}}' GROUP BY instrument) AS s WHERE was <> later",
+		},
 	}, {
 		Name: "(f) as-of join of 200,000 rows on valid time", Wanted: "200",
 		Own: "SELECT count(*), sum(p.price) FROM probes AS t ASOF JOIN px AS p ON t.instrument = p.instrument AND t.day WITHIN p.VALID_TIME",
@@ -55,8 +62,9 @@ var temporalQueries = []temporalQuery{
 		Overrides: map[string]string{"PostgreSQL": "SELECT count(*), sum(price) FROM probes AS t CROSS JOIN LATERAL" +
 			" (SELECT price FROM ev AS e WHERE t.instrument = e.instrument AND e.vf <= t.day AND e.vt > t.day ORDER BY seq DESC LIMIT 1) AS s"},
 	}, {
-		Name: "(g) as-of join of 200,000 rows on valid and system time", Wanted: "200",
-		Own: "SELECT count(*), sum(p.price) FROM probes AS t ASOF JOIN px AS p ON t.instrument = p.instrument AND t.day WITHIN p.VALID_TIME FOR SYSTEM_TIME AS OF VERSION (t.known_at)",
+		Name:   "(g) as-of join of 200,000 rows on valid and system time",
+		Wanted: "200",
+		Own:    "SELECT count(*), sum(p.price) FROM probes AS t ASOF JOIN px AS p ON t.instrument = p.instrument AND t.day WITHIN p.VALID_TIME FOR SYSTEM_TIME AS OF VERSION (t.known_at)",
 		Events: "SELECT count(*), sum(price) FROM (SELECT arg_max(e.price, e.seq) AS price FROM probes AS t JOIN ev AS e ON t.instrument = e.instrument" +
 			" WHERE e.vf <= t.day AND e.vt > t.day AND e.c <= t.known_at GROUP BY t.id) AS s",
 		Overrides: map[string]string{"PostgreSQL": "SELECT count(*), sum(price) FROM probes AS t CROSS JOIN LATERAL" +

@@ -100,7 +100,8 @@ func Upsert(ctx context.Context, w io.Writer, o UpsertOptions) error {
 				return err
 			}
 			cost[mode.name] += cpu
-			fmt.Fprintf(w, "| %s | %d | %d | %.2f | %.0f | %.2f | %.0f |\n", mode.name, o.Rows, o.Keys, wall.Seconds(), float64(o.Rows)/wall.Seconds(), cpu, float64(o.Rows)/cpu)
+			fmt.Fprintf(w, "| %s | %d | %d | %.2f | %.0f | %.2f | %.0f |\n",
+				mode.name, o.Rows, o.Keys, wall.Seconds(), float64(o.Rows)/wall.Seconds(), cpu, float64(o.Rows)/cpu)
 		}
 	}
 	keys, err := s.metric(ctx, "alluvium_server_keys{")
@@ -112,7 +113,8 @@ func Upsert(ctx context.Context, w io.Writer, o UpsertOptions) error {
 		return err
 	}
 	rate, size := cost["plain"]/cost["upsert"], bytes/max(keys, 1)
-	fmt.Fprintf(w, "\nUpsert throughput per CPU-second is %.2f × that of a plain table (target at least %.1f: %s). %.1f bytes per key (target at most %d: %s).\n",
+	fmt.Fprintf(w,
+		"\nUpsert throughput per CPU-second is %.2f × that of a plain table (target at least %.1f: %s). %.1f bytes per key (target at most %d: %s).\n",
 		rate, minUpsertRate, formatTargetMet(rate >= minUpsertRate), size, maxKeyBytes, formatTargetMet(size <= maxKeyBytes))
 	return s.restartOrders(ctx, w, o, int(keys))
 }
@@ -133,7 +135,8 @@ func fillOrders(ctx context.Context, broker, topic string, o UpsertOptions) erro
 		if i >= o.Keys {
 			id = rng.IntN(o.Keys)
 		}
-		value := fmt.Appendf(make([]byte, 0, 200), `{"id":%d,"customer":"customer-%07d","status":%q,"country":"%c%c","channel":"channel %d","amount":%d.25,"items":%d,"at":%d}`,
+		value := fmt.Appendf(make([]byte, 0, 200),
+			`{"id":%d,"customer":"customer-%07d","status":%q,"country":"%c%c","channel":"channel %d","amount":%d.25,"items":%d,"at":%d}`,
 			id, id/7, states[rng.IntN(len(states))], 'A'+id%26, 'A'+id/26%26, id%9, rng.IntN(1000), 1+rng.IntN(9), at+int64(i)/100)
 		cl.Produce(ctx, &kgo.Record{Partition: int32(id % o.Partitions), Value: value}, nil)
 	}
@@ -179,7 +182,9 @@ func (s *store) drainOrders(ctx context.Context, name string, config []byte, o U
 func (s *store) awaitConsumed(ctx context.Context, conn *pgx.Conn, table string, rows int) error {
 	for ctx.Err() == nil {
 		var n int
-		if err := conn.QueryRow(ctx, "SELECT coalesce(sum(rows), 0)::bigint FROM system.segments WHERE table_name = $1 || '_REALTIME'", table).Scan(&n); err != nil {
+		if err := conn.QueryRow(ctx,
+			"SELECT coalesce(sum(rows), 0)::bigint FROM system.segments WHERE table_name = $1 || '_REALTIME'",
+			table).Scan(&n); err != nil {
 			return err
 		}
 		if n >= rows {

@@ -60,7 +60,8 @@ func wideTable(ctx context.Context, w io.Writer, d *dataset, queries []wideQuery
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "Loaded and sealed in %.1f s (peak %d MB), %d MB on disk, from %d MB of Parquet files.", ls.Seconds, ls.PeakBytes>>20, ls.Bytes>>20, d.Bytes>>20)
+	fmt.Fprintf(w, "Loaded and sealed in %.1f s (peak %d MB), %d MB on disk, from %d MB of Parquet files.",
+		ls.Seconds, ls.PeakBytes>>20, ls.Bytes>>20, d.Bytes>>20)
 	opened, err := a.reopen(ctx, d)
 	if err != nil {
 		return err
@@ -104,6 +105,7 @@ func (a *alluvium) measureWideQuery(ctx context.Context, w io.Writer, q wideQuer
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "| %s | %.2f | %.2f | %.2f | %d | %d |\n", q.Name, first[0], report.Median(meas.Millis), meas.CPUMillis, meas.AnonBytes>>20, proc.Memory(a.pid()).Now>>20)
+	fmt.Fprintf(w, "| %s | %.2f | %.2f | %.2f | %d | %d |\n",
+		q.Name, first[0], report.Median(meas.Millis), meas.CPUMillis, meas.AnonBytes>>20, proc.Memory(a.pid()).Now>>20)
 	return nil
 }

@@ -136,8 +136,16 @@ func New(cfg Config) *Broker {
 		cfg.HeartbeatInterval = time.Second
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	b := &Broker{cfg: cfg, ctx: ctx, cancel: cancel, started: time.Now(), heartbeatNow: make(chan struct{}, 1), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
-		heartbeatErr: errors.New("not yet connected to a controller"), latest: newLatestIndexFetcher()}
+	b := &Broker{
+		cfg:          cfg,
+		ctx:          ctx,
+		cancel:       cancel,
+		started:      time.Now(),
+		heartbeatNow: make(chan struct{}, 1),
+		view:         clusterview.New(cfg.Instance.Id, cfg.Logger),
+		heartbeatErr: errors.New("not yet connected to a controller"),
+		latest:       newLatestIndexFetcher(),
+	}
 	b.view.WantServedTables(cfg.Instance)
 	b.scatter = scatter.New(b.view, cfg.Servers, cfg.Registerer)
 	if cfg.DisableHedging {
@@ -172,10 +180,19 @@ func New(cfg Config) *Broker {
 		Starting:        func() bool { return !b.view.State().Synced }, Database: Database, Logger: cfg.Logger, Registerer: cfg.Registerer,
 	})
 	queries := httpapi.New(httpapi.Config{
-		Engine: b.engine, BrokerID: cfg.Instance.Id, Database: Database, Logger: cfg.Logger, DecodeRecords: cfg.DecodeRecords,
-		User:     func(r *http.Request) string { return auth.User(r.Context()) },
-		Reader:   func(r *http.Request) bool { return !auth.IsAdmin(r.Context()) },
-		Boundary: b.boundaryFor(cat), Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), PeerAddrs: b.peerHTTPAddrs, ForwardAuth: b.gate.ForwardHeader, Dial: cfg.Dial,
+		Engine:        b.engine,
+		BrokerID:      cfg.Instance.Id,
+		Database:      Database,
+		Logger:        cfg.Logger,
+		DecodeRecords: cfg.DecodeRecords,
+		User:          func(r *http.Request) string { return auth.User(r.Context()) },
+		Reader:        func(r *http.Request) bool { return !auth.IsAdmin(r.Context()) },
+		Boundary:      b.boundaryFor(cat),
+		Host:          cfg.Instance.Host,
+		Port:          int(cfg.Instance.Port),
+		PeerAddrs:     b.peerHTTPAddrs,
+		ForwardAuth:   b.gate.ForwardHeader,
+		Dial:          cfg.Dial,
 	})
 	b.queries = queries
 	b.http = auth.SameSite(b.syncedOnly(b.gate.Users(b.gate.CancelOnRevoke(queries, loginEnded))))

@@ -25,7 +25,14 @@ func (s *source) Keys() (out []catalog.Key) {
 			uses = append(uses, clusterstate.KeyUse{Key: lock.Key})
 		}
 		for _, u := range uses {
-			k := catalog.Key{Key: u.Key, Table: t.Def.NameWithType(), Current: u.Current, Segments: int64(u.Segments), Bytes: int64(u.Bytes), Retired: int64(u.Retired)}
+			k := catalog.Key{
+				Key:      u.Key,
+				Table:    t.Def.NameWithType(),
+				Current:  u.Current,
+				Segments: int64(u.Segments),
+				Bytes:    int64(u.Bytes),
+				Retired:  int64(u.Retired),
+			}
 			switch {
 			case locked && u.Key == lock.Key:
 				k.State, k.Error = lock.KeyState, lock.Reason

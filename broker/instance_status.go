@@ -55,9 +55,19 @@ func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) ca
 	lease := time.Duration(res.LeaseMillis) * time.Millisecond
 	for i, heartbeat := range res.Heartbeats {
 		age := time.Duration(res.HeartbeatAgeMillis[i]) * time.Millisecond
-		r := catalog.InstanceReport{State: clusterstate.InstanceState(true, heartbeat.Draining, age, lease), Seen: now.Add(-age), Segments: map[string]catalog.SegmentReport{}}
+		r := catalog.InstanceReport{
+			State:    clusterstate.InstanceState(true, heartbeat.Draining, age, lease),
+			Seen:     now.Add(-age),
+			Segments: map[string]catalog.SegmentReport{},
+		}
 		for _, s := range heartbeat.Segments {
-			r.Segments[s.Name] = catalog.SegmentReport{State: s.State, Rows: int64(s.Rows), Bytes: int64(s.Bytes), Superseded: int64(s.SupersededRows), Error: s.Error}
+			r.Segments[s.Name] = catalog.SegmentReport{
+				State:      s.State,
+				Rows:       int64(s.Rows),
+				Bytes:      int64(s.Bytes),
+				Superseded: int64(s.SupersededRows),
+				Error:      s.Error,
+			}
 		}
 		out[heartbeat.InstanceId] = r
 	}

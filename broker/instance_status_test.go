@@ -13,12 +13,15 @@ import (
 func TestObserver(t *testing.T) {
 	asked, leading := 0, int64(2000)
 	var answer error
-	o := observer{instances: func() iter.Seq[string] { return slices.Values([]string{"a", "b", "c", "d"}) }, status: func(context.Context) (*pb.StatusResponse, error) {
-		asked++
-		return &pb.StatusResponse{LeaseMillis: 3000, LeadingMillis: leading, HeartbeatAgeMillis: []int64{10, 4000, 10}, Heartbeats: []*pb.HeartbeatRequest{
-			{InstanceId: "a", Segments: []*pb.SegmentReport{{Name: "s", State: "ONLINE"}}}, {InstanceId: "b"}, {InstanceId: "c", Draining: true},
-		}}, answer
-	}}
+	o := observer{
+		instances: func() iter.Seq[string] { return slices.Values([]string{"a", "b", "c", "d"}) },
+		status: func(context.Context) (*pb.StatusResponse, error) {
+			asked++
+			return &pb.StatusResponse{LeaseMillis: 3000, LeadingMillis: leading, HeartbeatAgeMillis: []int64{10, 4000, 10}, Heartbeats: []*pb.HeartbeatRequest{
+				{InstanceId: "a", Segments: []*pb.SegmentReport{{Name: "s", State: "ONLINE"}}}, {InstanceId: "b"}, {InstanceId: "c", Draining: true},
+			}}, answer
+		},
+	}
 	got := o.get(t.Context())
 	if a, b, c := got["a"], got["b"], got["c"]; a.State != "ALIVE" || a.Segments["s"].State != "ONLINE" ||
 		b.State != "SILENT" || c.State != "DRAINING" || !b.Seen.Before(a.Seen) {

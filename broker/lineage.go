@@ -25,7 +25,15 @@ func segmentLineage(t *clusterview.Table) (out []catalog.LineageEntry) {
 		if !clusterstate.Visible(g) || !schema.IsWritePartition(g.Partition) {
 			continue
 		}
-		x := catalog.LineageEntry{Table: t.Def.Name, Kind: "segment", Name: g.Name, Rows: g.Rows, Removed: g.Purged, Parts: clusterstate.LastSequence(g) - g.Sequence + 1, At: micros(max(g.CommittedMicros, g.CreatedMicros))}
+		x := catalog.LineageEntry{
+			Table:   t.Def.Name,
+			Kind:    "segment",
+			Name:    g.Name,
+			Rows:    g.Rows,
+			Removed: g.Purged,
+			Parts:   clusterstate.LastSequence(g) - g.Sequence + 1,
+			At:      micros(max(g.CommittedMicros, g.CreatedMicros)),
+		}
 		end := g.FirstSeq + clusterstate.SeqCount(g)
 		if g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			end = t.BucketOf(g.Partition).NextSeq()

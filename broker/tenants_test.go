@@ -28,7 +28,13 @@ func tableNamed(id uint32, name string) *pb.Table {
 func (scriptedController) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
 	f(&pb.WatchEvent{Index: 5, ClusterId: "c", Snapshot: true, SnapshotEnd: true, Changes: []*pb.Change{
 		{Hidden: true, Entity: &pb.Change_Table{Table: clusterstate.TableStub(tableNamed(1, "theirs"))}},
-		{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: "Broker_2", Role: pb.Role_ROLE_BROKER, Tags: []string{"x"}, PgAddr: "b2:5433", HttpAddr: "b2:8099"}}},
+		{Entity: &pb.Change_Instance{Instance: &pb.Instance{
+			Id:       "Broker_2",
+			Role:     pb.Role_ROLE_BROKER,
+			Tags:     []string{"x"},
+			PgAddr:   "b2:5433",
+			HttpAddr: "b2:8099",
+		}}},
 	}})
 	time.Sleep(100 * time.Millisecond)
 	f(&pb.WatchEvent{Index: 7, ClusterId: "c", Changes: []*pb.Change{{Entity: &pb.Change_Segment{Segment: &pb.Segment{TableId: 2, Name: "s"}}}}})
@@ -103,7 +109,8 @@ func TestMissing(t *testing.T) {
 		}
 		var e *sqlerr.Error
 		err := src.Missing(ctx, "Theirs_REALTIME")
-		if !errors.As(err, &e) || !errors.Is(err, sqlerr.ErrTenant) || !strings.Contains(e.Message, `tenant "x"`) || !strings.Contains(e.Hint, "Broker_2 (SQL at b2:5433") {
+		if !errors.As(err, &e) || !errors.Is(err, sqlerr.ErrTenant) || !strings.Contains(e.Message, `tenant "x"`) ||
+			!strings.Contains(e.Hint, "Broker_2 (SQL at b2:5433") {
 			t.Errorf("another tenant's table: %+v", e)
 		}
 		if err := src.Missing(ctx, "nobodys"); err != nil {

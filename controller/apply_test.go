@@ -72,7 +72,12 @@ func testApply(t *testing.T) {
 
 	// One invalid document fails the whole request, and all errors are reported.
 	res := n.apply(t, "", 400, strings.Replace(testTable, `"ts"`, `"tss"`, 1), strings.Replace(settings, "1m", "soon", 1), `{"x":1}`, other, other)
-	for _, want := range []string{"a.json: table config", "b.json: alluvium.reassign.grace", "c.json: unrecognized document type", "e.json: duplicate definition: other is also defined in d.json"} {
+	for _, want := range []string{
+		"a.json: table config",
+		"b.json: alluvium.reassign.grace",
+		"c.json: unrecognized document type",
+		"e.json: duplicate definition: other is also defined in d.json",
+	} {
 		if !strings.Contains(res.Objects[0].Note, want) {
 			t.Errorf("%s does not contain %q", res.Objects[0].Note, want)
 		}

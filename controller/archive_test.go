@@ -50,7 +50,9 @@ func (n *testNode) awaitArchived(t *testing.T) {
 
 func (n *testNode) setGrace(t *testing.T, value string) {
 	t.Helper()
-	if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.ReassignGrace, Value: value}}}); err != nil {
+	if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{
+		PutSetting: &pb.PutSetting{Key: settings.ReassignGrace, Value: value},
+	}}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -74,7 +74,8 @@ func testAuditOfCalls(t *testing.T) {
 	}
 	want := []string{
 		"admin admin POST /cluster/configs ok 200",
-		"admin privileges POST /users begun ", "admin privileges POST /users ok 200", "root privileges POST /users begun ", "root privileges POST /users ok 200",
+		"admin privileges POST /users begun ", "admin privileges POST /users ok 200",
+		"root privileges POST /users begun ", "root privileges POST /users ok 200",
 		"ann ddl DELETE /tables/{table} denied 403", "ann audit_log GET /v1/audit/entries denied 403", "ann login http denied ",
 		"root admin DELETE /cluster/configs/{name} begun ", "root admin DELETE /cluster/configs/{name} ok 200",
 	}
@@ -86,7 +87,8 @@ func testAuditOfCalls(t *testing.T) {
 func TestAuditRequiresDeepStore(t *testing.T) { testutil.VirtualTime(t, testAuditRequiresDeepStore) }
 
 func testAuditRequiresDeepStore(t *testing.T) {
-	if status, text := startSingleNode(t, nil).call(t, "POST", "/cluster/configs", `{"alluvium.audit.events": "all"}`); status != http.StatusConflict || !strings.Contains(text, "--deep-store") {
+	if status, text := startSingleNode(t, nil).call(t, "POST", "/cluster/configs",
+		`{"alluvium.audit.events": "all"}`); status != http.StatusConflict || !strings.Contains(text, "--deep-store") {
 		t.Error(status, text)
 	}
 }
@@ -121,7 +123,8 @@ func testAuditInTheDeepStore(t *testing.T) {
 	if err := deep.Put(t.Context(), keys[1], bytes.NewReader(forged), int64(len(forged))); err != nil {
 		t.Fatal(err)
 	}
-	if status, text := n.call(t, "GET", httpapi.AuditEntriesPath, ""); status == http.StatusOK || !strings.Contains(text, "entries 2 to 2 do not match the hash") {
+	if status, text := n.call(t, "GET", httpapi.AuditEntriesPath, ""); status == http.StatusOK ||
+		!strings.Contains(text, "entries 2 to 2 do not match the hash") {
 		t.Errorf("after %s was forged: %d %s", lines[0], status, text)
 	}
 

@@ -48,7 +48,10 @@ func testLargeManifest(t *testing.T) {
 		return res.Index
 	}
 	load := must(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: tab.Id, Key: "k", Mode: pb.LoadMode_LOAD_APPEND}}})
-	must(&pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: load, Segment: &pb.Segment{Name: "s", Uri: "file:///loads/t/1/s.seg", Rows: 1}}}})
+	must(&pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{
+		Load:    load,
+		Segment: &pb.Segment{Name: "s", Uri: "file:///loads/t/1/s.seg", Rows: 1},
+	}}})
 	before := must(&pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: load, Segments: 1}}})
 	m, err := n.backups.CreateManifest(t.Context(), tab, false, testutil.Timeout)
 	if err != nil {

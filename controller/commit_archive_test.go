@@ -38,8 +38,16 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 	tab := temporalTable(t, n)
 	const commits = 11
 	for i := range commits {
-		w := &pb.TableWrites{TableId: tab.Id, Blocks: []*pb.WriteBlock{{Id: fmt.Sprint("b", i), Rows: 1, SchemaVersion: tab.SchemaVersion, Digest: []byte{byte(i)}, StagedMicros: time.Now().UnixMicro()}}}
-		if _, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}}); err != nil {
+		w := &pb.TableWrites{TableId: tab.Id, Blocks: []*pb.WriteBlock{{
+			Id:            fmt.Sprint("b", i),
+			Rows:          1,
+			SchemaVersion: tab.SchemaVersion,
+			Digest:        []byte{byte(i)},
+			StagedMicros:  time.Now().UnixMicro(),
+		}}}
+		if _, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_CommitWrites{
+			CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}},
+		}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -79,7 +87,12 @@ func temporalTable(t *testing.T, n *testNode) *pb.Table {
 	}
 	tab := n.State().TableByName("r")
 	if _, err := n.ProposePartitions(t.Context(), &pb.ProposePartitionsRequest{TableId: tab.Id,
-		Partitions: []*pb.Partition{{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0), StartOffsetText: "0"}}}); err != nil {
+		Partitions: []*pb.Partition{{
+			Id:              clusterstate.WritePartition,
+			Name:            "writes",
+			StartOffset:     clusterstate.WriteOffset(0),
+			StartOffsetText: "0",
+		}}}); err != nil {
 		t.Fatal(err)
 	}
 	return tab

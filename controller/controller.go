@@ -47,7 +47,8 @@ import (
 )
 
 // ErrNoPassword is returned when a new cluster would have no way to log in.
-var ErrNoPassword = errors.New("a password for user admin is required to initialize the data directory: set ALLUVIUM_ADMIN_PASSWORD, or use --demo to allow loopback connections without a password")
+var ErrNoPassword = errors.New("a password for user admin is required to initialize the data directory: " +
+	"set ALLUVIUM_ADMIN_PASSWORD, or use --demo to allow loopback connections without a password")
 
 // Controller is one controller instance. It is safe for concurrent use.
 type Controller struct {

@@ -66,7 +66,8 @@ func testDashboards(t *testing.T) {
 	f("ann", "PUT", "/v1/dashboards/x", `{"panels":[{"title":"p","sql":"SELECT {y}"}]}`, 400, "undefined filter")
 
 	f("bob", "POST", "/v1/dashboards/sales/panels/0", `{"filters":{"region":"north"}}`, 200, "rows")
-	if user, _, _ := asked.BasicAuth(); user != "bob" || sent != `{"parameters":["north"],"queryOptions":{"dialect":"postgres"},"sql":"SELECT 1 WHERE r = $1      "}` {
+	if user, _, _ := asked.BasicAuth(); user != "bob" ||
+		sent != `{"parameters":["north"],"queryOptions":{"dialect":"postgres"},"sql":"SELECT 1 WHERE r = $1      "}` {
 		t.Errorf("broker request from user %q: %s", user, sent)
 	}
 	f("bob", "POST", "/v1/dashboards/sales/panels/1", `{}`, 404, "no panel")
@@ -110,7 +111,11 @@ func TestFrames(t *testing.T) { testutil.VirtualTime(t, testFrames) }
 
 func testFrames(t *testing.T) {
 	n := startSingleNode(t, nil)
-	for path, want := range map[string]string{"/ui/shared/x": "frame-ancestors *", "/ui/query": "frame-ancestors 'none'", "/ui/shared/../query": "frame-ancestors 'none'"} {
+	for path, want := range map[string]string{
+		"/ui/shared/x":        "frame-ancestors *",
+		"/ui/query":           "frame-ancestors 'none'",
+		"/ui/shared/../query": "frame-ancestors 'none'",
+	} {
 		res, err := n.http.Client().Get(n.http.URL + path)
 		if err != nil {
 			t.Fatal(err)

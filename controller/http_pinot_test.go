@@ -127,7 +127,14 @@ func consumingTable(t *testing.T) (n *testNode, sealed, open *pb.Segment) {
 	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1})
 	propose(t, n, tab.Id, 0)
 	seg := consuming(n, tab.Id, 0)
-	if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, EndOffset: offset(10), EndOffsetText: "10", Rows: 10, Records: 10}); err != nil {
+	if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{
+		InstanceId:    "Server_a_1",
+		Segment:       seg.Name,
+		EndOffset:     offset(10),
+		EndOffsetText: "10",
+		Rows:          10,
+		Records:       10,
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := n.PublishSegment(t.Context(), &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, Crc: 7, Bytes: 100}); err != nil {
@@ -220,7 +227,8 @@ func testPinotCluster(t *testing.T) {
 		{"POST", "/instances", `{"host":"a/b","port":2,"type":"broker"}`, 400, "host"},
 		{"GET", "/tenants/DefaultTenant/instancePartitions?instancePartitionType=consuming", "", 200, parts},
 		{"PUT", "/tenants/DefaultTenant/instancePartitions?instancePartitionType=CONSUMING", parts, 200, parts},
-		{"PUT", "/tenants/DefaultTenant/instancePartitions?instancePartitionType=CONSUMING", `{"instancePartitionsName":"x","partitionToInstancesMap":{}}`, 400, "DefaultTenant_CONSUMING"},
+		{"PUT", "/tenants/DefaultTenant/instancePartitions?instancePartitionType=CONSUMING",
+			`{"instancePartitionsName":"x","partitionToInstancesMap":{}}`, 400, "DefaultTenant_CONSUMING"},
 		{"GET", "/tenants/DefaultTenant/instancePartitions?instancePartitionType=OFFLINE", "", 404, "OFFLINE"},
 		{"DELETE", "/clientQuery/abc", "", 404, "abc"},
 		{"POST", "/validateMultiStageQuery", `{"sql":"SELECT 1"}`, 503, "no broker is available"},
@@ -277,7 +285,9 @@ func testSegmentFiles(t *testing.T) {
 	l := newLoader(t)
 	file := l.segmentFile("a", nil, 1, 2)
 	upload := func(body []byte, contentType string) (status int, text string) {
-		return l.call(t, "POST", "/v2/segments?tableType=offline", string(body), func(r *http.Request) { r.Header.Set("Content-Type", cmp.Or(contentType, "application/octet-stream")) })
+		return l.call(t, "POST", "/v2/segments?tableType=offline", string(body), func(r *http.Request) {
+			r.Header.Set("Content-Type", cmp.Or(contentType, "application/octet-stream"))
+		})
 	}
 	f := func(body []byte, status int, want string) {
 		t.Helper()
@@ -346,7 +356,10 @@ func testReplaceSegments(t *testing.T) {
 		{"GET", segments + "/lineage", "", 200, `"COMPLETED"`},
 	})
 	visible("b")
-	l.checkRequests(t, []requestCase{{"POST", segments + "/revertReplaceSegments" + id, "", 200, "Reverted"}, {"GET", segments + "/lineage", "", 200, `"REVERTED"`}})
+	l.checkRequests(t, []requestCase{
+		{"POST", segments + "/revertReplaceSegments" + id, "", 200, "Reverted"},
+		{"GET", segments + "/lineage", "", 200, `"REVERTED"`},
+	})
 	visible("a")
 }
 

@@ -71,7 +71,9 @@ func testReload(t *testing.T) {
 		Status   string
 		Warnings []string
 	}
-	if err := json.Unmarshal([]byte(l.must("POST", "/segments/events/reload?forceDownload=true", "", 200, "forceDownload: has no effect")), &change); err != nil {
+	if err := json.Unmarshal([]byte(l.must("POST", "/segments/events/reload?forceDownload=true", "", 200,
+		"forceDownload: has no effect")),
+		&change); err != nil {
 		t.Fatal(err)
 	}
 	var tables map[string]struct{ ReloadJobID string }

@@ -19,11 +19,24 @@ func testSegmentsByTime(t *testing.T) {
 	// Create three segments that cover Unix seconds 10-19, 20-29 and 30-39.
 	for i := range 3 {
 		seg := consuming(n, tab.Id, 0)
-		if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: "Server_1", Segment: seg.Name, EndOffset: offset(i + 1), Rows: 1, Records: 1}); err != nil {
+		if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{
+			InstanceId: "Server_1",
+			Segment:    seg.Name,
+			EndOffset:  offset(i + 1),
+			Rows:       1,
+			Records:    1,
+		}); err != nil {
 			t.Fatal(err)
 		}
 		from := int64(i+1) * 10_000_000
-		if _, err := n.PublishSegment(t.Context(), &pb.PublishSegmentRequest{InstanceId: "Server_1", Segment: seg.Name, Bytes: 1, HasTime: true, MinTime: from, MaxTime: from + 9_000_000}); err != nil {
+		if _, err := n.PublishSegment(t.Context(), &pb.PublishSegmentRequest{
+			InstanceId: "Server_1",
+			Segment:    seg.Name,
+			Bytes:      1,
+			HasTime:    true,
+			MinTime:    from,
+			MaxTime:    from + 9_000_000,
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}

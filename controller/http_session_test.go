@@ -13,7 +13,9 @@ func TestSessionCookie(t *testing.T) { testutil.VirtualTime(t, testSessionCookie
 func testSessionCookie(t *testing.T) {
 	n := startSingleNode(t, nil)
 	n.call(t, "POST", "/users", `{"username":"bob","password":"correct horse","role":"ADMIN"}`)
-	n.call(t, "POST", "/users", `{"username":"eve","password":"battery staple","role":"USER"}`, func(r *http.Request) { r.SetBasicAuth("bob", "correct horse") })
+	n.call(t, "POST", "/users", `{"username":"eve","password":"battery staple","role":"USER"}`, func(r *http.Request) {
+		r.SetBasicAuth("bob", "correct horse")
+	})
 	login := func(user, password string) *http.Cookie {
 		t.Helper()
 		req, _ := http.NewRequest("POST", n.http.URL+"/v1/session", strings.NewReader(""))

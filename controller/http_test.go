@@ -70,7 +70,9 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	f("GET", "/tables/events_OFFLINE", "", 404)
 	f("GET", "/tables/Events/state", "", 200, "enabled")
 	f("PUT", "/tables/events", testTable, 200, "Table config updated for events_REALTIME")
-	f("PUT", "/tables/events", strings.Replace(testTable, `"tableIndexConfig":{`, `"tableIndexConfig":{"bloomFilterColumns":["nope"],`, 1), 400, "bloomFilterColumns")
+	f("PUT", "/tables/events",
+		strings.Replace(testTable, `"tableIndexConfig":{`, `"tableIndexConfig":{"bloomFilterColumns":["nope"],`, 1),
+		400, "bloomFilterColumns")
 	f("PUT", "/tables/nope", testTable, 404)
 	f("POST", "/tables/events/resumeConsumption", "", 200, "table events has no stopped partitions")
 	f("POST", "/tables/events/resumeConsumption?consumeFrom=yesterday", "", 400, "must be lastConsumed, smallest, largest")

@@ -117,7 +117,8 @@ func testQuotaOfStorage(t *testing.T) {
 	}
 	paused := func(quota string, want bool) {
 		t.Helper()
-		status, body := n.call(t, "PUT", "/tables/events?validationTypesToSkip=ALL", strings.Replace(testTable, "{", `{"quota":{"storage":"`+quota+`","maxQueriesPerSecond":5},`, 1))
+		status, body := n.call(t, "PUT", "/tables/events?validationTypesToSkip=ALL",
+			strings.Replace(testTable, "{", `{"quota":{"storage":"`+quota+`","maxQueriesPerSecond":5},`, 1))
 		if status != 200 {
 			t.Fatalf("%d %s", status, body)
 		}

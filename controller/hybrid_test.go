@@ -70,7 +70,8 @@ func testHybridOverHTTP(t *testing.T) {
 			t.Errorf("%s does not match the other table of the hybrid pair: %v", lookup.TypedName(tab), tab)
 		}
 	}
-	f("PUT", "/tables/events", strings.Replace(strings.Replace(testOfflineTable, `"user"`, `"who"`, 1), `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"900"`, 1), 200)
+	f("PUT", "/tables/events", strings.Replace(strings.Replace(testOfflineTable, `"user"`, `"who"`, 1),
+		`"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"900"`, 1), 200)
 	if s := string(l.State().TableOfType("events", "OFFLINE").ConfigJson); !strings.Contains(s, "900") {
 		t.Errorf("the config of the OFFLINE table is %s", s)
 	}
@@ -166,7 +167,13 @@ func testBoundaryFollowsLoads(t *testing.T) {
 	l.serve("ONLINE", "b")
 	report(now - 8*day)
 	if _, err := l.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: loadServer, Segments: []*pb.SegmentReport{{Name: "b", State: "ONLINE"}},
-		Consumers: []*pb.ConsumerReport{{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name, Rows: 5, HasTime: true, MinTime: now - 8*day}}}); err != nil {
+		Consumers: []*pb.ConsumerReport{{
+			TableId: realtime.Id,
+			Segment: consuming(l.testNode, realtime.Id, 0).Name,
+			Rows:    5,
+			HasTime: true,
+			MinTime: now - 8*day,
+		}}}); err != nil {
 		t.Fatal(err)
 	}
 	l.commit(x.ID, 1, 200, nil)
@@ -218,10 +225,24 @@ func testRetentionLeavesNoHole(t *testing.T) {
 	l.commit(x.ID, 1, 200, nil)
 	propose(t, l, realtime.Id, 0)
 	seg := consuming(l.testNode, realtime.Id, 0)
-	if _, err := l.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: loadServer, Segment: seg.Name, EndOffset: offset(9), Rows: 9, Records: 9}); err != nil {
+	if _, err := l.EndSegment(t.Context(), &pb.EndSegmentRequest{
+		InstanceId: loadServer,
+		Segment:    seg.Name,
+		EndOffset:  offset(9),
+		Rows:       9,
+		Records:    9,
+	}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.PublishSegment(t.Context(), &pb.PublishSegmentRequest{InstanceId: loadServer, Segment: seg.Name, Crc: 1, Bytes: 1, HasTime: true, MinTime: now - 8*day, MaxTime: now - 3*day}); err != nil {
+	if _, err := l.PublishSegment(t.Context(), &pb.PublishSegmentRequest{
+		InstanceId: loadServer,
+		Segment:    seg.Name,
+		Crc:        1,
+		Bytes:      1,
+		HasTime:    true,
+		MinTime:    now - 8*day,
+		MaxTime:    now - 3*day,
+	}); err != nil {
 		t.Fatal(err)
 	}
 	offline = l.State().Table(offline.Id)
@@ -260,10 +281,24 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 	for i, newest := range []int64{now - 30*day, now - 15*day, now - 11*day} {
 		propose(t, l, realtime.Id, uint32(i))
 		seg := consuming(l.testNode, realtime.Id, uint32(i))
-		if _, err := l.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: loadServer, Segment: seg.Name, EndOffset: offset(9), Rows: 9, Records: 9}); err != nil {
+		if _, err := l.EndSegment(t.Context(), &pb.EndSegmentRequest{
+			InstanceId: loadServer,
+			Segment:    seg.Name,
+			EndOffset:  offset(9),
+			Rows:       9,
+			Records:    9,
+		}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := l.PublishSegment(t.Context(), &pb.PublishSegmentRequest{InstanceId: loadServer, Segment: seg.Name, Crc: 1, Bytes: 1, HasTime: true, MinTime: newest - day, MaxTime: newest}); err != nil {
+		if _, err := l.PublishSegment(t.Context(), &pb.PublishSegmentRequest{
+			InstanceId: loadServer,
+			Segment:    seg.Name,
+			Crc:        1,
+			Bytes:      1,
+			HasTime:    true,
+			MinTime:    newest - day,
+			MaxTime:    newest,
+		}); err != nil {
 			t.Fatal(err)
 		}
 		names = append(names, seg.Name)
@@ -277,7 +312,9 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 	}
 	f(names[0])
 	mark := fmt.Sprintf(`{"watermarkMs":%d}`, (now-14*day)/1000)
-	if _, err := l.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{SetTaskWatermark: &pb.TaskWatermark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark}}}); err != nil {
+	if _, err := l.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{
+		SetTaskWatermark: &pb.TaskWatermark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark},
+	}}); err != nil {
 		t.Fatal(err)
 	}
 	f(names[:2]...)
@@ -296,10 +333,24 @@ func testLateRowsDoNotBlockOfflineMove(t *testing.T) {
 	now := l.now.Load()
 	propose(t, l, realtime.Id, 0)
 	seg := consuming(l.testNode, realtime.Id, 0)
-	if _, err := l.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: loadServer, Segment: seg.Name, EndOffset: offset(9), Rows: 9, Records: 9}); err != nil {
+	if _, err := l.EndSegment(t.Context(), &pb.EndSegmentRequest{
+		InstanceId: loadServer,
+		Segment:    seg.Name,
+		EndOffset:  offset(9),
+		Rows:       9,
+		Records:    9,
+	}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.PublishSegment(t.Context(), &pb.PublishSegmentRequest{InstanceId: loadServer, Segment: seg.Name, Crc: 1, Bytes: 1, HasTime: true, MinTime: 0, MaxTime: now - day}); err != nil {
+	if _, err := l.PublishSegment(t.Context(), &pb.PublishSegmentRequest{
+		InstanceId: loadServer,
+		Segment:    seg.Name,
+		Crc:        1,
+		Bytes:      1,
+		HasTime:    true,
+		MinTime:    0,
+		MaxTime:    now - day,
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := l.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: loadServer, Consumers: []*pb.ConsumerReport{
@@ -344,7 +395,8 @@ func testFutureOfflineRowsDoNotHideRealtimeRows(t *testing.T) {
 // Renaming a metric column must also rename it in the rollup task's config. Otherwise its
 // aggregation would revert to the default, SUM.
 func TestRenamedMetricsKeepTheirAggregation(t *testing.T) {
-	got, err := pinotconf.RenameInConfig([]byte(`{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"max.aggregationType":"max","1day.mergeType":"rollup"}}}}`), "max", "top", nil)
+	got, err := pinotconf.RenameInConfig([]byte(`{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"max.aggregationType":"max","1day.mergeType":"rollup"}}}}`),
+		"max", "top", nil)
 	if want := `{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"1day.mergeType":"rollup","top.aggregationType":"max"}}}}`; err != nil || string(got) != want {
 		t.Errorf("%s, %v, want %s", got, err, want)
 	}

@@ -290,7 +290,8 @@ func (c *Controller) wakeReconciler() {
 // reconcileLoads moves stalled stream consumers to other servers, finishes or aborts uncommitted
 // batch loads, and deletes replaced segments and leftover files.
 func (c *Controller) reconcileLoads(ctx context.Context) error {
-	return errors.Join(c.placement.MoveStuck(ctx), c.subtasks.AbortAbandoned(ctx), c.loads.FinishRereads(ctx), c.loads.AbortIdle(ctx), c.gc.DropRetired(ctx), c.loads.DeleteLeftovers(ctx))
+	return errors.Join(c.placement.MoveStuck(ctx), c.subtasks.AbortAbandoned(ctx), c.loads.FinishRereads(ctx),
+		c.loads.AbortIdle(ctx), c.gc.DropRetired(ctx), c.loads.DeleteLeftovers(ctx))
 }
 
 // periodicTasks returns the leader's recurring tasks, keyed by their names in Pinot, so that the
@@ -302,7 +303,8 @@ func (c *Controller) periodicTasks() map[string]func(context.Context) error {
 		"StorageQuotaChecker":       c.usage.EnforceQuotas,
 		"RealtimeSegmentValidationManager": func(context.Context) error {
 			if !c.cluster.IsLeader() { // only the leader receives heartbeats
-				return api.Errorf(http.StatusServiceUnavailable, "this operation requires the leader: send the request to %s", c.State().Instance(c.cluster.Node.Leader()).GetHttpAddr())
+				return api.Errorf(http.StatusServiceUnavailable, "this operation requires the leader: send the request to %s",
+					c.State().Instance(c.cluster.Node.Leader()).GetHttpAddr())
 			}
 			c.wakeReconciler()
 			return nil

@@ -219,7 +219,8 @@ func TestLinearizable(t *testing.T) {
 	defer h.http.CloseIdleConnections()
 	// Give every setting a known initial value.
 	for _, key := range registers {
-		if value, status := ask(t.Context(), h.http, "POST", nodes[0].http.URL+"/cluster/configs", fmt.Sprintf(`{%q:"1ms"}`, key), key); status != http.StatusOK {
+		if value, status := ask(t.Context(), h.http, "POST", nodes[0].http.URL+"/cluster/configs",
+			fmt.Sprintf(`{%q:"1ms"}`, key), key); status != http.StatusOK {
 			t.Fatalf("%s: %d %s", key, status, value)
 		}
 		h.add(0, registerOp{key, "1ms"}, 0, "", true)

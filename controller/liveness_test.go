@@ -39,7 +39,8 @@ func testUnresponsiveServerStatus(t *testing.T) {
 		}
 		var c struct{ Partitions []ingestapi.ConsumerInfoV1 }
 		n.get(t, "/v1/tables/events/consuming", &c)
-		if p := c.Partitions[0]; p.State != "UNKNOWN" || p.Server != id || p.LagRecords != -1 || !strings.Contains(p.Error, strings.TrimPrefix(problem, id+" ")) {
+		if p := c.Partitions[0]; p.State != "UNKNOWN" || p.Server != id || p.LagRecords != -1 ||
+			!strings.Contains(p.Error, strings.TrimPrefix(problem, id+" ")) {
 			t.Errorf("%s the partition is %+v", when, p)
 		}
 	}

@@ -310,7 +310,8 @@ func testBeginLoadErrors(t *testing.T) {
 	if _, err := bare.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
 		t.Fatal(err)
 	}
-	if status, text := bare.call(t, "POST", "/v1/tables/events/loads", `{"key":"k","mode":"append"}`); status != 503 || !strings.Contains(text, "--deep-store") {
+	if status, text := bare.call(t, "POST", "/v1/tables/events/loads",
+		`{"key":"k","mode":"append"}`); status != 503 || !strings.Contains(text, "--deep-store") {
 		t.Errorf("without a deep store: %d %s", status, text)
 	}
 }

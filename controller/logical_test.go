@@ -34,7 +34,8 @@ func startWithRegionalTables(t *testing.T) *testNode {
 	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: cmdversion.Newest})
 	for name, more := range map[string][]string{"us": {"state", "note"}, "eu": {"note"}} {
 		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", fmt.Sprintf(`{"tableName":%q,"schema":%s,
-			"offline":{"tableName":%[1]q,"tableType":"OFFLINE","segmentsConfig":{"replication":"1","timeColumnName":"day"}}}`, name, logicalSchema(name, more...)), 200, ""}})
+			"offline":{"tableName":%[1]q,"tableType":"OFFLINE","segmentsConfig":{"replication":"1","timeColumnName":"day"}}}`,
+			name, logicalSchema(name, more...)), 200, ""}})
 	}
 	n.checkRequests(t, []requestCase{
 		{"POST", "/logicalTables", logicalConfig("us_OFFLINE"), 400, "requires a schema of the same name"},

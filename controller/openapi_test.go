@@ -40,7 +40,13 @@ func (d *apiDocument) check(at string, schema map[string]any, v any) string {
 	if values, ok := schema["enum"].([]any); ok && !slices.Contains(values, v) {
 		return fmt.Sprintf("%s: %v is none of %v", at, v, values)
 	}
-	kind := map[string]string{"string": "string", "bool": "boolean", "float64": "number", "map[string]interface {}": "object", "[]interface {}": "array"}[fmt.Sprintf("%T", v)]
+	kind := map[string]string{
+		"string":                  "string",
+		"bool":                    "boolean",
+		"float64":                 "number",
+		"map[string]interface {}": "object",
+		"[]interface {}":          "array",
+	}[fmt.Sprintf("%T", v)]
 	if want, ok := schema["type"]; ok && want != kind && !(want == "integer" && kind == "number") {
 		return fmt.Sprintf("%s: %v is no %v", at, v, want)
 	}
@@ -110,12 +116,15 @@ func testResponsesMatchOpenAPI(t *testing.T) {
 		task, err = n.jobs.Begin(t.Context(), task)
 	}
 	if err == nil {
-		_, err = n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{SetTaskWatermark: &pb.TaskWatermark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`}}})
+		_, err = n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{
+			SetTaskWatermark: &pb.TaskWatermark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`},
+		}})
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	values := strings.NewReplacer("{taskType}", task.Kind, "{taskName}", taskapi.PinotTaskName(task), "{job}", task.Id, "{table}", "events", "{schema}", "events", "{segment}", seg.Name, "{instance}", "Server_1",
+	values := strings.NewReplacer("{taskType}", task.Kind, "{taskName}", taskapi.PinotTaskName(task),
+		"{job}", task.Id, "{table}", "events", "{schema}", "events", "{segment}", seg.Name, "{instance}", "Server_1",
 		"{tenant}", "DefaultTenant", "{user}", "bob", "{version}", "1", "{logger}", "root")
 	asked := 0
 	for path, methods := range doc.Paths {

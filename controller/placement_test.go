@@ -106,7 +106,8 @@ func testAutoscalingCalls(t *testing.T) {
 
 	s.join(fresh)
 	s.must("GET", "/v1/tables/events/rebalance", 200, `"segmentsBefore":4,"segmentsAfter":2`)
-	s.must("POST", fmt.Sprintf(rebalance, true), 200, `"status":"DONE"`, `"totalSegmentsToBeMoved":2`, "downtime=true has no effect", "bestEfforts=true has no effect")
+	s.must("POST", fmt.Sprintf(rebalance, true), 200, `"status":"DONE"`, `"totalSegmentsToBeMoved":2`,
+		"downtime=true has no effect", "bestEfforts=true has no effect")
 	if s.segmentCount(fresh) != 0 {
 		t.Error("a dry run moves segments")
 	}
@@ -189,7 +190,8 @@ func testTenants(t *testing.T) {
 	f("GET", "/tenants/y", "", 404, `tenant \"y\" does not exist`)
 	f("POST", "/schemas", testSchema, 200)
 	on := func(tenant, replication string) string {
-		return strings.Replace(strings.Replace(testTable, `"tableType"`, `"tenants":{"server":"`+tenant+`"},"tableType"`, 1), `"replication":"1"`, `"replication":"`+replication+`"`, 1)
+		return strings.Replace(strings.Replace(testTable, `"tableType"`, `"tenants":{"server":"`+tenant+`"},"tableType"`, 1),
+			`"replication":"1"`, `"replication":"`+replication+`"`, 1)
 	}
 	f("POST", "/tables", on("y", "1"), 422, "no server has tag y_REALTIME")
 	f("POST", "/tables", on("x", "3"), 422, "replication factor 3 exceeds the number of servers with tag x_REALTIME (2)")

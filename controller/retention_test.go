@@ -36,7 +36,13 @@ func testExpire(t *testing.T) {
 	seconds := now.Sub(time.UnixMicro(now.Unix() * 1000)) // age of rows whose epoch seconds were misread as milliseconds
 	for i, age := range []time.Duration{3 * 24 * time.Hour, time.Hour, seconds} {
 		seg := consuming(n, tab.Id, 0)
-		if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, EndOffset: offset(i + 1), Rows: 1, Records: 1}); err != nil {
+		if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{
+			InstanceId: "Server_a_1",
+			Segment:    seg.Name,
+			EndOffset:  offset(i + 1),
+			Rows:       1,
+			Records:    1,
+		}); err != nil {
 			t.Fatal(err)
 		}
 		newest := now.Add(-age).UnixMicro()
@@ -98,7 +104,13 @@ func testFutureRowsAreReported(t *testing.T) {
 	// reported.
 	for i, days := range [][2]int{{-3, 30}, {0, 9000}, {0, 30}, {-3, 0}} {
 		seg := consuming(n, tab.Id, 0)
-		if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, EndOffset: offset(i + 1), Rows: 1, Records: 1}); err != nil {
+		if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{
+			InstanceId: "Server_a_1",
+			Segment:    seg.Name,
+			EndOffset:  offset(i + 1),
+			Rows:       1,
+			Records:    1,
+		}); err != nil {
 			t.Fatal(err)
 		}
 		pub := &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, Crc: 1, HasTime: true,
@@ -139,7 +151,13 @@ func testPurgeAfterItsServerLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, cmd := range []*pb.Command{
-		{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: name, EndOffset: offset(1), Rows: 1, Records: 1}}}},
+		{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{
+			InstanceId: "Server_a_1",
+			Segment:    name,
+			EndOffset:  offset(1),
+			Rows:       1,
+			Records:    1,
+		}}}},
 		{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: name}}},
 		{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: name, Uri: deep.URI(key)}}},
 		{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "events"}}},
@@ -208,7 +226,8 @@ func testPurge(t *testing.T) {
 
 // Segments of an upsert partition must be deleted oldest first.
 func TestOldestFirst(t *testing.T) {
-	def, err := (&tables.Manager{Cluster: &proposer.Proposer{}}).Parse([]byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"upsertConfig":{"mode":"FULL"},
+	def, err := (&tables.Manager{Cluster: &proposer.Proposer{}}).Parse([]byte(
+		`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"upsertConfig":{"mode":"FULL"},
  "routing":{"instanceSelectorType":"strictReplicaGroup"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"e","stream.kafka.broker.list":"x:1"}}}`),
 		[]byte(strings.Replace(testSchema, "{", `{"primaryKeyColumns":["ts"],`, 1)))
 	if err != nil {
@@ -233,7 +252,15 @@ func TestOldestFirst(t *testing.T) {
 				names = append(names, seg.Name)
 			}
 		}
-		apply(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{InstanceId: "a", Segment: names[i], EndOffset: []byte{byte(i + 1)}, Rows: 1, Records: 1}}}})
+		apply(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{
+			Request: &pb.EndSegmentRequest{
+				InstanceId: "a",
+				Segment:    names[i],
+				EndOffset:  []byte{byte(i + 1)},
+				Rows:       1,
+				Records:    1,
+			},
+		}}})
 	}
 	for _, f := range []struct {
 		names []string

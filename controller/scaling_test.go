@@ -18,7 +18,10 @@ func testScaleAdvice(t *testing.T) {
 	n.createTable(t)
 	for _, id := range []string{"Server_a_1", "Server_b_1"} {
 		register(t, n, serverInstance(id, 1))
-		if _, err := n.Heartbeat(context.Background(), &pb.HeartbeatRequest{InstanceId: id, Usage: &pb.Usage{Cpu: 0.9, DiskUsed: 1, DiskTotal: 100}}); err != nil {
+		if _, err := n.Heartbeat(context.Background(), &pb.HeartbeatRequest{
+			InstanceId: id,
+			Usage:      &pb.Usage{Cpu: 0.9, DiskUsed: 1, DiskTotal: 100},
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}

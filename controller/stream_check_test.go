@@ -67,7 +67,10 @@ func testStreamIsCheckedByAServer(t *testing.T) {
 		t.Fatal(body)
 	}
 	f("/tables?validationTypesToSkip=STREAM", bad, 200, "successfully added")
-	if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: in.Id, Health: map[string]string{"stream events": "no Kafka broker is reachable"}}); err != nil {
+	if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{
+		InstanceId: in.Id,
+		Health:     map[string]string{"stream events": "no Kafka broker is reachable"},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if _, body := n.call(t, "GET", "/health", ""); body != "OK\ntable events: Server_a_1 cannot read the stream: no Kafka broker is reachable" {
@@ -92,7 +95,8 @@ func checkSuggestedStream(t *testing.T, n *testNode, s *fakeStreamChecker, bad *
 			t.Errorf("%s: %d %s, want %d with %q", body, got, text, code, want)
 		}
 	}
-	f(kafka, &pb.CheckStreamResponse{Sample: [][]byte{[]byte(`{"a":1}`), []byte(`{"a":2}`)}}, 200, `"schema":"{\"a\":1}\n{\"a\":2}","config":{"stream.kafka.broker.list"`)
+	f(kafka, &pb.CheckStreamResponse{Sample: [][]byte{[]byte(`{"a":1}`), []byte(`{"a":2}`)}}, 200,
+		`"schema":"{\"a\":1}\n{\"a\":2}","config":{"stream.kafka.broker.list"`)
 	f(kafka, &pb.CheckStreamResponse{}, 400, "returned no records")
 	f(kafka, bad, 400, "no Kafka broker is reachable")
 	f(`{"table":"x","streamConfigs":{"streamType":"carrier pigeon"}}`, nil, 400, "carrier pigeon")

@@ -23,7 +23,13 @@ func sealed(t *testing.T, n *testNode, tab *pb.Table, count int) {
 	for i := range count {
 		name := consuming(n, tab.Id, 0).Name
 		for _, cmd := range []*pb.Command{
-			{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: name, EndOffset: offset(i + 1), Rows: 1, Records: 1}}}},
+			{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{
+				InstanceId: "Server_a_1",
+				Segment:    name,
+				EndOffset:  offset(i + 1),
+				Rows:       1,
+				Records:    1,
+			}}}},
 			{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: name, RowSum: 1}}},
 			{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: name, Uri: "u"}}},
 		} {
@@ -59,7 +65,12 @@ func testSubtaskLeaseExpires(t *testing.T) {
 	}
 	lease := func(minion string) *pb.SubtaskAttempt {
 		t.Helper()
-		res, err := n.LeaseSubtasks(ctx, &pb.LeaseSubtasksRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: minion, Kinds: []string{schema.TaskMerge}, Free: 3})
+		res, err := n.LeaseSubtasks(ctx, &pb.LeaseSubtasksRequest{
+			ProtocolVersion: api.ProtocolVersion,
+			InstanceId:      minion,
+			Kinds:           []string{schema.TaskMerge},
+			Free:            3,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +97,12 @@ func testSubtaskLeaseExpires(t *testing.T) {
 	if second == nil || second.Load == first.Load {
 		t.Fatalf("the subtask was not reassigned: %v", second)
 	}
-	res, err := n.ReportSubtask(ctx, &pb.ReportSubtaskRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: "Minion_a_1", Load: first.Load, Status: pb.SubtaskStatus_SUBTASK_BUILT})
+	res, err := n.ReportSubtask(ctx, &pb.ReportSubtaskRequest{
+		ProtocolVersion: api.ProtocolVersion,
+		InstanceId:      "Minion_a_1",
+		Load:            first.Load,
+		Status:          pb.SubtaskStatus_SUBTASK_BUILT,
+	})
 	if err != nil || !res.Lost {
 		t.Errorf("a report on a lost lease was accepted: %v, %v", res, err)
 	}
@@ -153,7 +169,8 @@ func testOrphans(t *testing.T) {
 	}
 	key := func(name string, crc int) string { return fmt.Sprintf("segments/events/%s-%08x.seg", name, crc) }
 	ask := func(keys ...string) string { return strings.Join(n.gc.Orphans(n.State(), keys), " ") }
-	if got := ask(key(open, 1), key("gone", 1), "state/x/1.snapshot", "segments/odd", "loads/events/7/s-00000001.seg"); got != key("gone", 1)+" loads/events/7/s-00000001.seg" {
+	if got := ask(key(open, 1), key("gone", 1), "state/x/1.snapshot", "segments/odd",
+		"loads/events/7/s-00000001.seg"); got != key("gone", 1)+" loads/events/7/s-00000001.seg" {
 		t.Errorf("orphans: %s", got)
 	}
 	if _, err := n.PublishSegment(t.Context(), &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: open}); err != nil {
@@ -180,7 +197,8 @@ func testOrphans(t *testing.T) {
 		t.Fatal(err)
 	}
 	manifest, _ := deep.Key(b.Uri)
-	if got := ask(key(open, 2), manifest, "backups/b-1.manifest", "sources/"+b.Lineage+"/names", "sources/9-9/names"); got != "backups/b-1.manifest sources/9-9/names" {
+	if got := ask(key(open, 2), manifest, "backups/b-1.manifest", "sources/"+b.Lineage+"/names",
+		"sources/9-9/names"); got != "backups/b-1.manifest sources/9-9/names" {
 		t.Errorf("orphans: %s", got)
 	}
 }

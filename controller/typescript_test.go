@@ -65,7 +65,8 @@ func (d *uiDocument) typeScript() string {
 		for _, method := range slices.Sorted(maps.Keys(d.Paths[path])) {
 			op := d.Paths[path][method]
 			fmt.Fprintf(&b, "  /** %s */\n  %q: { path: %s; query: %s; in: %s; out: %s };\n", strings.ReplaceAll(op.Summary, "*/", "* /"),
-				strings.ToUpper(method)+" "+path, op.names("path"), op.names("query"), op.RequestBody.Content.ts("undefined"), op.Responses["200"].Content.ts("string"))
+				strings.ToUpper(method)+" "+path, op.names("path"), op.names("query"),
+				op.RequestBody.Content.ts("undefined"), op.Responses["200"].Content.ts("string"))
 		}
 	}
 	b.WriteString("}\n")

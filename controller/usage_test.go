@@ -22,9 +22,22 @@ func withSegments(t *testing.T, n *testNode) (server string) {
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0)
 	name := consuming(n, tab.Id, 0).Name
-	_, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: in.Id, Segment: name, EndOffset: offset(10), Rows: 10, Records: 10})
+	_, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{
+		ProtocolVersion: api.ProtocolVersion,
+		InstanceId:      in.Id,
+		Segment:         name,
+		EndOffset:       offset(10),
+		Rows:            10,
+		Records:         10,
+	})
 	if err == nil {
-		_, err = n.PublishSegment(t.Context(), &pb.PublishSegmentRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: in.Id, Segment: name, Crc: 1, Bytes: 6000})
+		_, err = n.PublishSegment(t.Context(), &pb.PublishSegmentRequest{
+			ProtocolVersion: api.ProtocolVersion,
+			InstanceId:      in.Id,
+			Segment:         name,
+			Crc:             1,
+			Bytes:           6000,
+		})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +78,8 @@ func testDrainPreview(t *testing.T) {
 	n := startSingleNode(t, nil)
 	var got placementapi.DrainPreview
 	n.get(t, "/v1/instances/"+withSegments(t, n)+"/drain", &got)
-	if got.Segments != 2 || got.Bytes != 6000 || got.SoleReplicas != 2 || got.FromStream != 2 || got.Written != 0 || len(got.SoleReplicaTables) != 1 || len(got.Obstacles) != 1 {
+	if got.Segments != 2 || got.Bytes != 6000 || got.SoleReplicas != 2 || got.FromStream != 2 || got.Written != 0 ||
+		len(got.SoleReplicaTables) != 1 || len(got.Obstacles) != 1 {
 		t.Errorf("%+v", got)
 	}
 }

@@ -215,11 +215,13 @@ func TestStreamSecretsStaySecret(t *testing.T) {
 		}
 	}
 	for name, props := range map[string]string{
-		"plain": `"security.protocol":"SASL_PLAINTEXT","sasl.mechanism":"PLAIN","sasl.jaas.config":"x.PlainLoginModule required username=\"u\" password=\"` + password + `\";"`,
+		"plain": `"security.protocol":"SASL_PLAINTEXT","sasl.mechanism":"PLAIN","sasl.jaas.config":"x.PlainLoginModule required username=\"u\" password=\"` +
+			password + `\";"`,
 		"wrong": `"security.protocol":"${env:KAFKA_TEST_PASSWORD}"`,
 	} {
 		send("/schemas", `{"schemaName":"`+name+`","dimensionFieldSpecs":[{"name":"a","dataType":"STRING"}]}`)
-		send("/tables?validationTypesToSkip=STREAM", `{"tableName":"`+name+`","tableType":"REALTIME","segmentsConfig":{"replication":"1"},"tableIndexConfig":{"streamConfigs":{
+		send("/tables?validationTypesToSkip=STREAM", `{"tableName":"`+name+
+			`","tableType":"REALTIME","segmentsConfig":{"replication":"1"},"tableIndexConfig":{"streamConfigs":{
 			"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"127.0.0.1:1",`+props+`}}}`)
 	}
 	var health string
@@ -232,7 +234,9 @@ func TestStreamSecretsStaySecret(t *testing.T) {
 	}
 	seen := log.String()
 	for _, flag := range httpFlags {
-		for _, route := range append([]string{"GET /tables/plain", "GET /tableConfigs/plain", "GET /v1/tables/plain/definition", "GET /v1/overview"}, rolePaths...) {
+		for _, route := range append([]string{
+			"GET /tables/plain", "GET /tableConfigs/plain", "GET /v1/tables/plain/definition", "GET /v1/overview",
+		}, rolePaths...) {
 			if strings.HasPrefix(route, "GET ") && !strings.Contains(route, "/pprof/") {
 				_, body := ask(t, n, flag, route, admin)
 				seen += body

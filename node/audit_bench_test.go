@@ -20,15 +20,20 @@ func BenchmarkAudit(b *testing.B) {
 	for i := range conns {
 		conns[i] = connect(b, n)
 	}
-	if got := answer(conns[0], "CREATE TABLE t (k int, v int); INSERT INTO t SELECT i % 1000, i FROM generate_series(1, 10000) i"); strings.Contains(got, "ERROR") {
+	if got := answer(conns[0],
+		"CREATE TABLE t (k int, v int); INSERT INTO t SELECT i % 1000, i FROM generate_series(1, 10000) i"); strings.Contains(got, "ERROR") {
 		b.Fatal(got)
 	}
-	for i, mode := range [][4]string{{"off", "none", "strict", "-"}, {"excepted", "all", "strict", "admin"}, {"buffered", "all", "buffered", "-"}, {"strict", "all", "strict", "-"}} {
+	for i, mode := range [][4]string{
+		{"off", "none", "strict", "-"}, {"excepted", "all", "strict", "admin"}, {"buffered", "all", "buffered", "-"},
+		{"strict", "all", "strict", "-"},
+	} {
 		// The value is unique to each mode, so that the test can detect when the broker has applied
 		// the settings.
 		retention := fmt.Sprintf("%dd", i+1)
 		res, err := httpClient.Post("http://"+n.Addr("controller-addr")+"/cluster/configs", "application/json", strings.NewReader(fmt.Sprintf(
-			`{"alluvium.audit.events": %q, "alluvium.audit.mode": %q, "alluvium.audit.except_users": %q, "alluvium.audit.retention": %q}`, mode[1], mode[2], mode[3], retention)))
+			`{"alluvium.audit.events": %q, "alluvium.audit.mode": %q, "alluvium.audit.except_users": %q, "alluvium.audit.retention": %q}`,
+			mode[1], mode[2], mode[3], retention)))
 		if err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {
 			b.Fatal(res, err)
 		}

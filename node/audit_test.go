@@ -78,7 +78,8 @@ func auditedStatements(t *testing.T, n *Node, auditor *pgx.Conn) {
 	f("SELECT 1 / (n - n) FROM people", "query SELECT failed 22012 people")
 	f("SELECT * FROM nowhere", "query SELECT failed 42P01 nowhere")
 	f("SET application_name = x; SHOW timezone; BEGIN; COMMIT", "SELECT 0")
-	f("PREPARE p(int) AS DELETE FROM people WHERE n = $1; EXECUTE p(5)", "write DELETE begun people\nwrite DELETE ok 1 people\nwrite COMMIT begun\nwrite COMMIT ok")
+	f("PREPARE p(int) AS DELETE FROM people WHERE n = $1; EXECUTE p(5)",
+		"write DELETE begun people\nwrite DELETE ok 1 people\nwrite COMMIT begun\nwrite COMMIT ok")
 	f("BEGIN; DECLARE c CURSOR FOR SELECT n FROM people WHERE n < 3; FETCH ALL c; COMMIT", "query SELECT begun\nquery SELECT ok 2 people")
 	f("COPY (SELECT n FROM people WHERE n < 3) TO STDOUT", "query COPY ok 2 people")
 	f("BEGIN; DROP TABLE people; ROLLBACK", "ddl DROP TABLE begun people\nddl DROP TABLE ok people\nddl ROLLBACK ok")
@@ -88,12 +89,14 @@ func auditedStatements(t *testing.T, n *Node, auditor *pgx.Conn) {
 	script(t, conn, "SELECT 1 FROM people p(n, password) WHERE password = 'marker' LIMIT 1")
 	answer(conn, "CREATE ROLE r LOGIN PASSWORD 'marker'; DROP ROLE r")
 	answer(conn, "CREATE TABLE s (n int) WITH (stream.sasl_password = marker)")
-	if got := answer(auditor, `SELECT count(*) FILTER (WHERE line LIKE '%mar' || 'ker%'), count(*) FILTER (WHERE action = 'COPY' AND kind = 'write' AND rows = 1),
+	if got := answer(auditor,
+		`SELECT count(*) FILTER (WHERE line LIKE '%mar' || 'ker%'), count(*) FILTER (WHERE action = 'COPY' AND kind = 'write' AND rows = 1),
 		bool_or(kind = 'privileges'), bool_or(kind = 'audit_log'), bool_or(kind = 'login' AND action = 'postgres') FROM system.audit`); got != "0|1|t|t|t" {
 		t.Errorf("%s\n%s", got, answer(auditor, "SELECT line FROM system.audit LIMIT 12"))
 	}
 	const bounded = "SELECT count(*), sum(seq) FROM system.audit WHERE seq%s BETWEEN 3 AND 20 AND at%s > now() - interval '1 hour' AND 9 <> seq"
-	if got, want := answer(auditor, fmt.Sprintf(bounded, "", "")), answer(auditor, fmt.Sprintf(bounded, " % 1000000", "::text::timestamptz")); got != want || got != "17|198" {
+	if got, want := answer(auditor, fmt.Sprintf(bounded, "", "")),
+		answer(auditor, fmt.Sprintf(bounded, " % 1000000", "::text::timestamptz")); got != want || got != "17|198" {
 		t.Errorf("with bounds %s, without %s", got, want)
 	}
 }
@@ -109,17 +112,23 @@ func repeatedAnswers(t *testing.T, n *Node, auditor *pgx.Conn) {
 		entries = append(entries, one[int64](t, auditor, "SELECT seq FROM system.audit WHERE result_hash IS NOT NULL AND tables <> '{}' LIMIT 1"))
 		answered = append(answered, rows)
 	}
-	for _, sql := range []string{"SELECT k, v, now()::text FROM rates WHERE k = 7", "SELECT count(*) FROM rates FOR SYSTEM_TIME ALL", "SELECT sum(n) FROM plain, rates"} {
+	for _, sql := range []string{
+		"SELECT k, v, now()::text FROM rates WHERE k = 7",
+		"SELECT count(*) FROM rates FOR SYSTEM_TIME ALL",
+		"SELECT sum(n) FROM plain, rates",
+	} {
 		note(answer(conn, sql))
 	}
 	note(fmt.Sprint(one[int64](t, conn, "SELECT count(*) FROM rates WHERE k > $1 AND vf < $2", 90, "2025-01-01")))
-	res, err := httpClient.Post("http://"+n.Addr("broker-addr")+"/query/sql", "application/json", strings.NewReader(`{"sql": "SELECT k FROM rates ORDER BY k"}`))
+	res, err := httpClient.Post("http://"+n.Addr("broker-addr")+"/query/sql",
+		"application/json", strings.NewReader(`{"sql": "SELECT k FROM rates ORDER BY k"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	res.Body.Close()
 	note("1\n2\n3\n4\n5\n6\n7\n8\n9\n10")
-	script(t, conn, "PUT INTO rates VALUES (7, 0, '2024-01-01', NULL), (0, 0, '2024-01-01', NULL), (200, 0, '2024-01-01', NULL)", "INSERT INTO plain VALUES (5)")
+	script(t, conn, "PUT INTO rates VALUES (7, 0, '2024-01-01', NULL), (0, 0, '2024-01-01', NULL), (200, 0, '2024-01-01', NULL)",
+		"INSERT INTO plain VALUES (5)")
 	for i, seq := range entries {
 		if got := answer(auditor, fmt.Sprint("REPEAT AUDIT ", seq)); got != answered[i] {
 			t.Errorf("entry %d: %s, was %s\n%s", seq, got, answered[i], answer(auditor, fmt.Sprint("SELECT line FROM system.audit WHERE seq = ", seq)))
@@ -138,7 +147,8 @@ func repeatedAnswers(t *testing.T, n *Node, auditor *pgx.Conn) {
 
 func auditedRefusals(t *testing.T, n *Node) {
 	post(t, n, "/users", `{"username":"root","password":"of the root","role":"ADMIN"}`)
-	res, err := httpClient.Post("http://root:of%20the%20root@"+n.Addr("controller-addr")+"/users", "application/json", strings.NewReader(`{"username":"ann","password":"ann's own","role":"USER"}`))
+	res, err := httpClient.Post("http://root:of%20the%20root@"+n.Addr("controller-addr")+"/users",
+		"application/json", strings.NewReader(`{"username":"ann","password":"ann's own","role":"USER"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,12 +168,14 @@ func auditedRefusals(t *testing.T, n *Node) {
 		}
 	}
 	const want = "eve|login|postgres\nann|query|SELECT\nann|query|REPEAT AUDIT\nann|ddl|DROP TABLE"
-	if got := answer(root, "SELECT user_name, kind, action FROM system.audit WHERE outcome = 'denied' AND user_name IN ('ann', 'eve') ORDER BY seq"); got != want {
+	if got := answer(root,
+		"SELECT user_name, kind, action FROM system.audit WHERE outcome = 'denied' AND user_name IN ('ann', 'eve') ORDER BY seq"); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 
 	script(t, root, "GRANT alluvium_auditor TO ann", "ALTER TABLE plain OWNER TO ann")
-	if got := answer(ann, "SELECT statement FROM system.audit WHERE action = 'GRANT' AND kind = 'privileges' AND outcome = 'ok'"); got != "GRANT alluvium_auditor TO ann" {
+	if got := answer(ann,
+		"SELECT statement FROM system.audit WHERE action = 'GRANT' AND kind = 'privileges' AND outcome = 'ok'"); got != "GRANT alluvium_auditor TO ann" {
 		t.Errorf("an auditor reads: %s", got)
 	}
 	quotasOfRoles(t, n, root, ann)
@@ -224,8 +236,9 @@ func TestAuditLogExport(t *testing.T) {
 	configure(t, n, conn, audit.SettingEvents, "ddl")
 	script(t, conn, "CREATE TABLE a (n int)")
 	var bySyslog, byKafka receivedAuditLog
-	post(t, n, "/cluster/configs", fmt.Sprintf(`{"alluvium.audit.send.siem": "syslog+tcp://%s", "alluvium.audit.send.bus": "kafka://%s/trail", "alluvium.audit.send.vault": "s3://logs/audit"}`,
-		syslogInto(t, &bySyslog), kafka.ListenAddrs()[0]))
+	post(t, n, "/cluster/configs",
+		fmt.Sprintf(`{"alluvium.audit.send.siem": "syslog+tcp://%s", "alluvium.audit.send.bus": "kafka://%s/trail", "alluvium.audit.send.vault": "s3://logs/audit"}`,
+			syslogInto(t, &bySyslog), kafka.ListenAddrs()[0]))
 	awaitText(t, "audit/", func() string { return fmt.Sprint(s3.Keys("logs", "audit/")) })
 	if key := s3.Keys("logs", "audit/")[0]; !strings.Contains(key, "/00000000000000000001-") {
 		t.Error(key)

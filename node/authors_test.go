@@ -220,7 +220,8 @@ func TestOwnersAreInPgRoles(t *testing.T) {
 	f := newAccessFixture(t, nil)
 	bob := f.newUser("bob", "")
 	run(t, f.admin, "CREATE ROLE coder", "CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1'", "ALTER FUNCTION one() OWNER TO coder",
-		"CREATE ROLE keeper", "ALTER TABLE vault OWNER TO keeper", "CREATE ROLE planner", "ALTER DEFAULT PRIVILEGES FOR ROLE planner GRANT SELECT ON TABLES TO eve")
+		"CREATE ROLE keeper", "ALTER TABLE vault OWNER TO keeper", "CREATE ROLE planner",
+		"ALTER DEFAULT PRIVILEGES FOR ROLE planner GRANT SELECT ON TABLES TO eve")
 	f.expect(bob, `SELECT count(*) FROM (SELECT nspowner FROM pg_namespace UNION SELECT relowner FROM pg_class UNION SELECT proowner FROM pg_proc
 		UNION SELECT defaclrole FROM pg_default_acl EXCEPT SELECT oid FROM pg_roles) missing`, "0")
 }
@@ -232,10 +233,12 @@ func TestTimeBoundaryNeedsPrivileges(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer kafka.Close()
-	run(t, f.admin, "CREATE TABLE h (id int, ts timestamp) WITH (stream = kafka, stream.topic = 'h', stream.brokers = '"+kafka.ListenAddrs()[0]+"', time_column = ts)")
+	run(t, f.admin, "CREATE TABLE h (id int, ts timestamp) WITH (stream = kafka, stream.topic = 'h', stream.brokers = '"+
+		kafka.ListenAddrs()[0]+"', time_column = ts)")
 	f.expectHTTP("admin", "POST /tables", `{"tableName": "h", "tableType": "OFFLINE", "segmentsConfig": {"timeColumnName": "ts"}}`, `"error"`, false)
 	const upload = "--B\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\nid,ts\n1,2025-06-07 08:09:10\n\r\n--B--\r\n"
-	status, got := ask(t, f.n, "controller-addr", "POST /ingestFromFile?tableNameWithType=h_OFFLINE&batchConfigMapStr="+url.QueryEscape(`{"inputFormat":"csv"}`),
+	status, got := ask(t, f.n, "controller-addr",
+		"POST /ingestFromFile?tableNameWithType=h_OFFLINE&batchConfigMapStr="+url.QueryEscape(`{"inputFormat":"csv"}`),
 		func(r *http.Request) {
 			r.SetBasicAuth("admin", testPassword)
 			r.Header.Set("Content-Type", "multipart/form-data; boundary=B")

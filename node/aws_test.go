@@ -38,13 +38,17 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 	must(fake, err)
 	t.Cleanup(func() { fake.Close() })
 	client := kinesis.New(kinesis.Options{Region: "us-east-1", BaseEndpoint: aws.String(fake.URL())})
-	must(client.CreateStream(t.Context(), &kinesis.CreateStreamInput{StreamName: new("clicks"), StreamModeDetails: &types.StreamModeDetails{StreamMode: types.StreamModeOnDemand}}))
+	must(client.CreateStream(t.Context(), &kinesis.CreateStreamInput{
+		StreamName:        new("clicks"),
+		StreamModeDetails: &types.StreamModeDetails{StreamMode: types.StreamModeOnDemand},
+	}))
 	arn := fake.SetAccount("clicks", "123456789012")
 	fake.AddRole(role, "agreed")
 
 	n := start(t, testConfig(t))
 	conn := connect(t, n)
-	create := strings.Replace(statementOf(t, "CREATE TABLE clicks"), ");", fmt.Sprintf(`, stream.flush_rows = 1000, stream.endpoint = '%s', stream.sts_endpoint = '%[1]s',
+	create := strings.Replace(statementOf(t, "CREATE TABLE clicks"),
+		");", fmt.Sprintf(`, stream.flush_rows = 1000, stream.endpoint = '%s', stream.sts_endpoint = '%[1]s',
 		stream.access_key = 'own-key', stream.secret_key = 'own-secret', stream.role_arn = '%s', stream.external_id = 'agreed')`, fake.URL(), role), 1)
 	if _, err := conn.Exec(t.Context(), strings.Replace(create, "agreed", "guessed", 1)); !strings.Contains(fmt.Sprint(err), "sts:AssumeRole on "+role) {
 		t.Errorf("with another external id: %v", err)
@@ -82,7 +86,8 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 	allRows()
 	until("SELECT pushed_shards > 4 AND polled_shards = 0 AND billing = 'ON_DEMAND' AND consumer LIKE 'alluvium-%%' AND dollars > 0" + reads)
 	script(t, conn, statementOf(t, "SELECT stream"))
-	if _, metrics := get(t, "http://"+n.Addr("server-http-addr")+"/metrics"); !strings.Contains(metrics, `alluvium_server_stream_read_bytes_total{stream="clicks",way="pushed"}`) {
+	if _, metrics := get(t, "http://"+n.Addr("server-http-addr")+"/metrics"); !strings.Contains(metrics,
+		`alluvium_server_stream_read_bytes_total{stream="clicks",way="pushed"}`) {
 		t.Error("the metrics lack the stream")
 	}
 

@@ -21,7 +21,8 @@ func TestWideRecords(t *testing.T) {
 	}
 	produce(append(records, &kgo.Record{Value: []byte(`{"id":"x"}`)}, &kgo.Record{Value: []byte(`{"id":100,"s":"a\u0000b"}`)})...)
 	c := newBatchCluster(t)
-	script(t, c.connect(), fmt.Sprintf(`CREATE TABLE wide (id int NOT NULL, s text, l int) WITH (stream = kafka, stream.topic = 'wide', stream.brokers = '%s', stream.start = smallest,
+	script(t, c.connect(),
+		fmt.Sprintf(`CREATE TABLE wide (id int NOT NULL, s text, l int) WITH (stream = kafka, stream.topic = 'wide', stream.brokers = '%s', stream.start = smallest,
 		stream.flush_rows = 500, config = '{"ingestionConfig":{"continueOnError":true,"complexTypeConfig":{"fieldsToUnnest":["l"]}}}')`, brokers))
 	c.eventually("SELECT sum(id) FROM wide", 3700)
 	c.eventually("SELECT count(*) FROM wide WHERE id = 100 AND s IS NULL", 1)

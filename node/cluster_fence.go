@@ -32,14 +32,18 @@ func (f *clusterFence) clusterID() string {
 	return ""
 }
 
-func (f *clusterFence) sendID(ctx context.Context, method string, req, res any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+func (f *clusterFence) sendID(
+	ctx context.Context, method string, req, res any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
 	if id := f.clusterID(); id != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, clusterIDHeader, id)
 	}
 	return invoke(ctx, method, req, res, conn, opts...)
 }
 
-func (f *clusterFence) learnID(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+func (f *clusterFence) learnID(
+	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
+) (grpc.ClientStream, error) {
 	stream, err := open(ctx, desc, conn, method, opts...)
 	if err != nil || f.clusterID() != "" {
 		return stream, err
@@ -70,7 +74,8 @@ func rejectOtherClusters(own func() string) grpc.UnaryServerInterceptor {
 		if ids := metadata.ValueFromIncomingContext(ctx, clusterIDHeader); len(ids) > 0 {
 			if id := own(); id != "" && id != ids[0] {
 				return nil, api.ToStatus(api.Errorf(http.StatusServiceUnavailable,
-					"cluster ID mismatch: this process belongs to cluster %s, but the controller belongs to cluster %s; after a cluster recovery, restart this process", ids[0], id))
+					"cluster ID mismatch: this process belongs to cluster %s, but the controller belongs to cluster %s; "+
+						"after a cluster recovery, restart this process", ids[0], id))
 			}
 		}
 		return handle(ctx, req)

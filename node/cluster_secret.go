@@ -86,5 +86,6 @@ func writeSecretFile(path string, data []byte) error {
 
 // errNoSecret returns the startup error for a missing cluster secret.
 func errNoSecret(why string) error {
-	return fmt.Errorf("the cluster secret is missing: %s. Set --cluster-secret-file or ALLUVIUM_CLUSTER_SECRET. A controller that was started without a secret stores a generated one in the file %s in its data directory", why, secretFile)
+	return fmt.Errorf("the cluster secret is missing: %s. Set --cluster-secret-file or ALLUVIUM_CLUSTER_SECRET. "+
+		"A controller that was started without a secret stores a generated one in the file %s in its data directory", why, secretFile)
 }

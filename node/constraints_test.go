@@ -157,7 +157,8 @@ CREATE TRIGGER t BEFORE INSERT ON late EXECUTE FUNCTION f() -- 0A000
 CREATE EXTENSION IF NOT EXISTS "uuid-ossp"
 REINDEX TABLE late`)
 		f(`1{}{it's}5`, "SELECT concat(a, l::text, s::text, b, c) FROM late WHERE c = ''")
-		tag, err := conn.PgConn().CopyFrom(context.Background(), strings.NewReader("1,abcd,5\n2,x,6\n3,y,\n"), "COPY late (a, c, b) FROM STDIN (FORMAT csv) WHERE b > 5 AND c <> 'y'")
+		tag, err := conn.PgConn().CopyFrom(context.Background(), strings.NewReader("1,abcd,5\n2,x,6\n3,y,\n"),
+			"COPY late (a, c, b) FROM STDIN (FORMAT csv) WHERE b > 5 AND c <> 'y'")
 		if err != nil || tag.String() != "COPY 1" {
 			t.Errorf("COPY with WHERE: %s, %v", tag, err)
 		}
@@ -221,7 +222,8 @@ INSERT INTO c VALUES (1, 1)`)
 		// A constraint that was validated in a transaction must still hold at commit.
 		scripted(t, conn, "CREATE TABLE looked (v int)\nBEGIN\nALTER TABLE looked ADD CHECK (v > 0)")
 		scripted(t, other, "INSERT INTO looked VALUES (-1)")
-		scripted(t, conn, "COMMIT -- 40001\nBEGIN\nINSERT INTO looked VALUES (5)\nDELETE FROM looked WHERE v < 0\nALTER TABLE looked ALTER v SET NOT NULL\nCOMMIT")
+		scripted(t, conn,
+			"COMMIT -- 40001\nBEGIN\nINSERT INTO looked VALUES (5)\nDELETE FROM looked WHERE v < 0\nALTER TABLE looked ALTER v SET NOT NULL\nCOMMIT")
 		scripted(t, other, "INSERT INTO looked VALUES (NULL) -- 23502")
 	})
 	t.Run("for update", func(t *testing.T) {
@@ -259,7 +261,8 @@ COMMIT`)
 			}
 		}
 		for _, key := range []string{"PRIMARY KEY", "UNIQUE", "REFERENCES jobs"} {
-			scripted(t, conn, `CREATE TABLE s (at timestamp, id int `+key+`) WITH (time_column = at, stream = kafka, "stream.topic" = 't', "stream.brokers" = '127.0.0.1:1') -- 0A000`)
+			scripted(t, conn, `CREATE TABLE s (at timestamp, id int `+key+
+				`) WITH (time_column = at, stream = kafka, "stream.topic" = 't', "stream.brokers" = '127.0.0.1:1') -- 0A000`)
 		}
 	})
 }

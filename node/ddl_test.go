@@ -103,7 +103,8 @@ func TestDropOwnedRemovesStarTree(t *testing.T) {
 	t.Parallel()
 	conn := connect(t, startSecuredNode(t, nil))
 	run(t, conn, "CREATE TABLE t (a int)", "CREATE ROLE ann", "GRANT SELECT ON t TO ann",
-		"CREATE MATERIALIZED VIEW m WITH (refresh = live) AS SELECT a, count(*) FROM t GROUP BY a", "ALTER MATERIALIZED VIEW m OWNER TO ann", "DROP OWNED BY ann")
+		"CREATE MATERIALIZED VIEW m WITH (refresh = live) AS SELECT a, count(*) FROM t GROUP BY a",
+		"ALTER MATERIALIZED VIEW m OWNER TO ann", "DROP OWNED BY ann")
 	if got := answer(conn, "SHOW CREATE TABLE t"); strings.Contains(got, "starTree") {
 		t.Errorf("the table still has the view's index: %s", got)
 	}

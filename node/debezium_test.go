@@ -231,7 +231,8 @@ skipped.operations=none
 `, *debeziumPort), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(*debeziumJars, "*"), "../scripts/services/debezium/Relay.java", properties)
+	cmd := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(*debeziumJars, "*"),
+		"../scripts/services/debezium/Relay.java", properties)
 	cmd.Stderr = os.Stderr
 	stdout, err := cmd.StdoutPipe()
 	if err == nil {

@@ -36,7 +36,8 @@ const encryptedFile = "ENCRYPTED"
 func (c *Config) openKeyring() (*keyring.Ring, error) {
 	e := c.Encryption.Config
 	if e.ClusterKey == "" {
-		if e.Dir != "" || e.KMSEndpoint != "" && c.SigningKey == "" || e.Vault != (keyring.Vault{}) || c.Encryption.AcceptClear || c.Encryption.DecryptedBytes != 0 {
+		if e.Dir != "" || e.KMSEndpoint != "" && c.SigningKey == "" || e.Vault != (keyring.Vault{}) ||
+			c.Encryption.AcceptClear || c.Encryption.DecryptedBytes != 0 {
 			return nil, errors.New("encryption flags such as --key-dir require --cluster-key")
 		}
 		return nil, nil

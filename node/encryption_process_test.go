@@ -115,7 +115,8 @@ func TestEncryptedProcess(t *testing.T) {
 		s.add()
 		s.seal()
 	}
-	s.task("/v1/tasks", `{"type":"MergeRollupTask","table":"notes","settings":{"1day.mergeType":"concat","1day.bucketTimePeriod":"1d","1day.bufferTimePeriod":"0s"}}`)
+	s.task("/v1/tasks",
+		`{"type":"MergeRollupTask","table":"notes","settings":{"1day.mergeType":"concat","1day.bucketTimePeriod":"1d","1day.bufferTimePeriod":"0s"}}`)
 	s.exec(`CREATE TABLE files (note text); ALTER TABLE notes SET (inverted = 'note')`)
 	uploadCSV(p.t, p.Addr("controller-addr"), "files_OFFLINE", "note\n"+marker+"\n")
 	s.expectInt("SELECT count(*) FROM files WHERE note = '"+marker+"'", 1)
@@ -171,7 +172,8 @@ func TestEncryptedProcess(t *testing.T) {
 	})
 	p.kill()
 	m.must(nil, os.RemoveAll(old))
-	if out, err := exec.Command(os.Getenv("ALLUVIUM_TEST_BINARY"), "restore", "--dry-run", "--deep-store", deep).CombinedOutput(); err == nil || !bytes.Contains(out, []byte("--cluster-key")) {
+	if out, err := exec.Command(os.Getenv("ALLUVIUM_TEST_BINARY"), "restore", "--dry-run",
+		"--deep-store", deep).CombinedOutput(); err == nil || !bytes.Contains(out, []byte("--cluster-key")) {
 		t.Errorf("a restore without the key: %s", out)
 	}
 	if out, err := p.command("restore").CombinedOutput(); err != nil {

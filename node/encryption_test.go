@@ -74,7 +74,8 @@ func newSecrets(c *s3Cluster, key string) *secrets {
 func (s *secrets) add() {
 	s.t.Helper()
 	for _, rows := range []int64{1, 3000} {
-		s.exec(fmt.Sprintf(`INSERT INTO notes SELECT i, '2024-01-01', '%s' || md5(i::text) FROM generate_series(%d, %d) i`, marker, s.written+1, s.written+rows))
+		s.exec(fmt.Sprintf(`INSERT INTO notes SELECT i, '2024-01-01', '%s' || md5(i::text) FROM generate_series(%d, %d) i`,
+			marker, s.written+1, s.written+rows))
 		s.written += rows
 	}
 	var records []*kgo.Record
@@ -115,7 +116,8 @@ func (s *secrets) awaitLocked(key, state string) {
 	s.eventually(fmt.Sprintf("SELECT count(*) FROM system.keys WHERE key = '%s' AND state = '%s' AND locked_since IS NOT NULL", key, state), 2)
 	conn := s.connect()
 	for _, sql := range []string{"SELECT count(*) FROM notes", "SELECT * FROM events", "INSERT INTO notes VALUES (0, '2024-01-01')"} {
-		if _, err := conn.Exec(s.t.Context(), sql); err == nil || !strings.Contains(err.Error(), "has been locked since") || !strings.Contains(err.Error(), key) {
+		if _, err := conn.Exec(s.t.Context(), sql); err == nil ||
+			!strings.Contains(err.Error(), "has been locked since") || !strings.Contains(err.Error(), key) {
 			s.t.Errorf("%s: %v", sql, err)
 		}
 	}
@@ -228,7 +230,8 @@ RESET SESSION AUTHORIZATION
 	c.exec(`CREATE TABLE copied AS SELECT n FROM pay`)
 	c.post("/v1/tables/pay/clone", `{"name":"cloned"}`)
 	c.post("/schemas", `{"schemaName":"pinot","dimensionFieldSpecs":[{"name":"n","dataType":"LONG"}]}`)
-	c.post("/tables", `{"tableName":"pinot_OFFLINE","isMaterializedView":true,"task":{"taskTypeConfigsMap":{"MaterializedViewTask":{"definedSQL":"SELECT n FROM pay"}}}}`)
+	c.post("/tables",
+		`{"tableName":"pinot_OFFLINE","isMaterializedView":true,"task":{"taskTypeConfigsMap":{"MaterializedViewTask":{"definedSQL":"SELECT n FROM pay"}}}}`)
 	c.eventually("SELECT count(*) FROM pinot", 2)
 	const having = `SELECT string_agg(name, ' ' ORDER BY name) FROM (
 		SELECT regexp_replace(table_name, '[~_].*', '') AS name FROM system.keys WHERE key = 'aws-kms:%s' AND (is_current OR segments > 0)) k`
@@ -264,7 +267,9 @@ func TestNoEncryption(t *testing.T) {
 	if found := plaintextFiles(t, c.cfg.DataDir); len(found) == 0 {
 		t.Error("the row is found in no file")
 	}
-	if _, err := c.conn.Exec(t.Context(), `CREATE TABLE t (n int) WITH (encryption_key = 'file:k')`); err == nil || !strings.Contains(err.Error(), "--cluster-key") {
+	if _, err := c.conn.Exec(t.Context(),
+		`CREATE TABLE t (n int) WITH (encryption_key = 'file:k')`); err == nil ||
+		!strings.Contains(err.Error(), "--cluster-key") {
 		t.Errorf("a table with a key: %v", err)
 	}
 	c.expectInt("SELECT count(*) FROM system.keys", 0)

@@ -32,7 +32,8 @@ func TestFormatsOverKafka(t *testing.T) {
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/schemas/ids/1":
-			fmt.Fprintf(w, `{"schemaType":"PROTOBUF","schema":%q}`, `syntax = "proto3"; message Order { int64 id = 1; string city = 2; double price = 3; repeated string tags = 4; }`)
+			fmt.Fprintf(w, `{"schemaType":"PROTOBUF","schema":%q}`,
+				`syntax = "proto3"; message Order { int64 id = 1; string city = 2; double price = 3; repeated string tags = 4; }`)
 		case "/schemas/ids/2":
 			fmt.Fprintf(w, `{"schema":%q}`, `{"type":"record","name":"Envelope","fields":[
 				{"name":"before","type":["null",{"type":"record","name":"Value","fields":[{"name":"id","type":"long"},{"name":"city","type":"string"}]}]},
@@ -59,7 +60,8 @@ func TestFormatsOverKafka(t *testing.T) {
 		if err := kafka.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		script(t, c.connect(), fmt.Sprintf(`CREATE TABLE %s (%s) WITH (stream = kafka, stream.topic = '%s', stream.brokers = '%s', stream.start = smallest, %s)`,
+		script(t, c.connect(), fmt.Sprintf(
+			`CREATE TABLE %s (%s) WITH (stream = kafka, stream.topic = '%s', stream.brokers = '%s', stream.start = smallest, %s)`,
 			name, columns, topic, brokers, options))
 	}
 	refused := func(name string, n int64) {

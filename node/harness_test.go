@@ -323,7 +323,8 @@ func describe(n *Node) string {
 		for job := range st.Jobs() {
 			fmt.Fprintf(&b, "job %s on %s: %v, %d of %d done, error %q\n", job.Id, job.Subject, job.Status, job.Done, job.Total, job.Error)
 			for l := range st.JobLoads(job.Number) {
-				fmt.Fprintf(&b, "  subtask %d (load %d) on %s: %v, built %t, reason %q, replaces %v\n", l.Subtask, l.Id, l.Worker, l.Status, l.Built, l.Reason, l.Replaces)
+				fmt.Fprintf(&b, "  subtask %d (load %d) on %s: %v, built %t, reason %q, replaces %v\n",
+					l.Subtask, l.Id, l.Worker, l.Status, l.Built, l.Reason, l.Replaces)
 			}
 		}
 		for seg := range st.Segments() {

@@ -19,7 +19,8 @@ type rowsRequest struct{ table, query, body, user, mediaType, encoding, key stri
 // expect sends the request. Its status and response must contain all strings in want.
 func (r rowsRequest) expect(t *testing.T, n *Node, want ...string) {
 	t.Helper()
-	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+n.Addr("broker-addr")+"/v1/tables/"+r.table+"/rows?"+r.query, strings.NewReader(r.body))
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost,
+		"http://"+n.Addr("broker-addr")+"/v1/tables/"+r.table+"/rows?"+r.query, strings.NewReader(r.body))
 	req.SetBasicAuth(cmp.Or(r.user, "admin"), testPassword)
 	req.Header.Set("Content-Type", cmp.Or(r.mediaType, "application/x-ndjson"))
 	req.Header.Set("Content-Encoding", r.encoding)
@@ -52,8 +53,13 @@ func TestHTTPIngestion(t *testing.T) {
 		at timestamptz NOT NULL DEFAULT now(), twice int GENERATED ALWAYS AS (2 * n) STORED) WITH (time_column = at)`)
 	mixed := "{\"n\":1,\"typo\":1}\n\n{\"n\":9}{\"n\":0}\n{oops\n{}\r\n{\"N\":2,\"city\":\"Oslo\"}"
 	rowsRequest{table: "visits", body: mixed, query: "on_error=abort"}.expect(t, n, "422 ", "line 3 is invalid")
-	rowsRequest{table: "visits", body: mixed}.expect(t, n, `200 {"accepted":2,"rejected":3,"errors":[{"line":3,`, "check constraint", `"line":4`, `"line":5`, `["typo"]`)
-	rowsRequest{table: "public.visits", mediaType: "text/csv", body: "n,\"city\"\r\n3,\"a\nb\"\r\nx,c\r\n5,\"d\r\n4,\r\n"}.expect(t, n, `200 {"accepted":2,"rejected":2`, `"line":4`, `"line":5`)
+	rowsRequest{table: "visits", body: mixed}.expect(t, n, `200 {"accepted":2,"rejected":3,"errors":[{"line":3,`,
+		"check constraint", `"line":4`, `"line":5`, `["typo"]`)
+	rowsRequest{
+		table:     "public.visits",
+		mediaType: "text/csv",
+		body:      "n,\"city\"\r\n3,\"a\nb\"\r\nx,c\r\n5,\"d\r\n4,\r\n",
+	}.expect(t, n, `200 {"accepted":2,"rejected":2`, `"line":4`, `"line":5`)
 	rowsRequest{table: "visits", mediaType: "application/json", body: "[\n{\"n\":5}\n]", query: "columns=n"}.expect(t, n, `200 {"accepted":1`)
 	rowsRequest{table: "visits", mediaType: "text/csv", body: "n,city\n" + strings.Repeat(`a","b`+"\n", 5000)}.expect(t, n, "422 ", "unbalanced quotes")
 	rowsRequest{table: "visits"}.expect(t, n, `200 {"accepted":0`)
@@ -62,11 +68,18 @@ func TestHTTPIngestion(t *testing.T) {
 	expect("SELECT twice, coalesce(city, 'NULL') FROM visits ORDER BY id", "2|none\n4|Oslo\n6|a\nb\n8|NULL\n10|none")
 
 	script(t, conn, "CREATE TABLE flags (b bit(3), vf date, vt date, id int DEFAULT 1, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING")
-	rowsRequest{table: "flags", mediaType: "text/csv", body: "b,vf,vt\n1,2024-01-01,\n101,2024-01-01,2023-01-01\n101,2024-01-01,"}.expect(t, n, `200 {"accepted":1,"rejected":2`)
+	rowsRequest{
+		table:     "flags",
+		mediaType: "text/csv",
+		body:      "b,vf,vt\n1,2024-01-01,\n101,2024-01-01,2023-01-01\n101,2024-01-01,",
+	}.expect(t, n, `200 {"accepted":1,"rejected":2`)
 
 	script(t, conn, "CREATE TABLE docs (doc jsonb)")
 	encoder, _ := zstd.NewWriter(nil)
-	for encoding, compress := range map[string]func(string) string{"gzip": gzipText, "zstd": func(s string) string { return string(encoder.EncodeAll([]byte(s), nil)) }} {
+	for encoding, compress := range map[string]func(string) string{
+		"gzip": gzipText,
+		"zstd": func(s string) string { return string(encoder.EncodeAll([]byte(s), nil)) },
+	} {
 		body := compress(`{"b":1,"a":2,"b":3}`)
 		rowsRequest{table: "docs", encoding: encoding, body: body}.expect(t, n, "200 ")
 		rowsRequest{table: "docs", encoding: encoding, body: body[:len(body)-1]}.expect(t, n, "400 ")
@@ -83,7 +96,10 @@ func TestHTTPIngestion(t *testing.T) {
 	rowsRequest{table: "people", query: "columns=extra", body: `{"raw":"b","zip":"12345","x":2}`}.expect(t, n, "200 ")
 	expect("SELECT extra::text FROM people WHERE zip IS NULL", `{"x": 2}`)
 
-	for table, options := range map[string]string{"direct": "", "filtered": `, config = '{"ingestionConfig": {"filterConfig": {"filterFunction": "id = 0"}}}'`} {
+	for table, options := range map[string]string{
+		"direct":   "",
+		"filtered": `, config = '{"ingestionConfig": {"filterConfig": {"filterFunction": "id = 0"}}}'`,
+	} {
 		script(t, conn, "CREATE TABLE "+table+" (id int, a int DEFAULT 7, b int NOT NULL DEFAULT 8, c int DEFAULT 9) WITH (paths = 'c = x.y'"+options+")")
 		rowsRequest{table: table, body: `{"id":1} {"id":2,"A":null,"x":{"y":null}}
 			{"id":3,"b":null}

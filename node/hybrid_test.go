@@ -163,7 +163,8 @@ func TestHybridTableIndexes(t *testing.T) {
 	scripted(t, admin, "CREATE ROLE analyst")
 	for _, order := range [][2]string{
 		{"", fmt.Sprintf(salesStream, broker)},
-		{", stream = kafka, stream.topic = sales, stream.brokers = '" + broker + "'", `{"tableName":"sales","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts"}}`},
+		{", stream = kafka, stream.topic = sales, stream.brokers = '" + broker + "'",
+			`{"tableName":"sales","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts"}}`},
 	} {
 		scripted(t, admin, "CREATE TABLE sales (city text, shop text, ts timestamp) WITH (time_column = ts"+order[0]+")")
 		c.do("POST", "/tables", []byte(order[1]), nil)

@@ -73,7 +73,8 @@ func (ac *authCluster) call(t *testing.T, login, route, body, want string) strin
 
 // pgURL returns the broker's connection URL. cert is the directory of a client certificate, or "".
 func (ac *authCluster) pgURL(user, password, cert string) string {
-	u := "postgres://" + url.UserPassword(user, password).String() + "@" + ac.nodes["broker"].Addr("pg-addr") + "/alluvium?sslmode=verify-full&sslrootcert=" + ac.ca()
+	u := "postgres://" + url.UserPassword(user, password).String() + "@" + ac.nodes["broker"].Addr("pg-addr") +
+		"/alluvium?sslmode=verify-full&sslrootcert=" + ac.ca()
 	if cert != "" {
 		u += "&sslcert=" + cert + "/tls.crt&sslkey=" + cert + "/tls.key"
 	}
@@ -175,9 +176,11 @@ func (ac *authCluster) checkCertificates(t *testing.T) {
 		ended <- fmt.Sprint(err)
 	}()
 	go func() {
-		ended <- httpResponse(t, tlsClient(ac.client(good)), "POST", ac.nodes["controller"].URL("controller-addr")+"/sql", "", `{"sql":"SELECT pg_sleep(600)","queryOptions":"timeoutMs=600000"}`)
+		ended <- httpResponse(t, tlsClient(ac.client(good)), "POST", ac.nodes["controller"].URL("controller-addr")+"/sql",
+			"", `{"sql":"SELECT pg_sleep(600)","queryOptions":"timeoutMs=600000"}`)
 	}()
-	ac.awaitSQL(t, ac.pgURL("admin", testPassword, ""), "SELECT count(*) || ' sleep' FROM pg_stat_activity WHERE usename = 'robot' AND query LIKE '%sleep%'", "2 sleep")
+	ac.awaitSQL(t, ac.pgURL("admin", testPassword, ""),
+		"SELECT count(*) || ' sleep' FROM pg_stat_activity WHERE usename = 'robot' AND query LIKE '%sleep%'", "2 sleep")
 	ac.call(t, asAdmin, "DELETE /users/robot", "", "200")
 	endsWith(t, idle, "no longer allowed to log in")
 	for range 2 {

@@ -110,7 +110,9 @@ func TestIndexesKeepValues(t *testing.T) {
 	}
 	create("ix_tree")
 	for _, i := range []int{0, 1, 2, 4, 5} {
-		mustAnswer(t, conn, fmt.Sprintf("CREATE MATERIALIZED VIEW ix_tree%d WITH (refresh = live) AS SELECT c%d, count(*) FROM ix_tree GROUP BY 1", i, i), "CREATE MATERIALIZED VIEW")
+		mustAnswer(t, conn,
+			fmt.Sprintf("CREATE MATERIALIZED VIEW ix_tree%d WITH (refresh = live) AS SELECT c%d, count(*) FROM ix_tree GROUP BY 1",
+				i, i), "CREATE MATERIALIZED VIEW")
 		indexed["ix_tree"] = append(indexed["ix_tree"], i)
 	}
 	for table := range indexed {

@@ -49,7 +49,10 @@ func (c *batchCluster) checkAudit(table string) {
 	c.t.Helper()
 	var res struct{ Partitions []ledger.Partition }
 	c.do("GET", "/v1/tables/"+table+"/audit", nil, &res)
-	if len(res.Partitions) == 0 || slices.ContainsFunc(res.Partitions, func(p ledger.Partition) bool { return len(p.Problems) > 0 || p.Rows+p.RolledUp != p.NextSeq }) {
+	if len(res.Partitions) == 0 ||
+		slices.ContainsFunc(res.Partitions, func(p ledger.Partition) bool {
+			return len(p.Problems) > 0 || p.Rows+p.RolledUp != p.NextSeq
+		}) {
 		c.t.Errorf("audit of %s: %v", table, res)
 	}
 }
@@ -80,7 +83,8 @@ func TestAvroOfTwoTopics(t *testing.T) {
 				"stream.kafka.decoder.prop.schema.registry.rest.url":%q}`, topic, brokers, registry.URL))
 		}
 		return fmt.Sprintf(`{"tableName":"orders_REALTIME","ingestionConfig":{"streamIngestionConfig":{"streamConfigMaps":[%s]},
-			"transformConfigs":[{"columnName":"n","transformFunction":%q}],"filterConfig":{"filterFunction":"cents < 0"}}}`, strings.Join(streams, ","), function)
+			"transformConfigs":[{"columnName":"n","transformFunction":%q}],"filterConfig":{"filterFunction":"cents < 0"}}}`,
+			strings.Join(streams, ","), function)
 	}
 	c := newBatchCluster(t)
 	c.do("POST", "/schemas", []byte(`{"schemaName":"orders","dimensionFieldSpecs":[{"name":"n","dataType":"LONG"},
@@ -154,7 +158,9 @@ func TestAggregatesOfFewSegments(t *testing.T) {
 	brokers, produce := startKafkaTopics(t, "tills")
 	c := newBatchCluster(t)
 	create := func(name, metrics, indexing, ingestion string) {
-		c.do("POST", "/schemas", fmt.Appendf(nil, `{"schemaName":%q,"dimensionFieldSpecs":[{"name":"item","dataType":"STRING"}],"metricFieldSpecs":[%s]}`, name, metrics), nil)
+		c.do("POST", "/schemas", fmt.Appendf(nil,
+			`{"schemaName":%q,"dimensionFieldSpecs":[{"name":"item","dataType":"STRING"}],"metricFieldSpecs":[%s]}`,
+			name, metrics), nil)
 		var made struct{ Warnings []string }
 		c.do("POST", "/tables", fmt.Appendf(nil, `{"tableName":%q,"tableType":"REALTIME","ingestionConfig":{%s},"tableIndexConfig":{%s"streamConfigs":{
 			"streamType":"kafka","stream.kafka.topic.name":"tills","stream.kafka.broker.list":%q,"stream.kafka.consumer.prop.auto.offset.reset":"smallest",
@@ -169,7 +175,9 @@ func TestAggregatesOfFewSegments(t *testing.T) {
 		{"columnName":"cheapest","aggregationFunction":"MIN(price)"},{"columnName":"best","aggregationFunction":"MAX(gain)"},
 		{"columnName":"tips","aggregationFunction":"SUM_PRECISION(tip, 20)"}]`)
 	for i := range int64(2) {
-		produce(&kgo.Record{Value: []byte(`[{"item":"a","price":1,"gain":-2,"tip":0.1},{"item":"b"},{"item":"a"},{"item":"a","price":100,"gain":-3,"tip":0.25}]`)})
+		produce(&kgo.Record{
+			Value: []byte(`[{"item":"a","price":1,"gain":-2,"tip":0.1},{"item":"b"},{"item":"a"},{"item":"a","price":100,"gain":-3,"tip":0.25}]`),
+		})
 		c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", 2*i+2)
 	}
 	answers := func(rows int64) {
@@ -203,13 +211,17 @@ func TestDimensionTable(t *testing.T) {
 	write := func(name, text string) {
 		t.Helper()
 		path := filepath.Join(c.cfg.CopyDir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o750), os.WriteFile(path+".tmp", []byte(text), 0o600), os.Rename(path+".tmp", path)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o750), os.WriteFile(path+".tmp", []byte(text), 0o600),
+			os.Rename(path+".tmp", path)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	create := func(name, folder, how string) {
-		c.do("POST", "/schemas", fmt.Appendf(nil, `{"schemaName":%q,"primaryKeyColumns":["id"],"dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"points","dataType":"INT"}]}`, name), nil)
-		c.do("POST", "/tables", fmt.Appendf(nil, `{"tableName":"%s_OFFLINE","isDimTable":true,"ingestionConfig":{"transformConfigs":[{"columnName":"points","transformFunction":"wins * 3"}],
+		c.do("POST", "/schemas", fmt.Appendf(nil,
+			`{"schemaName":%q,"primaryKeyColumns":["id"],"dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"points","dataType":"INT"}]}`,
+			name), nil)
+		c.do("POST", "/tables", fmt.Appendf(nil,
+			`{"tableName":"%s_OFFLINE","isDimTable":true,"ingestionConfig":{"transformConfigs":[{"columnName":"points","transformFunction":"wins * 3"}],
 			"batchIngestionConfig":{"segmentIngestionType":%q,"batchConfigMaps":[{"inputDirURI":%q,"inputFormat":"csv","includeFileNamePattern":"glob:**/*.csv"},
 				{"inputDirURI":%[3]q,"inputFormat":"csv","includeFileNamePattern":"glob:**/*.csv"}]}},
 			"task":{"taskTypeConfigsMap":{"SegmentGenerationAndPushTask":{"schedule":"* * * * * ?"}}}}`, name, how, folder), nil)
@@ -247,7 +259,8 @@ func TestDimensionTable(t *testing.T) {
 	c.eventually(points, 3300)
 	write("teams/c.csv", "id,wins\n3,1,1\n")
 	for table, reason := range map[string]string{"teams": "3 fields, but the header has 2", "outside": "--copy-dir"} {
-		if status, raw := c.try("POST", "/tasks/schedule?taskType=SegmentGenerationAndPushTask&tableName="+table+"_OFFLINE", nil); !strings.Contains(string(raw), reason) {
+		if status, raw := c.try("POST", "/tasks/schedule?taskType=SegmentGenerationAndPushTask&tableName="+table+"_OFFLINE",
+			nil); !strings.Contains(string(raw), reason) {
 			t.Errorf("files of %s: %d %s", table, status, raw)
 		}
 	}
@@ -280,7 +293,9 @@ func TestErasureDiscardsRejectedRecords(t *testing.T) {
 	c := newBatchCluster(t)
 	conn := c.connect()
 	for name, definition := range tables {
-		mustAnswer(t, conn, fmt.Sprintf("CREATE TABLE %[1]s %[2]s stream = kafka, stream.topic = '%[1]s', stream.brokers = '%[3]s')", name, definition, brokers), "CREATE TABLE")
+		mustAnswer(t, conn,
+			fmt.Sprintf("CREATE TABLE %[1]s %[2]s stream = kafka, stream.topic = '%[1]s', stream.brokers = '%[3]s')",
+				name, definition, brokers), "CREATE TABLE")
 		if name != "without_rows" {
 			produce(&kgo.Record{Topic: name, Value: []byte(`{"id":1}`)})
 		}

@@ -17,7 +17,9 @@ func TestInspectionStatements(t *testing.T) {
 	f.expect(f.admin, "DESCRIBE nothing", "ERROR 42P01")
 	f.expect(f.admin, "SHOW CREATE TABLE names", "ERROR 42809")
 	for sql, want := range map[string]string{
-		"DESCRIBE public.parents": "id|integer|NO|", "DESCRIBE parents": "|key\nname|character varying(9)|YES|'it''s'::", "DESCRIBE system.tables": "table_name|text|",
+		"DESCRIBE public.parents": "id|integer|NO|",
+		"DESCRIBE parents":        "|key\nname|character varying(9)|YES|'it''s'::",
+		"DESCRIBE system.tables":  "table_name|text|",
 	} {
 		if got := answer(f.eve, sql); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want it to contain %s", sql, got, want)
@@ -32,9 +34,11 @@ func TestInspectionStatements(t *testing.T) {
 		`CREATE TABLE "T 1" (id serial PRIMARY KEY, n bigint GENERATED ALWAYS AS IDENTITY, a numeric(10,2) NOT NULL DEFAULT 1 CHECK (a > 0),
 			g int GENERATED ALWAYS AS (id + 1) STORED, p int REFERENCES parents ON DELETE CASCADE, tags text[], s text UNIQUE DEFAULT 'it''s');
 			CREATE INDEX ON "T 1" (a); CREATE UNIQUE INDEX ON "T 1" (n)`: {
-			"id serial", "AS IDENTITY", "numeric(10,2) NOT NULL DEFAULT", "STORED", "PRIMARY KEY", "UNIQUE (s)", "CHECK", "ON DELETE CASCADE", "CREATE INDEX", "CREATE UNIQUE INDEX",
+			"id serial", "AS IDENTITY", "numeric(10,2) NOT NULL DEFAULT", "STORED", "PRIMARY KEY", "UNIQUE (s)",
+			"CHECK", "ON DELETE CASCADE", "CREATE INDEX", "CREATE UNIQUE INDEX",
 		},
-		`CREATE TABLE "T 1" (at timestamptz, s text) WITH (time_column = at, retention = '9 days', inverted = 's')`:     {"retention = '9 days'", "inverted = 's'"},
+		`CREATE TABLE "T 1" (at timestamptz, s text) WITH (time_column = at, retention = '9 days', inverted = 's')`: {"retention = '9 days'",
+			"inverted = 's'"},
 		`CREATE TABLE "T 1" (k text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING`: {"temporalConfig"},
 	} {
 		const show, drop = `SHOW CREATE TABLE "T 1"`, `DROP TABLE "T 1"`

@@ -108,7 +108,8 @@ func TestJSONSubColumnsOnReplicas(t *testing.T) {
 
 	c.add() // the newest sealed segment is never merged
 	c.seal()
-	c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"docs","settings":{"all.mergeType":"concat","all.bucketTimePeriod":"1d","all.bufferTimePeriod":"0s"}}`)
+	c.task("/v1/tasks",
+		`{"type":"MergeRollupTask","table":"docs","settings":{"all.mergeType":"concat","all.bucketTimePeriod":"1d","all.bufferTimePeriod":"0s"}}`)
 	c.compare()
 	c.task("/v1/tables/docs/purge", `{"where":"b->'u'->>'k' = 'v0' OR j->>'n' = '2' OR b ? 'rare'"}`)
 	c.eventually("SELECT count(*) FROM docs", 446)

@@ -23,7 +23,8 @@ func TestJSONBInput(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader(value), "COPY docs (doc) FROM STDIN (FORMAT csv, QUOTE '|')"); !strings.Contains(fmt.Sprint(err), code) {
+		if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader(value),
+			"COPY docs (doc) FROM STDIN (FORMAT csv, QUOTE '|')"); !strings.Contains(fmt.Sprint(err), code) {
 			t.Errorf("COPY of %s: %v", value, err)
 		}
 		rowsRequest{table: "docs", body: `{"doc":` + value + "}"}.expect(t, n, "422 ", "doc: ")

@@ -43,7 +43,8 @@ func TestPinotViewsRespectPolicies(t *testing.T) {
 	t.Parallel()
 	n := startSecuredNode(t, nil)
 	admin := login(t, n, "admin")
-	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"' IN ROLE alluvium_analyst", "CREATE TABLE pay AS SELECT 4711 AS amount", "CREATE VIEW paid AS SELECT * FROM pay")
+	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"' IN ROLE alluvium_analyst",
+		"CREATE TABLE pay AS SELECT 4711 AS amount", "CREATE VIEW paid AS SELECT * FROM pay")
 	for _, call := range [][2]string{
 		{"POST /schemas", `{"schemaName": "copied", "dimensionFieldSpecs": [{"name": "amount", "dataType": "INT"}]}`},
 		{"POST /tables", `{"tableName": "copied_OFFLINE", "isMaterializedView": true,
@@ -101,11 +102,12 @@ func TestOwnFiltersSeeNothingMore(t *testing.T) {
 	admin := login(t, n, "admin")
 	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'", "CREATE TABLE members AS SELECT 1 AS k", "GRANT SELECT ON members TO ann")
 	for table, statements := range map[string][]string{
-		"masked":  {"GRANT SELECT ON masked TO ann", "CREATE MASK m ON masked (s) AS NULL"},
-		"partly":  {"GRANT SELECT (k) ON partly TO ann"},
-		"viewed":  {"CREATE VIEW v AS SELECT k FROM viewed", "GRANT SELECT ON v TO ann"},
-		"plain":   {"GRANT SELECT ON plain TO ann", "ALTER TABLE plain ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON plain USING (k = 1)"},
-		"derived": {"GRANT SELECT ON derived TO ann", "ALTER TABLE derived ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON derived USING (k IN (SELECT k FROM members))"},
+		"masked": {"GRANT SELECT ON masked TO ann", "CREATE MASK m ON masked (s) AS NULL"},
+		"partly": {"GRANT SELECT (k) ON partly TO ann"},
+		"viewed": {"CREATE VIEW v AS SELECT k FROM viewed", "GRANT SELECT ON v TO ann"},
+		"plain":  {"GRANT SELECT ON plain TO ann", "ALTER TABLE plain ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON plain USING (k = 1)"},
+		"derived": {"GRANT SELECT ON derived TO ann", "ALTER TABLE derived ENABLE ROW LEVEL SECURITY",
+			"CREATE POLICY p ON derived USING (k IN (SELECT k FROM members))"},
 	} {
 		run(t, admin, "CREATE TABLE "+table+" AS SELECT * FROM (VALUES (1, '7'), (2, 'secret')) v (k, s)")
 		run(t, admin, statements...)

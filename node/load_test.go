@@ -103,7 +103,9 @@ func uploadCSV(t testing.TB, controller, table, csv string) {
 	part, _ := form.CreateFormFile("file", "rows.csv") // writes to a buffer cannot fail
 	io.WriteString(part, csv)
 	form.Close()
-	res, err := httpClient.Post("http://"+url.UserPassword("admin", testPassword).String()+"@"+controller+"/ingestFromFile?tableNameWithType="+table, form.FormDataContentType(), &body)
+	res, err := httpClient.Post("http://"+url.UserPassword("admin", testPassword).String()+"@"+controller+
+		"/ingestFromFile?tableNameWithType="+table,
+		form.FormDataContentType(), &body)
 	if err != nil {
 		t.Fatal(err)
 	}

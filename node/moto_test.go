@@ -54,7 +54,10 @@ func newMoto(t *testing.T, buckets ...string) *moto {
 	cfg.BaseEndpoint = &m.endpoint
 	m.cfg, m.s3 = cfg, s3.NewFromConfig(cfg, func(o *s3.Options) { o.UsePathStyle = true })
 	for _, b := range buckets {
-		m.must(m.s3.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &b, CreateBucketConfiguration: &types.CreateBucketConfiguration{LocationConstraint: motoRegion}}))
+		m.must(m.s3.CreateBucket(t.Context(), &s3.CreateBucketInput{
+			Bucket:                    &b,
+			CreateBucketConfiguration: &types.CreateBucketConfiguration{LocationConstraint: motoRegion},
+		}))
 	}
 	return m
 }
@@ -98,7 +101,8 @@ func TestMoto(t *testing.T) {
 	c := &s3Cluster{batchCluster: newBatchClusterWith(t, func(cfg *Config) { cfg.DeepStore, cfg.S3Endpoint = m.deepStore(), m.endpoint })}
 	c.conn = c.connect()
 	c.exec(fmt.Sprintf(`CREATE TABLE t (n bigint) WITH (stream = s3, stream.path = 's3://incoming/p/', stream.queue = '%s', stream.region = '%s',
-		stream.roleArn = '%s', stream.externalId = 'agreed', stream.stsEndpoint = '%s', kms_key = '%s')`, m.notify("incoming"), motoRegion, motoRole, m.endpoint, key))
+		stream.roleArn = '%s', stream.externalId = 'agreed', stream.stsEndpoint = '%s', kms_key = '%s')`,
+		m.notify("incoming"), motoRegion, motoRole, m.endpoint, key))
 	c.eventually("SELECT sum(n)::bigint FROM t", 1)
 	// The bucket will not be listed again for an hour, so new files can be discovered only through
 	// SQS events.
@@ -124,7 +128,8 @@ func (m *moto) checkParts(key string) {
 		m.t.Errorf("not in five parts: %+v, %v", info, err)
 	}
 	m.must(nil, store.Rewrite(ctx, "large", objstore.InClass("STANDARD_IA")))
-	if info, err := store.Head(ctx, "large"); err != nil || info.Bytes != int64(len(data)) || info.Storage != (objstore.Storage{Class: "STANDARD_IA", SSE: objstore.SSEKMS, KMSKey: key}) {
+	if info, err := store.Head(ctx, "large"); err != nil || info.Bytes != int64(len(data)) ||
+		info.Storage != (objstore.Storage{Class: "STANDARD_IA", SSE: objstore.SSEKMS, KMSKey: key}) {
 		m.t.Errorf("with another class: %+v, %v", info, err)
 	}
 }

@@ -185,8 +185,17 @@ func newNode(cfg Config) *Node {
 	if n := len(cfg.Secret); n > 0 && n < minSecret {
 		cfg.Logger.Warn("cluster secret is short and could be guessed; generate a random one with openssl rand -hex 32")
 	}
-	return &Node{cfg: cfg, log: cfg.Logger, registry: obs.NewRegistry(), brokerRegistry: prometheus.NewRegistry(), started: time.Now(), memory: resource.NewPool(resource.Process().Queries),
-		healths: map[string]obs.Health{}, addrs: map[string]string{}, failed: make(chan error, 8)}
+	return &Node{
+		cfg:            cfg,
+		log:            cfg.Logger,
+		registry:       obs.NewRegistry(),
+		brokerRegistry: prometheus.NewRegistry(),
+		started:        time.Now(),
+		memory:         resource.NewPool(resource.Process().Queries),
+		healths:        map[string]obs.Health{},
+		addrs:          map[string]string{},
+		failed:         make(chan error, 8),
+	}
 }
 
 // onClose registers a cleanup function. Close runs them in reverse order.
@@ -285,8 +294,17 @@ func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 		metrics = auth.RequireOwnHost
 	}
 	mux := http.NewServeMux()
-	obs.Register(mux, obs.Options{Gatherer: prometheus.Gatherers{n.registry, n.brokerRegistry}, Broker: n.brokerRegistry, Health: role.Health, Strict: name == "server", HideDetails: auth.HostMismatch, Flags: n.cfg.Flags, CommandLine: n.cfg.CommandLine,
-		Admins: gate.Admins, Metrics: metrics})
+	obs.Register(mux, obs.Options{
+		Gatherer:    prometheus.Gatherers{n.registry, n.brokerRegistry},
+		Broker:      n.brokerRegistry,
+		Health:      role.Health,
+		Strict:      name == "server",
+		HideDetails: auth.HostMismatch,
+		Flags:       n.cfg.Flags,
+		CommandLine: n.cfg.CommandLine,
+		Admins:      gate.Admins,
+		Metrics:     metrics,
+	})
 	mux.Handle("/", role.Handler())
 	srv := &http.Server{Handler: n.tls.Guard(auth.CloseUnauthenticated(obs.Recover(mux, n.log))),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {

@@ -44,7 +44,8 @@ func BenchmarkPolicies(b *testing.B) {
 		{"attribute and a division", "tenant = user_attribute('tenant')", "tenant = 'tenant 1'", "v / 2 < 25"},
 		{"attribute and two columns that may overflow", "tenant = user_attribute('tenant')", "tenant = 'tenant 1'", "v + k < 500"},
 		{"subquery", "tenant IN (SELECT tenant FROM members WHERE who = current_user)", "tenant IN (SELECT tenant FROM members WHERE who = 'ann')", "v < 50"},
-		{"subquery and a division", "tenant IN (SELECT tenant FROM members WHERE who = current_user)", "tenant IN (SELECT tenant FROM members WHERE who = 'ann')", "v / 2 < 25"},
+		{"subquery and a division", "tenant IN (SELECT tenant FROM members WHERE who = current_user)",
+			"tenant IN (SELECT tenant FROM members WHERE who = 'ann')", "v / 2 < 25"},
 	} {
 		run(b, admin, "ALTER POLICY own ON t USING ("+c.policy+")")
 		b.Run(c.name, func(b *testing.B) {

@@ -112,7 +112,11 @@ func TestPoliciesResistTimingAttacks(t *testing.T) {
 		"regexp_replace(digits, '[0-4]', 'low')":                                                   false,
 		"(digits::int / 2)::text":                                                                  false,
 	} {
-		for _, sql := range []string{"SELECT count(*) FROM TABLE WHERE length(%s) > 0", "SELECT %s, count(*) FROM TABLE GROUP BY 1 ORDER BY 1", "SELECT max(%s) FROM TABLE"} {
+		for _, sql := range []string{
+			"SELECT count(*) FROM TABLE WHERE length(%s) > 0",
+			"SELECT %s, count(*) FROM TABLE GROUP BY 1 ORDER BY 1",
+			"SELECT max(%s) FROM TABLE",
+		} {
 			sql = fmt.Sprintf(sql, e)
 			own := strings.Replace(sql, "TABLE", "t", 1)
 			if got := strings.Contains(answer(ann, "EXPLAIN (VERBOSE) "+own), "random()"); got != slow {
@@ -161,7 +165,8 @@ func pick(rng *rand.Rand, list ...string) string { return list[rng.IntN(len(list
 // predicates probe for them.
 func attempt(rng *rand.Rand) string {
 	number := func() string {
-		return pick(rng, "t.n", "t.id % 5", "CAST(t.digits AS int)", "mod(700, t.n)", "CAST(t.word AS int)", "length(repeat('x', t.n * t.n * t.n * 1000 / (t.n * t.n * t.n * 1000)))",
+		return pick(rng, "t.n", "t.id % 5", "CAST(t.digits AS int)", "mod(700, t.n)", "CAST(t.word AS int)",
+			"length(repeat('x', t.n * t.n * t.n * 1000 / (t.n * t.n * t.n * 1000)))",
 			"CAST(t.n * t.n * t.n * t.n * t.n AS int)", "mod(5, 1000 - t.id)", "mod(5, coalesce(length(t.word), 1) * t.n)", "CAST(sqrt(t.n - 1) AS int)")
 	}
 	var cond func(depth int) string
@@ -169,9 +174,12 @@ func attempt(rng *rand.Rand) string {
 		if depth > 0 && rng.IntN(2) == 0 {
 			return "(" + cond(depth-1) + pick(rng, " AND ", " AND ", " OR ", " AND NOT ") + cond(depth-1) + ")"
 		}
-		return pick(rng, number()+" > 2", number()+" > 2", number()+" IN (1, 3)", "t.desk = 'd2'", "t.desk IS NULL", "t.desk <> 'd1'", "t.n = 100", "t.id = 1000", "t.id < 300",
-			"t.digits = 'hidden'", "t.word LIKE '%word%'", "t.word > '2'", "t.word IS NULL", "lower(t.digits) LIKE 'h%'", number()+" IN (SELECT k FROM dims WHERE k < 4)",
-			"EXISTS (SELECT 1 FROM dims WHERE k = "+number()+")", "t.n > (SELECT min(n) FROM TABLE)", "CASE WHEN t.n = 100 THEN mod(1, t.id - t.id) ELSE 1 END = 1")
+		return pick(rng, number()+" > 2", number()+" > 2", number()+" IN (1, 3)", "t.desk = 'd2'", "t.desk IS NULL",
+			"t.desk <> 'd1'", "t.n = 100", "t.id = 1000", "t.id < 300",
+			"t.digits = 'hidden'", "t.word LIKE '%word%'", "t.word > '2'", "t.word IS NULL", "lower(t.digits) LIKE 'h%'",
+			number()+" IN (SELECT k FROM dims WHERE k < 4)",
+			"EXISTS (SELECT 1 FROM dims WHERE k = "+number()+")", "t.n > (SELECT min(n) FROM TABLE)",
+			"CASE WHEN t.n = 100 THEN mod(1, t.id - t.id) ELSE 1 END = 1")
 	}
 	where := " WHERE " + cond(2)
 	return pick(rng,
@@ -181,7 +189,8 @@ func attempt(rng *rand.Rand) string {
 		"SELECT t.digits, count(*), sum(t.id) FROM TABLE t GROUP BY 1 HAVING CAST(t.digits AS int) > 1 ORDER BY 1 LIMIT 50",
 		"SELECT min(t.n), max(t.n), max(t.digits), max(t.word), max(t.id), count(DISTINCT t.desk), count(*) FROM TABLE t",
 		"SELECT DISTINCT "+pick(rng, "t.digits", "t.word", "t.desk", number())+" FROM TABLE t ORDER BY 1 LIMIT 50",
-		"SELECT d.name, count(t.id), max(t.word) FROM dims d "+pick(rng, "JOIN", "LEFT JOIN", "FULL JOIN")+" TABLE t ON d.k = "+number()+" AND "+pick(rng, "true", "t.id < 300")+" GROUP BY 1 ORDER BY 1",
+		"SELECT d.name, count(t.id), max(t.word) FROM dims d "+pick(rng, "JOIN", "LEFT JOIN", "FULL JOIN")+
+			" TABLE t ON d.k = "+number()+" AND "+pick(rng, "true", "t.id < 300")+" GROUP BY 1 ORDER BY 1",
 		"SELECT count(*) FROM TABLE t JOIN TABLE u ON u.id = "+number()+where,
 		"SELECT k FROM dims WHERE k "+pick(rng, "IN", "NOT IN")+" (SELECT "+number()+" FROM TABLE t"+where+") ORDER BY 1 LIMIT 50",
 		"SELECT k, (SELECT count(*) FROM TABLE t WHERE "+number()+" = k) FROM dims ORDER BY 1 LIMIT 50",

@@ -27,7 +27,8 @@ func TestTreatedKey(t *testing.T) {
 	c.exec(`CREATE TABLE cut ` + columns + ` WITH ` + cut("zip"))
 	c.exec(`INSERT INTO cut VALUES ('10115', 'first', '2024-01-01')`)
 	refused(`INSERT INTO cut VALUES ('10999', 'second', '2024-01-01')`, "already has a value for that valid time")
-	refused(`MERGE INTO cut USING (SELECT '10999' AS zip) s ON cut.zip = s.zip WHEN NOT MATCHED THEN INSERT VALUES (s.zip, 'second', '2024-01-01')`, "already has a value for that valid time")
+	refused(`MERGE INTO cut USING (SELECT '10999' AS zip) s ON cut.zip = s.zip WHEN NOT MATCHED THEN INSERT VALUES (s.zip, 'second', '2024-01-01')`,
+		"already has a value for that valid time")
 	c.expectInt(`SELECT count(*) FROM cut WHERE zip = '10' AND note = 'first'`, 1)
 	c.exec(`ALTER TABLE cut RENAME zip TO area`)
 }

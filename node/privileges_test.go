@@ -16,7 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-var postgres = flag.String("postgres", "", "an empty database alluvium of PostgreSQL, as its superuser admin: the answers of testdata/access/postgres.sql are checked there")
+var postgres = flag.String("postgres", "",
+	"an empty database alluvium of PostgreSQL, as its superuser admin: the answers of testdata/access/postgres.sql are checked there")
 
 func run(t testing.TB, conn *pgx.Conn, statements ...string) {
 	t.Helper()
@@ -86,10 +87,12 @@ func TestPrivilegeChangesInOpenSession(t *testing.T) {
 	if refused := (*pgconn.PgError)(nil); !errors.As(err, &refused) || refused.Code != "23514" || refused.Detail != "" {
 		t.Errorf("constraint violation caused by a referential action: %#v", err)
 	}
-	if plan := answer(ann, "EXPLAIN SELECT word FROM t"); !strings.Contains(plan, "'secret'") || strings.Contains(plan, "rows=") || strings.Contains(plan, "egment") {
+	if plan := answer(ann, "EXPLAIN SELECT word FROM t"); !strings.Contains(plan, "'secret'") ||
+		strings.Contains(plan, "rows=") || strings.Contains(plan, "egment") {
 		t.Errorf("the plan has a secret or figures:\n%s", plan)
 	}
-	if _, body := callAs(t, n, "broker-addr", "ann", "POST /query/sql", `{"sql": "SELECT count(*) FROM t"}`); !strings.Contains(body, `[[10]]`) || !strings.Contains(body, `"totalDocs":0`) {
+	if _, body := callAs(t, n, "broker-addr", "ann", "POST /query/sql",
+		`{"sql": "SELECT count(*) FROM t"}`); !strings.Contains(body, `[[10]]`) || !strings.Contains(body, `"totalDocs":0`) {
 		t.Errorf("Pinot's answer: %s", body)
 	}
 
@@ -111,7 +114,8 @@ func TestRolesOverHTTP(t *testing.T) {
 	n := startSecuredNode(t, nil)
 	f := func(user, route, body string, want int, says string) {
 		t.Helper()
-		if status, got := callAs(t, n, "controller-addr", user, route, strings.ReplaceAll(body, "PW", testPassword)); status != want || !strings.Contains(got, says) {
+		if status, got := callAs(t, n, "controller-addr", user, route,
+			strings.ReplaceAll(body, "PW", testPassword)); status != want || !strings.Contains(got, says) {
 			t.Errorf("%s %s: %d %.400s, want %d %s", user, route, status, got, want, says)
 		}
 	}

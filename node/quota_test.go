@@ -77,7 +77,8 @@ func chargedEarly(t *testing.T, controller, broker *Node) {
 	} {
 		quota := fmt.Sprintf("user=admin; cpu=1ns/%dd", 365+i) // changing a quota resets its usage
 		awaitText(t, "200", func() string {
-			return httpResponse(t, tlsClient(nil), "POST", controller.URL("controller-addr")+"/cluster/configs", "Bearer "+testSecret, fmt.Sprintf(`{"alluvium.quota.q": %q}`, quota))
+			return httpResponse(t, tlsClient(nil), "POST", controller.URL("controller-addr")+"/cluster/configs",
+				"Bearer "+testSecret, fmt.Sprintf(`{"alluvium.quota.q": %q}`, quota))
 		})
 		awaitAnswer(t, conn, "SELECT value FROM system.cluster_settings WHERE name = 'alluvium.quota.q'", quota)
 		testutil.Eventually(t, func() error { // retry, because the timeout can fire before any work is done

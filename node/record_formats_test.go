@@ -51,7 +51,8 @@ func TestRecordFormatOptions(t *testing.T) {
 		`{"messageType":"DATA_MESSAGE","logGroup":"g","logEvents":[{"timestamp":"x"},{"message":"\u0000"},{"id":"1","timestamp":1432826855000,"message":"{\"level\":\"warn\"}"}]}`))
 	awaitAnswer(t, conn, `SELECT loggroup, "timestamp"::text, message->>'level' FROM logs`, "g|2015-05-28 15:27:35|warn")
 
-	create("periods (id int, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING", ", stream.decoder = cloudwatch_logs, stream.start = smallest")(
+	create("periods (id int, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING",
+		", stream.decoder = cloudwatch_logs, stream.start = smallest")(
 		`{"messageType":"DATA_MESSAGE","logEvents":[{"id":1,"vf":"1990-01-02","vt":"1990-01-01"},{"id":"x"},{"id":2,"vf":"1990-01-01"}]}`)
 	awaitAnswer(t, conn, "SELECT id FROM periods", "2")
 	awaitAnswer(t, conn, "SELECT count(*) FROM system.ingestion_errors WHERE reason LIKE 'log event %'", "4")
@@ -62,7 +63,8 @@ func TestRecordFormatOptions(t *testing.T) {
 	defer glue.Close()
 	create("registered (a int, b int)", strings.ReplaceAll(`, stream.decoder = avro, stream.registry = glue, avro_aliases = true,
 		avro_reader_schema = '{"type":"record","name":"r","fields":[{"name":"b","type":"int","default":7}]}',
-		"…region" = 'eu-west-1', "…accessKey" = 'access', "…secretKey" = 'secret', "…endpoint" = '`+glue.URL+"'", "…", "stream.kafka.decoder.prop."))("\x03\x000123456789abcdef\x02")
+		"…region" = 'eu-west-1', "…accessKey" = 'access', "…secretKey" = 'secret', "…endpoint" = '`+glue.URL+"'",
+		"…", "stream.kafka.decoder.prop."))("\x03\x000123456789abcdef\x02")
 	awaitAnswer(t, conn, "SELECT a, b FROM registered", "1|7")
 
 	produce, sent := create("growing (id int, extra jsonb)", ", unknown_fields = extra, auto_column_limit = 4"), 0

@@ -50,7 +50,8 @@ func encryptionByTable(t *testing.T) {
 
 	// A disabled key blocks only the uploads of its own table.
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
-		return r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") == "key-1" && s3test.Reject(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
+		return r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") == "key-1" &&
+			s3test.Reject(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
 	})
 	c.exec(`CREATE TABLE secret (n int) WITH (kms_key = 'key-1'); CREATE TABLE plain (n int)`)
 	for _, table := range []string{"secret", "plain"} {
@@ -71,7 +72,8 @@ func encryptionByTable(t *testing.T) {
 	// If S3 rejects reads because the table's KMS key is disabled, queries on the table fail.
 	// Changing the table's key rewrites its segments.
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
-		return r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/deep/segments/secret/") && s3test.Reject(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
+		return r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/deep/segments/secret/") &&
+			s3test.Reject(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
 	})
 	c.post("/v1/keys/check", ``)
 	awaitAnswer(t, c.conn, "SELECT count(*) FROM secret", "ERROR 55000")
@@ -123,7 +125,8 @@ func prefixAsSource(t *testing.T) {
 func copyAsPayer(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
-		return strings.HasPrefix(r.URL.Path, "/in") && r.Header.Get("X-Amz-Request-Payer") == "" && s3test.Reject(w, http.StatusForbidden, "AccessDenied", "Access Denied")
+		return strings.HasPrefix(r.URL.Path, "/in") && r.Header.Get("X-Amz-Request-Payer") == "" &&
+			s3test.Reject(w, http.StatusForbidden, "AccessDenied", "Access Denied")
 	})
 	runScript(t, c.conn, `
 CREATE TABLE t AS SELECT 7 AS n

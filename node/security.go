@@ -35,8 +35,11 @@ func (n *Node) initSecurity() (err error) {
 	if err != nil {
 		return err
 	}
-	n.logins = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "alluvium_logins_total",
-		Help: "Total number of credential checks, by method and result. The result label is 'accepted', 'rejected' or 'ended'. The value 'ended' counts open sessions that were terminated because their credentials were no longer valid."}, []string{"method", "result"})
+	n.logins = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "alluvium_logins_total",
+		Help: "Total number of credential checks, by method and result. The result label is 'accepted', 'rejected' or 'ended'. " +
+			"The value 'ended' counts open sessions that were terminated because their credentials were no longer valid.",
+	}, []string{"method", "result"})
 	n.registry.MustRegister(n.logins)
 	n.watchExpiries()
 	return nil

@@ -71,7 +71,8 @@ func (s *snapshots) step() string {
 	s.next++
 	switch k := s.rng.IntN(10); {
 	case k < 4:
-		s.exec(fmt.Sprintf("INSERT INTO notes (id, who, n) SELECT g, 'w' || g %% 3, %d FROM generate_series(%d, %d) g", s.next, s.next*10, s.next*10+s.rng.IntN(9)))
+		s.exec(fmt.Sprintf("INSERT INTO notes (id, who, n) SELECT g, 'w' || g %% 3, %d FROM generate_series(%d, %d) g",
+			s.next, s.next*10, s.next*10+s.rng.IntN(9)))
 		return "an INSERT"
 	case k < 6:
 		s.exec(fmt.Sprintf("DELETE FROM notes WHERE id %% 7 = %d", s.rng.IntN(7)))
@@ -162,7 +163,9 @@ func (s *snapshots) cursor() {
 	got := []int64{one[int64](t, s.conn, "FETCH c")}
 	token := one[string](t, s.conn, "SHOW last_snapshot")
 	other := connect(t, s.n)
-	if _, err := other.Exec(context.Background(), "DELETE FROM notes; BEGIN; DECLARE c CURSOR FOR SELECT id FROM notes AS OF SNAPSHOT '"+token+"' ORDER BY id; MOVE 1 FROM c"); err != nil {
+	if _, err := other.Exec(context.Background(),
+		"DELETE FROM notes; BEGIN; DECLARE c CURSOR FOR SELECT id FROM notes AS OF SNAPSHOT '"+
+			token+"' ORDER BY id; MOVE 1 FROM c"); err != nil {
 		t.Fatal(err)
 	}
 	got = append(got, one[int64](t, other, "FETCH c"), one[int64](t, s.conn, "FETCH c"), one[int64](t, s.conn, "FETCH c"), one[int64](t, other, "FETCH c"))

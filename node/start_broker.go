@@ -65,11 +65,28 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	meter := metering.New(time.Now)
 	n.reportUsage(meter, ctl.Propose)
 	b := broker.New(broker.Config{
-		Instance: inst, Controller: ctl, Servers: servers, Signer: signer, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
-		OnlyTLS: n.tls.Required(), Dial: n.dialer(), PeerTLS: n.tls.PeerDialConfig(), DisableHedging: n.cfg.Platform.DisableHedging,
-		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, DecodeRecords: pushed.Decode, KnowsStreamProperty: stream.KnowsProperty, LogConstants: n.cfg.LogConstants,
-		SlowQueryThreshold: n.cfg.SlowQueryThreshold,
-		Memory:             n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.brokerRegistry,
+		Instance:            inst,
+		Controller:          ctl,
+		Servers:             servers,
+		Signer:              signer,
+		TLS:                 conf,
+		RequireTLS:          n.cfg.RequireTLS,
+		Demo:                n.cfg.Demo,
+		Secret:              n.cfg.Secret,
+		OnlyTLS:             n.tls.Required(),
+		Dial:                n.dialer(),
+		PeerTLS:             n.tls.PeerDialConfig(),
+		DisableHedging:      n.cfg.Platform.DisableHedging,
+		Files:               copyFiles{n.s3Options(), n.cfg.CopyDir},
+		DecodeRecords:       pushed.Decode,
+		KnowsStreamProperty: stream.KnowsProperty,
+		LogConstants:        n.cfg.LogConstants,
+		SlowQueryThreshold:  n.cfg.SlowQueryThreshold,
+		Memory:              n.memory,
+		Spill:               spill,
+		Meter:               meter,
+		Logger:              n.log.With("role", "broker"),
+		Registerer:          n.brokerRegistry,
 	})
 	n.configureAuth(b.Gate(), b.View().Role, ctl.Propose)
 	b.Start(pgL)

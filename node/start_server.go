@@ -63,7 +63,8 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 		BlockMemoryBytes: n.cfg.BlockMemoryBytes, BlockDiskBytes: n.cfg.BlockDiskBytes,
 		Keys: n.keys, DecryptedBytes: n.cfg.Encryption.DecryptedBytes,
 		MaxConsumingBytes: n.cfg.MaxConsumingBytes, Workers: n.cfg.Workers, CacheBytes: n.cfg.CacheBytes, Secret: n.cfg.Secret, Demo: n.cfg.Demo,
-		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "server"), Registerer: n.registerer(), OnRejected: n.fail, CheckDisk: n.disk.check,
+		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "server"), Registerer: n.registerer(),
+		OnRejected: n.fail, CheckDisk: n.disk.check,
 	})
 	if err != nil {
 		return nil, err

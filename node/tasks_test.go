@@ -88,7 +88,8 @@ func TestTasksUnderQueries(t *testing.T) {
 		t.Errorf("got %d merges, want 2", n)
 	}
 	c.eventually("SELECT count(DISTINCT _segment) FROM sales", 2) // The task can finish before the broker has seen its result.
-	if status, body := c.try("POST", "/v1/tables/sales/loads", []byte(`{"key":"all","mode":"append"}`)); status != 200 || !strings.Contains(string(body), `"COMMITTED"`) {
+	if status, body := c.try("POST", "/v1/tables/sales/loads",
+		[]byte(`{"key":"all","mode":"append"}`)); status != 200 || !strings.Contains(string(body), `"COMMITTED"`) {
 		t.Errorf("a load whose segments were merged was restarted: %d %s", status, body)
 	}
 	stop()

@@ -76,7 +76,8 @@ func TestDebeziumHistory(t *testing.T) {
 	c := newBatchCluster(t)
 	conn := c.connect()
 	create := func(name, columns, topic, options string) string {
-		sql := streamTableSQL(name, "id int, op int NOT NULL, body text NOT NULL, "+columns, brokers, topic, "stream.decoder = debezium, stream.commit_time = '20ms'"+options)
+		sql := streamTableSQL(name, "id int, op int NOT NULL, body text NOT NULL, "+columns, brokers,
+			topic, "stream.decoder = debezium, stream.commit_time = '20ms'"+options)
 		return strings.Replace(sql, "WITH", "WITH SYSTEM VERSIONING WITH", 1)
 	}
 	const period = "since timestamptz, until timestamptz NOT NULL DEFAULT '9999-12-31', KEY (id), PERIOD FOR VALID_TIME (since, until)"
@@ -126,5 +127,6 @@ func TestDebeziumHistory(t *testing.T) {
 	s.truncate()
 	produceValues(t, producer, "split", s.events[0], `{"op":"c","after":{"id":1,"op":1,"body":"a"}}`)
 	check()
-	awaitTextRows(t, conn, "SELECT reason FROM system.ingestion_errors WHERE table_name LIKE 'split%'", "TRUNCATE is not supported for a stream with more than one partition")
+	awaitTextRows(t, conn, "SELECT reason FROM system.ingestion_errors WHERE table_name LIKE 'split%'",
+		"TRUNCATE is not supported for a stream with more than one partition")
 }

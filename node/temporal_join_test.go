@@ -18,7 +18,8 @@ func checkAsOfJoins(t *testing.T, n *Node, buckets int) {
 		}
 		return got
 	}
-	for _, sql := range strings.Split(`CREATE TABLE ticks (k int, v int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING WITH (buckets = `+strconv.Itoa(buckets)+`);
+	for _, sql := range strings.Split(`CREATE TABLE ticks (k int, v int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING WITH (buckets = `+
+		strconv.Itoa(buckets)+`);
 PUT INTO ticks SELECT i % 50, i, DATE '2024-01-01' + i / 50 * 3, DATE '2024-01-01' + i / 50 * 3 + 3 FROM generate_series(0, 4999) AS g(i);
 PUT INTO ticks SELECT i * 7 % 50, -i, DATE '2024-01-01' + i * 13 % 300, DATE '2024-01-01' + i * 13 % 300 + i % 40 FROM generate_series(1, 400) AS g(i) WHERE i % 40 > 0;
 CREATE TABLE looks (n int, k int, day date, known int);
@@ -31,7 +32,9 @@ INSERT INTO looks SELECT i, CASE WHEN i % 9 > 0 THEN i % 55 END, DATE '2024-01-0
 		ask("SELECT count(*) FROM " + table) // the query blocks until the server has ingested all inserted rows
 		post(t, n, "/tables/"+table+"/forceCommit", "")
 	}
-	awaitAnswer(t, conn, "SELECT count(*) FROM system.segments WHERE (table_name LIKE 'ticks%' OR table_name LIKE 'looks%') AND uri IS NOT NULL", strconv.Itoa(buckets+1))
+	awaitAnswer(t, conn,
+		"SELECT count(*) FROM system.segments WHERE (table_name LIKE 'ticks%' OR table_name LIKE 'looks%') AND uri IS NOT NULL",
+		strconv.Itoa(buckets+1))
 	f := func(near, plain string) {
 		t.Helper()
 		for _, cols := range []string{"l.n, t.v", "l.n, t.v, t.vf, t.vt"} {
@@ -108,7 +111,8 @@ func TestValidTimeEvery(t *testing.T) {
 		daily(" LEFT JOIN ev_prices USING (id)", "ERROR 0A000")+
 		daily(" JOIN (SELECT *, _valid_from, _valid_to FROM ev_prices) p USING (id)", first, second)+
 		daily(" JOIN (SELECT * FROM ev_prices) p USING (id)", "ERROR 0A000")+
-		sqlBlock("WITH p AS (SELECT * FROM ev_prices) SELECT count(*) FROM ev_members"+days+" JOIN p USING (id) GROUP BY VALID_TIME EVERY '1 day'", "ERROR 0A000")+
+		sqlBlock("WITH p AS (SELECT * FROM ev_prices) SELECT count(*) FROM ev_members"+days+
+			" JOIN p USING (id) GROUP BY VALID_TIME EVERY '1 day'", "ERROR 0A000")+
 		daily(" JOIN ev_view USING (id)", "ERROR 0A000")+
 		daily(" JOIN ev_view"+days+" USING (id)", "ERROR 0A000")+
 		sqlBlock("SELECT valid_time::date FROM ev_members FOR VALID_TIME FROM '2024-03-31' TO '2024-06-01' GROUP BY VALID_TIME EVERY '1 month' ORDER BY 1",

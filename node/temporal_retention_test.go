@@ -17,7 +17,8 @@ func purgeExpiredHistory(t *testing.T, n *Node, conn *pgx.Conn, table string) {
 	t.Helper()
 	post(t, n, "/tables/"+table+"/forceCommit", "")
 	begin := func() {
-		res, err := httpClient.Post("http://"+n.Addr("controller-addr")+"/v1/tasks", "application/json", strings.NewReader(`{"type": "ExpireHistoryTask", "table": "`+table+`"}`))
+		res, err := httpClient.Post("http://"+n.Addr("controller-addr")+"/v1/tasks",
+			"application/json", strings.NewReader(`{"type": "ExpireHistoryTask", "table": "`+table+`"}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +95,8 @@ func TestTemporalHistoryRetention(t *testing.T) {
 	m.checkKnown(tagged)
 	m.exec(fmt.Sprintf("CREATE TAG 'late' ON world AT VERSION %d", m.first+1), "TM006")
 	check := func() {
-		if got, err := answers(m.conn, "VERIFY world"); err != nil || strings.Contains(got, "not match") || strings.Contains(got, "verif") || !strings.Contains(got, "removed rows") {
+		if got, err := answers(m.conn, "VERIFY world"); err != nil || strings.Contains(got, "not match") ||
+			strings.Contains(got, "verif") || !strings.Contains(got, "removed rows") {
 			t.Errorf("VERIFY: %v\n%s", err, got)
 		}
 	}
@@ -115,10 +117,12 @@ func TestTemporalHistoryRetention(t *testing.T) {
 func (m *temporalModel) checkTimesOfRows(tagged int) {
 	m.t.Helper()
 	m.exec("CREATE TABLE probes (n int, k int, known bigint, at timestamptz)", "")
-	m.exec(fmt.Sprintf("INSERT INTO probes SELECT c.commit, k, c.commit, c.committed_at FROM system.commits c, generate_series(0, 5) k WHERE c.commit >= %d", m.first), "")
+	m.exec(fmt.Sprintf("INSERT INTO probes SELECT c.commit, k, c.commit, c.committed_at FROM system.commits c, generate_series(0, 5) k WHERE c.commit >= %d",
+		m.first), "")
 	for _, time := range []string{"VERSION (p.known)", "p.at"} {
 		for _, kind := range []string{"ASOF JOIN", "ASOF LEFT JOIN"} {
-			join := fmt.Sprintf("FROM probes p %s world w ON p.k = w.k AND DATE '2024-01-05' + 0 * p.n WITHIN w.VALID_TIME FOR SYSTEM_TIME AS OF %s", kind, time)
+			join := fmt.Sprintf("FROM probes p %s world w ON p.k = w.k AND DATE '2024-01-05' + 0 * p.n WITHIN w.VALID_TIME FOR SYSTEM_TIME AS OF %s",
+				kind, time)
 			if got, _ := answers(m.conn, "SELECT count(*) "+join); got != "ERROR TM006\n" {
 				m.t.Errorf("%s: %s", join, got)
 			}
@@ -135,7 +139,9 @@ func (m *temporalModel) checkTimesOfRows(tagged int) {
 					}
 				}
 			}
-			got, err := answers(m.conn, fmt.Sprintf("SELECT p.n, p.k, w.v %s WHERE p.known >= %d AND p.known <= %d AND w.v IS NOT NULL ORDER BY 1, 2", join, m.horizon, m.first+len(m.commits)-1))
+			got, err := answers(m.conn,
+				fmt.Sprintf("SELECT p.n, p.k, w.v %s WHERE p.known >= %d AND p.known <= %d AND w.v IS NOT NULL ORDER BY 1, 2",
+					join, m.horizon, m.first+len(m.commits)-1))
 			if got != want {
 				m.t.Errorf("%s: %v\n%s\nwant\n%s", join, err, got, want)
 			}

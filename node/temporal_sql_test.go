@@ -209,7 +209,8 @@ func (m *temporalModel) check() {
 	for k := range want {
 		want[k][d] = m.commits[at][k][d]
 	}
-	m.compare(fmt.Sprintf("SELECT k, v, date '%s', date '%s' FROM world %s FOR VALID_TIME AS OF '%s'", januaryDay(d), januaryDay(d+1), version, januaryDay(d)), want)
+	m.compare(fmt.Sprintf("SELECT k, v, date '%s', date '%s' FROM world %s FOR VALID_TIME AS OF '%s'",
+		januaryDay(d), januaryDay(d+1), version, januaryDay(d)), want)
 }
 
 // checkWorld applies random writes to a new temporal table and compares query results with the
@@ -261,7 +262,8 @@ func checkSnapshot(t *testing.T, n *Node) {
 	conn := connect(t, n)
 	head := one[int64](t, conn, "SELECT max(commit) FROM system.commits")
 	for set, want := range map[string]string{
-		"RESET system_time": fmt.Sprint(" | ", head, " | AT | "), "SET VALID_TIME = DATE '2024-03-05'; SET SYSTEM_TIME = VERSION 2": " | 2 | AT | DATE '2024-03-05'",
+		"RESET system_time": fmt.Sprint(" | ", head, " | AT | "),
+		"SET VALID_TIME = DATE '2024-03-05'; SET SYSTEM_TIME = VERSION 2": " | 2 | AT | DATE '2024-03-05'",
 	} {
 		at := "AT"
 		got, err := answers(conn, set+"; SHOW SNAPSHOT")
@@ -344,7 +346,9 @@ func TestTemporal(t *testing.T) {
 	for at := range m.commits {
 		m.compare(fmt.Sprintf("SELECT k, v, vf, vt FROM world FOR SYSTEM_TIME AS OF VERSION %d", m.first+at), m.commits[at])
 	}
-	if got, err := answers(m.conn, "VERIFY rates; VERIFY g; VERIFY cols; VERIFY world; VERIFY constituents"); err != nil || strings.Count(got, "ok") != strings.Count(got, "\n") || got == "" {
+	if got, err := answers(m.conn,
+		"VERIFY rates; VERIFY g; VERIFY cols; VERIFY world; VERIFY constituents"); err != nil ||
+		strings.Count(got, "ok") != strings.Count(got, "\n") || got == "" {
 		t.Errorf("VERIFY: %v\n%s", err, got)
 	}
 	runText(t, m.conn, strings.ReplaceAll(readPage(t, "../docs/querying/iceberg.md"), "s3://lake", "file://"+cfg.CopyDir))

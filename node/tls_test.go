@@ -201,7 +201,8 @@ func scanTLS(t *testing.T, p *pki, listeners map[string]string) {
 			}
 		}
 		for v := uint16(tls.VersionTLS10); v <= tls.VersionTLS13; v++ {
-			f(tls.VersionName(v), p.roles(), v == tls.VersionTLS13 || v == tls.VersionTLS12 && !betweenRoles, func(c *tls.Config) { c.MinVersion, c.MaxVersion = v, v })
+			f(tls.VersionName(v), p.roles(), v == tls.VersionTLS13 || v == tls.VersionTLS12 && !betweenRoles,
+				func(c *tls.Config) { c.MinVersion, c.MaxVersion = v, v })
 		}
 		for _, s := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
 			good := strings.HasPrefix(s.Name, "TLS_ECDHE_ECDSA_") && (strings.Contains(s.Name, "GCM") || strings.Contains(s.Name, "POLY1305"))
@@ -222,7 +223,9 @@ func checkNoPlainText(t *testing.T, listeners map[string]string) {
 			}
 		}
 	}
-	if _, err := pgx.Connect(t.Context(), "postgres://"+url.UserPassword("admin", testPassword).String()+"@"+listeners["pg-addr"]+"/alluvium?sslmode=disable"); !strings.Contains(fmt.Sprint(err), "requires TLS") {
+	if _, err := pgx.Connect(t.Context(),
+		"postgres://"+url.UserPassword("admin", testPassword).String()+"@"+listeners["pg-addr"]+
+			"/alluvium?sslmode=disable"); !strings.Contains(fmt.Sprint(err), "requires TLS") {
 		t.Errorf("the PostgreSQL wire: %v", err)
 	}
 	for _, flag := range []string{"controller-grpc-addr", "server-addr", "raft-addr"} {

@@ -103,7 +103,8 @@ CREATE TABLE inner_q.kv (k int PRIMARY KEY, v int CHECK (doubled(v) < 100))
 INSERT INTO inner_q.kv VALUES (1, 50) -- 23514
 BEGIN
 INSERT INTO inner_q.kv VALUES (1, 7)`)
-	expectAnswer(t, conn, "INSERT INTO inner_q.kv VALUES (2, 1) RETURNING kv.k, inner_q.kv.v, (SELECT doubled(o.v) FROM inner_q.kv o WHERE o.k = kv.v)", "2|1|14")
+	expectAnswer(t, conn,
+		"INSERT INTO inner_q.kv VALUES (2, 1) RETURNING kv.k, inner_q.kv.v, (SELECT doubled(o.v) FROM inner_q.kv o WHERE o.k = kv.v)", "2|1|14")
 	if plan := answer(conn, "EXPLAIN ANALYZE SELECT * FROM inner_q.kv"); !strings.Contains(plan, "Rows: 2") {
 		t.Errorf("EXPLAIN ANALYZE misses the transaction's rows:\n%s", plan)
 	}
@@ -238,7 +239,9 @@ DELETE FROM queue WHERE id = (`+next+` SKIP LOCKED) -- 40001`)
 	// Session a's UPDATE has autocommitted, so its row lock no longer affects session b.
 	expectAnswer(t, b, "DELETE FROM queue WHERE id = 1", "DELETE 1")
 	var id int
-	err := b.QueryRow(t.Context(), "UPDATE queue SET worker = $1 WHERE id IN (SELECT id FROM queue WHERE id > $2 ORDER BY id LIMIT $3 FOR UPDATE SKIP LOCKED) RETURNING id", "b", 2, 1).Scan(&id)
+	err := b.QueryRow(t.Context(),
+		"UPDATE queue SET worker = $1 WHERE id IN (SELECT id FROM queue WHERE id > $2 ORDER BY id LIMIT $3 FOR UPDATE SKIP LOCKED) RETURNING id",
+		"b", 2, 1).Scan(&id)
 	if id != 3 || err != nil {
 		t.Errorf("claimed job %d (%v), want 3", id, err)
 	}
@@ -248,7 +251,9 @@ func TestAdvisoryLocks(t *testing.T) {
 	n := sharedNode(t)
 	a, b := connect(t, n), connect(t, n)
 	expectAnswer(t, a, "SELECT pg_try_advisory_lock(1), pg_try_advisory_lock(1), pg_try_advisory_lock_shared(2), pg_try_advisory_xact_lock(3)", "t|t|t|t")
-	expectAnswer(t, b, "SELECT pg_try_advisory_lock(1), pg_try_advisory_lock(0, 1), pg_try_advisory_lock(2), pg_try_advisory_lock_shared(2), pg_try_advisory_lock(3)", "f|t|f|t|t")
+	expectAnswer(t, b,
+		"SELECT pg_try_advisory_lock(1), pg_try_advisory_lock(0, 1), pg_try_advisory_lock(2), pg_try_advisory_lock_shared(2), pg_try_advisory_lock(3)",
+		"f|t|f|t|t")
 	expectAnswer(t, a, "SELECT pg_advisory_unlock(1), pg_advisory_unlock(2), pg_advisory_unlock(3)", "t|f|f")
 	scripted(t, b, `
 SET LOCAL lock_timeout = 1; SELECT pg_advisory_lock(1) -- 55P03

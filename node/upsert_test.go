@@ -35,7 +35,8 @@ func TestUpsertTable(t *testing.T) {
 		}
 	}
 	exec(fmt.Sprintf(`CREATE TABLE sales (city text PRIMARY KEY, n bigint, gone boolean)
-		WITH (stream = kafka, stream.topic = 'orders', stream.brokers = '%s', stream.start = smallest, mode = upsert, deleted_by = gone)`, kafka.ListenAddrs()[0]))
+		WITH (stream = kafka, stream.topic = 'orders', stream.brokers = '%s', stream.start = smallest, mode = upsert, deleted_by = gone)`,
+		kafka.ListenAddrs()[0]))
 	if got := one[string](t, conn, "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'sales'::regclass"); got != "PRIMARY KEY (city)" {
 		t.Errorf("the catalog shows %s", got)
 	}
@@ -148,7 +149,9 @@ func writeStates(t *testing.T, c *batchCluster, conn *pgx.Conn) states {
 		{"INSERT INTO parts VALUES (1, 'z', 1), (2, 'z', 2)", "1 x 1, 2 z 2"},
 	} {
 		script(t, conn, q.sql)
-		if got := one[*string](t, conn, "SELECT string_agg(k || ' ' || a || ' ' || n, ', ' ORDER BY k) FROM parts"); q.want != "" && (got == nil || *got != q.want) {
+		if got := one[*string](t, conn,
+			"SELECT string_agg(k || ' ' || a || ' ' || n, ', ' ORDER BY k) FROM parts"); q.want != "" &&
+			(got == nil || *got != q.want) {
 			t.Errorf("%s: %v, want %s", q.sql, got, q.want)
 		}
 	}

@@ -24,7 +24,8 @@ func TestVectorIndexOfALiveTable(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(dir, 0o750), os.WriteFile(filepath.Join(dir, "a.json"), []byte(rows.String()), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	c.do("POST", "/schemas", []byte(`{"schemaName":"items","dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"v","dataType":"FLOAT","singleValueField":false}]}`), nil)
+	c.do("POST", "/schemas",
+		[]byte(`{"schemaName":"items","dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"v","dataType":"FLOAT","singleValueField":false}]}`), nil)
 	c.do("POST", "/tables", []byte(`{"tableName":"items_OFFLINE","ingestionConfig":{"batchIngestionConfig":{"batchConfigMaps":[{"inputDirURI":"items"}]}},
 		"task":{"taskTypeConfigsMap":{"SegmentGenerationAndPushTask":{}}}}`), nil)
 	c.eventually("SELECT count(*) FROM items", 3000)
@@ -78,12 +79,17 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 	c := sharedCluster(t)
 	conn := c.connect()
 	script(t, conn, "CREATE TABLE flights (day int, delay int)", "INSERT INTO flights SELECT i % 50, i FROM generate_series(1, 100) i")
-	c.do("POST", "/schemas", []byte(`{"schemaName":"daily","dimensionFieldSpecs":[{"name":"ts","dataType":"TIMESTAMP"},{"name":"delays","dataType":"LONG"}]}`), nil)
+	c.do("POST", "/schemas", []byte(
+		`{"schemaName":"daily","dimensionFieldSpecs":[{"name":"ts","dataType":"TIMESTAMP"},{"name":"delays","dataType":"LONG"}]}`), nil)
 	config := func(query string) []byte {
 		return fmt.Appendf(nil, `{"tableName":"daily_OFFLINE","isMaterializedView":true,
 			"task":{"taskTypeConfigsMap":{"MaterializedViewTask":{"definedSQL":%q,"schedule":"* * * * * ?"}}}}`, query)
 	}
-	for query, reason := range map[string]string{"DELETE FROM flights": "must be read-only", "SELECT * FROM daily": "the view itself", "SELEC": "syntax error"} {
+	for query, reason := range map[string]string{
+		"DELETE FROM flights": "must be read-only",
+		"SELECT * FROM daily": "the view itself",
+		"SELEC":               "syntax error",
+	} {
 		if status, raw := c.try("POST", "/tables", config(query)); status != 400 || !strings.Contains(string(raw), reason) {
 			t.Errorf("%s: %d %s", query, status, raw)
 		}
@@ -98,7 +104,8 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 	c.eventually("SELECT count(*) FROM daily", 2)
 
 	c.do("PUT", "/tables/daily_OFFLINE", config("SELECT delay AS delais FROM flights"), nil)
-	if status, raw := c.try("POST", "/tasks/schedule?taskType=MaterializedViewTask&tableName=daily_OFFLINE", nil); !strings.Contains(string(raw), "did you mean delays") {
+	if status, raw := c.try("POST", "/tasks/schedule?taskType=MaterializedViewTask&tableName=daily_OFFLINE",
+		nil); !strings.Contains(string(raw), "did you mean delays") {
 		t.Errorf("a wrong column: %d %s", status, raw)
 	}
 	c.eventually("SELECT count(*) FROM daily", 2)

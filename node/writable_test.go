@@ -126,9 +126,11 @@ func testWritableUpsertTable(t *testing.T, buckets int) {
 	defer kafka.Close()
 	c := newBatchCluster(t)
 	conn := c.connect()
-	with := fmt.Sprintf("stream = kafka, stream.brokers = '%s', stream.start = smallest, stream.writable = true, stream.commit_time = '20ms'", kafka.ListenAddrs()[0])
+	with := fmt.Sprintf("stream = kafka, stream.brokers = '%s', stream.start = smallest, stream.writable = true, stream.commit_time = '20ms'",
+		kafka.ListenAddrs()[0])
 	with += fmt.Sprint(", buckets = ", buckets)
-	script(t, conn, "CREATE TABLE facts (k int PRIMARY KEY, n bigint, at bigint, gone boolean) WITH ("+with+", stream.topic = facts, mode = upsert, compare_by = at, deleted_by = gone)")
+	script(t, conn, "CREATE TABLE facts (k int PRIMARY KEY, n bigint, at bigint, gone boolean) WITH ("+with+
+		", stream.topic = facts, mode = upsert, compare_by = at, deleted_by = gone)")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()[0]), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +144,11 @@ func testWritableUpsertTable(t *testing.T, buckets int) {
 			for range 1 + f.rng.IntN(8) {
 				key, x := f.next()
 				f.put(key, x)
-				records = append(records, &kgo.Record{Topic: "facts", Partition: f.rng.Int32N(2), Value: fmt.Appendf(nil, `{"k":%d,"n":%d,"at":%d,"gone":%v}`, key, x.n, x.at, x.gone)})
+				records = append(records, &kgo.Record{
+					Topic:     "facts",
+					Partition: f.rng.Int32N(2),
+					Value:     fmt.Appendf(nil, `{"k":%d,"n":%d,"at":%d,"gone":%v}`, key, x.n, x.at, x.gone),
+				})
 			}
 			if err := cl.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
 				t.Fatal(err)

@@ -204,7 +204,8 @@ func checkCopyFiles(t *testing.T, conn *pgx.Conn, in string) {
 		return one[string](t, conn, "SELECT coalesce(string_agg(concat_ws('|', id, who, kind, n, at), ' ' ORDER BY id), 'none') FROM notes")
 	}
 	f("TRUNCATE notes", "TRUNCATE TABLE", "")
-	f(`INSERT INTO notes (id, who, n, at) VALUES (1, 'a=/b', 5, '2026-01-02 03:04:05.25'), (2, NULL, NULL, NULL), (3, 'é,"', -7, NULL), (4, 'x', 5, NULL)`, "INSERT 0 4", "")
+	f(`INSERT INTO notes (id, who, n, at) VALUES (1, 'a=/b', 5, '2026-01-02 03:04:05.25'), (2, NULL, NULL, NULL), (3, 'é,"', -7, NULL), (4, 'x', 5, NULL)`,
+		"INSERT 0 4", "")
 	want := rows()
 	for i, options := range []string{
 		"FORMAT csv, HEADER", "FORMAT text", "FORMAT parquet", "FORMAT csv, PARTITION_BY (who)", "FORMAT parquet, PARTITION_BY (n, who)",

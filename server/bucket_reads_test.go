@@ -245,7 +245,8 @@ func TestBucketJoins(t *testing.T) {
 				t.Errorf("exchange = %s:\n%s", exchange, plan)
 			}
 			c.exec("BEGIN")
-			c.compare("UPDATE a# SET v = v + 1 WHERE k < 20", "DELETE FROM b# WHERE k = 9 AND f = 2", "DELETE FROM a# WHERE k = 11", "TRUNCATE single#", "PUT INTO single# SELECT * FROM a#")
+			c.compare("UPDATE a# SET v = v + 1 WHERE k < 20", "DELETE FROM b# WHERE k = 9 AND f = 2",
+				"DELETE FROM a# WHERE k = 11", "TRUNCATE single#", "PUT INTO single# SELECT * FROM a#")
 			check("b", "single")
 			c.exec("ROLLBACK")
 			c.seal("a_many")

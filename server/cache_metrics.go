@@ -22,10 +22,14 @@ func newCacheMetrics(e *exec.Engine, temporals *visibility.TemporalCache) *cache
 		return prometheus.NewDesc("alluvium_server_query_cache_"+name, help, []string{"kind"}, nil)
 	}
 	return &cacheMetrics{
-		e: e, temporals: temporals, hits: desc("hits_total", "Total number of query cache hits."), misses: desc("misses_total", "Total number of query cache misses."),
-		evictions: desc("evictions_total", "Total number of entries evicted from the query cache."), bytes: desc("bytes", "Memory used by the query cache, in bytes."),
-		entries: desc("entries", "Number of entries in the query cache."),
-		spilled: desc("spilled_bytes", "Disk space used by spilled key indexes of bitemporal tables, in bytes."),
+		e:         e,
+		temporals: temporals,
+		hits:      desc("hits_total", "Total number of query cache hits."),
+		misses:    desc("misses_total", "Total number of query cache misses."),
+		evictions: desc("evictions_total", "Total number of entries evicted from the query cache."),
+		bytes:     desc("bytes", "Memory used by the query cache, in bytes."),
+		entries:   desc("entries", "Number of entries in the query cache."),
+		spilled:   desc("spilled_bytes", "Disk space used by spilled key indexes of bitemporal tables, in bytes."),
 	}
 }
 

@@ -37,7 +37,8 @@ func (s *Server) CheckStream(ctx context.Context, configJSON []byte, sample uint
 	res.Warnings = warnings
 	switch err := streams.CheckSource(ctx, src, cfg.Stream); {
 	case errors.Is(err, ingest.ErrNoStream):
-		res.Warnings = append(res.Warnings, fmt.Sprintf("%v; ingestion starts as soon as the stream exists, and system.consumers shows the error until then", err))
+		res.Warnings = append(res.Warnings,
+			fmt.Sprintf("%v; ingestion starts as soon as the stream exists, and system.consumers shows the error until then", err))
 	case err != nil:
 		res.Error = "could not read the stream: " + err.Error()
 	case sample > 0:

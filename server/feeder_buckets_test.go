@@ -69,7 +69,9 @@ func checkLeases(partitions int, servers []*cluster) error {
 	var shares []int
 	read, total := map[uint32]bool{}, 0
 	for _, c := range servers {
-		reports := slices.DeleteFunc(c.srv.consumers.FeedReports(), func(r *pb.ConsumerReport) bool { return !streams.Fetching(r.State) || r.State == streams.ConsumerEnded })
+		reports := slices.DeleteFunc(c.srv.consumers.FeedReports(), func(r *pb.ConsumerReport) bool {
+			return !streams.Fetching(r.State) || r.State == streams.ConsumerEnded
+		})
 		for _, r := range reports {
 			read[r.Partition] = true
 		}
@@ -334,7 +336,9 @@ func TestFeedersShareRateLimitAndRecordGaps(t *testing.T) {
 		}
 		const keys = feedPartitions * keysPerGroup
 		awaitResult(t, f.conn, "SELECT count(*), min(n) FROM fed", fmt.Sprintln(keys, f.total-keys+1))
-		awaitResult(t, f.conn, "SELECT count(*), (sum(rows_lost) + (SELECT sum(rows) FROM system.commits))::bigint FROM system.ingestion_gaps", fmt.Sprintln(feedPartitions, f.total))
+		awaitResult(t, f.conn,
+			"SELECT count(*), (sum(rows_lost) + (SELECT sum(rows) FROM system.commits))::bigint FROM system.ingestion_gaps",
+			fmt.Sprintln(feedPartitions, f.total))
 	})
 }
 

@@ -27,7 +27,11 @@ func TestShardsOfTemporalTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { fake.Close() })
-	client := kinesis.New(kinesis.Options{Region: "us-east-1", BaseEndpoint: aws.String(fake.URL()), Credentials: credentials.NewStaticCredentialsProvider("k", "s", "")})
+	client := kinesis.New(kinesis.Options{
+		Region:       "us-east-1",
+		BaseEndpoint: aws.String(fake.URL()),
+		Credentials:  credentials.NewStaticCredentialsProvider("k", "s", ""),
+	})
 	name := aws.String("rates")
 	must := func(_ any, err error) {
 		t.Helper()
@@ -56,7 +60,11 @@ func TestShardsOfTemporalTable(t *testing.T) {
 		for i := range keys * times {
 			px++
 			record := fmt.Sprintf(`{"id":%d,"quotes":[{"field":"f","px":%d,"from":"2024-01-01"}]}`, i%keys, px)
-			must(client.PutRecord(t.Context(), &kinesis.PutRecordInput{StreamName: name, Data: []byte(record), PartitionKey: aws.String(fmt.Sprint("key", i%keys))}))
+			must(client.PutRecord(t.Context(), &kinesis.PutRecordInput{
+				StreamName:   name,
+				Data:         []byte(record),
+				PartitionKey: aws.String(fmt.Sprint("key", i%keys)),
+			}))
 		}
 	}
 	shards := func() (open []string) {
@@ -71,7 +79,11 @@ func TestShardsOfTemporalTable(t *testing.T) {
 		return open
 	}
 	correct(3)
-	must(client.SplitShard(t.Context(), &kinesis.SplitShardInput{StreamName: name, ShardToSplit: &shards()[0], NewStartingHashKey: aws.String("1" + strings.Repeat("0", 38))}))
+	must(client.SplitShard(t.Context(), &kinesis.SplitShardInput{
+		StreamName:         name,
+		ShardToSplit:       &shards()[0],
+		NewStartingHashKey: aws.String("1" + strings.Repeat("0", 38)),
+	}))
 	correct(3)
 	halves := shards()
 	must(client.MergeShards(t.Context(), &kinesis.MergeShardsInput{StreamName: name, ShardToMerge: &halves[0], AdjacentShardToMerge: &halves[1]}))

@@ -97,7 +97,8 @@ func testStreamOfTemporalTable(t *testing.T) {
 	for n := range records {
 		id := r.IntN(5)
 		if r.IntN(20) == 0 { // an invalid row rejects only its own record
-			c.stream.Add(uint32(id%partitions), fmt.Sprintf(`{"id":%d,"quotes":[{"field":"a","px":1,"from":"2024-01-01"},{"field":"a","px":1,"from":"2024-01-05","to":"2024-01-05"}]}`, id))
+			c.stream.Add(uint32(id%partitions),
+				fmt.Sprintf(`{"id":%d,"quotes":[{"field":"a","px":1,"from":"2024-01-01"},{"field":"a","px":1,"from":"2024-01-05","to":"2024-01-05"}]}`, id))
 			refused++
 			continue
 		}
@@ -114,9 +115,13 @@ func testStreamOfTemporalTable(t *testing.T) {
 				if to == "null" {
 					until = " TO 'infinity'"
 				}
-				sql = append(sql, fmt.Sprintf("DELETE FROM put FOR PORTION OF VALID_TIME FROM '%s'%s WHERE id = %d AND field = '%s'", day(from), until, id, field))
+				sql = append(sql,
+					fmt.Sprintf("DELETE FROM put FOR PORTION OF VALID_TIME FROM '%s'%s WHERE id = %d AND field = '%s'",
+						day(from), until, id, field))
 			} else {
-				sql = append(sql, fmt.Sprintf("PUT INTO put (id, field, source, vf, vt, px) VALUES (%d, '%s', 's%d', '%s', %s, %d)", id, field, n, day(from), end, n))
+				sql = append(sql,
+					fmt.Sprintf("PUT INTO put (id, field, source, vf, vt, px) VALUES (%d, '%s', 's%d', '%s', %s, %d)",
+						id, field, n, day(from), end, n))
 			}
 			quotes = append(quotes, fmt.Sprintf(`{"field":%q,"px":%d,"from":%q,"to":%s%s}`, field, n, day(from), to, op))
 		}
@@ -167,7 +172,9 @@ func testMarkersEndCommits(t *testing.T) {
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.commit.marker":"batch end"`))
 	add := func(part uint32, n int) {
 		for i := range n {
-			c.stream.Add(part, fmt.Sprintf(`{"id":%d,"quotes":[{"field":"f","px":%d,"from":"2024-01-01"},{"field":"g","px":%d,"from":"2024-01-01"}]}`, part, i, i))
+			c.stream.Add(part,
+				fmt.Sprintf(`{"id":%d,"quotes":[{"field":"f","px":%d,"from":"2024-01-01"},{"field":"g","px":%d,"from":"2024-01-01"}]}`,
+					part, i, i))
 		}
 	}
 	add(0, 60)

@@ -35,7 +35,8 @@ func (s *Server) RegisterGRPC(g *grpc.Server) { pb.RegisterServerServer(g, grpcS
 
 func checkVersion(v uint32) error {
 	if v > api.ProtocolVersion {
-		return status.Errorf(codes.FailedPrecondition, "the request uses protocol version %d, but this server supports only versions up to %d", v, api.ProtocolVersion)
+		return status.Errorf(codes.FailedPrecondition,
+			"the request uses protocol version %d, but this server supports only versions up to %d", v, api.ProtocolVersion)
 	}
 	return nil
 }
@@ -55,7 +56,15 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 		f.UncommittedDeletes = append(f.UncommittedDeletes, plan.DeletedRows{Segment: d.Segment, Rows: d.Rows})
 	}
 	for _, b := range r.UncommittedBlocks {
-		f.UncommittedBlocks = append(f.UncommittedBlocks, plan.UncommittedBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, Bucket: schema.Bucket(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
+		f.UncommittedBlocks = append(f.UncommittedBlocks, plan.UncommittedBlock{
+			ID:            b.Id,
+			Servers:       b.Servers,
+			CRC:           b.Crc,
+			Bucket:        schema.Bucket(b.Bucket),
+			SchemaVersion: b.SchemaVersion,
+			Schema:        b.Schema,
+			Data:          b.Data,
+		})
 	}
 	st, err := g.s.Execute(out.Context(), r.QueryId, f, sendBatches(out))
 	raw, bad := json.Marshal(&st)

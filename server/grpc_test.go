@@ -132,7 +132,12 @@ func testQueryService(t *testing.T) {
 	if a.rows != 0 || a.stats != nil || a.err == nil || !slices.Equal(a.err.MissingSegments, []string{"events__0__99__x"}) {
 		t.Errorf("response with a missing segment: %+v", a)
 	}
-	if a := ask(&plan.Fragment{Leaf: leaf, Segments: names, Consuming: names, Snapshot: []plan.SnapshotMark{{Partition: 0, Seq: 120}}}); a.rows != 120 || a.err != nil {
+	if a := ask(&plan.Fragment{
+		Leaf:      leaf,
+		Segments:  names,
+		Consuming: names,
+		Snapshot:  []plan.SnapshotMark{{Partition: 0, Seq: 120}},
+	}); a.rows != 120 || a.err != nil {
 		t.Errorf("response at a snapshot: %+v", a)
 	}
 	other := *leaf
@@ -152,7 +157,10 @@ func testQueryService(t *testing.T) {
 	refused(newer, codes.FailedPrecondition)
 	refused(&pb.QueryRequest{ProtocolVersion: api.ProtocolVersion, Fragment: []byte("x")}, codes.InvalidArgument)
 
-	if _, err := client.SystemTable(t.Context(), &pb.SystemTableRequest{ProtocolVersion: api.ProtocolVersion, Table: "nothing"}); status.Code(err) != codes.NotFound {
+	if _, err := client.SystemTable(t.Context(), &pb.SystemTableRequest{
+		ProtocolVersion: api.ProtocolVersion,
+		Table:           "nothing",
+	}); status.Code(err) != codes.NotFound {
 		t.Errorf("error %v", err)
 	}
 	res, err := client.SystemTable(t.Context(), &pb.SystemTableRequest{ProtocolVersion: api.ProtocolVersion, Table: clusterstate.SystemConsumers})

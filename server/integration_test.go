@@ -153,7 +153,11 @@ func TestRealTopicOfTemporalTable(t *testing.T) {
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, ""))
 	for round := range 3 {
 		for id := range 50 {
-			rec := &kgo.Record{Value: fmt.Appendf(nil, `{"id":%d,"quotes":[{"field":"a","px":%d,"from":"2024-01-01"},{"field":"b","px":1,"from":"2024-01-01"}]}`, id, round*100+id)}
+			rec := &kgo.Record{
+				Value: fmt.Appendf(nil,
+					`{"id":%d,"quotes":[{"field":"a","px":%d,"from":"2024-01-01"},{"field":"b","px":1,"from":"2024-01-01"}]}`,
+					id, round*100+id),
+			}
 			topic.client.Produce(t.Context(), rec, nil)
 		}
 		if err := topic.client.Flush(t.Context()); err != nil {

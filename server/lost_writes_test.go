@@ -28,7 +28,8 @@ func (c *cluster) createSQLTable(name string) {
 func (c *cluster) makeReplicated(name string, replicas int) {
 	c.t.Helper()
 	schema := fmt.Sprintf(`{"schemaName":%q,"metricFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"v","dataType":"INT"}]}`, name)
-	table := fmt.Sprintf(`{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"replication":"%d"},"tableIndexConfig":{},"tenants":{},"metadata":{}}`, name, replicas)
+	table := fmt.Sprintf(`{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"replication":"%d"},"tableIndexConfig":{},"tenants":{},"metadata":{}}`,
+		name, replicas)
 	if _, err := c.ctl.EnsureTable(context.Background(), []byte(schema), []byte(table)); err != nil {
 		c.t.Fatal(err)
 	}

@@ -269,7 +269,9 @@ func (l *simLine) DurableSegment(_ context.Context, r *pb.DurableSegmentRequest)
 }
 
 func (l *simLine) ServeSegments(_ context.Context, r *pb.ServeSegmentsRequest) (*pb.ApplyResponse, error) {
-	return &pb.ApplyResponse{}, l.call(&pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{InstanceId: r.InstanceId, On: r.On, Off: r.Off}}}, nil)
+	return &pb.ApplyResponse{}, l.call(&pb.Command{Body: &pb.Command_ServeSegments{
+		ServeSegments: &pb.ServeSegments{InstanceId: r.InstanceId, On: r.On, Off: r.Off},
+	}}, nil)
 }
 
 func (l *simLine) StopPartition(context.Context, *pb.StopPartitionRequest) (*pb.ApplyResponse, error) {

@@ -129,7 +129,8 @@ func testStreamDeletedAndMadeLater(t *testing.T) {
 			states[r.Partition] = r.State
 		}
 		h, _ := c.srv.Health()
-		return states[0] == streams.ConsumerConsuming && states[1] == streams.ConsumerNoPartition && states[2] == streams.ConsumerNoPartition && h["stream events"] == "ok"
+		return states[0] == streams.ConsumerConsuming && states[1] == streams.ConsumerNoPartition &&
+			states[2] == streams.ConsumerNoPartition && h["stream events"] == "ok"
 	})
 	// The missing partitions return, plus a fourth.
 	c.stream.AddPartition(1)

@@ -325,7 +325,11 @@ func testLostSegmentBetween(t *testing.T) {
 	if c.srv.keys.AccountMemory(); c.srv.segments.Memory.Keys.Load() == 0 {
 		t.Error("the memory for keys is not counted")
 	}
-	lost := &pb.Command{Key: "lost", Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: segs[1].TableId, Segments: []string{segs[1].Name}, Lost: true}}}
+	lost := &pb.Command{Key: "lost", Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
+		TableId:  segs[1].TableId,
+		Segments: []string{segs[1].Name},
+		Lost:     true,
+	}}}
 	if _, err := c.ctl.Propose(t.Context(), lost); err != nil {
 		t.Fatal(err)
 	}

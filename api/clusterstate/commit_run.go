@@ -145,7 +145,8 @@ func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 		c.Hash = CommitHash(before, c)
 		before = c.Hash
 	}
-	if n := len(packed.Commits); n == 0 || packed.Commits[0].Number != r.GetFirst() || packed.Commits[n-1].Number != r.GetLast() || !bytes.Equal(before, r.GetHash()) {
+	if n := len(packed.Commits); n == 0 || packed.Commits[0].Number != r.GetFirst() ||
+		packed.Commits[n-1].Number != r.GetLast() || !bytes.Equal(before, r.GetHash()) {
 		return nil, fmt.Errorf("%w: the archive of commits %d to %d has the wrong commit numbers or hash", ErrCommitRecords, r.GetFirst(), r.GetLast())
 	}
 	return packed.Commits, nil

@@ -17,7 +17,13 @@ func manyCommits(n int) (before []byte, list []*pb.Commit) {
 	seqs := map[uint32]uint64{1: 100, 2: 0}
 	for i := range n {
 		id := uint32(1 + i%3/2)
-		c := &pb.Commit{Number: uint64(11 + i), TimeMicros: int64(5_000_000 + 250_001*i), Index: uint64(40 + 2*i), Author: "kafka:rates", Token: fmt.Sprint("0:", i)}
+		c := &pb.Commit{
+			Number:     uint64(11 + i),
+			TimeMicros: int64(5_000_000 + 250_001*i),
+			Index:      uint64(40 + 2*i),
+			Author:     "kafka:rates",
+			Token:      fmt.Sprint("0:", i),
+		}
 		c.Streamed = i%5 > 0
 		tc := &pb.TableCommit{TableId: id, FirstSeq: seqs[id], EndSeq: seqs[id] + uint64(i%4), SchemaVersion: uint32(1 + i/10),
 			Blocks: []*pb.CommitBlock{{Rows: uint64(i % 4), Digest: fmt.Appendf(nil, "digest %d", i)}}}

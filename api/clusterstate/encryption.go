@@ -53,7 +53,9 @@ func ClusterKey(all iter.Seq[*pb.Instance]) (key string, err error) {
 	})
 	for _, i := range writers {
 		if i.ClusterKey != last.ClusterKey {
-			return last.ClusterKey, fmt.Errorf("%s uses cluster key %q but %s uses %q: restart %s with key %q, or remove it from the cluster", last.Id, last.ClusterKey, i.Id, i.ClusterKey, i.Id, last.ClusterKey)
+			return last.ClusterKey,
+				fmt.Errorf("%s uses cluster key %q but %s uses %q: restart %s with key %q, or remove it from the cluster",
+					last.Id, last.ClusterKey, i.Id, i.ClusterKey, i.Id, last.ClusterKey)
 		}
 	}
 	return last.ClusterKey, nil

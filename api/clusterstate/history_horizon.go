@@ -156,7 +156,8 @@ func NextHorizon(old, to *pb.Horizon, table uint32, objects iter.Seq[*pb.SQLObje
 			}
 		}
 	}
-	if next.Commit == old.GetCommit() && next.HasValid == old.GetHasValid() && next.Valid == old.GetValid() && slices.EqualFunc(next.Pins, old.GetPins(), samePin) {
+	if next.Commit == old.GetCommit() && next.HasValid == old.GetHasValid() && next.Valid == old.GetValid() &&
+		slices.EqualFunc(next.Pins, old.GetPins(), samePin) {
 		return nil
 	}
 	return next

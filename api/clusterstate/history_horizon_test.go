@@ -30,7 +30,11 @@ func (c commitTimes) CommitMicros(commit uint64) int64 {
 
 // TestDueHorizonOfWrongClock checks that a clock jump does not expire years of history.
 func TestDueHorizonOfWrongClock(t *testing.T) {
-	table := schema.NewTable(1, 1, "t", schema.Offline, &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "vf", Type: schema.Date}, {ID: 3, Name: "vt", Type: schema.Date}}},
+	table := schema.NewTable(1, 1, "t", schema.Offline, &schema.Schema{Name: "t", Fields: []schema.Field{
+		{ID: 1, Name: "k", Type: schema.Int64},
+		{ID: 2, Name: "vf", Type: schema.Date},
+		{ID: 3, Name: "vt", Type: schema.Date},
+	}},
 		&schema.TableConfig{})
 	period, err := schema.ReadPeriod("1 year")
 	if err != nil {

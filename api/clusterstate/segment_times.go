@@ -75,11 +75,13 @@ func ImplausibleTimes(def *schema.Table, seg *pb.Segment) string {
 	}
 	for _, t := range []int64{newest, oldest} {
 		if !PlausibleTime(t) {
-			return fmt.Sprintf("rows ingested on %s have implausible timestamps such as %s: check the time unit of column %q", day(ArrivalTime(seg)), day(t), def.Config.TimeColumn)
+			return fmt.Sprintf("rows ingested on %s have implausible timestamps such as %s: check the time unit of column %q",
+				day(ArrivalTime(seg)), day(t), def.Config.TimeColumn)
 		}
 	}
 	if newest < ArrivalTime(seg)-(def.Config.Retention+maxBackfillAge).Microseconds() {
-		return fmt.Sprintf("rows ingested on %s are all older than %s: check the time unit of column %q", day(ArrivalTime(seg)), day(newest), def.Config.TimeColumn)
+		return fmt.Sprintf("rows ingested on %s are all older than %s: check the time unit of column %q",
+			day(ArrivalTime(seg)), day(newest), def.Config.TimeColumn)
 	}
 	return ""
 }
@@ -105,7 +107,8 @@ func RetentionObstacle(def *schema.Table, seg *pb.Segment, now int64) string {
 	oldest, newest, ok := SegmentTimes(def, seg)
 	overdue := oldest < now-def.Config.Retention.Microseconds()
 	if ok && (overdue && newest > now+clockSlack.Microseconds() || newest > now+farFuture.Microseconds()) {
-		return fmt.Sprintf("retention cannot expire the segment: its oldest row is dated %s, but its newest row has the future date %s", day(oldest), day(newest))
+		return fmt.Sprintf("retention cannot expire the segment: its oldest row is dated %s, but its newest row has the future date %s",
+			day(oldest), day(newest))
 	}
 	return ""
 }

@@ -42,7 +42,8 @@ func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 				p.DeleteIndex = max(p.DeleteIndex, d.Index)
 			}
 		}
-		if end, ok := ends[seg.Partition]; ok && seg.Load == 0 && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.FirstSeq+clusterstate.SeqCount(seg) > end) {
+		if end, ok := ends[seg.Partition]; ok && seg.Load == 0 &&
+			(seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.FirstSeq+clusterstate.SeqCount(seg) > end) {
 			p.Cut[seg.Partition] = end
 		}
 		if seg.RetiredMicros != 0 {

@@ -15,7 +15,18 @@ func TestAsOf(t *testing.T) {
 	for _, s := range []*pb.Segment{
 		// Partition 1 comes from a stream. Log entry 30 merged a and b while c was consuming.
 		{Name: "a", Partition: 1, Sequence: 0, Status: durable, VisibleIndex: 10, Rows: 100, RetiredIndex: 30, RetiredMicros: 1},
-		{Name: "b", Partition: 1, Sequence: 1, Status: durable, VisibleIndex: 12, FirstSeq: 100, Rows: 50, RetiredIndex: 30, RetiredMicros: 1, DeleteBitmaps: []*pb.DeleteBitmap{{Index: 20}, {Index: 25}}},
+		{
+			Name:          "b",
+			Partition:     1,
+			Sequence:      1,
+			Status:        durable,
+			VisibleIndex:  12,
+			FirstSeq:      100,
+			Rows:          50,
+			RetiredIndex:  30,
+			RetiredMicros: 1,
+			DeleteBitmaps: []*pb.DeleteBitmap{{Index: 20}, {Index: 25}},
+		},
 		{Name: "ab", Partition: 1, Sequence: 0, Status: durable, VisibleIndex: 30, Rows: 150, Load: 25},
 		{Name: "c", Partition: 1, Sequence: 2, Status: durable, VisibleIndex: 20, FirstSeq: 150, Rows: 60},
 		{Name: "d", Partition: 1, Sequence: 3, Status: consuming, VisibleIndex: 40, FirstSeq: 210},

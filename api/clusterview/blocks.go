@@ -83,5 +83,6 @@ func (t *Table) SameLayout(o *Table) bool {
 
 // isRowWrite reports whether c only records written rows or commits.
 func isRowWrite(c *pb.Change) bool {
-	return c.GetWriteBlock() != nil || c.GetCommit() != nil || c.GetCommitRun() != nil || schema.IsWritePartition(c.GetPartition().GetId()) && c.GetPartition().GetWritten() > 0
+	return c.GetWriteBlock() != nil || c.GetCommit() != nil || c.GetCommitRun() != nil ||
+		schema.IsWritePartition(c.GetPartition().GetId()) && c.GetPartition().GetWritten() > 0
 }

@@ -103,7 +103,13 @@ func (b *builder) addCommit(c *pb.Commit) {
 		t, key := e.bucket(tc.TableId, tc.FirstSeq), keyOfCommit(c)
 		key.end = tc.EndSeq
 		t.m = treemap.Set(t.m, key, tableCommit{tc, c})
-		t.recordEvents(&pb.CommitMark{Number: c.Number, FirstSeq: tc.FirstSeq, SchemaVersion: tc.SchemaVersion, Rollback: tc.Rollback, Erased: tc.Removal.GetErased()})
+		t.recordEvents(&pb.CommitMark{
+			Number:        c.Number,
+			FirstSeq:      tc.FirstSeq,
+			SchemaVersion: tc.SchemaVersion,
+			Rollback:      tc.Rollback,
+			Erased:        tc.Removal.GetErased(),
+		})
 	}
 	b.setCommits(&e)
 }

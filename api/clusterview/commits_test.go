@@ -105,7 +105,8 @@ func TestCommits(t *testing.T) {
 				t.Errorf("the commit at %d is %d, want %d", micros, got, want)
 			}
 		}
-		if st.CommitAsOf(25) != 2 || st.CommitAsOf(30) != 3 || st.Head() != 40 || st.CommitMicros(3) != 300 || st.Commit(40).GetNumber() != 40 || st.CommitMicros(41) != 0 {
+		if st.CommitAsOf(25) != 2 || st.CommitAsOf(30) != 3 || st.Head() != 40 || st.CommitMicros(3) != 300 ||
+			st.Commit(40).GetNumber() != 40 || st.CommitMicros(41) != 0 {
 			t.Error("commits are not found by entry or number")
 		}
 	}

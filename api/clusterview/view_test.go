@@ -164,7 +164,8 @@ func TestOnDeleted(t *testing.T) {
 		v, _ := follow(t, func(v *View) { v.OnDeleted(func(s *pb.Segment) { told = append(told, s.Name) }) },
 			[]*pb.WatchEvent{
 				snapshot(1, "c1", false, segmentChange(7, "old", 0, true)),
-				snapshot(1, "c1", true, &pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: 7}}}, tableChange(1, "t", false), segmentChange(1, "s", 0, false)),
+				snapshot(1, "c1", true, &pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: 7}}},
+					tableChange(1, "t", false), segmentChange(1, "s", 0, false)),
 				step(2, segmentChange(1, "s", 0, true), tableChange(1, "t", true)),
 				step(3, segmentChange(1, "late", 1, true)),
 			})

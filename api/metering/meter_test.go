@@ -27,7 +27,8 @@ type log struct {
 func (l *log) propose(_ context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	r := cmd.GetRecordUsage()
 	for _, row := range r.Rows {
-		l.got = append(l.got, fmt.Sprintf("%d: %s %s %s %d", r.Number, time.Unix(row.Start, 0).UTC().Format("02T15"), row.Table, row.Tenant, row.Counts.Queries))
+		l.got = append(l.got, fmt.Sprintf("%d: %s %s %s %d", r.Number, time.Unix(row.Start, 0).UTC().Format("02T15"),
+			row.Table, row.Tenant, row.Counts.Queries))
 	}
 	if l.away {
 		return nil, errors.New("no answer")

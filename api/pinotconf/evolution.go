@@ -30,16 +30,21 @@ func CheckChange(old, next *schema.TableConfig) error {
 		"upsertConfig and dedupConfig cannot change, because they determine which existing rows are visible; create a new table")
 	for _, a := range old.Ingestion.Aggregations {
 		now, stays := next.Ingestion.Combines()[a.Column]
-		refuse(stays && now != a.Combine, "ingestionConfig.aggregationConfigs: the aggregation of %q cannot change from %s: existing rows are already aggregated", a.Column, a.Combine)
+		refuse(stays && now != a.Combine,
+			"ingestionConfig.aggregationConfigs: the aggregation of %q cannot change from %s: existing rows are already aggregated",
+			a.Column, a.Combine)
 	}
 	if old.Stream != nil && next.Stream != nil {
 		refuse(old.Stream.Kind != next.Stream.Kind, "streamType cannot change from %s to %s: create a new table", old.Stream.Kind, next.Stream.Kind)
 		refuse(old.Stream.Kind == "s3" && old.Stream.Topic != next.Stream.Topic,
-			"stream.s3.topic.name cannot change from %s to %s: offsets refer to files in the current location; create a new table", old.Stream.Topic, next.Stream.Topic)
+			"stream.s3.topic.name cannot change from %s to %s: offsets refer to files in the current location; create a new table",
+			old.Stream.Topic, next.Stream.Topic)
 		refuse(old.Stream.Writable != next.Stream.Writable, "%s cannot change after the table is created; create a new table", keyWritable)
-		refuse(old.Stream.Decoder != next.Stream.Decoder || old.Stream.Format != next.Stream.Format, "the decoder cannot change: replayed records would produce different rows")
+		refuse(old.Stream.Decoder != next.Stream.Decoder || old.Stream.Format != next.Stream.Format,
+			"the decoder cannot change: replayed records would produce different rows")
 		refuse(old.Stream.Metadata && !next.Stream.Metadata, "metadata.populate cannot be disabled: replayed records would produce different rows")
-		refuse(!keepsTopics(old.Stream, next.Stream), "streamConfigMaps: streams can be added only at the end, because their positions determine partition numbers")
+		refuse(!keepsTopics(old.Stream, next.Stream),
+			"streamConfigMaps: streams can be added only at the end, because their positions determine partition numbers")
 	}
 	if err := checkTemporal(old.Temporal, next.Temporal); err != nil {
 		errs = append(errs, err)

@@ -75,5 +75,6 @@ func (r *tableReader) readResolutions(o *object, column, key string) {
 	slices.Sort(c.Resolutions)
 	c.Resolutions = slices.Compact(c.Resolutions)
 	r.cfg.Indexing.Geo[column] = c
-	o.warn(key, "the geo index of %q uses S2 cells of about the size of H3 resolution %d; coarser resolutions need no separate index", column, c.Resolutions[len(c.Resolutions)-1])
+	o.warn(key, "the geo index of %q uses S2 cells of about the size of H3 resolution %d; coarser resolutions need no separate index",
+		column, c.Resolutions[len(c.Resolutions)-1])
 }

@@ -87,7 +87,8 @@ func (r *tableReader) readJSONIndex(o *object, column string) {
 		o.fail("excludePaths", "cannot be combined with includePaths")
 	}
 	if o.boolean("disableCrossArrayUnnest", false) {
-		o.warn("disableCrossArrayUnnest", "has no effect: the index never stores the cross product of sibling arrays, and predicates over several arrays still work")
+		o.warn("disableCrossArrayUnnest",
+			"has no effect: the index never stores the cross product of sibling arrays, and predicates over several arrays still work")
 	}
 	if n, ok := o.integer("maxValueLength", 0); ok && n > 0 {
 		o.fail("maxValueLength", "is not supported: values are always indexed in full")

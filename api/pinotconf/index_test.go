@@ -79,7 +79,8 @@ func TestTextIndexConfigs(t *testing.T) {
 	f("", `{"name":"note","indexTypes":["TEXT"]}`, note, nil, "", "")
 	f("", `{"name":"note","indexes":{"text":{"luceneAnalyzerClass":"x"}}}`, note, nil, "luceneAnalyzerClass: has no effect", "")
 	f("", `{"name":"note","indexes":{"text":{"disabled":true}}}`, nil, nil, "", "")
-	f("", `{"name":"note","indexes":{"fst":{}}}`, nil, note, `no separate FST index is built for column "note", because its sorted dictionary supports the same queries`, "")
+	f("", `{"name":"note","indexes":{"fst":{}}}`, nil, note,
+		`no separate FST index is built for column "note", because its sorted dictionary supports the same queries`, "")
 	f(`"fstIndexColumns":["note"]`, "", nil, note, "sorted dictionary", "")
 	f("", `{"name":"n","indexTypes":["TEXT"]}`, nil, nil, "", "a text index is not supported on type INT")
 	f(`"fstIndexColumns":["n"]`, "", nil, nil, "", `"n" has type INT, but an FST index requires STRING`)

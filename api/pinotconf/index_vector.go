@@ -9,7 +9,11 @@ import (
 )
 
 var distances = map[string]schema.Distance{
-	"EUCLIDEAN": schema.DistanceL2, "L2": schema.DistanceL2, "COSINE": schema.DistanceCosine, "INNER_PRODUCT": schema.DistanceInnerProduct, "DOT_PRODUCT": schema.DistanceInnerProduct,
+	"EUCLIDEAN":     schema.DistanceL2,
+	"L2":            schema.DistanceL2,
+	"COSINE":        schema.DistanceCosine,
+	"INNER_PRODUCT": schema.DistanceInnerProduct,
+	"DOT_PRODUCT":   schema.DistanceInnerProduct,
 }
 
 // addVector registers a vector index with default settings.

@@ -17,10 +17,20 @@ func TestVectorIndexConfig(t *testing.T) {
 	}
 	f(`{"name":"v","indexTypes":["VECTOR"]}`, schema.VectorIndexConfig{Distance: schema.DistanceCosine, Dimensions: 0, Links: 16, Breadth: 100}, "")
 	f(`{"name":"v","encodingType":"RAW","indexType":"VECTOR","properties":{"vectorIndexType":"HNSW","vectorDimension":1536,
-		"vectorDistanceFunction":"DOT_PRODUCT","version":1,"commitDocs":"1"}}`, schema.VectorIndexConfig{Distance: schema.DistanceInnerProduct, Dimensions: 1536, Links: 16, Breadth: 100}, "commitDocs: has no effect")
+		"vectorDistanceFunction":"DOT_PRODUCT","version":1,"commitDocs":"1"}}`, schema.VectorIndexConfig{
+		Distance:   schema.DistanceInnerProduct,
+		Dimensions: 1536,
+		Links:      16,
+		Breadth:    100,
+	}, "commitDocs: has no effect")
 	f(`{"name":"v","indexes":{"vector":{"vectorDimension":3,"vectorDistanceFunction":"L2","properties":{"maxCon":"8","beamWidth":"40"}}}}`,
 		schema.VectorIndexConfig{Distance: schema.DistanceL2, Dimensions: 3, Links: 8, Breadth: 40}, "")
-	f(`{"name":"v","indexes":{"vector":{"vectorIndexType":"IVF_PQ"}}}`, schema.VectorIndexConfig{Distance: schema.DistanceCosine, Dimensions: 0, Links: 16, Breadth: 100}, "uses HNSW")
+	f(`{"name":"v","indexes":{"vector":{"vectorIndexType":"IVF_PQ"}}}`, schema.VectorIndexConfig{
+		Distance:   schema.DistanceCosine,
+		Dimensions: 0,
+		Links:      16,
+		Breadth:    100,
+	}, "uses HNSW")
 	f(`{"name":"v","indexType":"VECTOR","indexes":{"vector":{"disabled":true}}}`, schema.VectorIndexConfig{}, "")
 
 	refused := func(field string, reasons ...string) {

@@ -59,7 +59,9 @@ func (r *tableReader) readIngestion(o *object) {
 }
 
 // deferredRollupWarning explains how ingestion aggregation differs from Pinot's.
-const deferredRollupWarning = "rows are aggregated a few minutes after their segment is sealed, not during consumption. Until then each record is a separate row, so count(*), row-level results and filters on metrics differ from Pinot; querying a metric with its own aggregation, such as sum, gives the same result"
+const deferredRollupWarning = "rows are aggregated a few minutes after their segment is sealed, not during consumption. " +
+	"Until then each record is a separate row, so count(*), row-level results and filters on metrics differ from Pinot; " +
+	"querying a metric with its own aggregation, such as sum, gives the same result"
 
 var groovy = regexp.MustCompile(`(?i)^groovy\s*\(`)
 
@@ -271,6 +273,7 @@ func (v *validator) ingestion(cfg *schema.TableConfig) {
 		v.fail("streamConfigs: commit markers are not supported with compressed records or the Glue Schema Registry")
 	}
 	if s := cfg.Stream; s != nil && len(s.Others) > 0 && (cfg.Model() == schema.ModelUpsert || cfg.Source() != schema.SourceStream) {
-		v.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps: an upsert or dedup table can consume only one stream, because records are not ordered across streams")
+		v.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps: an upsert or dedup table can consume only one stream, " +
+			"because records are not ordered across streams")
 	}
 }

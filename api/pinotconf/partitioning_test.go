@@ -9,9 +9,12 @@ import (
 func TestPartitionConfig(t *testing.T) {
 	f := func(partition, want string) {
 		t.Helper()
-		cfg, _, _, _, err := ParsePinotTable([]byte(`{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"segmentPartitionConfig":{"columnPartitionMap":` + partition + `}}}`))
+		cfg, _, _, _, err := ParsePinotTable([]byte(`{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"segmentPartitionConfig":{"columnPartitionMap":` +
+			partition + `}}}`))
 		if err == nil {
-			err = Validate(cfg, &schema.Schema{Fields: []schema.Field{{Name: "id", Type: schema.Int64}, {Name: "x", Type: schema.Float64}, {Name: "s", Type: schema.Text}}})
+			err = Validate(cfg, &schema.Schema{Fields: []schema.Field{
+				{Name: "id", Type: schema.Int64}, {Name: "x", Type: schema.Float64}, {Name: "s", Type: schema.Text},
+			}})
 		}
 		if got := errorText(err); got != want {
 			t.Errorf("%s: %s\nwant %s", partition, got, want)
@@ -19,7 +22,8 @@ func TestPartitionConfig(t *testing.T) {
 	}
 	const path = "tableIndexConfig.segmentPartitionConfig"
 	f(`{"id":{"functionName":"Modulo","numPartitions":4},"s":{"functionName":"Murmur","numPartitions":4}}`, "")
-	f(`{"id":{"functionName":"Murmur3","numPartitions":4}}`, path+`.columnPartitionMap.id.functionName: "Murmur3" is not supported; use Murmur, Modulo or HashCode`)
+	f(`{"id":{"functionName":"Murmur3","numPartitions":4}}`,
+		path+`.columnPartitionMap.id.functionName: "Murmur3" is not supported; use Murmur, Modulo or HashCode`)
 	f(`{"id":{"functionName":"Murmur","numPartitions":1000000}}`, path+".columnPartitionMap.id.numPartitions: must be from 1 to 100000")
 	f(`{"x":{"functionName":"Murmur","numPartitions":4}}`, path+`: the partition function does not support column "x" of type DOUBLE`)
 	f(`{"s":{"functionName":"Modulo","numPartitions":4}}`, path+`: the partition function does not support column "s" of type STRING`)

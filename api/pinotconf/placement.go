@@ -95,7 +95,8 @@ func (r *tableReader) readGroups(m *object) {
 		} else if !slices.ContainsFunc(r.cfg.Placement.Tiers, func(t schema.TierConfig) bool { return t.Name == key && t.Tag != "" }) {
 			m.fail(key, "must be CONSUMING, COMPLETED, OFFLINE or the name of a tier that has a serverTag")
 		}
-		if (name == schema.GroupsOffline) == (r.typ == schema.Realtime) && (name == schema.GroupsOffline || name == schema.GroupsConsuming || name == schema.GroupsCompleted) {
+		if (name == schema.GroupsOffline) == (r.typ == schema.Realtime) &&
+			(name == schema.GroupsOffline || name == schema.GroupsConsuming || name == schema.GroupsCompleted) {
 			m.fail(key, "does not apply to a table of type %s", r.typ)
 		}
 		r.cfg.Placement.Groups[name] = o.readGroup()

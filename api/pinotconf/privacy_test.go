@@ -9,7 +9,8 @@ import (
 
 func TestInvalidPrivacyConfigs(t *testing.T) {
 	s := &schema.Schema{Name: "t", PrimaryKey: []string{"id"}, Fields: []schema.Field{
-		{Name: "id", Type: schema.Int64}, {Name: "mail", Type: schema.Text}, {Name: "short", Type: schema.Text, MaxLength: 10}, {Name: "x", Type: schema.Float64},
+		{Name: "id", Type: schema.Int64}, {Name: "mail", Type: schema.Text},
+		{Name: "short", Type: schema.Text, MaxLength: 10}, {Name: "x", Type: schema.Float64},
 	}}
 	f := func(rule, want string) {
 		t.Helper()

@@ -67,8 +67,17 @@ func MarshalClientSchema(s *schema.Schema) ([]byte, error) {
 
 func marshalSchema(s *schema.Schema, typeName func(schema.Type) string, order []string) ([]byte, error) {
 	doc := schemaDocument{
-		Name: s.Name, Order: order, Checks: s.Checks, PrimaryKey: s.PrimaryKey, Nulls: s.ColumnNulls, Uniques: s.Uniques, ForeignKeys: s.ForeignKeys, UniqueIndexes: s.UniqueIndexes,
-		Dimensions: []fieldSpec{}, Metrics: []fieldSpec{}, DateTimes: []fieldSpec{},
+		Name:          s.Name,
+		Order:         order,
+		Checks:        s.Checks,
+		PrimaryKey:    s.PrimaryKey,
+		Nulls:         s.ColumnNulls,
+		Uniques:       s.Uniques,
+		ForeignKeys:   s.ForeignKeys,
+		UniqueIndexes: s.UniqueIndexes,
+		Dimensions:    []fieldSpec{},
+		Metrics:       []fieldSpec{},
+		DateTimes:     []fieldSpec{},
 	}
 	for i := range s.Fields {
 		f := &s.Fields[i]

@@ -87,7 +87,10 @@ func TestSchemaFields(t *testing.T) {
 		schema.Field{Type: schema.Text, Format: schema.TimeFormat{Kind: schema.FormatSimpleDate, Pattern: "yyyy-MM-dd HH:mm:ss", Zone: "Asia/Kolkata"}})
 	f(date("STRING", "1:MILLISECONDS:SIMPLE_DATE_FORMAT:yyyy-MM-dd HH:mm:ss tz(America/Los_Angeles)"),
 		schema.Field{Type: schema.Text, Format: schema.TimeFormat{Kind: schema.FormatSimpleDate, Pattern: "yyyy-MM-dd HH:mm:ss", Zone: "America/Los_Angeles"}})
-	f(date("DATE", "SIMPLE_DATE_FORMAT|yyyyMMdd"), schema.Field{Type: schema.Date, Format: schema.TimeFormat{Kind: schema.FormatSimpleDate, Pattern: "yyyyMMdd"}})
+	f(date("DATE", "SIMPLE_DATE_FORMAT|yyyyMMdd"), schema.Field{
+		Type:   schema.Date,
+		Format: schema.TimeFormat{Kind: schema.FormatSimpleDate, Pattern: "yyyyMMdd"},
+	})
 	f(date("STRING", "SIMPLE_DATE_FORMAT"), schema.Field{Type: schema.Text})
 }
 
@@ -116,7 +119,10 @@ func TestSchemaTypes(t *testing.T) {
 	f("JSON", schema.JSON)
 	f("BYTES", schema.Bytea)
 	f("BOOLEAN", schema.Bool)
-	for _, bad := range []string{"", "STRNG", "INT(3)", "NUMERIC(0,0)", "NUMERIC(39,1)", "NUMERIC(3,4)", "NUMERIC(1,2,3)", "VARCHAR(0)", "VARCHAR(x)", "VARCHAR(3"} {
+	for _, bad := range []string{
+		"", "STRNG", "INT(3)", "NUMERIC(0,0)", "NUMERIC(39,1)", "NUMERIC(3,4)", "NUMERIC(1,2,3)",
+		"VARCHAR(0)", "VARCHAR(x)", "VARCHAR(3",
+	} {
 		if typ, err := parseDataType(bad); err == nil {
 			t.Errorf("%q is accepted as %v", bad, typ)
 		}

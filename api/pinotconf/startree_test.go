@@ -10,7 +10,9 @@ import (
 func TestStarTreeOfTruncatedTimes(t *testing.T) {
 	const doc = `{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"replication":"1"},"tableIndexConfig":{"starTreeIndexConfigs":[
 		{"dimensionsSplitOrder":["shop","$at$HOUR"],"aggregationConfigs":[{"aggregationFunction":"SUM","expression":"\"price\" * lower('price') + price(at)"}]}]}}`
-	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "at", Type: schema.Timestamp}, {Name: "shop", Type: schema.Text}, {Name: "price", Type: schema.Int64}}}
+	s := &schema.Schema{Name: "t", Fields: []schema.Field{
+		{Name: "at", Type: schema.Timestamp}, {Name: "shop", Type: schema.Text}, {Name: "price", Type: schema.Int64},
+	}}
 	cfg, _, _, _, err := ParsePinotTable([]byte(doc))
 	if err == nil {
 		err = Validate(cfg, s)

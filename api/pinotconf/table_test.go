@@ -105,7 +105,8 @@ func TestTableErrors(t *testing.T) {
 		{`,"upsertConfig":{"mode":"FULL","partialUpsertStrategies":{"a":"MAX"}}`, "partialUpsertStrategies: requires mode PARTIAL"},
 		{`,"upsertConfig":{"mode":"PARTIAL","partialUpsertStrategies":{"a":"AVG"}}`, `partialUpsertStrategies.a: unknown strategy "AVG"`},
 		{`,"upsertConfig":{"mode":"FULL"},"dedupConfig":{"dedupEnabled":true}`, "dedupConfig: conflicts with upsertConfig"},
-		{`,"upsertConfig":{"mode":"FULL"},"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"fixed"}]`, "tierConfigs: the segments of a partition are always colocated"},
+		{`,"upsertConfig":{"mode":"FULL"},"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"fixed"}]`,
+			"tierConfigs: the segments of a partition are always colocated"},
 		{`,"tierConfigs":[{"name":"x"}]`, "tierConfigs[0].serverTag: is missing"},
 		{`,"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"time","segmentAge":"old"}]`, `tierConfigs[0].segmentAge: "old" is not a period`},
 		{`,"tierConfigs":[{"name":"OFFLINE","serverTag":"a","segmentSelectorType":"fixed"}]`, "reserved"},
@@ -131,10 +132,12 @@ func TestTableErrors(t *testing.T) {
 		{`,"isDimTable":true`, "a dimension table must be OFFLINE"},
 		{`,"ingestionConfig":{"filterConfig":{"filterFunction":"Groovy({a > 1}, a)"}}`, "filterFunction: Groovy is not supported"},
 		{`,"ingestionConfig":{"complexTypeConfig":{"prefixesToRename":{"a.":"","b.":""}}}`, "two prefixes are renamed to the same name"},
-		{`,"ingestionConfig":{"transformConfigs":[{"columnName":"a","transformFunction":"1"},{"columnName":"a","transformFunction":"2"}]}`, `"a" is specified more than once`},
+		{`,"ingestionConfig":{"transformConfigs":[{"columnName":"a","transformFunction":"1"},{"columnName":"a","transformFunction":"2"}]}`,
+			`"a" is specified more than once`},
 		{`,"ingestionConfig":{"aggregationConfigs":[{"columnName":"a","aggregationFunction":"DISTINCTCOUNTHLL(b)"}]}`, "DISTINCTCOUNTHLL is not supported"},
 		{`,"ingestionConfig":{"batchIngestionConfig":{"batchConfigMaps":[{"inputDirURI":"hdfs://a"}]}}`, "hdfs:// is not supported"},
-		{`,"ingestionConfig":{"streamIngestionConfig":{"streamConfigMaps":[{"streamType":"kafka"}]}}`, "the stream is also configured at tableIndexConfig.streamConfigs"},
+		{`,"ingestionConfig":{"streamIngestionConfig":{"streamConfigMaps":[{"streamType":"kafka"}]}}`,
+			"the stream is also configured at tableIndexConfig.streamConfigs"},
 		{`,"fieldConfigList":[{"name":"a","indexes":{"ifst":{}}}]`, "fieldConfigList[0].indexes.ifst: the index is not supported yet"},
 		{`,"fieldConfigList":[{"name":"a","compressionCodec":"BROTLI"}]`, `the codec "BROTLI" is not supported`},
 		{`,"fieldConfigList":[{"name":"a","encodingType":"PACKED"}]`, `unknown encoding "PACKED"`},
@@ -239,7 +242,8 @@ func FuzzParsePinotTable(f *testing.F) {
 }
 
 func TestPlacement(t *testing.T) {
-	cfg, _, _, warnings, err := ParsePinotTable([]byte(tableDoc(`,"tenants":{"server":"x","tagOverrideConfig":{"realtimeConsuming":"a_REALTIME","realtimeCompleted":"b_OFFLINE"}},
+	cfg, _, _, warnings, err := ParsePinotTable([]byte(tableDoc(
+		`,"tenants":{"server":"x","tagOverrideConfig":{"realtimeConsuming":"a_REALTIME","realtimeCompleted":"b_OFFLINE"}},
 "tierConfigs":[{"name":"cool","segmentSelectorType":"time","segmentAge":"7d","storageType":"pinot_server","serverTag":"cool_OFFLINE"},
  {"name":"cold","segmentSelectorType":"TIME","segmentAge":"30d","storageType":"pinot_server","serverTag":"cold_OFFLINE"},
  {"name":"pinned","segmentSelectorType":"fixed","segmentList":["s"],"storageType":"pinot_server","serverTag":"fast_OFFLINE"}],
@@ -256,7 +260,8 @@ func TestPlacement(t *testing.T) {
 	const day = int64(24 * time.Hour)
 	want := fmt.Sprintf(`{"ConsumingTag":"a_REALTIME","CompletedTag":"b_OFFLINE","Tiers":[{"Name":"pinned","Tag":"fast_OFFLINE","Segments":["s"]},`+
 		`{"Name":"cold","Tag":"cold_OFFLINE","Age":%d},{"Name":"cool","Tag":"cool_OFFLINE","Age":%d}],`+
-		`"Groups":{"CONSUMING":{"Tag":"c","Pools":["0","1"],"ReplicaGroups":2,"PerReplicaGroup":3,"Partitions":4,"PerPartition":1}},"Rebalance":"off"}`, 30*day, 7*day)
+		`"Groups":{"CONSUMING":{"Tag":"c","Pools":["0","1"],"ReplicaGroups":2,"PerReplicaGroup":3,"Partitions":4,"PerPartition":1}},"Rebalance":"off"}`,
+		30*day, 7*day)
 	if string(got) != want {
 		t.Errorf("placement %s, want %s", got, want)
 	}

@@ -147,7 +147,8 @@ func checkTemporal(old, next *schema.Temporal) error {
 	switch {
 	case old == nil && next == nil:
 		return nil
-	case old == nil || next == nil || old.Forward != next.Forward || old.ValidFrom != next.ValidFrom || old.ValidTo != next.ValidTo || !slices.Equal(old.Key, next.Key),
+	case old == nil || next == nil || old.Forward != next.Forward || old.ValidFrom != next.ValidFrom ||
+		old.ValidTo != next.ValidTo || !slices.Equal(old.Key, next.Key),
 		old.PeriodName != next.PeriodName || old.RowStart != next.RowStart || old.RowEnd != next.RowEnd:
 		return errors.New("temporalConfig cannot change, because existing rows depend on it; create a new table")
 	}

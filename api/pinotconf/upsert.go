@@ -9,7 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-var strategies = []schema.Strategy{schema.Overwrite, schema.ForceOverwrite, schema.Ignore, schema.Increment, schema.Append, schema.Union, schema.Max, schema.Min}
+var strategies = []schema.Strategy{
+	schema.Overwrite, schema.ForceOverwrite, schema.Ignore, schema.Increment, schema.Append, schema.Union, schema.Max, schema.Min,
+}
 
 // ignoredUpsertKeys tune Pinot's primary-key index. Alluvium has a single implementation, so they
 // have no effect.

@@ -22,7 +22,8 @@ func (v *validator) upsertColumns(cfg *schema.TableConfig) {
 			for i := range v.schema.Fields {
 				f := &v.schema.Fields[i]
 				if _, own := u.Strategies[f.Name]; !own && !v.isKeyOrComparison(f.Name, u) && !strategyAccepts(u.Default, f.Type) {
-					v.fail("upsertConfig.defaultPartialUpsertStrategy: %s cannot be applied to column %q of type %s; set a strategy for that column", u.Default, f.Name, schema.DataTypeName(f.Type))
+					v.fail("upsertConfig.defaultPartialUpsertStrategy: %s cannot be applied to column %q of type %s; set a strategy for that column",
+						u.Default, f.Name, schema.DataTypeName(f.Type))
 				}
 			}
 		}
@@ -52,7 +53,8 @@ func (v *validator) comparisonColumn(path, column string, needed bool) {
 		return
 	}
 	if t := v.schema.Fields[i].Type; !schema.Comparable(t) {
-		v.fail("%s: column %q of type %s cannot be a comparison column; use a numeric type of up to 64 bits or a time type", path, column, schema.DataTypeName(t))
+		v.fail("%s: column %q of type %s cannot be a comparison column; use a numeric type of up to 64 bits or a time type",
+			path, column, schema.DataTypeName(t))
 	}
 }
 

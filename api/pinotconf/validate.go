@@ -107,7 +107,8 @@ func (v *validator) primaryKey(path string) {
 func (v *validator) records(cfg *schema.TableConfig) {
 	for i := range v.schema.Fields {
 		if f := &v.schema.Fields[i]; cfg.Stream != nil && f.Type.OnlySQL() && !decodesType(cfg.Stream.Decoder, f.Type) {
-			v.fail("streamConfigs: column %q of type %s cannot be ingested from this stream; the type is supported only in tables written with SQL", f.Name, schema.DataTypeName(f.Type))
+			v.fail("streamConfigs: column %q of type %s cannot be ingested from this stream; the type is supported only in tables written with SQL",
+				f.Name, schema.DataTypeName(f.Type))
 		}
 	}
 }
@@ -177,7 +178,8 @@ func (v *validator) indexes(ix *schema.IndexingConfig) {
 	}
 	for _, n := range ix.NoDictionary {
 		if i := v.schema.Index(n); i >= 0 && needsDictionary(v.schema.Fields[i].Type) {
-			v.fail("tableIndexConfig.noDictionaryColumns: cannot include %q, because type %s always has a dictionary", n, schema.DataTypeName(v.schema.Fields[i].Type))
+			v.fail("tableIndexConfig.noDictionaryColumns: cannot include %q, because type %s always has a dictionary",
+				n, schema.DataTypeName(v.schema.Fields[i].Type))
 		}
 	}
 	if i := v.schema.Index(ix.SortedColumn); i >= 0 && v.schema.Fields[i].Type.List {

@@ -25,10 +25,14 @@ import (
 )
 
 var table = &pb.Table{
-	Id: 1, Name: "t", Type: "OFFLINE", SchemaVersion: 1, NextColumnId: 4,
-	ColumnIds:  []*pb.ColumnID{{Name: "id", Id: 1}, {Name: "city", Id: 2}, {Name: "long_dict", Id: 3}},
-	SchemaJson: []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"id","dataType":"LONG"},{"name":"city","dataType":"STRING"},{"name":"long_dict","dataType":"LONG"}]}`),
-	ConfigJson: []byte(`{"tableName":"t","tableType":"OFFLINE","task":{"taskTypeConfigsMap":{"MergeRollupTask":{"maxNumRecordsPerSegment":"8000"}}}}`),
+	Id:            1,
+	Name:          "t",
+	Type:          "OFFLINE",
+	SchemaVersion: 1,
+	NextColumnId:  4,
+	ColumnIds:     []*pb.ColumnID{{Name: "id", Id: 1}, {Name: "city", Id: 2}, {Name: "long_dict", Id: 3}},
+	SchemaJson:    []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"id","dataType":"LONG"},{"name":"city","dataType":"STRING"},{"name":"long_dict","dataType":"LONG"}]}`),
+	ConfigJson:    []byte(`{"tableName":"t","tableType":"OFFLINE","task":{"taskTypeConfigsMap":{"MergeRollupTask":{"maxNumRecordsPerSegment":"8000"}}}}`),
 }
 
 func serve(t *testing.T, g *grpc.Server) *pb.Instance {

@@ -177,9 +177,11 @@ func (r *familyResult) markdown(o *Options) []byte {
 	fmt.Fprintf(&b, "## %s\n\n%s rows, scale %g, seed %d. %s.\n\n", r.Name, report.WithCommas(float64(r.Rows)), o.Scale, o.Seed, report.Machine())
 	b.WriteString("| Engine | Load, s | Load CPU, s | Size, MiB | Resident, MiB | Peak resident, MiB |\n|---|--:|--:|--:|--:|--:|\n")
 	for i, e := range r.Engines {
-		fmt.Fprintf(&b, "| %s | %.1f | %.1f | %d | %d | %d |\n", e.Name, e.LoadSeconds, e.LoadCPUSeconds, e.StoredBytes>>20, r.Memory[i].Now>>20, r.Memory[i].Peak>>20)
+		fmt.Fprintf(&b, "| %s | %.1f | %.1f | %d | %d | %d |\n",
+			e.Name, e.LoadSeconds, e.LoadCPUSeconds, e.StoredBytes>>20, r.Memory[i].Now>>20, r.Memory[i].Peak>>20)
 	}
-	b.WriteString("\nTimes are in milliseconds: Alluvium / the fastest other engine. For a query with fixed constants, only the first run counts as new.\n\n| Query |")
+	b.WriteString("\nTimes are in milliseconds: Alluvium / the fastest other engine. " +
+		"For a query with fixed constants, only the first run counts as new.\n\n| Query |")
 	for _, m := range metrics {
 		fmt.Fprintf(&b, " %s |", m.name)
 	}

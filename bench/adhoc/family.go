@@ -128,7 +128,10 @@ func logTables(n int) []*table {
 func orderTables(n int) []*table {
 	count := n * 2 / 5
 	customers := &table{name: "customers", rows: n / 25, columns: []column{
-		idColumn("customer_id", n/25, cyclic), labelColumn("customer_name", "Customer ", n/25, cyclic), enumColumn("country", countries), intColumn("age", 90, uniform),
+		idColumn("customer_id", n/25, cyclic),
+		labelColumn("customer_name", "Customer ", n/25, cyclic),
+		enumColumn("country", countries),
+		intColumn("age", 90, uniform),
 	}}
 	products := &table{name: "products", rows: 9000, columns: []column{
 		idColumn("product_id", 9000, cyclic), labelColumn("category", "category-", 30, skewed), moneyColumn("price", 900), intColumn("stock", 1000, uniform),
@@ -145,7 +148,8 @@ func orderTables(n int) []*table {
 		{name: "order_events", rows: 10 * count, entity: "order_id", sequence: "ts", references: []*table{orders}, columns: []column{
 			timeColumn("ts", 10*count, 1), idColumn("order_id", count, clustered(10, count/200)),
 			enumColumn("event_type", "Departed|Created|Shipped|Delivered|Delayed|Returned|Cancelled"), labelColumn("terminal", "terminal-", 20, skewed),
-			labelColumn("processor", "processor-", 300, uniform), labelColumn("backup", "processor-", 300, uniform).withNulls(), floatColumn("satisfaction", 10, 1, uniform),
+			labelColumn("processor", "processor-", 300, uniform), labelColumn("backup", "processor-", 300, uniform).withNulls(),
+			floatColumn("satisfaction", 10, 1, uniform),
 		}},
 	}
 }

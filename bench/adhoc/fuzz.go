@@ -108,6 +108,7 @@ func formatFindings(findings []finding, o *Options) []byte {
 			fmt.Fprintf(&details, "- %.1f× %s: %.0f ms, DuckDB %.0f ms\n  `%s`\n", f.CPU.ratio(), f.Name, f.CPU.Own, f.CPU.Peer, f.SQL)
 		}
 	}
-	return fmt.Appendf(nil, "## Performance fuzzer\n\nScale %g, seed %d. %s.\n\nCPU time relative to DuckDB: %s. Failed queries or mismatched results: %d.\n\n%s",
+	return fmt.Appendf(nil,
+		"## Performance fuzzer\n\nScale %g, seed %d. %s.\n\nCPU time relative to DuckDB: %s. Failed queries or mismatched results: %d.\n\n%s",
 		o.Scale, o.Seed, report.Machine(), summarize(all), len(findings)-len(all), &details)
 }

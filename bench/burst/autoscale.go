@@ -76,10 +76,13 @@ func Autoscale(ctx context.Context, w io.Writer, env Env, o Options) error {
 	if err := conn.QueryRow(ctx, longestPauseQuery, start).Scan(&pause); err != nil {
 		return err
 	}
-	return errors.Join(queries.firstErr, report.WriteAll(w, fmt.Appendf(nil, "%s. Scaled from 1 to %d servers of %g cores each and back, while ingesting %d rows/s into %d buckets from %s.\n\n"+
-		"| Rows | Scale out s | Scale in s | Longest ingestion pause s | Queries | Failed | Slowest ms |\n|--:|--:|--:|--:|--:|--:|--:|\n| %d | %.1f | %.1f | %.2f | %d | %d | %.0f |\n",
-		machine, peak, o.Cores, o.Rate*demo.Constituents, o.Buckets, s.name,
-		s.rows, scaler.out.Seconds(), scaler.in.Seconds(), pause, queries.count, queries.failed, report.Millis(queries.slowest))))
+	return errors.Join(queries.firstErr, report.WriteAll(w,
+		fmt.Appendf(nil,
+			"%s. Scaled from 1 to %d servers of %g cores each and back, while ingesting %d rows/s into %d buckets from %s.\n\n"+
+				"| Rows | Scale out s | Scale in s | Longest ingestion pause s | Queries | Failed | Slowest ms |\n"+
+				"|--:|--:|--:|--:|--:|--:|--:|\n| %d | %.1f | %.1f | %.2f | %d | %d | %.0f |\n",
+			machine, peak, o.Cores, o.Rate*demo.Constituents, o.Buckets, s.name,
+			s.rows, scaler.out.Seconds(), scaler.in.Seconds(), pause, queries.count, queries.failed, report.Millis(queries.slowest))))
 }
 
 // longestPauseQuery returns the longest time between two commits of one stream partition, in

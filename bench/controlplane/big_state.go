@@ -25,7 +25,12 @@ func bigState(o *Options) (*state.State, error) {
 	}
 	return state.FromRecords(func(yield func(*pb.SnapshotRecord) bool) {
 		entity := func(c *pb.Change) bool { return yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: c}}) }
-		yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{Version: 1, Index: 100, ClusterId: "bench", NextTableId: uint32(o.Tables) + 1}}})
+		yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{
+			Version:     1,
+			Index:       100,
+			ClusterId:   "bench",
+			NextTableId: uint32(o.Tables) + 1,
+		}}})
 		entity(&pb.Change{Entity: &pb.Change_User{User: &pb.User{Name: auth.LoopbackUser, ScramVerifier: verifier, Admin: true}}})
 		for i := range o.Servers {
 			entity(&pb.Change{Entity: &pb.Change_Instance{Instance: serverInstance(i)}})
@@ -42,7 +47,13 @@ func bigState(o *Options) (*state.State, error) {
 }
 
 func serverInstance(i int) *pb.Instance {
-	return &pb.Instance{Id: serverID(i), Role: pb.Role_ROLE_SERVER, Host: fmt.Sprintf("10.0.%d.%d", i/250, i%250), Port: 8098, Tags: []string{schema.DefaultTenant}}
+	return &pb.Instance{
+		Id:   serverID(i),
+		Role: pb.Role_ROLE_SERVER,
+		Host: fmt.Sprintf("10.0.%d.%d", i/250, i%250),
+		Port: 8098,
+		Tags: []string{schema.DefaultTenant},
+	}
 }
 
 func bigTable(i, columns int) *pb.Table {
@@ -57,7 +68,9 @@ func bigTable(i, columns int) *pb.Table {
 		t.ColumnIds = append(t.ColumnIds, &pb.ColumnID{Name: fmt.Sprintf("column_%02d", c), Id: uint32(c) + 1})
 	}
 	t.SchemaJson = fmt.Appendf(nil, `{"schemaName":%q,"dimensionFieldSpecs":[%s]}`, name, fields)
-	t.ConfigJson = fmt.Appendf(nil, `{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"schemaName":%q,"replication":"2"},"tableIndexConfig":{},"tenants":{"broker":%q},"metadata":{}}`, name, name, brokerTenant(i))
+	t.ConfigJson = fmt.Appendf(nil,
+		`{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"schemaName":%q,"replication":"2"},"tableIndexConfig":{},"tenants":{"broker":%q},"metadata":{}}`,
+		name, name, brokerTenant(i))
 	return t
 }
 
@@ -70,11 +83,26 @@ func bigSegments(o *Options) iter.Seq[*pb.Segment] {
 			replicas := []string{serverID(first), serverID((first + 1 + rng.IntN(max(o.Servers-1, 1))) % o.Servers)}
 			name := fmt.Sprintf("table_%04d__0__%d__20260115T101112.123Z", table, i)
 			ok := yield(&pb.Segment{
-				Name: name, TableId: uint32(table) + 1, Sequence: uint64(i), Status: pb.SegmentStatus_SEGMENT_DURABLE, Rows: 1_000_000, Records: 1_000_000,
-				SchemaVersion: 1, Crc: rng.Uint32(), Bytes: 100_000_000 + rng.Uint64N(1<<20), Uri: fmt.Sprintf("s3://bucket/cluster/segments/table_%04d/%s-%08x.seg", table, name, rng.Uint32()),
-				Replicas: replicas, Serving: replicas, CreatedMicros: 1_768_000_000_000_000 + int64(i), EndedMicros: 1_768_000_100_000_000 + int64(i),
-				CommittedMicros: 1_768_000_110_000_000 + int64(i), RowSum: rng.Uint64(), HasTime: true, MinTime: 1_768_000_000_000, MaxTime: 1_768_000_100_000,
-				ColumnStats: bigStats(rng, o.Columns),
+				Name:            name,
+				TableId:         uint32(table) + 1,
+				Sequence:        uint64(i),
+				Status:          pb.SegmentStatus_SEGMENT_DURABLE,
+				Rows:            1_000_000,
+				Records:         1_000_000,
+				SchemaVersion:   1,
+				Crc:             rng.Uint32(),
+				Bytes:           100_000_000 + rng.Uint64N(1<<20),
+				Uri:             fmt.Sprintf("s3://bucket/cluster/segments/table_%04d/%s-%08x.seg", table, name, rng.Uint32()),
+				Replicas:        replicas,
+				Serving:         replicas,
+				CreatedMicros:   1_768_000_000_000_000 + int64(i),
+				EndedMicros:     1_768_000_100_000_000 + int64(i),
+				CommittedMicros: 1_768_000_110_000_000 + int64(i),
+				RowSum:          rng.Uint64(),
+				HasTime:         true,
+				MinTime:         1_768_000_000_000,
+				MaxTime:         1_768_000_100_000,
+				ColumnStats:     bigStats(rng, o.Columns),
 			})
 			if !ok {
 				return
@@ -90,7 +118,8 @@ func bigStats(rng *rand.Rand, columns int) []byte {
 		x.Min, x.Max = column.IntValue(schema.Int64, rng.Int64N(1000)), column.IntValue(schema.Int64, 1_000_000+rng.Int64N(1<<40))
 		if c%2 == 1 {
 			x.Type = schema.Text
-			x.Min, x.Max = column.Value{Type: schema.Text, B: fmt.Appendf(nil, "aa%08x", rng.Uint32())}, column.Value{Type: schema.Text, B: fmt.Appendf(nil, "zz%08x", rng.Uint32())}
+			x.Min, x.Max = column.Value{Type: schema.Text, B: fmt.Appendf(nil, "aa%08x", rng.Uint32())},
+				column.Value{Type: schema.Text, B: fmt.Appendf(nil, "zz%08x", rng.Uint32())}
 		}
 		m.Columns = append(m.Columns, x)
 	}

@@ -54,7 +54,8 @@ func (b *controllersBench) brokers(ctx context.Context) ([]BrokerMemory, error) 
 
 func (b *controllersBench) brokerOf(ctx context.Context, tenant string, port int) (uint64, error) {
 	at := func(n int) string { return fmt.Sprintf("127.0.0.1:%d", b.o.Port+n) }
-	cmd := exec.Command(b.o.Program, "broker", "--controllers", b.members[0].grpc, "--broker-addr", at(port), "--pg-addr", at(port+1), "--tags", tenant+"_BROKER", "--log-level", "warn")
+	cmd := exec.Command(b.o.Program, "broker", "--controllers", b.members[0].grpc, "--broker-addr", at(port),
+		"--pg-addr", at(port+1), "--tags", tenant+"_BROKER", "--log-level", "warn")
 	cmd.Env = append(os.Environ(), "ALLUVIUM_CLUSTER_SECRET="+ClusterSecret)
 	cmd.Stderr = b.log
 	if err := cmd.Start(); err != nil {

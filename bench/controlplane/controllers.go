@@ -80,7 +80,8 @@ func Run(ctx context.Context, w io.Writer, o Options) (*Report, error) {
 	}
 	st = nil
 	runtime.GC()
-	fmt.Fprintf(w, "%d segments of %d columns, %d tables, %d servers created in %.1f s\n", o.Segments, o.Columns, o.Tables, o.Servers, time.Since(start).Seconds())
+	fmt.Fprintf(w, "%d segments of %d columns, %d tables, %d servers created in %.1f s\n",
+		o.Segments, o.Columns, o.Tables, o.Servers, time.Since(start).Seconds())
 	return b.run(ctx)
 }
 
@@ -191,7 +192,10 @@ func (b *controllersBench) startController(ctx context.Context, i int) error {
 		c.node, err = node.StartController(ctx, node.Config{DataDir: dir, ControllerAddr: c.http, RaftAddr: c.raft, ControllerGRPCAddr: c.grpc, Join: join,
 			Secret: ClusterSecret, Logger: slog.New(slog.NewTextHandler(b.log, &slog.HandlerOptions{Level: slog.LevelError})), DrainTime: time.Second})
 	} else {
-		args := []string{"controller", "--data-dir", dir, "--controller-addr", c.http, "--raft-addr", c.raft, "--controller-grpc-addr", c.grpc, "--log-level", "warn"}
+		args := []string{
+			"controller", "--data-dir", dir, "--controller-addr", c.http, "--raft-addr", c.raft,
+			"--controller-grpc-addr", c.grpc, "--log-level", "warn",
+		}
 		if len(join) > 0 {
 			args = append(args, "--join", strings.Join(join, ","))
 		}
@@ -309,7 +313,13 @@ func (s *benchServer) follow(ctx context.Context, id string) {
 	var from uint64
 	var once sync.Once
 	for ctx.Err() == nil {
-		s.client.Watch(ctx, &pb.WatchRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: id, FromIndex: from, OwnSegmentsOnly: true, Secrets: true}, func(ev *pb.WatchEvent) error {
+		s.client.Watch(ctx, &pb.WatchRequest{
+			ProtocolVersion: api.ProtocolVersion,
+			InstanceId:      id,
+			FromIndex:       from,
+			OwnSegmentsOnly: true,
+			Secrets:         true,
+		}, func(ev *pb.WatchEvent) error {
 			s.events.Add(1)
 			for _, c := range ev.Changes {
 				switch {

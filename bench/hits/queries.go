@@ -49,17 +49,21 @@ func Queries(rows int) []Query {
 	add(`SELECT min(EventDate), max(EventDate) FROM hits`)
 	tie(`SELECT AdvEngineID, count(*) FROM hits WHERE AdvEngineID <> 0 GROUP BY AdvEngineID ORDER BY count(*) DESC`, `AdvEngineID`)
 	tie(`SELECT RegionID, count(DISTINCT UserID) AS u FROM hits GROUP BY RegionID ORDER BY u DESC LIMIT 10`, `RegionID`)
-	tie(`SELECT RegionID, sum(AdvEngineID), count(*) AS c, avg(ResolutionWidth), count(DISTINCT UserID) FROM hits GROUP BY RegionID ORDER BY c DESC LIMIT 10`, `RegionID`)
-	tie(`SELECT MobilePhoneModel, count(DISTINCT UserID) AS u FROM hits WHERE MobilePhoneModel <> '' GROUP BY MobilePhoneModel ORDER BY u DESC LIMIT 10`, `MobilePhoneModel`)
+	tie(`SELECT RegionID, sum(AdvEngineID), count(*) AS c, avg(ResolutionWidth), count(DISTINCT UserID) FROM hits GROUP BY RegionID ORDER BY c DESC LIMIT 10`,
+		`RegionID`)
+	tie(`SELECT MobilePhoneModel, count(DISTINCT UserID) AS u FROM hits WHERE MobilePhoneModel <> '' GROUP BY MobilePhoneModel ORDER BY u DESC LIMIT 10`,
+		`MobilePhoneModel`)
 	tie(`SELECT MobilePhone, MobilePhoneModel, count(DISTINCT UserID) AS u FROM hits WHERE MobilePhoneModel <> '' GROUP BY MobilePhone, MobilePhoneModel ORDER BY u DESC LIMIT 10`, `MobilePhone, MobilePhoneModel`)
 	tie(`SELECT SearchPhrase, count(*) AS c FROM hits WHERE SearchPhrase <> '' GROUP BY SearchPhrase ORDER BY c DESC LIMIT 10`, `SearchPhrase`)
 	tie(`SELECT SearchPhrase, count(DISTINCT UserID) AS u FROM hits WHERE SearchPhrase <> '' GROUP BY SearchPhrase ORDER BY u DESC LIMIT 10`, `SearchPhrase`)
-	tie(`SELECT SearchEngineID, SearchPhrase, count(*) AS c FROM hits WHERE SearchPhrase <> '' GROUP BY SearchEngineID, SearchPhrase ORDER BY c DESC LIMIT 10`, `SearchEngineID, SearchPhrase`)
+	tie(`SELECT SearchEngineID, SearchPhrase, count(*) AS c FROM hits WHERE SearchPhrase <> '' GROUP BY SearchEngineID, SearchPhrase ORDER BY c DESC LIMIT 10`,
+		`SearchEngineID, SearchPhrase`)
 	tie(`SELECT UserID, count(*) FROM hits GROUP BY UserID ORDER BY count(*) DESC LIMIT 10`, `UserID`)
 	tie(`SELECT UserID, SearchPhrase, count(*) FROM hits GROUP BY UserID, SearchPhrase ORDER BY count(*) DESC LIMIT 10`, `UserID, SearchPhrase`)
 	add(`SELECT UserID, SearchPhrase, count(*) FROM hits GROUP BY UserID, SearchPhrase LIMIT 10`,
 		`SELECT UserID, SearchPhrase, count(*) FROM hits GROUP BY UserID, SearchPhrase ORDER BY UserID, SearchPhrase LIMIT 10`)
-	tie(`SELECT UserID, extract(minute FROM EventTime) AS m, SearchPhrase, count(*) FROM hits GROUP BY UserID, m, SearchPhrase ORDER BY count(*) DESC LIMIT 10`, `UserID, m, SearchPhrase`)
+	tie(`SELECT UserID, extract(minute FROM EventTime) AS m, SearchPhrase, count(*) FROM hits GROUP BY UserID, m, SearchPhrase ORDER BY count(*) DESC LIMIT 10`,
+		`UserID, m, SearchPhrase`)
 	add(fmt.Sprintf(`SELECT UserID FROM hits WHERE UserID = %d`, UserID(probeUser)))
 	add(`SELECT count(*) FROM hits WHERE URL LIKE '%google%'`)
 	tie(`SELECT SearchPhrase, min(URL), count(*) AS c FROM hits WHERE URL LIKE '%google%' AND SearchPhrase <> '' GROUP BY SearchPhrase ORDER BY c DESC LIMIT 10`, `SearchPhrase`)
@@ -71,23 +75,32 @@ func Queries(rows int) []Query {
 	tie(`SELECT SearchPhrase FROM hits WHERE SearchPhrase <> '' ORDER BY EventTime LIMIT 10`, `SearchPhrase`)
 	add(`SELECT SearchPhrase FROM hits WHERE SearchPhrase <> '' ORDER BY SearchPhrase LIMIT 10`)
 	add(`SELECT SearchPhrase FROM hits WHERE SearchPhrase <> '' ORDER BY EventTime, SearchPhrase LIMIT 10`)
-	tie(fmt.Sprintf(`SELECT CounterID, avg(length(URL)) AS l, count(*) AS c FROM hits WHERE URL <> '' GROUP BY CounterID HAVING count(*) > %d ORDER BY l DESC LIMIT 25`, rows/1000), `CounterID`)
+	tie(fmt.Sprintf(`SELECT CounterID, avg(length(URL)) AS l, count(*) AS c FROM hits WHERE URL <> '' GROUP BY CounterID HAVING count(*) > %d ORDER BY l DESC LIMIT 25`,
+		rows/1000), `CounterID`)
 	add(domains(rows, `'^https?://(?:www\.)?([^/]+)/.*$', '\1'`, ``), domains(rows, `'^https?://(?:www\.)?([^/]+)/.*$', '\1'`, `, k`),
 		domains(rows, `'^https?://(?:www\\.)?([^/]+)/.*$', '\\1'`, `, k`))
 	add(manySums())
 	const engines = `SELECT SearchEngineID, ClientIP, count(*) AS c, sum(IsRefresh), avg(ResolutionWidth) FROM hits WHERE SearchPhrase <> '' GROUP BY SearchEngineID, ClientIP ORDER BY c DESC LIMIT 10`
 	tie(engines, `SearchEngineID, ClientIP`)
 	tie(`SELECT WatchID, ClientIP, count(*) AS c, sum(IsRefresh), avg(ResolutionWidth) FROM hits WHERE SearchPhrase <> '' GROUP BY WatchID, ClientIP ORDER BY c DESC LIMIT 10`, `WatchID, ClientIP`)
-	tie(`SELECT WatchID, ClientIP, count(*) AS c, sum(IsRefresh), avg(ResolutionWidth) FROM hits GROUP BY WatchID, ClientIP ORDER BY c DESC LIMIT 10`, `WatchID, ClientIP`)
+	tie(`SELECT WatchID, ClientIP, count(*) AS c, sum(IsRefresh), avg(ResolutionWidth) FROM hits GROUP BY WatchID, ClientIP ORDER BY c DESC LIMIT 10`,
+		`WatchID, ClientIP`)
 	tie(`SELECT URL, count(*) AS c FROM hits GROUP BY URL ORDER BY c DESC LIMIT 10`, `URL`)
 	tie(`SELECT 1, URL, count(*) AS c FROM hits GROUP BY 1, URL ORDER BY c DESC LIMIT 10`, `URL`)
 	tie(`SELECT ClientIP, ClientIP - 1, ClientIP - 2, ClientIP - 3, count(*) AS c FROM hits GROUP BY ClientIP, ClientIP - 1, ClientIP - 2, ClientIP - 3 ORDER BY c DESC LIMIT 10`, `ClientIP`)
-	tie(`SELECT URL, count(*) AS PageViews FROM hits WHERE `+month+` AND DontCountHits = 0 AND IsRefresh = 0 AND URL <> '' GROUP BY URL ORDER BY PageViews DESC LIMIT 10`, `URL`)
-	tie(`SELECT Title, count(*) AS PageViews FROM hits WHERE `+month+` AND DontCountHits = 0 AND IsRefresh = 0 AND Title <> '' GROUP BY Title ORDER BY PageViews DESC LIMIT 10`, `Title`)
-	tie(`SELECT URL, count(*) AS PageViews FROM hits WHERE `+month+` AND IsRefresh = 0 AND IsLink <> 0 AND IsDownload = 0 GROUP BY URL ORDER BY PageViews DESC LIMIT 10 OFFSET 1000`, `URL`)
-	tie(`SELECT TraficSourceID, SearchEngineID, AdvEngineID, CASE WHEN (SearchEngineID = 0 AND AdvEngineID = 0) THEN Referer ELSE '' END AS Src, URL AS Dst, count(*) AS PageViews FROM hits WHERE `+month+` AND IsRefresh = 0 GROUP BY TraficSourceID, SearchEngineID, AdvEngineID, Src, Dst ORDER BY PageViews DESC LIMIT 10 OFFSET 1000`, `TraficSourceID, SearchEngineID, AdvEngineID, Src, Dst`)
-	tie(fmt.Sprintf(`SELECT URLHash, EventDate, count(*) AS PageViews FROM hits WHERE %s AND IsRefresh = 0 AND TraficSourceID IN (-1, 6) AND RefererHash = %d GROUP BY URLHash, EventDate ORDER BY PageViews DESC LIMIT 10 OFFSET 100`, month, pageHash(0, 0)), `URLHash, EventDate`)
-	tie(fmt.Sprintf(`SELECT WindowClientWidth, WindowClientHeight, count(*) AS PageViews FROM hits WHERE %s AND IsRefresh = 0 AND DontCountHits = 0 AND URLHash = %d GROUP BY WindowClientWidth, WindowClientHeight ORDER BY PageViews DESC LIMIT 10 OFFSET 10000`, month, pageHash(0, 0)), `WindowClientWidth, WindowClientHeight`)
+	tie(`SELECT URL, count(*) AS PageViews FROM hits WHERE `+month+
+		` AND DontCountHits = 0 AND IsRefresh = 0 AND URL <> '' GROUP BY URL ORDER BY PageViews DESC LIMIT 10`, `URL`)
+	tie(`SELECT Title, count(*) AS PageViews FROM hits WHERE `+month+
+		` AND DontCountHits = 0 AND IsRefresh = 0 AND Title <> '' GROUP BY Title ORDER BY PageViews DESC LIMIT 10`, `Title`)
+	tie(`SELECT URL, count(*) AS PageViews FROM hits WHERE `+month+
+		` AND IsRefresh = 0 AND IsLink <> 0 AND IsDownload = 0 GROUP BY URL ORDER BY PageViews DESC LIMIT 10 OFFSET 1000`, `URL`)
+	tie(`SELECT TraficSourceID, SearchEngineID, AdvEngineID, CASE WHEN (SearchEngineID = 0 AND AdvEngineID = 0) THEN Referer ELSE '' END AS Src, URL AS Dst, count(*) AS PageViews FROM hits WHERE `+
+		month+` AND IsRefresh = 0 GROUP BY TraficSourceID, SearchEngineID, AdvEngineID, Src, Dst ORDER BY PageViews DESC LIMIT 10 OFFSET 1000`,
+		`TraficSourceID, SearchEngineID, AdvEngineID, Src, Dst`)
+	tie(fmt.Sprintf(`SELECT URLHash, EventDate, count(*) AS PageViews FROM hits WHERE %s AND IsRefresh = 0 AND TraficSourceID IN (-1, 6) AND RefererHash = %d GROUP BY URLHash, EventDate ORDER BY PageViews DESC LIMIT 10 OFFSET 100`,
+		month, pageHash(0, 0)), `URLHash, EventDate`)
+	tie(fmt.Sprintf(`SELECT WindowClientWidth, WindowClientHeight, count(*) AS PageViews FROM hits WHERE %s AND IsRefresh = 0 AND DontCountHits = 0 AND URLHash = %d GROUP BY WindowClientWidth, WindowClientHeight ORDER BY PageViews DESC LIMIT 10 OFFSET 10000`,
+		month, pageHash(0, 0)), `WindowClientWidth, WindowClientHeight`)
 	add(`SELECT date_trunc('minute', EventTime) AS M, count(*) AS PageViews FROM hits WHERE CounterID = 62 AND EventDate >= '2013-07-14' AND EventDate <= '2013-07-15' AND IsRefresh = 0 AND DontCountHits = 0 GROUP BY date_trunc('minute', EventTime) ORDER BY date_trunc('minute', EventTime) LIMIT 10 OFFSET 1000`)
 	return out
 }

@@ -68,7 +68,8 @@ func IdleTables(ctx context.Context, w io.Writer, t *Target, o IdleTablesOptions
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(w, "| Broker | Tables | Partitions each | Connections | % of a core | Resident MB | First record p50 ms | Max ms |\n|---|--:|--:|--:|--:|--:|--:|--:|\n")
+	fmt.Fprint(w, "| Broker | Tables | Partitions each | Connections | % of a core | Resident MB | First record p50 ms | Max ms |\n"+
+		"|---|--:|--:|--:|--:|--:|--:|--:|\n")
 	fmt.Fprintf(w, "| %s | %d | %d | %d | %.1f | %d | %.1f | %.1f |\n", t.KafkaName, o.Tables, o.Partitions, connections,
 		100*cpu.Seconds()/o.Length.Seconds(), memory>>20, report.Median(ms), slices.Max(ms))
 	return nil

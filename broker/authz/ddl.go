@@ -133,7 +133,8 @@ func (az *Checker) checkConfig(before, after []byte) error {
 				need = access.Keys
 			}
 			if !az.Privileges().Can(need) {
-				return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set table option %s", name).WithHint("This requires the %s privilege on the database.", need)
+				return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set table option %s", name).
+					WithHint("This requires the %s privilege on the database.", need)
 			}
 		}
 	}
@@ -201,7 +202,8 @@ func (az *Checker) checkModify(o *pb.SQLObject) error {
 // table or advance a sequence before they produce their commands. The session must own the relation
 // and be able to see all its data.
 func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
-	name := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(), n.GetRefreshMatViewStmt().GetRelation(), n.GetAlterSeqStmt().GetSequence())
+	name := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(),
+		n.GetRefreshMatViewStmt().GetRelation(), n.GetAlterSeqStmt().GetSequence())
 	if name == nil || az.Privileges().Can(access.Administer) {
 		return nil
 	}
@@ -229,7 +231,9 @@ func (az *Checker) CheckRefresh(d *catalog.ViewDefinition) error {
 	if owner == az.Privileges().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
 		return err
 	}
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies hide some of the source data from the view's owner", catalog.BaseName(d.Name)).
+	return sqlerr.New(sqlerr.InsufficientPrivilege,
+		"permission denied to refresh materialized view %s: policies hide some of the source data from the view's owner",
+		catalog.BaseName(d.Name)).
 		WithHint("Run SET ROLE %s first.", sqlquote.Ident(owner))
 }
 

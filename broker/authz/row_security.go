@@ -124,7 +124,8 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	case err != nil:
 		return nil, err
 	case hidesTimeBoundary(r, use, x):
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot query the logical table: a security policy hides data that is needed to compute its time boundary").
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported,
+			"cannot query the logical table: a security policy hides data that is needed to compute its time boundary").
 			WithDetail("The time boundary is computed from table %q, in which a policy hides rows or masks the time column.", o.Name)
 	case hides && g.az.Explaining == ExplainedAndRun:
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of table %s", o.Name).

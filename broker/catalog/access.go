@@ -162,8 +162,12 @@ func (c *Catalog) MaterializedSources(oid uint32) (from []access.Object, query *
 		}
 	}
 	if e.store == nil {
-		refused := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for materialized view %s: it is computed from rows or values that are hidden from you", e.name)
-		return from, &plan.Relation{ReadErr: refused.WithHint("Create a policy on the materialized view itself. If its source table has masks but no row policies, a mask on the view is sufficient.")}, nil
+		refused := sqlerr.New(sqlerr.InsufficientPrivilege,
+			"permission denied for materialized view %s: it is computed from rows or values that are hidden from you", e.name)
+		return from, &plan.Relation{
+			ReadErr: refused.WithHint("Create a policy on the materialized view itself. " +
+				"If its source table has masks but no row policies, a mask on the view is sufficient."),
+		}, nil
 	}
 	query, err = c.queryOf(e)
 	return from, query, err

@@ -49,13 +49,21 @@ func (c *Catalog) virtualOf(d *relationDef) *plan.Virtual {
 		return newCommitsRelation(d, c.src.Commits, c.commitAccess)
 	}
 	return &plan.Virtual{
-		Schema: d.Schema, Name: d.Name, OID: d.OID, Cols: d.Cols,
+		Schema: d.Schema,
+		Name:   d.Name,
+		OID:    d.OID,
+		Cols:   d.Cols,
 		Scan: func(ctx *fn.Context, need []int) (*column.Batch, error) {
 			rows, err := c.scan(ctx, d)
 			return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, rows), need), err
 		},
-		Find: c.findRows(d), Finds: func(col int) bool { return isKeyColumn(d, col) }, Keys: c.keysOf(d), Batches: c.batchesOf(d), Rows: c.rowsOf(d), Distinct: c.distinctOf(d),
-		Where: c.auditRows(d),
+		Find:     c.findRows(d),
+		Finds:    func(col int) bool { return isKeyColumn(d, col) },
+		Keys:     c.keysOf(d),
+		Batches:  c.batchesOf(d),
+		Rows:     c.rowsOf(d),
+		Distinct: c.distinctOf(d),
+		Where:    c.auditRows(d),
 	}
 }
 

@@ -159,7 +159,8 @@ func TestSystemTables(t *testing.T) {
 			t.Errorf("%s\n got %s\nwant %s", text, got, strings.Join(want, "; "))
 		}
 	}
-	f("select distinct s.table_name from system.segments s join system.tables t on t.table_name = s.base_table_name where t.table_name = 'events'", "events_REALTIME")
+	f("select distinct s.table_name from system.segments s join system.tables t on t.table_name = s.base_table_name where t.table_name = 'events'",
+		"events_REALTIME")
 	f("select table_name, table_type, columns, segments, consuming_segments, rows, bytes, retention, stream_kind, on_gap from system.tables order by 1",
 		"WebLog|OFFLINE|3|0|0|0|0|||", "events|REALTIME|7|2|1|1012|128456|2 days|kafka|stop")
 	f("select segment_name, state, rows, online_replicas, replicas, errors from system.segments order by 1",
@@ -192,7 +193,8 @@ func TestSystemTables(t *testing.T) {
 	f("select rolname, rolsuper, oid from pg_roles where rolcanlogin order by 1", "admin|t|10", "reader|f|2474242284")
 	f("select pg_size_pretty(pg_total_relation_size('events'))", "125 kB")
 	f("select pg_get_userbyid(10), pg_get_userbyid(99)", "admin|unknown (OID=99)")
-	f(`select pg_relation_is_updatable('events', true), pg_relation_is_updatable('"WebLog"', true), pg_column_is_updatable('"WebLog"', 1::int2, true)`, "0|28|t")
+	f(`select pg_relation_is_updatable('events', true), pg_relation_is_updatable('"WebLog"', true), pg_column_is_updatable('"WebLog"', 1::int2, true)`,
+		"0|28|t")
 	f("select table_name, is_insertable_into from information_schema.tables where table_schema = 'public' order by 1", "WebLog|YES", "events|NO")
 	f("select 'pg_class'::regtype::oid = reltype, reltype::regtype, pg_typeof(c), format_type((reltype::int8 + 1)::oid, null) from pg_class c where oid = 1259",
 		"t|pg_class|pg_class|pg_class[]")

@@ -81,7 +81,8 @@ func systemTags(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, err
 		if t.Table != 0 && !c.seesValues(ctx, names[t.Table]) {
 			note = ""
 		}
-		r.Add(o.Name, int64(t.Commit), optional(t.Valid), optional(names[t.Table]), optional(note), optional(owner), time.UnixMicro(o.CreatedMicros), erasedBy(c.src.Erasures(t.Table, t.Commit)))
+		r.Add(o.Name, int64(t.Commit), optional(t.Valid), optional(names[t.Table]), optional(note),
+			optional(owner), time.UnixMicro(o.CreatedMicros), erasedBy(c.src.Erasures(t.Table, t.Commit)))
 	}
 	return r.Done(nil), nil
 }
@@ -108,7 +109,8 @@ func systemHolds(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, erro
 		if h.To > 0 {
 			to = int64(h.To)
 		}
-		r.Add(o.Name, optional(names[h.Table]), optional(h.Where), optional(h.Valid), int64(h.From), to, h.Reason, optional(o.Owner), time.UnixMicro(o.CreatedMicros))
+		r.Add(o.Name, optional(names[h.Table]), optional(h.Where), optional(h.Valid), int64(h.From),
+			to, h.Reason, optional(o.Owner), time.UnixMicro(o.CreatedMicros))
 	}
 	return r.Done(nil), nil
 }

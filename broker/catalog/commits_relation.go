@@ -175,7 +175,8 @@ func (r relation) rows(ctx *fn.Context, log commitlog.Log, need []int, numbers [
 	// Read the summary even if no requested column needs it, unless the session may see all
 	// commits.
 	needsSummary := needs("author", "message", "tables") || r.access(ctx, nil) == accessNothing
-	out := newRowset(r.def.Only(need), "commit", "committed_at", "parent", "author", "message", "token", "tables", "rows", "rollback_to", "hash", "removed_rows")
+	out := newRowset(r.def.Only(need), "commit", "committed_at", "parent", "author", "message", "token",
+		"tables", "rows", "rollback_to", "hash", "removed_rows")
 	for _, n := range numbers {
 		var c *pb.Commit
 		var s commitlog.Summary
@@ -204,7 +205,8 @@ func (r relation) rows(ctx *fn.Context, log commitlog.Log, need []int, numbers [
 			rollback = 0
 		}
 		out.Add(n, micros, nullUnless(n > 1, n-1), text(s.Author), text(s.Message), text(c.GetToken()), tables,
-			nullUnless(access >= accessCounts, x.rows), rollback, nullUnless(access == accessEverything, c.GetHash()), nullUnless(access >= accessCounts, x.removed))
+			nullUnless(access >= accessCounts, x.rows), rollback, nullUnless(access == accessEverything, c.GetHash()),
+			nullUnless(access >= accessCounts, x.removed))
 	}
 	return out.Done(nil), ctx.Err()
 }

@@ -77,7 +77,10 @@ func commitQuery(t *testing.T, v *plan.Virtual, text string) (values []string) {
 	ctx := &fn.Context{Context: t.Context()}
 	parsed, err := sql.Parse(text, false)
 	must(err)
-	q, err := compiler.Prepare(ctx, &parsed[0], plan.Options{Catalog: plan.Overlay{Base: plan.EmptyCatalog{}, Relations: map[string]*plan.Relation{"c": {Virtual: v}}}})
+	q, err := compiler.Prepare(ctx, &parsed[0], plan.Options{Catalog: plan.Overlay{
+		Base:      plan.EmptyCatalog{},
+		Relations: map[string]*plan.Relation{"c": {Virtual: v}},
+	}})
 	must(err)
 	root, err := q.Bind(ctx, nil)
 	must(err)

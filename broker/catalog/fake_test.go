@@ -68,8 +68,18 @@ func (f *fakeSource) Users() []*pb.User {
 	return []*pb.User{{Name: "admin", Admin: true}, {Name: "reader", MemberOf: []*pb.Membership{{Role: access.Analyst}}}}
 }
 func (f *fakeSource) Instances() []Instance {
-	return []Instance{{ID: "Server_127.0.0.1_8098", Processor: "Z80", Kernels: "plain", Role: "server", Host: "127.0.0.1", Port: 8098, GRPCPort: 8098, HTTPPort: 8097,
-		Tags: []string{"DefaultTenant_REALTIME"}, Started: now}}
+	return []Instance{{
+		ID:        "Server_127.0.0.1_8098",
+		Processor: "Z80",
+		Kernels:   "plain",
+		Role:      "server",
+		Host:      "127.0.0.1",
+		Port:      8098,
+		GRPCPort:  8098,
+		HTTPPort:  8097,
+		Tags:      []string{"DefaultTenant_REALTIME"},
+		Started:   now,
+	}}
 }
 func (f *fakeSource) Segments() []Segment {
 	servers := []string{"Server_127.0.0.1_8098"}
@@ -108,7 +118,17 @@ func (f *fakeSource) Routes() []Route {
 	return []Route{{Server: "Server_127.0.0.1_8098", State: "SLOW", Since: now, Requests: 9, RelativeLatency: 4.5, P50: time.Second, LastError: "reset"}}
 }
 func (f *fakeSource) Jobs() []Job {
-	return []Job{{ID: "rebalance-7", Kind: "rebalance", Subject: "events", Status: "RUNNING", Done: 1, Total: 3, Created: now, Changed: now, Progress: `{"a":1}`}}
+	return []Job{{
+		ID:       "rebalance-7",
+		Kind:     "rebalance",
+		Subject:  "events",
+		Status:   "RUNNING",
+		Done:     1,
+		Total:    3,
+		Created:  now,
+		Changed:  now,
+		Progress: `{"a":1}`,
+	}}
 }
 func (f *fakeSource) Commits() commitlog.Log           { return commitlog.Log{State: &clusterview.State{}} }
 func (f *fakeSource) Erasures(uint32, uint64) []uint64 { return nil }

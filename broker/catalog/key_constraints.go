@@ -129,9 +129,19 @@ func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
 		if to == nil {
 			continue
 		}
-		con := constraint{oid: e.foreignOID(i), other: to.oid, name: f.Name, kind: "f", columns: attributeNumbers(e.table, f.Columns), keys: attributeNumbers(to.table, f.Keys),
-			onDelete: actionCodes[f.OnDelete], onUpdate: actionCodes[f.OnUpdate],
-			definition: "FOREIGN KEY (" + identList(f.Columns) + ") REFERENCES ", to: to, rest: "(" + identList(f.Keys) + ")"}
+		con := constraint{
+			oid:        e.foreignOID(i),
+			other:      to.oid,
+			name:       f.Name,
+			kind:       "f",
+			columns:    attributeNumbers(e.table, f.Columns),
+			keys:       attributeNumbers(to.table, f.Keys),
+			onDelete:   actionCodes[f.OnDelete],
+			onUpdate:   actionCodes[f.OnUpdate],
+			definition: "FOREIGN KEY (" + identList(f.Columns) + ") REFERENCES ",
+			to:         to,
+			rest:       "(" + identList(f.Keys) + ")",
+		}
 		for _, x := range to.indexes {
 			if slices.Equal(x.columns, con.keys) && (x.primary || x.unique) {
 				con.index = x.oid

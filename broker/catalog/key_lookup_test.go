@@ -57,7 +57,8 @@ func TestJoinsFindRows(t *testing.T) {
 			t.Errorf("%s: %s rows, want %s", from, got, want)
 		}
 	}
-	if got := mustQuery(t, c, "select count(*) from pg_class c where not exists (select from pg_attribute a where a.attrelid = c.oid) and c.oid = 16392")[0]; got != "0" {
+	if got := mustQuery(t, c,
+		"select count(*) from pg_class c where not exists (select from pg_attribute a where a.attrelid = c.oid) and c.oid = 16392")[0]; got != "0" {
 		t.Errorf("%s tables without columns", got)
 	}
 }

@@ -199,7 +199,13 @@ func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual) {
 			if o.Sequence == nil {
 				continue
 			}
-			s.addEntry(o.SQLObject.Name, &entry{namespace: o.namespace, name: o.name, oid: tableOID(o.Id), table: columnsTable(o.Id, o.SQLObject.Name, sequenceColumns), seq: o})
+			s.addEntry(o.SQLObject.Name, &entry{
+				namespace: o.namespace,
+				name:      o.name,
+				oid:       tableOID(o.Id),
+				table:     columnsTable(o.Id, o.SQLObject.Name, sequenceColumns),
+				seq:       o,
+			})
 		case KindView, KindMaterialized:
 			cols := make([]plan.OutCol, len(o.Columns))
 			for i, c := range o.Columns {
@@ -295,7 +301,15 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &plan.View{Schema: e.namespace, Name: e.name, OID: e.oid, Stmt: stmt, Catalog: &boundCatalog{c, e.view.Refs}, Barrier: e.view.Barrier, Invoker: e.view.Invoker}
+	v := &plan.View{
+		Schema:  e.namespace,
+		Name:    e.name,
+		OID:     e.oid,
+		Stmt:    stmt,
+		Catalog: &boundCatalog{c, e.view.Refs},
+		Barrier: e.view.Barrier,
+		Invoker: e.view.Invoker,
+	}
 	for _, col := range e.view.Columns {
 		v.Names = append(v.Names, col.Name)
 	}

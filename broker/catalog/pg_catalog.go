@@ -118,7 +118,8 @@ func classRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		if c.kind == "S" {
 			kind = access.Sequence
 		}
-		r.Add(c.oid, c.name, c.namespace, c.am, filenode, c.kind, c.columns, c.hasIndex, identity, c.rowType, c.options, !c.empty, c.checks, persistence, c.rules, c.triggers,
+		r.Add(c.oid, c.name, c.namespace, c.am, filenode, c.kind, c.columns, c.hasIndex, identity, c.rowType,
+			c.options, !c.empty, c.checks, persistence, c.rules, c.triggers,
 			s.ownerOID(&c.acl), s.aclItems(&c.acl, kind, 0), c.acl.RowSecurity, c.acl.Forced)
 	}
 	for _, v := range s.defs {
@@ -140,7 +141,15 @@ func classRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 			columns: len(e.table.Schema.Fields), hasIndex: len(e.indexes) > 0, options: e.options(), empty: e.view != nil && e.view.Empty,
 			checks: len(e.table.Schema.Checks), rules: e.view != nil, triggers: s.hasForeignKeys(e)})
 		for _, x := range e.indexes {
-			add(classRow{acl: access.ACL{Owner: acl.Owner}, oid: x.oid, namespace: namespace, am: methodOID(x.method), name: x.name, kind: "i", columns: len(x.columns)})
+			add(classRow{
+				acl:       access.ACL{Owner: acl.Owner},
+				oid:       x.oid,
+				namespace: namespace,
+				am:        methodOID(x.method),
+				name:      x.name,
+				kind:      "i",
+				columns:   len(x.columns),
+			})
 		}
 	}
 	return r.Done(map[string]any{
@@ -221,7 +230,8 @@ func indexRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 			for i := range order {
 				order[i] = x.order(i)
 			}
-			r.Add(x.oid, e.oid, n+len(x.include), n, slices.Concat(x.columns, x.include), make([]uint32, n), operatorClassesOf(e, x), order, x.primary || x.unique, x.primary, x.expressions(), x.predicate())
+			r.Add(x.oid, e.oid, n+len(x.include), n, slices.Concat(x.columns, x.include), make([]uint32, n),
+				operatorClassesOf(e, x), order, x.primary || x.unique, x.primary, x.expressions(), x.predicate())
 		}
 	}
 	return r.Done(map[string]any{

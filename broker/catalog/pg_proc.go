@@ -174,7 +174,8 @@ func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		if p.ret.ID != schema.TypeInvalid {
 			ret = p.ret.OID()
 		}
-		r.Add(p.oid, p.name, p.kind, ret, p.set, p.strict, p.volatile, len(args), args, variadic, p.name, oidPgCatalog, oidInternal, nil, nil, nil, 1, "s", 0, nil)
+		r.Add(p.oid, p.name, p.kind, ret, p.set, p.strict, p.volatile, len(args), args, variadic, p.name,
+			oidPgCatalog, oidInternal, nil, nil, nil, 1, "s", 0, nil)
 	}
 	for _, p := range s.userProcs() {
 		space, _ := s.namespaceOID(p.namespace)

@@ -7,9 +7,11 @@ import (
 )
 
 func rolesRows(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
-	r := newRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit", "rolbypassrls", "rolvaliduntil", "rolconnlimit")
+	r := newRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit",
+		"rolbypassrls", "rolvaliduntil", "rolconnlimit")
 	for _, u := range c.roles() {
-		r.Add(u.Name, u.Admin, u.Admin || u.CreateRoles, u.Admin, u.oid, !u.NoLogin, !u.NoInherit, u.BypassRowSecurity, validUntil(u), access.ConnectionLimit(u.User))
+		r.Add(u.Name, u.Admin, u.Admin || u.CreateRoles, u.Admin, u.oid, !u.NoLogin, !u.NoInherit, u.BypassRowSecurity,
+			validUntil(u), access.ConnectionLimit(u.User))
 	}
 	r.Add(databaseOwner, false, false, false, oidDatabaseOwner, false, true, false, nil, -1)
 	return r.Done(map[string]any{"rolreplication": false, "rolpassword": "********"}), nil

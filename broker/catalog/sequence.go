@@ -144,7 +144,8 @@ func pgSequenceRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 
 func pgSequencesRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	s := c.snapshot()
-	r := newRowset(d, "schemaname", "sequencename", "sequenceowner", "data_type", "start_value", "min_value", "max_value", "increment_by", "cycle", "cache_size", "last_value")
+	r := newRowset(d, "schemaname", "sequencename", "sequenceowner", "data_type", "start_value", "min_value",
+		"max_value", "increment_by", "cycle", "cache_size", "last_value")
 	for _, e := range s.entries {
 		seq := e.sequence()
 		if seq == nil {
@@ -159,13 +160,15 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch
 		if called {
 			shown = last
 		}
-		r.Add(e.namespace, e.name, s.ownerName(e), columnOf(Column{Type: seq.Type}).Type.OID(), seq.Start, seq.Min, seq.Max, seq.Increment, seq.Cycle, seq.Cache, shown)
+		r.Add(e.namespace, e.name, s.ownerName(e), columnOf(Column{Type: seq.Type}).Type.OID(), seq.Start,
+			seq.Min, seq.Max, seq.Increment, seq.Cycle, seq.Cache, shown)
 	}
 	return r.Done(nil), nil
 }
 
 func infoSequencesRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
-	r := newRowset(d, "sequence_schema", "sequence_name", "data_type", "numeric_precision", "start_value", "minimum_value", "maximum_value", "increment", "cycle_option")
+	r := newRowset(d, "sequence_schema", "sequence_name", "data_type", "numeric_precision", "start_value",
+		"minimum_value", "maximum_value", "increment", "cycle_option")
 	for _, e := range s.entries {
 		seq := e.sequence()
 		if seq == nil {

@@ -84,10 +84,20 @@ type snapshot struct {
 
 func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject, temps []*plan.Virtual) *snapshot {
 	s := &snapshot{
-		objects: map[uint32]*object{}, functions: map[string][]*object{}, comments: map[commentKey]string{}, settings: map[string]*object{}, namespaces: slices.Clone(schemas),
-		version: version, exact: map[string]*entry{}, folded: map[string][]*entry{},
-		byOID: map[uint32]*entry{}, byPartID: map[uint32]*entry{}, indexed: map[uint32]*entry{}, rows: map[*relationDef]*column.Batch{}, defs: relationDefs(),
-		keys: map[schema.Type]*column.Vector{},
+		objects:    map[uint32]*object{},
+		functions:  map[string][]*object{},
+		comments:   map[commentKey]string{},
+		settings:   map[string]*object{},
+		namespaces: slices.Clone(schemas),
+		version:    version,
+		exact:      map[string]*entry{},
+		folded:     map[string][]*entry{},
+		byOID:      map[uint32]*entry{},
+		byPartID:   map[uint32]*entry{},
+		indexed:    map[uint32]*entry{},
+		rows:       map[*relationDef]*column.Batch{},
+		defs:       relationDefs(),
+		keys:       map[schema.Type]*column.Vector{},
 	}
 	s.names = sync.OnceValue(s.byName)
 	for _, t := range tables {

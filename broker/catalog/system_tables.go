@@ -32,7 +32,8 @@ func systemTables(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, e
 				topic = topic.(string) + ", " + other.Topic
 			}
 		}
-		r.Add(t.Name, string(t.Type), t.ID, t.Version, len(t.Schema.Fields), st.segments, st.consuming, ifKnown(!st.partial, st.rows), ifKnown(!st.partial, st.bytes),
+		r.Add(t.Name, string(t.Type), t.ID, t.Version, len(t.Schema.Fields), st.segments, st.consuming,
+			ifKnown(!st.partial, st.rows), ifKnown(!st.partial, st.bytes),
 			optional(cfg.TimeColumn), retentionOf(cfg.Retention), max(cfg.Replication, 1),
 			cmp.Or(cfg.BrokerTenant, schema.DefaultTenant), cmp.Or(cfg.ServerTenant, schema.DefaultTenant), kind, topic, gap,
 			optional(control.Paused[t.ID]), quotaOf(cfg.Quota.StorageBytes), quotaOf(cfg.Quota.QueriesPerSecond), optional(control.Boundaries[t.Name]))
@@ -170,7 +171,8 @@ func systemQueries(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, 
 	r := newRowset(d, "query_id", "pid", "user_name", "application_name", "client_addr", "query", "started_at", "running_ms", "broker")
 	shown := c.queryTextFilter(ctx)
 	for _, q := range c.src.Queries() {
-		r.Add(q.ID, q.PID, q.User, optional(q.App), optional(q.Client), shown(q.User, q.Text), q.Started, (ctx.NowMicros-q.Started.UnixMicro())/1000, c.src.Broker())
+		r.Add(q.ID, q.PID, q.User, optional(q.App), optional(q.Client), shown(q.User, q.Text), q.Started,
+			(ctx.NowMicros-q.Started.UnixMicro())/1000, c.src.Broker())
 	}
 	return r.Done(nil), nil
 }

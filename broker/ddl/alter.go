@@ -39,7 +39,8 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	case pg.AlterTableType_AT_SetNotNull:
 		return t.column(c, func(f *schema.Field) error {
 			if !f.NotNull && t.Type == schema.Realtime {
-				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot set column %q to NOT NULL because rows ingested from the stream may contain null values", f.Name)
+				return sqlerr.New(sqlerr.FeatureNotSupported,
+					"cannot set column %q to NOT NULL because rows ingested from the stream may contain null values", f.Name)
 			}
 			if !f.NotNull {
 				f.NotNull = true
@@ -253,7 +254,8 @@ func (t *Table) dropColumn(c *pg.AlterTableCmd) error {
 	}
 	if x, _ := t.config["temporalConfig"].(map[string]any); x != nil {
 		if key, _ := x["keyColumns"].([]any); slices.Contains(key, any(name)) || x["validFrom"] == name || x["validTo"] == name {
-			return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is part of the key or valid time of temporal table %q", name, t.Schema.Name)
+			return sqlerr.New(sqlerr.ObjectNotInState,
+				"cannot drop column %q because it is part of the key or valid time of temporal table %q", name, t.Schema.Name)
 		}
 		if x["rowStartColumn"] == name || x["rowEndColumn"] == name {
 			return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is part of the system time of table %q", name, t.Schema.Name)

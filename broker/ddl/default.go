@@ -108,11 +108,13 @@ func (t *Table) checkRules() error {
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
 		if (!t.exists || slices.Contains(t.changed, f.Name)) && t.computedOnRead(f) && (f.NotNull || f.Type.Length > 0) {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "NOT NULL and length limits are not supported on this generated column, because it depends on the valid time or system time of a stream table").
+			return sqlerr.New(sqlerr.FeatureNotSupported,
+				"NOT NULL and length limits are not supported on this generated column, because it depends on the valid time or system time of a stream table").
 				WithDetail("Stream ingestion cannot check column %q when a new record splits the period of an existing row.", f.Name)
 		}
 		if f.Computed != "" && !Generated(f) {
-			return sqlerr.Unsupported("a non-constant DEFAULT on a stream table").WithHint("To compute column %s from other columns, use GENERATED ALWAYS AS (…) STORED.", f.Name)
+			return sqlerr.Unsupported("a non-constant DEFAULT on a stream table").
+				WithHint("To compute column %s from other columns, use GENERATED ALWAYS AS (…) STORED.", f.Name)
 		}
 	}
 	if t.UniqueKey() && t.isUpsertOrDedup() {
@@ -127,16 +129,19 @@ func (t *Table) checkRules() error {
 	}
 	switch {
 	case t.UniqueKey():
-		return sqlerr.Unsupported("a PRIMARY KEY on a stream table").WithHint("Use WITH (mode = upsert) to keep the latest row for each key, or WITH (mode = dedup) to drop duplicates.")
+		return sqlerr.Unsupported("a PRIMARY KEY on a stream table").
+			WithHint("Use WITH (mode = upsert) to keep the latest row for each key, or WITH (mode = dedup) to drop duplicates.")
 	case len(t.Schema.Uniques)+len(t.Schema.UniqueIndexes)+len(t.Schema.ForeignKeys) > 0:
-		return sqlerr.Unsupported("a UNIQUE or FOREIGN KEY constraint on a stream table").WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
+		return sqlerr.Unsupported("a UNIQUE or FOREIGN KEY constraint on a stream table").
+			WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
 	case len(t.SerialColumns) > 0:
 		return sqlerr.Unsupported("a serial or identity column on a stream table").WithHint("Use the _seq column, which holds the sequence number of each row.")
 	case len(t.Schema.Checks) > 0 && t.UnenforcedKeys:
 		t.Schema.Checks = nil
 		t.notice("CHECK constraints are ignored on stream tables")
 	case len(t.Schema.Checks) > 0:
-		return sqlerr.Unsupported("a CHECK constraint on a stream table").WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
+		return sqlerr.Unsupported("a CHECK constraint on a stream table").
+			WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
 	}
 	return nil
 }

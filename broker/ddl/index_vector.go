@@ -44,7 +44,8 @@ func (t *Table) createVectorIndex(x *pg.IndexStmt) (*Index, error) {
 	field := t.fieldConfig(f.Name)
 	indexes, _ := field["indexes"].(map[string]any)
 	if indexes["vector"] != nil || strings.Contains(strings.ToUpper(fmt.Sprint(field["indexType"], field["indexTypes"])), "VECTOR") {
-		return nil, sqlerr.New(sqlerr.DuplicateObject, "column %q already has a vector index", f.Name).WithHint("A column can have only one vector index, for one distance function.")
+		return nil, sqlerr.New(sqlerr.DuplicateObject, "column %q already has a vector index", f.Name).
+			WithHint("A column can have only one vector index, for one distance function.")
 	}
 	if indexes == nil {
 		indexes = map[string]any{}
@@ -68,7 +69,8 @@ func vectorSettings(x *Index, class, options []*pg.Node) (map[string]any, error)
 		d := n.GetDefElem()
 		name, value := strings.ToLower(d.Defname), OptionText(d.Arg)
 		if vectorOptions[name] == "" {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "unrecognized parameter %q", d.Defname).WithHint("Valid parameters are m, ef_construction and dimensions.")
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "unrecognized parameter %q", d.Defname).
+				WithHint("Valid parameters are m, ef_construction and dimensions.")
 		}
 		// value is quoted without escaping, because only numbers are valid for these options.
 		out[vectorOptions[name]], x.With = value, append(x.With, name+"='"+value+"'")

@@ -191,7 +191,9 @@ func (t *Table) dropKeysOn(column string) {
 		delete(t.config, "uniqueKey")
 	}
 	s.Uniques = slices.DeleteFunc(slices.Clone(s.Uniques), func(u schema.Unique) bool { return slices.Contains(u.Columns, column) })
-	s.UniqueIndexes = slices.DeleteFunc(slices.Clone(s.UniqueIndexes), func(x schema.UniqueIndex) bool { return storedexpr.ReferencesColumn(column, x.Expressions()...) })
+	s.UniqueIndexes = slices.DeleteFunc(slices.Clone(s.UniqueIndexes), func(x schema.UniqueIndex) bool {
+		return storedexpr.ReferencesColumn(column, x.Expressions()...)
+	})
 	s.ForeignKeys = slices.DeleteFunc(slices.Clone(s.ForeignKeys), func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
 }
 

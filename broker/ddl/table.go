@@ -226,7 +226,14 @@ func (t *Table) like(l *pg.TableLikeClause, find func(*pg.RangeVar) (*schema.Tab
 	const constraints, defaults, generatedToo, all = 1 << 2, 1 << 3, 1 << 4, 0x7fffffff // PostgreSQL's CREATE_TABLE_LIKE_* flags
 	for i := range from.Schema.Fields {
 		f := from.Schema.Fields[i]
-		field := schema.Field{Name: f.Name, Type: f.Type, NotNull: f.NotNull, MaxLength: f.MaxLength, TimePrecision: f.TimePrecision, HasTimePrecision: f.HasTimePrecision}
+		field := schema.Field{
+			Name:             f.Name,
+			Type:             f.Type,
+			NotNull:          f.NotNull,
+			MaxLength:        f.MaxLength,
+			TimePrecision:    f.TimePrecision,
+			HasTimePrecision: f.HasTimePrecision,
+		}
 		if l.Options&defaults != 0 && !Generated(&f) || l.Options&generatedToo != 0 && Generated(&f) {
 			field.Default, field.HasDefault, field.Computed = f.Default, f.HasDefault, f.Computed
 		}
@@ -403,7 +410,8 @@ func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Typ
 		if p <= schema.MaxPrecision {
 			return typ, nil
 		}
-		return typ, sqlerr.Unsupported("a numeric column with a precision greater than 38").At(loc).WithHint("Use a precision of at most 38, or double precision.")
+		return typ, sqlerr.Unsupported("a numeric column with a precision greater than 38").At(loc).
+			WithHint("Use a precision of at most 38, or double precision.")
 	case schema.TypeChar:
 		if typ.Length > 0 {
 			return typ, nil
@@ -427,7 +435,8 @@ func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Typ
 func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
 	if c.WithoutOverlaps && (t.Versioning == nil || c.Contype != pg.ConstrType_CONSTR_PRIMARY) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "WITHOUT OVERLAPS is supported only in a PRIMARY KEY, and only when creating a table with PERIOD FOR").At(loc)
+		return sqlerr.New(sqlerr.FeatureNotSupported,
+			"WITHOUT OVERLAPS is supported only in a PRIMARY KEY, and only when creating a table with PERIOD FOR").At(loc)
 	}
 	switch c.Contype {
 	case pg.ConstrType_CONSTR_NULL:
@@ -465,7 +474,8 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 			return nil
 		}
 		return sqlerr.Unsupported("EXCLUDE").At(loc).WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
-	case pg.ConstrType_CONSTR_ATTR_DEFERRABLE, pg.ConstrType_CONSTR_ATTR_NOT_DEFERRABLE, pg.ConstrType_CONSTR_ATTR_DEFERRED, pg.ConstrType_CONSTR_ATTR_IMMEDIATE:
+	case pg.ConstrType_CONSTR_ATTR_DEFERRABLE, pg.ConstrType_CONSTR_ATTR_NOT_DEFERRABLE,
+		pg.ConstrType_CONSTR_ATTR_DEFERRED, pg.ConstrType_CONSTR_ATTR_IMMEDIATE:
 	default:
 		return sqlerr.Unsupported("this type of constraint").At(loc)
 	}

@@ -154,7 +154,8 @@ func (t *Table) checkComputedOnRead() error {
 			// The catalog used above has no user-defined functions, so this error means that the
 			// expression calls a function that is not built in. Other binding errors are ignored
 			// here, because the session reports them later.
-			return sqlerr.New(sqlerr.FeatureNotSupported, "generated column %q cannot call user-defined or unknown functions because it depends on valid time", f.Name)
+			return sqlerr.New(sqlerr.FeatureNotSupported,
+				"generated column %q cannot call user-defined or unknown functions because it depends on valid time", f.Name)
 		}
 	}
 	return nil
@@ -188,7 +189,8 @@ func (t *Table) PartitionBy(terms []sql.PartitionTerm) error {
 		if term.Unit != "" {
 			unit, ok := schema.ParseGranularity(term.Unit)
 			if !ok {
-				return sqlerr.New(invalidDefinition, "invalid time unit %s in PARTITION BY", term.Unit).WithHint("Valid units are hour, day, week, month, quarter and year.").At(term.At)
+				return sqlerr.New(invalidDefinition, "invalid time unit %s in PARTITION BY", term.Unit).
+					WithHint("Valid units are hour, day, week, month, quarter and year.").At(term.At)
 			}
 			out["granularity"] = unit.String()
 		}
@@ -204,7 +206,8 @@ func (t *Table) PartitionBy(terms []sql.PartitionTerm) error {
 func (t *Table) Retain(r sql.Retention) error {
 	config, _ := t.config["temporalConfig"].(map[string]any)
 	if config == nil {
-		return sqlerr.New(sqlerr.WrongObjectType, "cannot use RETAIN because %q is not a temporal table", t.Schema.Name).WithHint("Use the retention option to set how long other tables retain rows.")
+		return sqlerr.New(sqlerr.WrongObjectType, "cannot use RETAIN because %q is not a temporal table", t.Schema.Name).
+			WithHint("Use the retention option to set how long other tables retain rows.")
 	}
 	for name, period := range map[string]*string{"retainSystemTime": r.System, "retainValidTime": r.Valid} {
 		if period == nil {

@@ -35,7 +35,13 @@ func tierConfigs(text string) (list []any, ok bool) {
 		if backend == "local" && m[4] == "" && m[5] == "" {
 			return nil, false
 		}
-		tier := map[string]any{"name": backend + "_" + age, "segmentSelectorType": "time", "segmentAge": age, "storageType": "pinot_server", "tierBackend": backend}
+		tier := map[string]any{
+			"name":                backend + "_" + age,
+			"segmentSelectorType": "time",
+			"segmentAge":          age,
+			"storageType":         "pinot_server",
+			"tierBackend":         backend,
+		}
 		if m[4] != "" {
 			tier["tierBackendProperties"] = map[string]any{"storageClass": strings.ToUpper(m[4])}
 		}
@@ -50,8 +56,9 @@ func tierConfigs(text string) (list []any, ok bool) {
 func (t *Table) setTiers(text string) error {
 	list, ok := tierConfigs(text)
 	if !ok {
-		return badOption("tiers", text, "a list of tiers such as '7 days: s3, 90 days: s3 GLACIER_IR'. Each tier has an age, local or s3, an optional storage class, "+
-			"and ON with a server tag (required for local, otherwise optional)")
+		return badOption("tiers", text,
+			"a list of tiers such as '7 days: s3, 90 days: s3 GLACIER_IR'. Each tier has an age, local or s3, an optional storage class, "+
+				"and ON with a server tag (required for local, otherwise optional)")
 	}
 	if delete(t.config, "tierConfigs"); list != nil {
 		t.config["tierConfigs"] = list

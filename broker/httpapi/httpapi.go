@@ -344,7 +344,9 @@ func (h *Handler) begin(ctx context.Context, s *session.Session, o *requestOptio
 }
 
 // prepare plans a statement and reads its parameters.
-func (h *Handler) prepare(ctx context.Context, s *session.Session, o *requestOptions, stmt *sql.Statement, given []json.RawMessage) (*stmt.Prepared, []column.Value, error) {
+func (h *Handler) prepare(
+	ctx context.Context, s *session.Session, o *requestOptions, stmt *sql.Statement, given []json.RawMessage,
+) (*stmt.Prepared, []column.Value, error) {
 	if err := o.apply(s, stmt.Options); err != nil {
 		return nil, nil, err
 	}

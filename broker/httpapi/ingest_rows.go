@@ -49,7 +49,8 @@ func (e *statusError) Error() string { return e.text }
 
 var (
 	errIngestBusy   = &statusError{http.StatusTooManyRequests, "too many ingestion requests are in progress; retry later"}
-	errBodyTooLarge = &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("the uncompressed request body is larger than %d MiB; split it", maxIngestBody>>20)}
+	errBodyTooLarge = &statusError{http.StatusRequestEntityTooLarge,
+		fmt.Sprintf("the uncompressed request body is larger than %d MiB; split it", maxIngestBody>>20)}
 )
 
 // postRows serves POST /v1/tables/{table}/rows.
@@ -139,7 +140,9 @@ func (ir *ingestRequest) parse() (in bulk.Records, statement string, _ error) {
 		case name == "on_error" && (value == "skip" || value == "abort"):
 			in.AbortOnError = value == "abort"
 		default:
-			return in, "", &statusError{http.StatusBadRequest, fmt.Sprintf("invalid parameter %s=%s; valid parameters are columns=LIST, on_error=skip and on_error=abort", name, value)}
+			return in, "", &statusError{http.StatusBadRequest,
+				fmt.Sprintf("invalid parameter %s=%s; valid parameters are columns=LIST, on_error=skip and on_error=abort",
+					name, value)}
 		}
 	}
 	return in, "COPY " + quoteNames(ir.r.PathValue("table"), ".") + columns + " FROM STDIN", nil

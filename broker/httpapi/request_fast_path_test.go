@@ -10,7 +10,8 @@ import (
 func FuzzReadPlain(f *testing.F) {
 	for _, s := range []string{
 		`{"sql":"SELECT 1"}`, ` { "sql" : "SELECT 1" , "queryOptions" : "a=b;c=d" } `, `{"sql":"a","sql":"b"}`, `{"queryOptions":"","sql":""}`,
-		`{"sql":"a"} x`, `{"sql":"a",}`, `{"sql":"a"`, `{"sql":"a\nb"}`, `{"SQL":"a"}`, `{"sql":"ä"}`, `{"sql":1}`, `{}`, `{"sql"`, `{"sql":"a","trace":true}`, ``,
+		`{"sql":"a"} x`, `{"sql":"a",}`, `{"sql":"a"`, `{"sql":"a\nb"}`, `{"SQL":"a"}`, `{"sql":"ä"}`,
+		`{"sql":1}`, `{}`, `{"sql"`, `{"sql":"a","trace":true}`, ``,
 	} {
 		f.Add(s)
 	}

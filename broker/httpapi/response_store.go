@@ -88,7 +88,9 @@ func wantsCursor(r *http.Request) bool {
 }
 
 // storeResult runs the last statement of a request, stores its result and returns the first page.
-func (h *Handler) storeResult(ctx context.Context, r *http.Request, s *session.Session, o *requestOptions, p *stmt.Prepared, params []column.Value) (*response, error) {
+func (h *Handler) storeResult(
+	ctx context.Context, r *http.Request, s *session.Session, o *requestOptions, p *stmt.Prepared, params []column.Value,
+) (*response, error) {
 	_, rows, err := pageParams(r)
 	if err != nil {
 		return nil, err
@@ -127,7 +129,8 @@ func (sr *storedResponse) page(skip, n, most, memory int64) (*response, error) {
 	case n > most:
 		return nil, &optionError{"page size cannot exceed " + strconv.FormatInt(most, 10) + " rows"}
 	case skip > 0 && skip >= sr.result.Count():
-		return nil, &optionError{"offset " + strconv.FormatInt(skip, 10) + " is past the end of the result, which has " + strconv.FormatInt(sr.result.Count(), 10) + " rows"}
+		return nil, &optionError{"offset " + strconv.FormatInt(skip, 10) + " is past the end of the result, which has " +
+			strconv.FormatInt(sr.result.Count(), 10) + " rows"}
 	}
 	start := time.Now()
 	resp, at := sr.resp, *sr.resp.cursorPage

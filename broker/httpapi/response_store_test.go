@@ -126,7 +126,8 @@ func TestStoredResultsAreBounded(t *testing.T) {
 			t.Fatal(p.Exceptions)
 		}
 	}
-	if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true", `{"sql":"SELECT 1"}`); len(p.Exceptions) != 1 || p.Exceptions[0].ErrorCode != errorResourceLimit {
+	if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true",
+		`{"sql":"SELECT 1"}`); len(p.Exceptions) != 1 || p.Exceptions[0].ErrorCode != errorResourceLimit {
 		t.Errorf("stored result above the per-user limit: %+v", p.Exceptions)
 	}
 	for _, bad := range []string{"numRows=-1", "numRows=x", "numRows=99999999"} {

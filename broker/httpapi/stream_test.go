@@ -144,7 +144,9 @@ func TestRowLines(t *testing.T) {
 			return
 		}
 		var got end
-		if err := json.Unmarshal([]byte(lines[len(lines)-1]), &got); err != nil || got.NumRowsResultSet != want.NumRowsResultSet || got.MoreRows != want.MoreRows || got.Command != want.Command || len(got.Exceptions) != len(want.Exceptions) {
+		if err := json.Unmarshal([]byte(lines[len(lines)-1]), &got); err != nil ||
+			got.NumRowsResultSet != want.NumRowsResultSet || got.MoreRows != want.MoreRows ||
+			got.Command != want.Command || len(got.Exceptions) != len(want.Exceptions) {
 			t.Errorf("%s ends with %s (%v)", sql, lines[len(lines)-1], err)
 		}
 	}
@@ -158,7 +160,9 @@ func TestRowLines(t *testing.T) {
 	if last := late[strings.LastIndex(strings.TrimSpace(late), "\n")+1:]; !strings.Contains(last, "22P02") {
 		t.Errorf("an error after the first rows was reported as %s", last)
 	}
-	if text := accept(t, h, linesType+"; statement=hidden", map[string]any{"sql": "SELECT 'secret', nosuch FROM events"}).Body.String(); !strings.Contains(text, "nosuch") || strings.Contains(text, "secret") || strings.Contains(text, "position") {
+	if text := accept(t, h, linesType+"; statement=hidden",
+		map[string]any{"sql": "SELECT 'secret', nosuch FROM events"}).Body.String(); !strings.Contains(text, "nosuch") ||
+		strings.Contains(text, "secret") || strings.Contains(text, "position") {
 		t.Errorf("an error quotes a hidden statement: %s", text)
 	}
 	// Error positions count characters, not bytes.

@@ -221,7 +221,8 @@ func (m *metadata) latest() (int64, error) {
 		case s != nil && s.Summary["operation"] == "replace" && s.Parent != nil:
 			id = *s.Parent
 		default:
-			return 0, sqlerr.New(sqlerr.ObjectNotInState, "the rows of the Iceberg table at %s were modified by another program (snapshot %d)", m.Location, *m.Current).
+			return 0, sqlerr.New(sqlerr.ObjectNotInState,
+				"the rows of the Iceberg table at %s were modified by another program (snapshot %d)", m.Location, *m.Current).
 				WithHint("COPY would overwrite those changes. Use a different location.")
 		}
 	}

@@ -52,7 +52,10 @@ func (m *metadata) applyShape(s *Shape) (*layout, error) {
 		if was == "" {
 			was = "another program"
 		}
-		return nil, sqlerr.New(duplicateFile, "cannot export to the Iceberg table at %s: its existing data came from %s, not from %s", m.Location, was, s.Source).WithHint("Use a different location.")
+		return nil, sqlerr.New(duplicateFile,
+			"cannot export to the Iceberg table at %s: its existing data came from %s, not from %s",
+			m.Location, was, s.Source).
+			WithHint("Use a different location.")
 	}
 	m.Properties[propertySource] = s.Source
 	l := &layout{}
@@ -161,7 +164,9 @@ func (m *metadata) setPartition(s *Shape, l *layout) error {
 		for _, f := range old.Fields {
 			i := slices.IndexFunc(l.Schema.Fields, func(fld field) bool { return fld.ID == f.Source })
 			if i < 0 {
-				return sqlerr.New(sqlerr.InvalidParameter, "the Iceberg table at %s is partitioned by %s, whose source column no longer exists", m.Location, f.Name).WithHint("Specify partition_by.")
+				return sqlerr.New(sqlerr.InvalidParameter,
+					"the Iceberg table at %s is partitioned by %s, whose source column no longer exists", m.Location, f.Name).
+					WithHint("Specify partition_by.")
 			}
 			l.Partitions = append(l.Partitions, Partition{i, f.Transform})
 		}
@@ -247,7 +252,8 @@ func ParsePartition(text string, columns []string) (Partition, error) {
 	if word, rest, ok := strings.Cut(text, "("); ok && strings.HasSuffix(rest, ")") && !slices.Contains(columns, text) {
 		p.Transform, name = strings.ToLower(strings.TrimSpace(word)), strings.TrimSpace(strings.TrimSuffix(rest, ")"))
 		if _, ok := transforms[p.Transform]; !ok {
-			return p, sqlerr.Unsupported("partition_by " + text).WithHint("Specify a column, or the year, month, day or hour of a column, such as 'month(day)'.")
+			return p, sqlerr.Unsupported("partition_by " + text).
+				WithHint("Specify a column, or the year, month, day or hour of a column, such as 'month(day)'.")
 		}
 	}
 	if p.Column = slices.Index(columns, name); p.Column < 0 {

@@ -34,8 +34,10 @@ func TestColumns(t *testing.T) {
 	a, b := Column{"a", schema.Int32, "1"}, Column{"b", schema.NumericOf(6, 2), "2"}
 	f("schema 0: 1 a int 2 b decimal(6, 2)", a, b)
 	f("schema 0: 1 a int 2 b decimal(6, 2)", a, b)
-	f("schema 1: 1 x long 2 b decimal(20, 2) 3 tags string[4]", Column{"x", schema.Int64, "1"}, Column{"b", schema.NumericOf(20, 2), "2"}, Column{"tags", schema.Text.AsList(), "3"})
-	f("schema 2: 5 x string 6 b decimal(20, 3) 3 tags string[4]", Column{"x", schema.Text, "1"}, Column{"b", schema.NumericOf(20, 3), "2"}, Column{"tags", schema.Text.AsList(), "3"})
+	f("schema 1: 1 x long 2 b decimal(20, 2) 3 tags string[4]", Column{"x", schema.Int64, "1"},
+		Column{"b", schema.NumericOf(20, 2), "2"}, Column{"tags", schema.Text.AsList(), "3"})
+	f("schema 2: 5 x string 6 b decimal(20, 3) 3 tags string[4]", Column{"x", schema.Text, "1"},
+		Column{"b", schema.NumericOf(20, 3), "2"}, Column{"tags", schema.Text.AsList(), "3"})
 	f("schema 3: 7 a int 8 b decimal(6, 2)", Column{"a", schema.Int32, "9"}, Column{"b", schema.NumericOf(6, 2), "8"})
 	if _, err := m.applyShape(&Shape{Columns: []Column{a, a}}); sqlerr.Code(err) != sqlerr.DuplicateColumn {
 		t.Errorf("duplicate column: %v", err)
@@ -43,9 +45,15 @@ func TestColumns(t *testing.T) {
 }
 
 func TestPartitions(t *testing.T) {
-	cols := []Column{{"day", schema.Date, "1"}, {"at", schema.TimestampTZ, "2"}, {"n", schema.Int16, "3"}, {"s", schema.Varchar, "4"}, {"x", schema.Float64, "5"}}
+	cols := []Column{
+		{"day", schema.Date, "1"}, {"at", schema.TimestampTZ, "2"}, {"n", schema.Int16, "3"},
+		{"s", schema.Varchar, "4"}, {"x", schema.Float64, "5"},
+	}
 	names := []string{"day", "at", "n", "s", "x"}
-	b := []*column.Vector{column.New(schema.Date, 0), column.New(schema.TimestampTZ, 0), column.New(schema.Int16, 0), column.New(schema.Varchar, 0), column.New(schema.Float64, 0)}
+	b := []*column.Vector{
+		column.New(schema.Date, 0), column.New(schema.TimestampTZ, 0), column.New(schema.Int16, 0),
+		column.New(schema.Varchar, 0), column.New(schema.Float64, 0),
+	}
 	b[0].Append(column.IntValue(schema.Date, -1))
 	b[1].Append(column.IntValue(schema.TimestampTZ, -1))
 	b[2].Append(column.IntValue(schema.Int16, 7))
@@ -75,7 +83,10 @@ func TestPartitionNames(t *testing.T) {
 	if err != nil || l.Spec.Fields[0].Name != "day_month_" || l.Spec.Fields[1].Name != "day" {
 		t.Errorf("%+v, %v", l, err)
 	}
-	if _, err := newMetadata("", "").applyShape(&Shape{Columns: cols, Partition: []Partition{{0, "month"}, {0, "month"}}}); sqlerr.Code(err) != sqlerr.DuplicateColumn {
+	if _, err := newMetadata("", "").applyShape(&Shape{
+		Columns:   cols,
+		Partition: []Partition{{0, "month"}, {0, "month"}},
+	}); sqlerr.Code(err) != sqlerr.DuplicateColumn {
 		t.Errorf("duplicate partition field: %v", err)
 	}
 }

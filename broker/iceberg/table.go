@@ -154,7 +154,9 @@ func (t *Table) update(ctx context.Context, change func(m *metadata) (bool, erro
 			return err
 		}
 	}
-	return sqlerr.New(sqlerr.SerializationFailure, "could not commit to the Iceberg table at %s because of repeated concurrent updates", t.meta.Location).WithHint("Try again later.")
+	return sqlerr.New(sqlerr.SerializationFailure,
+		"could not commit to the Iceberg table at %s because of repeated concurrent updates", t.meta.Location).
+		WithHint("Try again later.")
 }
 
 // updateHint writes the latest metadata version to version-hint.text. The write may overwrite a

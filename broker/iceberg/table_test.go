@@ -166,7 +166,8 @@ func TestEarlierColumns(t *testing.T) {
 	}
 	m := tab.meta
 	if *m.Current != 5 || m.SchemaID != 0 || m.SpecID != 0 || *m.snapshot(4).Schema != 1 || !strings.Contains(m.Properties[propertyColumns], `"2":2`) {
-		t.Errorf("current snapshot %d, schema %d, older snapshot's schema %d, spec %d, columns %s", *m.Current, m.SchemaID, *m.snapshot(4).Schema, m.SpecID, m.Properties[propertyColumns])
+		t.Errorf("current snapshot %d, schema %d, older snapshot's schema %d, spec %d, columns %s",
+			*m.Current, m.SchemaID, *m.snapshot(4).Schema, m.SpecID, m.Properties[propertyColumns])
 	}
 }
 

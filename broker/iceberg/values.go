@@ -86,12 +86,14 @@ func (m typeMapping) check(c column.Int128) error {
 	if limit.Lo > 0 && c.Cmp(limit) < 0 && c.Cmp(limit.Neg()) > 0 || limit.Lo == 0 && m.fits(c) {
 		return nil
 	}
-	return sqlerr.New(sqlerr.NumericOutOfRange, "value is out of range for Iceberg type %s", m.name).WithHint("Cast the column to a numeric type with a higher precision.")
+	return sqlerr.New(sqlerr.NumericOutOfRange, "value is out of range for Iceberg type %s", m.name).
+		WithHint("Cast the column to a numeric type with a higher precision.")
 }
 
 func (m typeMapping) decimal(d column.Decimal) (parquet.FixedLenByteArray, error) {
 	if d.IsSpecial() || d.Scale == column.DecimalWide {
-		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "Iceberg type %s cannot represent NaN or infinity", m.name).WithHint("Cast the column to text or double precision.")
+		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "Iceberg type %s cannot represent NaN or infinity", m.name).
+			WithHint("Cast the column to text or double precision.")
 	}
 	d, err := d.Rescale(uint8(m.scale))
 	if err == nil {

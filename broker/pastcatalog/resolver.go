@@ -218,7 +218,9 @@ func (r *Resolver) checkNeverChanged(ref plan.RelationRef) error {
 	if reused || now.anyDependency(id, map[uint32]bool{}, func(d *pb.Definition) bool {
 		return slices.ContainsFunc(history, func(old *pb.Definition) bool { return old.Id == d.Id && string(old.Body) != string(d.Body) })
 	}) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "the TAG clause on relation %q must use a constant because the relation's definition has changed over time", ref.Name).WithHint("Write the name of the tag as a literal.")
+		return sqlerr.New(sqlerr.FeatureNotSupported,
+			"the TAG clause on relation %q must use a constant because the relation's definition has changed over time", ref.Name).
+			WithHint("Write the name of the tag as a literal.")
 	}
 	return nil
 }
@@ -317,7 +319,9 @@ func (g guard) SideEffect(call *plan.Call, within []uint32) error {
 		return false
 	}
 	if g.r.pinned != nil || slices.ContainsFunc(within, past) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "function %s has side effects, which are not allowed in RECEIPT queries or in past versions of views and functions", call.Fn.Name)
+		return sqlerr.New(sqlerr.InsufficientPrivilege,
+			"function %s has side effects, which are not allowed in RECEIPT queries or in past versions of views and functions",
+			call.Fn.Name)
 	}
 	return g.Guard.SideEffect(call, within)
 }

@@ -31,7 +31,8 @@ func newState() *clusterview.State {
 	}
 	var changes []*pb.Change
 	for i, defs := range [][]*pb.Definition{
-		{view(1, "stable", "before", ""), view(2, "replaced", "before", ""), view(3, "dependent", "before", `{"name":"replaced","id":2}`), view(4, "old_name", "before", "")},
+		{view(1, "stable", "before", ""), view(2, "replaced", "before", ""),
+			view(3, "dependent", "before", `{"name":"replaced","id":2}`), view(4, "old_name", "before", "")},
 		{{Id: 5, Kind: clusterstate.KindTag, Name: "release", Body: []byte(`{"tag":{"commit":1}}`)}},
 		{view(2, "replaced", "after", ""), view(4, "new_name", "before", ""), view(6, "added", "after", "")},
 	} {

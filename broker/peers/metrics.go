@@ -15,7 +15,9 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "alluvium_broker_server_seconds", Help: "Time that servers took to respond to query fragments.",
 			Buckets: prometheus.ExponentialBuckets(250e-6, 4, 10)}, []string{"server"}),
 		won: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "alluvium_broker_hedges_won_total", Help: "Number of times a query fragment was also sent to a second server (hedged) and that server responded first."}),
+			Name: "alluvium_broker_hedges_won_total",
+			Help: "Number of times a query fragment was also sent to a second server (hedged) and that server responded first.",
+		}),
 		silent: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "alluvium_broker_servers_unresponsive_total", Help: "Number of times that a server became unresponsive."}),
 	}

@@ -156,7 +156,17 @@ func (p *Peer) state() State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return State{
-		Instance: p.instance, Rank: routing.HealthRank(p.rank.Load()), Since: p.since, Running: p.running.Load(), Requests: p.requests, Failed: p.failed, LostRaces: p.lostRaces,
-		Slowdown: float64(p.slowdown.Load()) / 256, P50: u.p50, P99: u.p99, LastError: p.lastErr, FailedAt: p.failedAt,
+		Instance:  p.instance,
+		Rank:      routing.HealthRank(p.rank.Load()),
+		Since:     p.since,
+		Running:   p.running.Load(),
+		Requests:  p.requests,
+		Failed:    p.failed,
+		LostRaces: p.lostRaces,
+		Slowdown:  float64(p.slowdown.Load()) / 256,
+		P50:       u.p50,
+		P99:       u.p99,
+		LastError: p.lastErr,
+		FailedAt:  p.failedAt,
 	}
 }

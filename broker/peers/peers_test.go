@@ -33,7 +33,8 @@ func TestHistoryDecays(t *testing.T) {
 		h.add(time.Duration(i+1) * time.Millisecond)
 	}
 	u := h.percentiles()
-	if u.p25 < 250*time.Millisecond || u.p25 > 320*time.Millisecond || u.p50 < 500*time.Millisecond || u.p50 > 640*time.Millisecond || u.p99 < 990*time.Millisecond {
+	if u.p25 < 250*time.Millisecond || u.p25 > 320*time.Millisecond || u.p50 < 500*time.Millisecond ||
+		u.p50 > 640*time.Millisecond || u.p99 < 990*time.Millisecond {
 		t.Errorf("%+v", u)
 	}
 	for range 5000 {

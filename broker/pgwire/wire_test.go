@@ -44,8 +44,10 @@ func newServer(t testing.TB, change func(*Config)) *Server {
 		t.Fatal(err)
 	}
 	cfg := Config{
-		Engine: testengine.New(t).Engine(session.Config{}), Gate: auth.NewGate(oneUser{verifier}, "cluster", func() bool { return false }), Database: testengine.Database,
-		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		Engine:   testengine.New(t).Engine(session.Config{}),
+		Gate:     auth.NewGate(oneUser{verifier}, "cluster", func() bool { return false }),
+		Database: testengine.Database,
+		Logger:   slog.New(slog.NewTextHandler(io.Discard, nil)),
 	}
 	if change != nil {
 		change(&cfg)

@@ -17,7 +17,12 @@ import (
 func bucketState(servers []string, buckets int) *clusterview.State {
 	var segs []*pb.Segment
 	for b := range buckets {
-		sealed, open := ranged(fmt.Sprint("s", b), 0, 1000), &pb.Segment{Name: fmt.Sprint("c", b), TableId: 1, Sequence: 1, Status: pb.SegmentStatus_SEGMENT_CONSUMING}
+		sealed, open := ranged(fmt.Sprint("s", b), 0, 1000), &pb.Segment{
+			Name:     fmt.Sprint("c", b),
+			TableId:  1,
+			Sequence: 1,
+			Status:   pb.SegmentStatus_SEGMENT_CONSUMING,
+		}
 		for _, seg := range []*pb.Segment{sealed, open} {
 			seg.Partition, seg.Replicas = schema.Bucket(b).Partition(), []string{servers[b%len(servers)], servers[(b+1)%len(servers)]}
 			segs = append(segs, seg)

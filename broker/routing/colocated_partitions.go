@@ -31,7 +31,8 @@ func completeReplicas(st *clusterview.State, segs []*pb.Segment, h *Health) []st
 	}
 	all, key := slices.Clone(clusterstate.Serving(segs[0])), partitionKey(segs[0])
 	all = slices.DeleteFunc(all, func(id string) bool {
-		return h.Of(st.Instances[id]) == Absent || slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return !slices.Contains(clusterstate.Serving(seg), id) })
+		return h.Of(st.Instances[id]) == Absent ||
+			slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return !slices.Contains(clusterstate.Serving(seg), id) })
 	})
 	slices.SortFunc(all, func(a, b string) int {
 		return cmp.Or(cmp.Compare(h.Of(st.Instances[b]), h.Of(st.Instances[a])), cmp.Compare(rendezvousScore(key, b), rendezvousScore(key, a)))

@@ -151,8 +151,15 @@ func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, er
 		}
 	}
 	return &pb.QueryRequest{
-		ProtocolVersion: api.ProtocolVersion, QueryId: queryID, Fragment: raw, BuildSides: sides, PlanIndex: f.Fence.Index, DeleteIndex: f.Fence.DeleteIndex, ClusterId: f.Fence.Cluster,
-		UncommittedBlocks: uncommittedBlocks(f), UncommittedDeletes: uncommittedDeletes(f),
+		ProtocolVersion:    api.ProtocolVersion,
+		QueryId:            queryID,
+		Fragment:           raw,
+		BuildSides:         sides,
+		PlanIndex:          f.Fence.Index,
+		DeleteIndex:        f.Fence.DeleteIndex,
+		ClusterId:          f.Fence.Cluster,
+		UncommittedBlocks:  uncommittedBlocks(f),
+		UncommittedDeletes: uncommittedDeletes(f),
 	}, nil
 }
 

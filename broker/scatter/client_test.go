@@ -186,7 +186,8 @@ func TestRemoteErrors(t *testing.T) {
 	err = f(func(grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		return status.Error(codes.FailedPrecondition, "protocol version 2 is newer")
 	})
-	if isOutage(wrapServerError(t.Context(), "a", err)) || !strings.Contains(err.Error(), "protocol version 2") || !strings.Contains(err.Error(), "127.0.0.1:") {
+	if isOutage(wrapServerError(t.Context(), "a", err)) || !strings.Contains(err.Error(), "protocol version 2") ||
+		!strings.Contains(err.Error(), "127.0.0.1:") {
 		t.Errorf("error %v", err)
 	}
 	if err = f(func(grpc.ServerStreamingServer[pb.QueryChunk]) error {

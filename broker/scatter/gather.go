@@ -109,7 +109,9 @@ func (r *runner) awaitRetry(ctx *fn.Context, st *clusterview.State, leaves []*pl
 // canRetry reports whether another attempt may succeed.
 func (r *gatherRun) canRetry(err error) bool {
 	var none unserved
-	return !r.emitted() && (errors.As(err, &none) || errors.Is(err, errStale) || isOutage(err) || isReplicaSpecific(err) && !errors.Is(err, plan.ErrSideTooLarge))
+	return !r.emitted() &&
+		(errors.As(err, &none) || errors.Is(err, errStale) || isOutage(err) ||
+			isReplicaSpecific(err) && !errors.Is(err, plan.ErrSideTooLarge))
 }
 
 // interrupted converts a deadline error into a timeout that names the outstanding servers.

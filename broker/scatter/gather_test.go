@@ -60,7 +60,11 @@ func (g *rig) gather(ctx context.Context, o leaf.Options) (string, leaf.Stats, e
 	out := []plan.OutCol{{Name: "name", Type: schema.Text}}
 	leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1, Out: out}
 	inner := &plan.Redistribute{Input: leaf, Keys: []plan.Expr{name}, Out: out}
-	n := &plan.Gather{Input: &plan.Sort{Input: &plan.Redistribute{Input: &plan.Distinct{Input: inner}, Keys: []plan.Expr{name}, Out: out}, Keys: []plan.SortKey{{Expr: name}}, Limit: -1}}
+	n := &plan.Gather{Input: &plan.Sort{
+		Input: &plan.Redistribute{Input: &plan.Distinct{Input: inner}, Keys: []plan.Expr{name}, Out: out},
+		Keys:  []plan.SortKey{{Expr: name}},
+		Limit: -1,
+	}}
 	o.QueryID = "q"
 	r := g.sc.NewRunner(o)
 	var got []string
@@ -198,11 +202,21 @@ func TestGatherWithEmptyStage(t *testing.T) {
 		send := func(n plan.Node, port int) plan.Node {
 			return &plan.Redistribute{Input: n, Keys: []plan.Expr{key}, Port: port, Out: out}
 		}
-		join := &plan.Join{Kind: plan.JoinSemi, Left: send(&plan.Distinct{Input: send(&none, 0)}, 0), Right: send(all, 1), LeftKeys: []plan.Expr{key}, RightKeys: []plan.Expr{key}, Out: out}
+		join := &plan.Join{
+			Kind:      plan.JoinSemi,
+			Left:      send(&plan.Distinct{Input: send(&none, 0)}, 0),
+			Right:     send(all, 1),
+			LeftKeys:  []plan.Expr{key},
+			RightKeys: []plan.Expr{key},
+			Out:       out,
+		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		r := g.sc.NewRunner(leaf.Options{QueryID: "q"})
-		err := r.RunGather(&fn.Context{Context: ctx}, &rel.Gathering{Node: &plan.Gather{Input: join}, Leaves: map[*plan.Leaf]*plan.Leaf{all: all, &none: &none}},
+		err := r.RunGather(&fn.Context{Context: ctx}, &rel.Gathering{
+			Node:   &plan.Gather{Input: join},
+			Leaves: map[*plan.Leaf]*plan.Leaf{all: all, &none: &none},
+		},
 			func(*column.Batch) error { return errors.New("a row came") })
 		if err != nil {
 			t.Error(err)

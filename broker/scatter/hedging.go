@@ -157,7 +157,9 @@ func (l *leafRun) anySilent(parts []routing.Assignment) bool {
 
 // tryAll sends the requests in parts concurrently, as a single attempt that fails if any request
 // fails. again reports whether the attempt can be retried.
-func (l *leafRun) tryAll(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, pushdown *plan.GroupPushdown, rb *responseBuffer) (err error, again bool) {
+func (l *leafRun) tryAll(
+	ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, pushdown *plan.GroupPushdown, rb *responseBuffer,
+) (err error, again bool) {
 	if len(parts) == 1 {
 		return l.try(ctx, st, &parts[0], pushdown, rb)
 	}
@@ -182,7 +184,9 @@ func (l *leafRun) tryAll(ctx *fn.Context, st *clusterview.State, parts []routing
 }
 
 // try sends one request and records the outcome in the server's health.
-func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, asg *routing.Assignment, pushdown *plan.GroupPushdown, rb *responseBuffer) (err error, retryable bool) {
+func (l *leafRun) try(
+	ctx *fn.Context, st *clusterview.State, asg *routing.Assignment, pushdown *plan.GroupPushdown, rb *responseBuffer,
+) (err error, retryable bool) {
 	l.begin(asg.Instance)
 	defer l.end(asg.Instance)
 	peer := l.r.s.fleet.Peer(asg.Instance)

@@ -81,7 +81,8 @@ func (r *runner) noteClamped(table uint32) {
 func retainedValidTime(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, asked *plan.TimeSpan) (plan.TimeSpan, error) {
 	known := plan.Always
 	if !asked.AsOf {
-		if _, kept := clusterstate.Retains(h, uint64(asked.From)); kept && asked.Changes && !leaf.Temporal.Clauses.System.Current && uint64(asked.From) < h.Commit {
+		if _, kept := clusterstate.Retains(h, uint64(asked.From)); kept && asked.Changes &&
+			!leaf.Temporal.Clauses.System.Current && uint64(asked.From) < h.Commit {
 			// This is a DIFF whose start commit is older than the retention horizon, but is kept
 			// readable by a tag. The individual changes between that commit and the horizon have
 			// expired, so start at the horizon.
@@ -124,7 +125,9 @@ func retainedValidTime(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, 
 // expiredError returns the error for a read of a commit before the horizon.
 func expiredError(leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit uint64) error {
 	at := time.UnixMicro(st.CommitMicros(h.Commit)).UTC().Format(time.RFC3339)
-	return sqlerr.New(sqlerr.HistoryExpired, "the history of table %q as of commit %d has expired: the earliest readable commit is %d (%s)", leaf.Table.Name, commit, h.Commit, at).
+	return sqlerr.New(sqlerr.HistoryExpired,
+		"the history of table %q as of commit %d has expired: the earliest readable commit is %d (%s)",
+		leaf.Table.Name, commit, h.Commit, at).
 		WithHint("RETAIN SYSTEM_TIME sets how long history is retained. Use tags or holds to retain individual versions.")
 }
 

@@ -107,7 +107,9 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 	case l.positions:
 		return l.routeConsuming(st)
 	case l.r.opt.ForReceipt && (l.leaf.Temporal == nil || readsExpiredEvents(l.leaf.Temporal)):
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the query reads raw events of table %q, so its result is not reproducible", l.leaf.Table.Name)
+		return nil, sqlerr.New(sqlerr.ObjectNotInState,
+			"cannot issue a receipt: the query reads raw events of table %q, so its result is not reproducible",
+			l.leaf.Table.Name)
 	case l.leaf.Temporal != nil:
 		return l.routeTemporal(ctx, st)
 	}
@@ -149,7 +151,12 @@ func (l *leafRun) routeConsuming(st *clusterview.State) (*routing.Route, error) 
 	out := &routing.Route{Index: route.Index, Unserved: route.Unserved}
 	for _, asg := range route.Parts {
 		if len(asg.Consuming) > 0 {
-			out.Parts = append(out.Parts, routing.Assignment{Instance: asg.Instance, Segments: asg.Consuming, Consuming: asg.Consuming, Replicated: asg.Replicated})
+			out.Parts = append(out.Parts, routing.Assignment{
+				Instance:   asg.Instance,
+				Segments:   asg.Consuming,
+				Consuming:  asg.Consuming,
+				Replicated: asg.Replicated,
+			})
 		}
 	}
 	return out, nil

@@ -34,7 +34,8 @@ func TestSharedValues(t *testing.T) {
 		plan.Interval{Min: 10_000, Max: 10_000}, plan.Interval{Min: 20_000, Max: 20_000})
 	f("neighbours on one server", []routing.Span{span("a", 1, 10_000, 9), span("a", 10_000, 20_000, 9), span("b", 20_001, 30_000, 9)}, true)
 	f("one within another", []routing.Span{span("a", 1, 100_000, 9), span("b", 50, 60, 9), span("b", 55, 70, 9)}, true, plan.Interval{Min: 50, Max: 70})
-	f("behind a long one", []routing.Span{span("a", 1, 50_000, 9), span("a", 10, 20, 9), span("b", 49_990, 90_000, 9)}, true, plan.Interval{Min: 49_990, Max: 50_000})
+	f("behind a long one", []routing.Span{span("a", 1, 50_000, 9), span("a", 10, 20, 9), span("b", 49_990, 90_000, 9)},
+		true, plan.Interval{Min: 49_990, Max: 50_000})
 	f("mixed", []routing.Span{span("a", 1, 10_000, 9), span("b", 1, 10_000, 9)}, false)
 	f("few values", []routing.Span{span("a", 1, 10, 9), span("b", 11, 20, 9)}, false)
 	f("with NULLs", []routing.Span{span("a", 1, 10_000, 9), {Instance: "b", Min: 20_000, Max: 30_000, Nulls: true}}, false)
@@ -42,14 +43,27 @@ func TestSharedValues(t *testing.T) {
 
 // seal adds a committed segment whose column k ranges from lo to hi.
 func (g *rig) seal(name, replica string, lo, hi int64, partitions ...uint32) {
-	c := segment.ColumnMeta{ID: 1, Name: "k", Type: schema.Int64, HasRange: true, Min: column.IntValue(schema.Int64, lo), Max: column.IntValue(schema.Int64, hi)}
+	c := segment.ColumnMeta{
+		ID:       1,
+		Name:     "k",
+		Type:     schema.Int64,
+		HasRange: true,
+		Min:      column.IntValue(schema.Int64, lo),
+		Max:      column.IntValue(schema.Int64, hi),
+	}
 	known := map[uint32]*segment.Partitions{}
 	if partitions != nil {
 		known[1] = &segment.Partitions{Partitioning: schema.Partitioning{Function: schema.PartitionMurmur, Count: 8}, Has: partitions}
 	}
 	m := &segment.Metadata{Name: name, NumDocs: 1 << 20, Columns: []segment.ColumnMeta{c}}
 	g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{{Entity: &pb.Change_Segment{Segment: &pb.Segment{
-		TableId: 1, Name: name, Status: pb.SegmentStatus_SEGMENT_COMMITTED, Replicas: []string{replica}, Rows: uint64(m.NumDocs), ColumnStats: segment.EncodeStats(m, known)}}}}}
+		TableId:     1,
+		Name:        name,
+		Status:      pb.SegmentStatus_SEGMENT_COMMITTED,
+		Replicas:    []string{replica},
+		Rows:        uint64(m.NumDocs),
+		ColumnStats: segment.EncodeStats(m, known),
+	}}}}}
 	synctest.Wait()
 }
 
@@ -138,10 +152,12 @@ func TestOutOfMemoryFallsBackToPartialAggregation(t *testing.T) {
 		node := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}},
 			Aggregate: true, GroupBy: []plan.Expr{&plan.ColRef{Typ: schema.Int64, Name: "k"}}, Limit: -1}
 		got := map[string]bool{}
-		err := g.sc.NewRunner(leaf.Options{}).RunGroups(&fn.Context{Context: t.Context()}, node, &plan.GroupPushdown{Limit: 5}, func(b *column.Batch, done bool) error {
-			got[string(b.Cols[0].Bytes(0))] = done
-			return nil
-		})
+		err := g.sc.NewRunner(leaf.Options{}).
+			RunGroups(&fn.Context{Context: t.Context()}, node, &plan.GroupPushdown{Limit: 5},
+				func(b *column.Batch, done bool) error {
+					got[string(b.Cols[0].Bytes(0))] = done
+					return nil
+				})
 		if err != nil || !maps.Equal(got, map[string]bool{"s1": true, "s2": false}) {
 			t.Errorf("%v, %v", got, err)
 		}

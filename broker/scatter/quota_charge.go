@@ -55,7 +55,9 @@ var fragmentSeq atomic.Uint64
 // in the last message, which closing the stream would lose. If the caller gives up, the stream
 // therefore stays open in the background while a Cancel RPC stops the fragment, and charge may run
 // after the return.
-func (r *remote) executeCharged(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error, charge func(*stats.Leaf)) (stats.Leaf, error) {
+func (r *remote) executeCharged(
+	ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error, charge func(*stats.Leaf),
+) (stats.Leaf, error) {
 	req, err := r.request(queryID+"/"+strconv.FormatUint(fragmentSeq.Add(1), 10), f)
 	if err != nil {
 		return stats.Leaf{}, err

@@ -74,7 +74,9 @@ func (r *runner) awaitIndex(ctx context.Context, st *clusterview.State, index ui
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
-	return nil, sqlerr.New(sqlerr.ObjectNotInState, "this broker is too far behind to read the snapshot: it needs cluster log entry %d, but has only reached entry %d", index, st.Index)
+	return nil, sqlerr.New(sqlerr.ObjectNotInState,
+		"this broker is too far behind to read the snapshot: it needs cluster log entry %d, but has only reached entry %d",
+		index, st.Index)
 }
 
 // tableSnapshot returns the snapshot that a leaf must read, or nil for the latest rows.

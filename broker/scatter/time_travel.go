@@ -149,7 +149,8 @@ func (r *runner) noteErased(t *schema.Table, st *clusterview.State, commit uint6
 	if len(by) == 0 {
 		return
 	}
-	note := fmt.Sprintf("table %q as of commit %d may be missing rows: they were later removed by ERASE, most recently in commit %d", t.Name, commit, by[len(by)-1])
+	note := fmt.Sprintf("table %q as of commit %d may be missing rows: they were later removed by ERASE, most recently in commit %d",
+		t.Name, commit, by[len(by)-1])
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.Contains(r.erased, note) {

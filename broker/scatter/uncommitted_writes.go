@@ -112,14 +112,24 @@ func (l *leafRun) checkOwnConflicts(ctx context.Context) error {
 // ownBlocks converts uncommitted blocks to their form in a fragment.
 func ownBlocks(blocks []*pb.WriteBlock) (out []plan.UncommittedBlock) {
 	for _, b := range blocks {
-		out = append(out, plan.UncommittedBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, Bucket: schema.Bucket(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
+		out = append(out, plan.UncommittedBlock{
+			ID:            b.Id,
+			Servers:       b.Servers,
+			CRC:           b.Crc,
+			Bucket:        schema.Bucket(b.Bucket),
+			SchemaVersion: b.SchemaVersion,
+			Schema:        b.Schema,
+			Data:          b.Data,
+		})
 	}
 	return out
 }
 
 // failoverOwnWrites reassigns a failed read of the transaction's uncommitted rows to a server that
 // has not been tried yet.
-func (l *leafRun) failoverOwnWrites(st *clusterview.State, asg routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
+func (l *leafRun) failoverOwnWrites(
+	st *clusterview.State, asg routing.Assignment, tried []string, cause error,
+) ([]routing.Assignment, *clusterview.State, error) {
 	for _, s := range l.ownServers(l.blocksOf(&asg)) {
 		if !slices.Contains(tried, s) {
 			asg.Instance = s
@@ -145,7 +155,15 @@ func (l *leafRun) ownServers(blocks []*pb.WriteBlock) (out []string) {
 
 func uncommittedBlocks(f *plan.Fragment) (out []*pb.WriteBlock) {
 	for _, b := range f.UncommittedBlocks {
-		out = append(out, &pb.WriteBlock{Id: b.ID, Servers: b.Servers, Crc: b.CRC, Bucket: uint32(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
+		out = append(out, &pb.WriteBlock{
+			Id:            b.ID,
+			Servers:       b.Servers,
+			Crc:           b.CRC,
+			Bucket:        uint32(b.Bucket),
+			SchemaVersion: b.SchemaVersion,
+			Schema:        b.Schema,
+			Data:          b.Data,
+		})
 	}
 	return out
 }

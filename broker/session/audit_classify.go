@@ -66,14 +66,17 @@ func kindOfNode(n *pg.Node) audit.Kind {
 	case *pg.Node_RenameStmt:
 		return privilegesIf(v.RenameStmt.RenameType == pg.ObjectType_OBJECT_POLICY || v.RenameStmt.RenameType == pg.ObjectType_OBJECT_ROLE)
 	case *pg.Node_AlterTableStmt:
-		return privilegesIf(slices.ContainsFunc(v.AlterTableStmt.Cmds, func(c *pg.Node) bool { return slices.Contains(accessActions, c.GetAlterTableCmd().GetSubtype()) }))
+		return privilegesIf(slices.ContainsFunc(v.AlterTableStmt.Cmds, func(c *pg.Node) bool {
+			return slices.Contains(accessActions, c.GetAlterTableCmd().GetSubtype())
+		}))
 	case *pg.Node_VariableSetStmt:
 		if name := v.VariableSetStmt.Name; name == "role" || name == "session_authorization" {
 			return audit.Login
 		}
 		return ""
 	case *pg.Node_VariableShowStmt, *pg.Node_TransactionStmt, *pg.Node_DiscardStmt, *pg.Node_PrepareStmt, *pg.Node_DeallocateStmt,
-		*pg.Node_ExecuteStmt, *pg.Node_DeclareCursorStmt, *pg.Node_FetchStmt, *pg.Node_ClosePortalStmt, // the underlying prepared statement or cursor query gets its own audit entry
+		// The underlying prepared statement or cursor query gets its own audit entry.
+		*pg.Node_ExecuteStmt, *pg.Node_DeclareCursorStmt, *pg.Node_FetchStmt, *pg.Node_ClosePortalStmt,
 		*pg.Node_ListenStmt, *pg.Node_UnlistenStmt, *pg.Node_NotifyStmt, *pg.Node_LockStmt, *pg.Node_ConstraintsSetStmt,
 		*pg.Node_VacuumStmt, *pg.Node_ReindexStmt, *pg.Node_ClusterStmt, *pg.Node_CheckPointStmt:
 		return ""

@@ -118,7 +118,8 @@ func (l *auditLogger) newEntry(kind audit.Kind, action string) audit.Entry {
 // addContext records what REPEAT AUDIT needs to rerun a query, provided that the entry has the
 // unmodified query text.
 func (l *auditLogger) addContext(e *audit.Entry, p *stmt.Prepared, params []column.Value) {
-	if copiesOut(p) || e.Statement != p.Parsed.Text[p.Parsed.Offset:p.Parsed.End] || len(params) > maxParameters || len(params) > 0 && l.rec.Policy().RedactsConstants() {
+	if copiesOut(p) || e.Statement != p.Parsed.Text[p.Parsed.Offset:p.Parsed.End] || len(params) > maxParameters ||
+		len(params) > 0 && l.rec.Policy().RedactsConstants() {
 		return
 	}
 	c := &audit.Context{Limit: l.env.DefaultLimit(), Defaults: l.env.Pinot.Defaults, SingleStage: !l.env.Pinot.Multistage, Settings: l.env.Settings.ForAudit()}
@@ -158,7 +159,8 @@ func auditFailureError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return sqlerr.New(sqlerr.SystemError, "%w", err).WithHint("The statement was rejected because it could not be recorded in the audit log. See docs/security/audit-log.md.")
+	return sqlerr.New(sqlerr.SystemError, "%w", err).
+		WithHint("The statement was rejected because it could not be recorded in the audit log. See docs/security/audit-log.md.")
 }
 
 // Started is called when Execute has returned successfully. It logs the outcome of a command, or

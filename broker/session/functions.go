@@ -76,7 +76,12 @@ func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
 		// creator's sessions.
 		return false
 	}
-	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.authz.Privileges().Can(access.Operate)})
+	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{
+		PID:     pid,
+		Session: session,
+		User:    f.s.opt.User,
+		All:     f.s.authz.Privileges().Can(access.Operate),
+	})
 }
 
 func (f sessionFuncs) SetSetting(name, value string, local bool) error {

@@ -24,7 +24,9 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer, spill *resource.Spill) *metrics {
 	m := &metrics{
 		queries: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "alluvium_broker_queries_total", Help: "Number of statements, by result. The result is ok, or the SQLSTATE class of the error."}, []string{"result"}),
+			Name: "alluvium_broker_queries_total",
+			Help: "Number of statements, by result. The result is ok, or the SQLSTATE class of the error.",
+		}, []string{"result"}),
 		rows: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "alluvium_broker_rows_returned_total", Help: "Rows sent to clients."}),
 		planHits: prometheus.NewCounter(prometheus.CounterOpts{

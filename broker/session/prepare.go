@@ -294,7 +294,8 @@ func (s *Session) prepareWithCatchUp(ctx context.Context, parsed *sql.Statement,
 	known := s.txn.Catalog().Version()
 	p, err := s.prepare(ctx, parsed, types)
 	switch sqlerr.Code(err) {
-	case sqlerr.UndefinedColumn, sqlerr.UndefinedTable, sqlerr.UndefinedFunction, sqlerr.UndefinedObject, sqlerr.InvalidSchemaName, sqlerr.InsufficientPrivilege:
+	case sqlerr.UndefinedColumn, sqlerr.UndefinedTable, sqlerr.UndefinedFunction, sqlerr.UndefinedObject,
+		sqlerr.InvalidSchemaName, sqlerr.InsufficientPrivilege:
 	default:
 		return p, err
 	}

@@ -507,7 +507,9 @@ func TestManySessions(t *testing.T) {
 		wg.Go(func() {
 			for k := range 25 {
 				name := fmt.Sprintf("app%d", k)
-				a, err := ask(s, fmt.Sprintf("SET application_name = '%s'; SELECT sum(n) + %d, set_config('timezone', 'Asia/Tokyo', false) FROM numbers", name, i*k%12))
+				a, err := ask(s,
+					fmt.Sprintf("SET application_name = '%s'; SELECT sum(n) + %d, set_config('timezone', 'Asia/Tokyo', false) FROM numbers",
+						name, i*k%12))
 				if err != nil || a.rows[0] != fmt.Sprintf("%d|Asia/Tokyo", 49995000+i*k%12) {
 					t.Errorf("session %d: %v, %v", i, a, err)
 					return

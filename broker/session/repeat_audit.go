@@ -39,7 +39,9 @@ func (s *Session) prepareRepeat(ctx context.Context, p *stmt.Prepared, seq uint6
 	case err != nil:
 		return err
 	case line.ResultHash == "":
-		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat audit log entry %d: the entry has no result hash to compare with", seq).WithHint("Only entries that have a result_hash can be repeated.")
+		return sqlerr.New(sqlerr.ObjectNotInState,
+			"cannot repeat audit log entry %d: the entry has no result hash to compare with", seq).
+			WithHint("Only entries that have a result_hash can be repeated.")
 	case line.Context == nil || line.Snapshot == "":
 		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat the statement of audit log entry %d", seq).
 			WithHint("The statement must be a SELECT that read at least one table, and its original text must have been logged.")
@@ -188,7 +190,8 @@ func (r *repeatedRows) Next() (*column.Batch, error) {
 			why = erased
 		}
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the result does not match audit log entry %d", of.Seq).
-			WithDetail("The entry records %d rows with hash %s, but the result has %d rows with hash %s.", *cmp.Or(of.Rows, new(int64)), of.ResultHash, r.digest.Rows, hash).WithHint("%s", why)
+			WithDetail("The entry records %d rows with hash %s, but the result has %d rows with hash %s.",
+				*cmp.Or(of.Rows, new(int64)), of.ResultHash, r.digest.Rows, hash).WithHint("%s", why)
 	}
 	r.ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the result matches the %d rows returned to %s at %s (hash %s)",
 		r.digest.Rows, of.User, of.At.Format(time.RFC3339), hash))

@@ -141,7 +141,15 @@ func (r *Result) Stats() leaf.Stats {
 	}
 	if st := r.exec.Stats; r.exec.HasHiddenData {
 		// Omit the scan counts, which would reveal how many rows are hidden by row-level security.
-		return leaf.Stats{ServersQueried: st.ServersQueried, ServersResponded: st.ServersResponded, Missing: st.Missing, Stopped: st.Stopped, Erased: st.Erased, TagWarnings: st.TagWarnings, Snapshot: st.Snapshot}
+		return leaf.Stats{
+			ServersQueried:   st.ServersQueried,
+			ServersResponded: st.ServersResponded,
+			Missing:          st.Missing,
+			Stopped:          st.Stopped,
+			Erased:           st.Erased,
+			TagWarnings:      st.TagWarnings,
+			Snapshot:         st.Snapshot,
+		}
 	}
 	return *r.exec.Stats
 }

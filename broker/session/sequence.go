@@ -216,7 +216,8 @@ func (s *sessionSequences) SetValue(ctx *fn.Context, oid uint32, value int64, ca
 			return err
 		}
 		if value < seq.Min || value > seq.Max {
-			return sqlerr.New(sqlerr.NumericOutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)", value, catalog.BaseName(seq.Object.Name), seq.Min, seq.Max)
+			return sqlerr.New(sqlerr.NumericOutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)",
+				value, catalog.BaseName(seq.Object.Name), seq.Min, seq.Max)
 		}
 		next := *seq.Sequence
 		next.Last, next.Called, next.Set = value, called, next.Set+1

@@ -201,7 +201,8 @@ func (s *Session) savepoint(ctx context.Context, name string) error {
 	if err := s.txn.FlushWrites(ctx); err != nil {
 		return err
 	}
-	s.block.saves = append(s.block.saves, savepoint{name, s.settings.Clone(), s.block.onCommit.Clone(), s.txn.Savepoint(), len(s.block.notes), len(s.block.on), s.txn.Locks.Load().Savepoint()})
+	s.block.saves = append(s.block.saves, savepoint{name, s.settings.Clone(), s.block.onCommit.Clone(),
+		s.txn.Savepoint(), len(s.block.notes), len(s.block.on), s.txn.Locks.Load().Savepoint()})
 	return nil
 }
 

@@ -31,7 +31,18 @@ func (vals *Values) List() []Info {
 		if x, ok := vals.source[strings.ToLower(s.name)]; ok {
 			src = x
 		}
-		info := Info{Name: s.name, Value: v, Default: s.def, Source: src, Doc: s.doc, Type: s.kind.String(), Context: s.contextName(), Enum: s.enum, Base: s.base, CompatibilityOnly: s.compatOnly}
+		info := Info{
+			Name:              s.name,
+			Value:             v,
+			Default:           s.def,
+			Source:            src,
+			Doc:               s.doc,
+			Type:              s.kind.String(),
+			Context:           s.contextName(),
+			Enum:              s.enum,
+			Base:              s.base,
+			CompatibilityOnly: s.compatOnly,
+		}
 		info.limits(s)
 		out = append(out, info)
 	}

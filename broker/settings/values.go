@@ -49,7 +49,13 @@ func (vals *Values) SearchPath() []string {
 
 // Clone returns a copy that shares only the login values.
 func (vals *Values) Clone() *Values {
-	return &Values{values: maps.Clone(vals.values), source: maps.Clone(vals.source), base: vals.base, LastSnapshot: vals.LastSnapshot, LastCommit: vals.LastCommit}
+	return &Values{
+		values:       maps.Clone(vals.values),
+		source:       maps.Clone(vals.source),
+		base:         vals.base,
+		LastSnapshot: vals.LastSnapshot,
+		LastCommit:   vals.LastCommit,
+	}
 }
 
 // Get returns the value of a setting as SHOW prints it.
@@ -157,7 +163,9 @@ func UnknownError(name string) error {
 
 // ResultSettings are the settings that affect the result of a query. Callers must not modify the
 // list.
-var ResultSettings = append([]string{"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time"}, pgtype.StyleSettings...)
+var ResultSettings = append([]string{
+	"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time",
+}, pgtype.StyleSettings...)
 
 // ForAudit returns the ResultSettings that differ from their defaults. Callers must not modify the
 // map.

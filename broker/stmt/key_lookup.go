@@ -125,7 +125,10 @@ func OneBatch(b **column.Batch) func(*fn.Context, []int) func() (*column.Batch, 
 
 // LookUpKeys calls f for each stored row whose columns equal one of the n keys in values. place is
 // the index of that key. The write buffer is not searched. See KeyRelation for trimmed.
-func (env *Env) LookUpKeys(ex *Execution, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error, trimmed ...string) error {
+func (env *Env) LookUpKeys(
+	ex *Execution, t *schema.Table, columns []string, values []*column.Vector, n int,
+	f func(segment []byte, row int64, place int) error, trimmed ...string,
+) error {
 	l, err := env.lookupBy(ex, t, columns, trimmed)
 	if err != nil {
 		return err

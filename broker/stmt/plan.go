@@ -26,12 +26,17 @@ func (env *Env) PlanIn(ctx context.Context, parsed *sql.Statement, types []schem
 
 // PlanAfter is like Plan, but corrects the statistics with runtime feedback collected by stale, the
 // previous plan of the same query. stale may be nil.
-func (env *Env) PlanAfter(ctx context.Context, stale *compiler.Query, parsed *sql.Statement, types []schema.Type, keepSubqueries bool) (*compiler.Query, error) {
+func (env *Env) PlanAfter(
+	ctx context.Context, stale *compiler.Query, parsed *sql.Statement, types []schema.Type, keepSubqueries bool,
+) (*compiler.Query, error) {
 	return env.planWith(ctx, parsed, types, keepSubqueries, env.PlanCatalog(), stale.WithFeedback(env.Statistics))
 }
 
 // planWith is like PlanIn, but uses the given statistics.
-func (env *Env) planWith(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog, stats plan.StatisticsOf) (*compiler.Query, error) {
+func (env *Env) planWith(
+	ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool,
+	names plan.Catalog, stats plan.StatisticsOf,
+) (*compiler.Query, error) {
 	start := env.Now()
 	ctx, done, err := env.BeginPlanning(ctx, parsed.Text[parsed.Offset:parsed.End])
 	if err != nil {
@@ -92,7 +97,8 @@ func (env *Env) ReplanWith(p *Prepared, planInto func(next *Prepared) error) err
 	if !SameShape(p, next) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
-	p.Parsed, p.Query, p.CatalogVersion, p.SystemTime, p.Constants, p.locking = next.Parsed, next.Query, next.CatalogVersion, next.SystemTime, next.Constants, next.locking
+	p.Parsed, p.Query, p.CatalogVersion, p.SystemTime, p.Constants, p.locking = next.Parsed, next.Query,
+		next.CatalogVersion, next.SystemTime, next.Constants, next.locking
 	return nil
 }
 

@@ -183,11 +183,23 @@ func (env *Env) OpenRunner(ex *Execution, trace bool) leaf.Runner {
 func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *snapshot.Tracker) leaf.Runner {
 	p, writes := env.Settings.Parsed(), env.Txn.VisibleWrites(reading)
 	return env.NewRunner(leaf.Options{
-		QueryID: ex.Running.ID, User: env.Authz.User, AllowPartial: p.AllowPartial && !ex.Prepared.IsWrite() && ex.Prepared.Kind != KindDDL && !ex.Prepared.policyReads(),
-		NoExchange:  p.Exchange == "off",
-		MemoryLimit: p.MemoryLimit, Trace: trace, Settings: p.Servers,
-		Writes: writes, CheckConflicts: env.Txn.ConflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: env.CatchUpFunc(ex), SystemTime: p.SystemTime, ValidTime: p.ValidTime,
-		Present: env.Present, Roles: env.Authz.BillingPrincipal().Roles, Charge: ex.Charge,
+		QueryID:        ex.Running.ID,
+		User:           env.Authz.User,
+		AllowPartial:   p.AllowPartial && !ex.Prepared.IsWrite() && ex.Prepared.Kind != KindDDL && !ex.Prepared.policyReads(),
+		NoExchange:     p.Exchange == "off",
+		MemoryLimit:    p.MemoryLimit,
+		Trace:          trace,
+		Settings:       p.Servers,
+		Writes:         writes,
+		CheckConflicts: env.Txn.ConflictCheck(writes),
+		Snapshot:       name,
+		Reading:        reading,
+		CatchUp:        env.CatchUpFunc(ex),
+		SystemTime:     p.SystemTime,
+		ValidTime:      p.ValidTime,
+		Present:        env.Present,
+		Roles:          env.Authz.BillingPrincipal().Roles,
+		Charge:         ex.Charge,
 	})
 }
 
@@ -199,7 +211,8 @@ func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *sn
 func (env *Env) watchPrivileges(ex *Execution, q *compiler.Query) error {
 	p := env.Settings.Parsed()
 	if q.PolicyReads && (p.Snapshot != "" || p.SystemTime != nil || p.ValidTime != nil) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the settings snapshot, system_time and valid_time cannot be used with a security policy that reads other tables").
+		return sqlerr.New(sqlerr.InsufficientPrivilege,
+			"permission denied: the settings snapshot, system_time and valid_time cannot be used with a security policy that reads other tables").
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
 	ex.HasHiddenData = ex.HasHiddenData || q.Hides

@@ -114,7 +114,8 @@ func (env *Env) lockRows(ex *Execution, t lockedTable, rows []locks.Rows) error 
 	}
 	// SKIP LOCKED has met a locked row. Rows are locked after LIMIT has been applied, so dropping
 	// the row now could return too few rows. Fail with a retryable error instead.
-	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: SKIP LOCKED could not skip a locked row of relation %q", catalog.BaseName(t.Name)).
+	return sqlerr.New(sqlerr.SerializationFailure,
+		"could not serialize access: SKIP LOCKED could not skip a locked row of relation %q", catalog.BaseName(t.Name)).
 		WithHint("The transaction might succeed if retried.")
 }
 

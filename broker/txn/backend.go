@@ -144,7 +144,8 @@ func DDLError(err error, whenTaken string) error {
 	codes := map[int]string{
 		http.StatusBadRequest: sqlerr.InvalidParameter, http.StatusNotFound: sqlerr.UndefinedTable, http.StatusConflict: whenTaken,
 		http.StatusUnprocessableEntity: sqlerr.FeatureNotSupported, http.StatusServiceUnavailable: sqlerr.CannotConnectNow,
-		clusterstate.CodeKeyReferenced: ddl.DependentObjects, clusterstate.CodeNoUniqueKey: ddl.InvalidForeignKey, clusterstate.CodeHistoryExpired: sqlerr.HistoryExpired,
+		clusterstate.CodeKeyReferenced: ddl.DependentObjects, clusterstate.CodeNoUniqueKey: ddl.InvalidForeignKey,
+		clusterstate.CodeHistoryExpired: sqlerr.HistoryExpired,
 	}
 	code := codes[e.Code]
 	if code == "" {

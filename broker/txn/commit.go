@@ -49,7 +49,8 @@ func (tx *Txn) addCommitInfo(s *WriteSet, cmds []*pb.Command) error {
 		}
 	}
 	if c := tx.CommitClause; !found && c != nil {
-		return sqlerr.New(sqlerr.ObjectNotInState, "the COMMIT options MESSAGE, TOKEN and IF HEAD cannot be used because the transaction did not write to a temporal table").
+		return sqlerr.New(sqlerr.ObjectNotInState,
+			"the COMMIT options MESSAGE, TOKEN and IF HEAD cannot be used because the transaction did not write to a temporal table").
 			WithHint("Use a plain COMMIT instead.")
 	}
 	return nil
@@ -62,7 +63,8 @@ func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
 	if v, _ := tx.settings.Get("commit_if_head"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 63)
 		if err != nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", "commit_if_head", v).WithHint("The value must be a commit number or an empty string.")
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", "commit_if_head", v).
+				WithHint("The value must be a commit number or an empty string.")
 		}
 		info.HasHead, info.IfHead = true, n
 	}

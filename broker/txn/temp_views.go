@@ -70,7 +70,9 @@ func (t *TempSpace) dropDependentViews(id uint32) {
 func (t *TempSpace) CheckNoViews(x *TempTable) error {
 	for _, o := range t.views {
 		if slices.Contains(o.Uses, catalog.ObjectID(x.oid)) {
-			return sqlerr.New(ddl.DependentObjects, "cannot alter the columns of temporary table %q because view %q depends on them", x.Table.Name, catalog.BaseName(o.Name)).
+			return sqlerr.New(ddl.DependentObjects,
+				"cannot alter the columns of temporary table %q because view %q depends on them",
+				x.Table.Name, catalog.BaseName(o.Name)).
 				WithHint("Drop the view first, and create it again afterwards.")
 		}
 	}

@@ -74,7 +74,8 @@ func (s *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 				}
 			}
 		}
-		if k, since := c.Keys, c.checked.written.Load(); since < v.Written && (k.GetAny() || k.GetRequireNoInserts() || len(k.GetHashes())+len(k.GetFreed()) > 0) {
+		if k, since := c.Keys, c.checked.written.Load(); since < v.Written &&
+			(k.GetAny() || k.GetRequireNoInserts() || len(k.GetHashes())+len(k.GetFreed()) > 0) {
 			keys = append(keys, &pb.KeyWrites{Written: since, Hashes: k.Hashes, Freed: k.Freed, Any: k.Any, RequireNoInserts: k.RequireNoInserts})
 		}
 	}

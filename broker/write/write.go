@@ -133,7 +133,8 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "could not encode rows for table %q: %w", t.Name, err)
 	}
 	if len(data) > api.MaxMessageBytes-1<<16 {
-		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "cannot write %d rows to table %q: their size of %d bytes exceeds the maximum block size", rows.N, t.Name, len(data))
+		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded,
+			"cannot write %d rows to table %q: their size of %d bytes exceeds the maximum block size", rows.N, t.Name, len(data))
 	}
 	seg, err := w.ensureWriteSegment(ctx, t, bucket)
 	if err != nil {
@@ -185,7 +186,8 @@ func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket
 		return len(st.Tables[t.ID].Bucket(bucket).Segment().GetReplicas()) > 0
 	})
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.IOError, "no server is available to accept writes to table %q", t.Name).WithHint(`Run "alluvium instance list" to check the servers.`)
+		return nil, sqlerr.New(sqlerr.IOError, "no server is available to accept writes to table %q", t.Name).
+			WithHint(`Run "alluvium instance list" to check the servers.`)
 	}
 	return st.Tables[t.ID].Bucket(bucket).Segment(), nil
 }
@@ -316,7 +318,8 @@ func controllerError(err error) error {
 	case clusterstate.CodeKeysMayConflict:
 		return txn.ErrKeysMayConflict
 	case clusterstate.CodeTokenReused:
-		return sqlerr.New(sqlerr.TokenReused, "%w", err).WithHint("Use a unique token for each commit. Reuse a token only to retry a commit with the same rows.")
+		return sqlerr.New(sqlerr.TokenReused, "%w", err).
+			WithHint("Use a unique token for each commit. Reuse a token only to retry a commit with the same rows.")
 	case clusterstate.CodeDuplicateRequest:
 		return txn.ErrDuplicateRequest
 	case clusterstate.CodeHistoryExpired:

@@ -82,7 +82,8 @@ To use a real broker, run scripts/services/kafka.sh start DIR PORT and pass its 
 	cmd.Flags().IntVar(&o.Buckets, "buckets", 1, "number of buckets of the table")
 	cmd.Flags().Float64Var(&o.Cores, "cores", 0, "CPU cores per server (default: run a standalone process without a limit)")
 	cmd.Flags().StringVar(&o.Stream, "stream", "kafka", "stream to read: kafka or kinesis")
-	cmd.Flags().IntVar(&o.Rate, "autoscale-rate", 0, "instead of a backlog, send this many records per second while a schedule scales from 1 to --servers and back")
+	cmd.Flags().IntVar(&o.Rate, "autoscale-rate", 0,
+		"instead of a backlog, send this many records per second while a schedule scales from 1 to --servers and back")
 	cmd.Flags().StringVar(&kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
 	return cmd
 }

@@ -76,7 +76,8 @@ func TestExamples(t *testing.T) {
 		for _, args := range invocations(cmd.Example) {
 			target, rest, err := newRoot().Find(args)
 			if err == nil {
-				err = errors.Join(target.ParseFlags(rest), target.ValidateArgs(target.Flags().Args()), target.ValidateRequiredFlags(), target.ValidateFlagGroups())
+				err = errors.Join(target.ParseFlags(rest), target.ValidateArgs(target.Flags().Args()),
+					target.ValidateRequiredFlags(), target.ValidateFlagGroups())
 			}
 			if err != nil {
 				t.Errorf("%s: example %q: %v", path, args, err)

@@ -127,9 +127,11 @@ func (r *runner) start(ctx context.Context, o *demoOptions) (end func(), err err
 	end = func() { others(); buckets.Close() }
 	r.api.Address = "http://" + r.node.Addr("controller-addr")
 	_, port, _ := net.SplitHostPort(r.node.Addr("pg-addr"))
-	r.page = strings.NewReplacer("s3://my-bucket/alluvium", "file://"+filepath.Join(cfg.DataDir, "deep-store"), "http://localhost:4566", stream, "localhost:9092", stream, "127.0.0.1:9092", stream, "s3://", "file://"+cfg.CopyDir+"/",
+	r.page = strings.NewReplacer("s3://my-bucket/alluvium", "file://"+filepath.Join(cfg.DataDir, "deep-store"),
+		"http://localhost:4566", stream, "localhost:9092", stream, "127.0.0.1:9092", stream, "s3://", "file://"+cfg.CopyDir+"/",
 		"stream.path = 's3://", "stream.endpoint = '"+buckets.URL+"', stream.accessKey = 'demo', stream.secretKey = 'any-will-do', stream.path = 's3://",
-		"127.0.0.1:9000", r.node.Addr("controller-addr"), "127.0.0.1:8099", r.node.Addr("broker-addr"), "-p 5433", "-p "+port, "127.0.0.1:5433", r.node.Addr("pg-addr"))
+		"127.0.0.1:9000", r.node.Addr("controller-addr"), "127.0.0.1:8099", r.node.Addr("broker-addr"),
+		"-p 5433", "-p "+port, "127.0.0.1:5433", r.node.Addr("pg-addr"))
 	if err := r.prepareShell(); err != nil {
 		return end, err
 	}
@@ -188,7 +190,12 @@ func (r *runner) sh(ctx context.Context, text string) (string, error) {
 
 func (r *runner) actions() map[string]pages.Action {
 	sql := func(ctx context.Context, text string) (string, error) { return pages.RunSQL(ctx, r.conn, text) }
-	return map[string]pages.Action{"sql": {Do: sql}, "sql stream": {Do: sql, RetryFor: waitTimeout}, "sh": {Do: r.sh}, "sh stream": {Do: r.sh, RetryFor: waitTimeout}}
+	return map[string]pages.Action{
+		"sql":        {Do: sql},
+		"sql stream": {Do: sql, RetryFor: waitTimeout},
+		"sh":         {Do: r.sh},
+		"sh stream":  {Do: r.sh, RetryFor: waitTimeout},
+	}
 }
 
 // run executes the code blocks of the example's Markdown page and compares their output with the

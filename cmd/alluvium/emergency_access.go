@@ -35,7 +35,8 @@ the same operating system user. No restart is required. Every login is recorded 
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "Password for user %s, valid until %s or until you run `alluvium emergency close`:\n", auth.EmergencyUser, until.Format(time.DateTime))
+			fmt.Fprintf(cmd.ErrOrStderr(), "Password for user %s, valid until %s or until you run `alluvium emergency close`:\n",
+				auth.EmergencyUser, until.Format(time.DateTime))
 			fmt.Fprintln(cmd.OutOrStdout(), password)
 			return nil
 		},

@@ -9,7 +9,9 @@ import (
 // addEncryptionFlags adds the flags that select the cluster key and configure the key providers.
 func addEncryptionFlags(cmd *cobra.Command, e *node.Encryption) {
 	fs := cmd.Flags()
-	fs.StringVar(&e.ClusterKey, "cluster-key", "", "encryption key for all stored data, except tables that have their own key. The format is aws-kms:<ID, ARN or alias/name>, vault:<mount>/<name> or file:<name>. If you set this flag, set it on every node")
+	fs.StringVar(&e.ClusterKey, "cluster-key", "",
+		"encryption key for all stored data, except tables that have their own key. "+
+			"The format is aws-kms:<ID, ARN or alias/name>, vault:<mount>/<name> or file:<name>. If you set this flag, set it on every node")
 	fs.StringVar(&e.Dir, "key-dir", "", "directory that contains the encryption keys specified as file:<name>")
 	fs.StringVar(&e.KMSEndpoint, "kms-endpoint", "", "custom AWS KMS endpoint")
 	fs.StringVar(&e.Vault.Addr, "vault-addr", "", "address of Vault or OpenBao (default: VAULT_ADDR)")
@@ -19,5 +21,6 @@ func addEncryptionFlags(cmd *cobra.Command, e *node.Encryption) {
 }
 
 func addAcceptClearFlag(cmd *cobra.Command, e *node.Encryption) {
-	cmd.Flags().BoolVar(&e.AcceptClear, "accept-clear", false, "with --cluster-key, also read unencrypted deep store objects written before encryption was enabled")
+	cmd.Flags().BoolVar(&e.AcceptClear, "accept-clear", false,
+		"with --cluster-key, also read unencrypted deep store objects written before encryption was enabled")
 }

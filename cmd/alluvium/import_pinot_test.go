@@ -30,7 +30,8 @@ func TestFromPinot(t *testing.T) {
 		t.Helper()
 		run := func() error {
 			cmd := program(t.Context(), strings.Fields(addresses.Replace(command))...)
-			cmd.Env = append(cmd.Env, "ALLUVIUM_CONTROLLER="+ours, "ALLUVIUM_BROKER=http://"+in.addrs["broker-addr"], "ALLUVIUM_PINOT_AUTHORIZATION="+pinotLogin)
+			cmd.Env = append(cmd.Env, "ALLUVIUM_CONTROLLER="+ours, "ALLUVIUM_BROKER=http://"+in.addrs["broker-addr"],
+				"ALLUVIUM_PINOT_AUTHORIZATION="+pinotLogin)
 			out, _ := cmd.CombinedOutput()
 			for _, w := range want {
 				for piece := range strings.SplitSeq(w, "…") {
@@ -104,7 +105,8 @@ func TestFromPinot(t *testing.T) {
 	f(imports+"--table stock,history --yes", "history: created", "stock: created")
 	f(imports+"--table stock", "stock: already exists")
 	for _, table := range []string{"stock", "history"} {
-		same("SELECT id, country, tags, amount, ts FROM "+table+" LIMIT 100", "SELECT country, COUNT(*), AVG(amount), DISTINCTCOUNT(id) FROM "+table+" GROUP BY country",
+		same("SELECT id, country, tags, amount, ts FROM "+table+" LIMIT 100",
+			"SELECT country, COUNT(*), AVG(amount), DISTINCTCOUNT(id) FROM "+table+" GROUP BY country",
 			"SELECT tags, SUM(cents) FROM "+table+" WHERE tags = 't1' OR id > 7 GROUP BY tags", "SELECT id FROM "+table+" ORDER BY amount DESC LIMIT 1, 2",
 			"SELECT DISTINCT country FROM "+table)
 	}
@@ -131,7 +133,8 @@ func (in *installation) startTask(kind, table, target string, want int) {
 		if got == want {
 			return nil
 		}
-		status, answer := postAs(in.t, "admin", testPassword, "http://"+in.addrs["controller-addr"]+"/v1/tasks", map[string]string{"type": kind, "table": table})
+		status, answer := postAs(in.t, "admin", testPassword, "http://"+in.addrs["controller-addr"]+"/v1/tasks",
+			map[string]string{"type": kind, "table": table})
 		return fmt.Errorf("%s has %d rows, want %d; the last request for a %s got %d %s", target, got, want, kind, status, answer)
 	})
 }

@@ -90,16 +90,19 @@ func TestIngestSkipsInvalidRows(t *testing.T) {
 	t.Parallel()
 	in := install(t)
 	dir, beyond, across := in.files("f", 2, 100, 0), in.files("beyond", 1, 20, 1<<31), in.files("across", 2, 50, 1<<31-70)
-	in.write("schema.json", []byte(`{"schemaName":"orders","enableColumnBasedNullHandling":true,"dimensionFieldSpecs":[{"name":"id","dataType":"INT","notNull":true},
+	in.write("schema.json", []byte(
+		`{"schemaName":"orders","enableColumnBasedNullHandling":true,"dimensionFieldSpecs":[{"name":"id","dataType":"INT","notNull":true},
 		{"name":"city","dataType":"STRING"},{"name":"price","dataType":"DOUBLE"}]}`))
 	in.write("f/a.json", []byte(`{"id":1,"city":"a\u0000"} {"id":2,"price":1e505} {"city":"x"} {"id":3}`))
 	in.write("f/b.csv", []byte("id,price\n4,1e505\n,1\n5,1\n"))
-	in.run(in.ingest(dir), loadcmd.ExitSkipped, "loaded 202 rows", `skipped: .*a.json, row 1: .*\\u0000`, `a.json, row 2: .*1e505`, `a.json, row 3: .*NOT NULL`, `b.csv, row 2, column "id"`)
+	in.run(in.ingest(dir), loadcmd.ExitSkipped, "loaded 202 rows", `skipped: .*a.json, row 1: .*\\u0000`,
+		`a.json, row 2: .*1e505`, `a.json, row 3: .*NOT NULL`, `b.csv, row 2, column "id"`)
 	in.count(202)
 
 	in.run(in.ingest("--replace", "--yes", beyond), 1, "no row matches the table", "nothing was published")
 	in.count(202)
-	in.run(in.ingest("--replace", "--yes", "--rows-per-segment", "40", across), loadcmd.ExitSkipped, "loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
+	in.run(in.ingest("--replace", "--yes", "--rows-per-segment", "40", across), loadcmd.ExitSkipped,
+		"loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
 	in.count(70)
 }
 

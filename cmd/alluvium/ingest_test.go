@@ -356,7 +356,8 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close(context.Background())
-	if _, err := conn.Exec(t.Context(), "CREATE TABLE px (k int, v text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING"); err != nil {
+	if _, err := conn.Exec(t.Context(),
+		"CREATE TABLE px (k int, v text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING"); err != nil {
 		t.Fatal(err)
 	}
 	load := func(args ...string) *exec.Cmd {
@@ -368,7 +369,8 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 	in.run(load("--lenient"), 0, "nothing to do: commit 1 already contains")
 	var got string
 	const ask = "SELECT string_agg(concat_ws('|', k, v, vf, vt), ';' ORDER BY k, vf) || (SELECT string_agg(commit || message || rows, '') FROM system.commits) FROM px"
-	if err := conn.QueryRow(t.Context(), ask).Scan(&got); err != nil || got != "1|a\tb\\c|2024-01-01|2024-02-01;1|2024-02-01|infinity;2|line\none|2024-01-01|infinity1it's a file3" {
+	if err := conn.QueryRow(t.Context(), ask).Scan(&got); err != nil ||
+		got != "1|a\tb\\c|2024-01-01|2024-02-01;1|2024-02-01|infinity;2|line\none|2024-01-01|infinity1it's a file3" {
 		t.Errorf("%q, %v", got, err)
 	}
 	if _, err := conn.Exec(t.Context(), `CREATE TABLE other (k int, twice int NOT NULL GENERATED ALWAYS AS (2 * k) STORED, v text, vf date, vt date,
@@ -381,7 +383,8 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 		t.Errorf("generated columns: %q, %v", got, err)
 	}
 	in.write("c.csv", []byte("k,v,vf,vt\n"))
-	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--sql", address, "--table", "px", filepath.Join(in.dir, "c.csv")), 0, "no rows")
+	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--sql", address,
+		"--table", "px", filepath.Join(in.dir, "c.csv")), 0, "no rows")
 }
 
 func TestIngestErrors(t *testing.T) {

@@ -26,26 +26,37 @@ type roleFlags struct {
 
 func (f *roleFlags) common(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	settings.SecretVar(fs, &f.cfg.Secret, "cluster-secret", "shared secret that nodes use to authenticate each other (default: generated in the controller's data directory)")
-	fs.StringVar(&f.cfg.ClusterCerts, "cluster-certs", "", "directory with ca.crt, tls.crt and tls.key (see alluvium certs create); enables TLS on every port and mutual TLS between nodes")
-	fs.StringVar(&f.cfg.ClusterTLS, "cluster-tls", "", "TLS mode between nodes: allow, prefer or require. To enable TLS on a running cluster, apply the three modes in that order (default: require, if --cluster-certs is set)")
+	settings.SecretVar(fs, &f.cfg.Secret, "cluster-secret",
+		"shared secret that nodes use to authenticate each other (default: generated in the controller's data directory)")
+	fs.StringVar(&f.cfg.ClusterCerts, "cluster-certs", "",
+		"directory with ca.crt, tls.crt and tls.key (see alluvium certs create); enables TLS on every port and mutual TLS between nodes")
+	fs.StringVar(&f.cfg.ClusterTLS, "cluster-tls", "",
+		"TLS mode between nodes: allow, prefer or require. To enable TLS on a running cluster, apply the three modes in that order (default: "+
+			"require, if --cluster-certs is set)")
 	fs.StringVar(&f.cfg.TLSCert, "tls-cert", "", "PEM certificate that is presented to PostgreSQL and HTTPS clients (default: the one in --cluster-certs)")
 	fs.StringVar(&f.cfg.TLSKey, "tls-key", "", "PEM private key for --tls-cert")
 	fs.StringVar(&f.cfg.IdentityFile, "identity-file", "", "YAML file of identity providers: OpenID Connect, LDAP and client certificate CAs")
-	fs.StringVar(&f.cfg.EmergencyFile, "emergency-file", "", "file written by 'alluvium emergency open' (default: emergency-access in the data directory). A broker that runs as a separate process has no default")
+	fs.StringVar(&f.cfg.EmergencyFile, "emergency-file", "",
+		"file written by 'alluvium emergency open' (default: emergency-access in the data directory). A broker that runs as a separate process has no default")
 	fs.BoolVar(&f.cfg.ProtectMetrics, "protect-metrics", false, "require authentication for /metrics")
 	fs.StringVar(&f.cfg.Advertise, "advertise-host", "", "host name that other nodes use to reach this process (default: the listen address)")
 	fs.StringSliceVar(&f.cfg.Tags, "tags", nil, "tags of this instance (default DefaultTenant)")
-	fs.StringVar(&f.cfg.Pool, "pool", "", "failure domain of this instance, such as its availability zone; replicas of a segment are placed in different domains")
+	fs.StringVar(&f.cfg.Pool, "pool", "",
+		"failure domain of this instance, such as its availability zone; replicas of a segment are placed in different domains")
 	fs.DurationVar(&f.cfg.DrainTime, "drain-time", 3*time.Second, "how long to wait for running statements and open transactions after SIGTERM")
-	fs.DurationVar(&f.cfg.LeaveTime, "leave-time", 0, "how long to keep accepting connections at shutdown. The readiness check fails during this time, so that load balancers can stop sending traffic")
+	fs.DurationVar(&f.cfg.LeaveTime, "leave-time", 0,
+		"how long to keep accepting connections at shutdown. The readiness check fails during this time, so that load balancers can stop sending traffic")
 	fs.StringVar(&f.logLevel, "log-level", "info", "log level: debug, info, warn or error")
 	fs.StringVar(&f.logFormat, "log-format", "text", "log format: text or json")
 	fs.StringSliceVar(&f.cfg.SecretDirs, "secret-dirs", nil,
-		"directories from which table configs can read secrets. This applies to ${file:/path} references, key stores and privacy keys (default: /run/secrets and the secrets subdirectory of the data directory)")
+		"directories from which table configs can read secrets. This applies to ${file:/path} references, key stores and privacy keys (default: "+
+			"/run/secrets and the secrets subdirectory of the data directory)")
 	addEncryptionFlags(cmd, &f.cfg.Encryption)
-	fs.StringVar(&f.cfg.SigningKey, "signing-key", "", "ECDSA P-256 signing key, as file:<path> or aws-kms:<ID, ARN or alias/name>. Controllers use it to sign the hash chain of bitemporal tables. Brokers use it to sign query receipts")
-	fs.DurationVar(&f.cfg.Encryption.CheckEvery, "key-check-interval", keyring.DefaultCheckEvery, "interval between checks that the encryption keys are accessible")
+	fs.StringVar(&f.cfg.SigningKey, "signing-key", "",
+		"ECDSA P-256 signing key, as file:<path> or aws-kms:<ID, ARN or alias/name>. "+
+			"Controllers use it to sign the hash chain of bitemporal tables. Brokers use it to sign query receipts")
+	fs.DurationVar(&f.cfg.Encryption.CheckEvery, "key-check-interval", keyring.DefaultCheckEvery,
+		"interval between checks that the encryption keys are accessible")
 }
 
 func (f *roleFlags) dataDir(cmd *cobra.Command) {
@@ -64,16 +75,22 @@ func (f *roleFlags) broker(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.cfg.BrokerAddr, "broker-addr", "127.0.0.1:8099", "HTTP listen address of the broker")
 	fs.StringVar(&f.cfg.PGAddr, "pg-addr", "127.0.0.1:5433", "PostgreSQL listen address of the broker")
-	fs.StringVar(&f.cfg.CopyDir, "copy-dir", "", "local directory that COPY statements can access. File loads defined in a table's batchConfigMaps can also read from it. Only administrators can use COPY with file:// paths. This flag is not needed for s3:// paths (default: none)")
+	fs.StringVar(&f.cfg.CopyDir, "copy-dir", "",
+		"local directory that COPY statements can access. File loads defined in a table's batchConfigMaps can also read from it. "+
+			"Only administrators can use COPY with file:// paths. This flag is not needed for s3:// paths (default: none)")
 	fs.DurationVar(&f.cfg.SlowQueryThreshold, "slow-query-threshold", time.Second, "log statements that take at least this long; 0 disables the slow query log")
-	fs.BoolVar(&f.cfg.LogConstants, "log-constants", false, "include constants in logged statements, and log error messages even though they can contain data values")
+	fs.BoolVar(&f.cfg.LogConstants, "log-constants", false,
+		"include constants in logged statements, and log error messages even though they can contain data values")
 	fs.BoolVar(&f.cfg.RequireTLS, "require-tls", false, "reject unencrypted PostgreSQL connections from other hosts")
 }
 
 func (f *roleFlags) spill(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.StringVar(&f.cfg.SpillDir, "spill-dir", "", "directory where joins, aggregations and sorts spill when they exceed memory_limit. The default is the spill subdirectory of the data directory. A broker that runs as a separate process defaults to a temporary directory")
-	fs.Int64Var(&f.cfg.SpillBytes, "spill-bytes", 0, "maximum size of --spill-dir in bytes; a negative value disables spilling (default: half of the free space)")
+	fs.StringVar(&f.cfg.SpillDir, "spill-dir", "",
+		"directory where joins, aggregations and sorts spill when they exceed memory_limit. "+
+			"The default is the spill subdirectory of the data directory. A broker that runs as a separate process defaults to a temporary directory")
+	fs.Int64Var(&f.cfg.SpillBytes, "spill-bytes", 0,
+		"maximum size of --spill-dir in bytes; a negative value disables spilling (default: half of the free space)")
 }
 
 func (f *roleFlags) server(cmd *cobra.Command) {
@@ -82,13 +99,20 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 	fs.StringVar(&f.cfg.ServerHTTPAddr, "server-http-addr", "127.0.0.1:8097", "HTTP listen address of the server")
 	fs.StringSliceVar(&f.cfg.SecretEnv, "secret-env", []string{"ALLUVIUM_SECRET_", "KAFKA_", "KINESIS_", "SASL_"},
 		"prefixes of the environment variables that stream configs may reference as ${env:NAME}")
-	fs.Int64Var(&f.cfg.MaxConsumingBytes, "max-consuming-bytes", 0, "memory limit for all consuming segments combined; when it is exceeded, segments are sealed early (default: 1/8 of memory, at most 4 GiB)")
-	fs.DurationVar(&f.cfg.ScrubInterval, "scrub-interval", 0, "interval between integrity checks of local and deep store segment files; a negative value disables them (default 5m)")
+	fs.Int64Var(&f.cfg.MaxConsumingBytes, "max-consuming-bytes", 0,
+		"memory limit for all consuming segments combined; when it is exceeded, segments are sealed early (default: 1/8 of memory, at most 4 GiB)")
+	fs.DurationVar(&f.cfg.ScrubInterval, "scrub-interval", 0,
+		"interval between integrity checks of local and deep store segment files; a negative value disables them (default 5m)")
 	fs.Int64Var(&f.cfg.ScrubBytes, "scrub-bytes", 0, "maximum bytes per second that integrity checks read (default 8 MiB)")
 	fs.IntVar(&f.cfg.Workers, "query-workers", 0, "number of query worker goroutines (default: the number of CPU cores minus 1)")
-	fs.Int64Var(&f.cfg.CacheBytes, "cache-bytes", 0, "size of the query cache in bytes; a negative value disables it. Two other caches are sized from this value. The cache of decompressed strings is half as large, and the cache of bitemporal key indexes is equally large. By default, the query cache gets 1/8 of memory, up to 512 MiB. That upper limit does not apply to the key indexes")
-	fs.Int64Var(&f.cfg.BlockMemoryBytes, "block-cache-memory-bytes", 0, "size of the in-memory cache of blocks read from the deep store (default: 1/8 of memory)")
-	fs.Int64Var(&f.cfg.BlockDiskBytes, "block-cache-disk-bytes", 0, "size of the on-disk cache of blocks read from the deep store; a negative value disables it (default: 1/10 of the disk, at most 10 GiB)")
+	fs.Int64Var(&f.cfg.CacheBytes, "cache-bytes", 0,
+		"size of the query cache in bytes; a negative value disables it. Two other caches are sized from this value. "+
+			"The cache of decompressed strings is half as large, and the cache of bitemporal key indexes is equally large. "+
+			"By default, the query cache gets 1/8 of memory, up to 512 MiB. That upper limit does not apply to the key indexes")
+	fs.Int64Var(&f.cfg.BlockMemoryBytes, "block-cache-memory-bytes", 0,
+		"size of the in-memory cache of blocks read from the deep store (default: 1/8 of memory)")
+	fs.Int64Var(&f.cfg.BlockDiskBytes, "block-cache-disk-bytes", 0,
+		"size of the on-disk cache of blocks read from the deep store; a negative value disables it (default: 1/10 of the disk, at most 10 GiB)")
 	fs.Int64Var(&f.cfg.Encryption.DecryptedBytes, "decrypted-bytes", 0, "size of the cache of decrypted segment columns (default: 1/4 of memory)")
 }
 
@@ -96,7 +120,10 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 // segments. Controllers need them too, for batch loads.
 func (f *roleFlags) deepStore(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.StringVar(&f.cfg.DeepStore, "deep-store", "", "location of the deep store, as file:///dir or s3://bucket/prefix. Servers and controllers must use the same location. The default is the deep-store subdirectory of the data directory. A controller that runs as a separate process has no default, and rejects batch loads unless this flag is set")
+	fs.StringVar(&f.cfg.DeepStore, "deep-store", "",
+		"location of the deep store, as file:///dir or s3://bucket/prefix. Servers and controllers must use the same location. "+
+			"The default is the deep-store subdirectory of the data directory. "+
+			"A controller that runs as a separate process has no default, and rejects batch loads unless this flag is set")
 	f.s3(cmd)
 	addAcceptClearFlag(cmd, &f.cfg.Encryption)
 }
@@ -181,8 +208,11 @@ func newController() *cobra.Command {
 	f.controller(cmd)
 	f.deepStore(cmd)
 	cmd.Flags().StringSliceVar(&f.cfg.Peers, "peers", nil, "all controllers of a new cluster, including this one, each as id=raft-address=grpc-address")
-	cmd.Flags().StringSliceVar(&f.cfg.Join, "join", nil, "gRPC addresses of an existing cluster's controllers. If its data directory is empty, this controller waits until you add it with 'alluvium controller add'")
-	cmd.Flags().DurationVar(&f.cfg.ForgetAfter, "forget-after", 0, "unregister a broker, server or minion if it has sent no heartbeat for this long and holds no data (default: never)")
+	cmd.Flags().StringSliceVar(&f.cfg.Join, "join", nil,
+		"gRPC addresses of an existing cluster's controllers. "+
+			"If its data directory is empty, this controller waits until you add it with 'alluvium controller add'")
+	cmd.Flags().DurationVar(&f.cfg.ForgetAfter, "forget-after", 0,
+		"unregister a broker, server or minion if it has sent no heartbeat for this long and holds no data (default: never)")
 	cmd.AddCommand(newRecover(), newRecoverQuorum())
 	cmd.AddCommand(newStateImport())
 	admincmd.AddControllerCommands(cmd)

@@ -174,7 +174,11 @@ func (p *testPinot) call(method, path string, header http.Header, body []byte) (
 		base = p.broker
 	}
 	req, _ := http.NewRequest(method, base+path, bytes.NewReader(body))
-	req.Header = http.Header{"Content-Type": header["Content-Type"], "Accept": header["Accept"], "Authorization": {cmp.Or(header.Get("Authorization"), pinotLogin)}}
+	req.Header = http.Header{
+		"Content-Type":  header["Content-Type"],
+		"Accept":        header["Accept"],
+		"Authorization": {cmp.Or(header.Get("Authorization"), pinotLogin)},
+	}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return pinotResponse{Status: http.StatusBadGateway, File: []byte(err.Error())}
@@ -223,7 +227,8 @@ func (p *testPinot) createTables() {
 		}
 	}
 	columns := func(name string) {
-		p.until("", "POST", "/schemas", jsonType, `{"schemaName":"`+name+`","dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"country","dataType":"STRING"},
+		p.until("", "POST", "/schemas", jsonType, `{"schemaName":"`+name+
+			`","dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"country","dataType":"STRING"},
 			{"name":"tags","dataType":"STRING","singleValueField":false}],"metricFieldSpecs":[{"name":"amount","dataType":"DOUBLE"},{"name":"cents","dataType":"LONG"}],
 			"dateTimeFieldSpecs":[{"name":"ts","dataType":"LONG","format":"1:MILLISECONDS:EPOCH","granularity":"1:MILLISECONDS"}]}`)
 	}
@@ -243,8 +248,10 @@ func (p *testPinot) createTables() {
 		if name == "moved" && typ == "REALTIME" {
 			task = `,"task":{"taskTypeConfigsMap":{"RealtimeToOfflineSegmentsTask":{"bucketTimePeriod":"1d","roundBucketTimePeriod":"1d","mergeType":"rollup"}}}`
 		}
-		p.until("", "POST", "/tables?validationTypesToSkip=TASK", jsonType, fmt.Sprintf(`{"tableName":%q,"tableType":%q,"segmentsConfig":{"timeColumnName":"ts","replication":"1"},
-			"tenants":{"server":%q},"tableIndexConfig":{"invertedIndexColumns":["country"]},"metadata":{},"ingestionConfig":{%s}%s}`, name, typ, tenant, ingestion, task))
+		p.until("", "POST", "/tables?validationTypesToSkip=TASK", jsonType,
+			fmt.Sprintf(`{"tableName":%q,"tableType":%q,"segmentsConfig":{"timeColumnName":"ts","replication":"1"},
+			"tenants":{"server":%q},"tableIndexConfig":{"invertedIndexColumns":["country"]},"metadata":{},"ingestionConfig":{%s}%s}`,
+				name, typ, tenant, ingestion, task))
 	}
 	push := func(name string, records ...[]byte) {
 		var body bytes.Buffer
@@ -253,7 +260,9 @@ func (p *testPinot) createTables() {
 		p.must(err)
 		w.Write(bytes.Join(records, nil))
 		p.must(form.Close())
-		p.until("", "POST", "/ingestFromFile?tableNameWithType="+name+"_OFFLINE&batchConfigMapStr="+url.QueryEscape(`{"inputFormat":"json"}`), form.FormDataContentType(), body.String())
+		p.until("", "POST",
+			"/ingestFromFile?tableNameWithType="+name+"_OFFLINE&batchConfigMapStr="+url.QueryEscape(`{"inputFormat":"json"}`),
+			form.FormDataContentType(), body.String())
 	}
 	const cents = "amount * 100"
 	table("orders", "shop", cents, 4, "orders")
@@ -285,12 +294,16 @@ func (p *testPinot) createTables() {
 	} {
 		columns(name)
 		p.until("", "POST", "/logicalTables", jsonType,
-			`{"tableName":"`+name+`","brokerTenant":"DefaultTenant","refOfflineTableName":"archive_OFFLINE","physicalTableConfigMap":{"archive_OFFLINE":{},`+rest+"}")
+			`{"tableName":"`+name+
+				`","brokerTenant":"DefaultTenant","refOfflineTableName":"archive_OFFLINE","physicalTableConfigMap":{"archive_OFFLINE":{},`+rest+"}")
 	}
 	for name, rights := range pinotUsers {
 		p.until("", "POST", "/users", jsonType, fmt.Sprintf(`{"username":%q,"password":%[1]q,"component":"BROKER",%s}`, name, rights))
 	}
-	for name, rows := range map[string]int{"orders": 22, "regions": 8, "recent": 8, "everything": 5, "visits": 6, "archive": 3, "moved_REALTIME": 5, "stock": 6, "history": 15} {
+	for name, rows := range map[string]int{
+		"orders": 22, "regions": 8, "recent": 8, "everything": 5, "visits": 6, "archive": 3,
+		"moved_REALTIME": 5, "stock": 6, "history": 15,
+	} {
 		p.until(fmt.Sprintf(`"rows":[[%d]]`, rows), "POST", "/query/sql", jsonType, `{"sql":"SELECT COUNT(*) FROM `+name+`"}`)
 	}
 }

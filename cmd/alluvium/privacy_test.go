@@ -101,7 +101,8 @@ func openShop(t *testing.T) *shop {
 	s.must(err)
 	t.Cleanup(s.topic.Close)
 	s.until("connecting", "<nil>", func() string {
-		s.conn, err = pgx.Connect(t.Context(), "postgres://admin:"+testPassword+"@"+s.addrs["pg-addr"]+"/alluvium?sslmode=disable&default_query_exec_mode=simple_protocol")
+		s.conn, err = pgx.Connect(t.Context(), "postgres://admin:"+testPassword+"@"+s.addrs["pg-addr"]+
+			"/alluvium?sslmode=disable&default_query_exec_mode=simple_protocol")
 		return fmt.Sprint(err)
 	})
 	t.Cleanup(func() { s.conn.Close(t.Context()) })
@@ -130,7 +131,8 @@ func TestPrivacy(t *testing.T) {
 		`PUT INTO quotas VALUES (4711, 1, '2024-01-01', NULL), (5, 1, '2024-01-01', NULL)`, `PUT INTO quotas VALUES (4711, 2, '2024-01-01', NULL)`)
 	_, err := s.conn.PgConn().CopyFrom(t.Context(), strings.NewReader("bob@example.org\t80331\t1\n"), "COPY people FROM STDIN")
 	s.must(err)
-	s.expect("SELECT string_agg(customer || ' ' || p.zip || ' ' || visits, ', ' ORDER BY customer) FROM clicks JOIN people p USING (email, zip)", "5 80 1, 4711 10 3")
+	s.expect("SELECT string_agg(customer || ' ' || p.zip || ' ' || visits, ', ' ORDER BY customer) FROM clicks JOIN people p USING (email, zip)",
+		"5 80 1, 4711 10 3")
 	s.expect("SELECT count(*) FROM system.ingestion_errors WHERE reason LIKE 'customer: %' AND reason || record NOT LIKE '%ann@%'", "1")
 
 	s.exec(`CREATE MATERIALIZED VIEW seen AS SELECT customer, page FROM clicks`,
@@ -152,7 +154,8 @@ func TestPrivacy(t *testing.T) {
 	ann := []string{"customer=4711", "email=ann@example.org"}
 	s.privacy(1, `no table has a column "client"`, "find", "client=1")
 	s.privacy(1, "cannot search for a person", "find", "zip=10115")
-	s.privacy(0, `(?s)clicks_REALTIME +1 +SELECT.*people_OFFLINE +1 +SELECT.*quotas_\w+ +2 +SELECT.*seen~\w+ +1 +SELECT.*twin_\w+ +1 +SELECT`, append([]string{"find"}, ann...)...)
+	s.privacy(0, `(?s)clicks_REALTIME +1 +SELECT.*people_OFFLINE +1 +SELECT.*quotas_\w+ +2 +SELECT.*seen~\w+ +1 +SELECT.*twin_\w+ +1 +SELECT`,
+		append([]string{"find"}, ann...)...)
 	if !*erasing {
 		return
 	}

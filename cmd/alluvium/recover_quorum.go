@@ -55,7 +55,8 @@ If the servers' disks are lost too, use "alluvium restore" instead.`,
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&cfg.DataDir, "data-dir", "data", "data directory of a surviving controller (stop it first), or an empty directory")
-	fs.StringVar(&cfg.DeepStore, "deep-store", "", "the cluster's deep store, as file:///dir or s3://bucket/prefix; omit this flag only if the deep store is unavailable")
+	fs.StringVar(&cfg.DeepStore, "deep-store", "",
+		"the cluster's deep store, as file:///dir or s3://bucket/prefix; omit this flag only if the deep store is unavailable")
 	fs.StringVar(&cfg.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible object store")
 	fs.StringVar(&cluster, "cluster", "", "ID of the cluster to recover; needed if no controller survived and the deep store holds several clusters")
 	fs.BoolVar(&dryRun, "dry-run", false, "print the recovery point without recovering")

@@ -59,11 +59,13 @@ Exit status:
 	fs := cmd.Flags()
 	fs.StringVar(&f.cfg.DeepStore, "deep-store", "", "deep store or a copy of it: file:///dir or s3://bucket/prefix")
 	fs.StringVar(&f.cfg.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible store, if not AWS")
-	fs.StringSliceVar(&f.keys, "public-key", nil, "file with a trusted public key in PEM or DER format; if the key has been rotated, repeat this flag for each key")
+	fs.StringSliceVar(&f.keys, "public-key", nil,
+		"file with a trusted public key in PEM or DER format; if the key has been rotated, repeat this flag for each key")
 	fs.StringVar(&f.receipt, "receipt", "", "file with the output of a RECEIPT statement")
 	fs.StringVar(&f.opt.Cluster, "cluster", "", "ID of the cluster to verify; needed if the deep store holds several clusters")
 	fs.BoolVar(&f.opt.AllowUnsigned, "allow-unsigned", false, "accept recent commits that have not been signed yet; a busy cluster always has some")
-	fs.StringVar(&f.export, "export", "", "write the commits, the rows and the latest signature of the hash chain to this file, so that an independent tool can verify them")
+	fs.StringVar(&f.export, "export", "",
+		"write the commits, the rows and the latest signature of the hash chain to this file, so that an independent tool can verify them")
 	addEncryptionFlags(cmd, &f.cfg.Encryption)
 	addAcceptClearFlag(cmd, &f.cfg.Encryption)
 	return cmd
@@ -144,7 +146,8 @@ func printVerifyReport(out io.Writer, r *verify.Report) {
 		}
 	}
 	if x := r.Receipt; x != nil {
-		fmt.Fprintf(out, "The receipt issued at %s is valid. Its result was recomputed as of commit %d:\n  %s\n", x.IssuedAt.Format(time.RFC3339), x.Snapshot, x.Statement)
+		fmt.Fprintf(out, "The receipt issued at %s is valid. Its result was recomputed as of commit %d:\n  %s\n",
+			x.IssuedAt.Format(time.RFC3339), x.Snapshot, x.Statement)
 	}
 	if r.Rounded {
 		fmt.Fprintln(out, "The last digits of floating-point values differ, because they depend on the order of summation.")

@@ -125,7 +125,9 @@ func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 		return err
 	}
 	if n := len(objects); n > 0 && objects[n-1].to > index {
-		return fmt.Errorf("%w (the deep store is at log index %d, this controller at %d): this data directory is out of date, or another controller is running on a copy of it", ErrArchiveAhead, objects[n-1].to, index)
+		return fmt.Errorf("%w (the deep store is at log index %d, this controller at %d): "+
+			"this data directory is out of date, or another controller is running on a copy of it",
+			ErrArchiveAhead, objects[n-1].to, index)
 	}
 	links, reached := chain(objects)
 	w.reached, w.snapshotBytes, w.journalBytes, w.count = reached, 0, 0, 0

@@ -51,7 +51,12 @@ func TestSmallTablesSpread(t *testing.T) {
 		name := fmt.Sprintf("t%d", i)
 		sch := strings.Replace(testSchema, `"t"`, `"`+name+`"`, 1)
 		c.apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
-			Table:   &pb.Table{Name: name, Type: "REALTIME", SchemaJson: []byte(sch), ConfigJson: []byte(strings.Replace(realtime(""), `"t"`, `"`+name+`"`, 1))},
+			Table: &pb.Table{
+				Name:       name,
+				Type:       "REALTIME",
+				SchemaJson: []byte(sch),
+				ConfigJson: []byte(strings.Replace(realtime(""), `"t"`, `"`+name+`"`, 1)),
+			},
 			Columns: []string{"a", "ts"}, Schema: &pb.Schema{Name: name, Json: []byte(sch)}}}})
 		c.id = c.st.TableByName(name).Id
 		c.sealed(1, []string{"a"})
@@ -161,7 +166,9 @@ func TestReplicaGroups(t *testing.T) {
 	if err != nil || show(parts) != "a c b d" {
 		t.Fatalf("groups %s, %v", show(parts), err)
 	}
-	c.apply(&pb.Command{Body: &pb.Command_SetInstancePartitions{SetInstancePartitions: &pb.SetInstancePartitions{TableId: c.id, Partitions: []*pb.InstancePartitions{parts}}}})
+	c.apply(&pb.Command{Body: &pb.Command_SetInstancePartitions{
+		SetInstancePartitions: &pb.SetInstancePartitions{TableId: c.id, Partitions: []*pb.InstancePartitions{parts}},
+	}})
 	segs := []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: 2}, {Partition: 3}}
 	if got := fmt.Sprint(c.survey().PlaceNew(c.rules(), segs, 0)); got != "[[a c] [b d] [a c] [b d]]" {
 		t.Errorf("partitions were placed on %s", got)

@@ -51,8 +51,14 @@ func largeCluster(tables, segments, servers, used int) iter.Seq[*pb.Change] {
 				ConfigJson: []byte(strings.Replace(realtime(`,"segmentsConfig":{"replication":2}`), `"t"`, `"`+name+`"`, 1))}}})
 			for s := range segments {
 				yield(&pb.Change{Entity: &pb.Change_Segment{Segment: &pb.Segment{
-					Name: fmt.Sprintf("t%d__%d__%d__20240101T0000Z", t, s%16, s/16), TableId: uint32(t + 1), Partition: uint32(s % 16), Sequence: uint64(s / 16),
-					Status: pb.SegmentStatus_SEGMENT_DURABLE, Bytes: 100 << 20, Replicas: []string{id(next % used), id((next + 1) % used)}}}})
+					Name:      fmt.Sprintf("t%d__%d__%d__20240101T0000Z", t, s%16, s/16),
+					TableId:   uint32(t + 1),
+					Partition: uint32(s % 16),
+					Sequence:  uint64(s / 16),
+					Status:    pb.SegmentStatus_SEGMENT_DURABLE,
+					Bytes:     100 << 20,
+					Replicas:  []string{id(next % used), id((next + 1) % used)},
+				}}})
 				next += 2
 			}
 		}

@@ -148,7 +148,8 @@ func (r *Rules) Check(c *Cluster) string {
 		case n < r.Replication:
 			return fmt.Sprintf("replication factor %d exceeds the number of servers with tag %s (%d)", r.Replication, class.Tag, n)
 		case class.HasReplicaGroups() && class.Groups.ReplicaGroups != r.Replication:
-			return fmt.Sprintf("%s: numReplicaGroups (%d) must equal the replication factor (%d), because each group holds one replica", class.Name, class.Groups.ReplicaGroups, r.Replication)
+			return fmt.Sprintf("%s: numReplicaGroups (%d) must equal the replication factor (%d), because each group holds one replica",
+				class.Name, class.Groups.ReplicaGroups, r.Replication)
 		case class.HasReplicaGroups():
 			if _, err := PartitionInstances(c, class, nil); err != nil {
 				return err.Error()

@@ -48,7 +48,8 @@ func Tenants(in *pb.Instance) []string {
 // CheckTags returns why the tags are invalid for a role, or "".
 func CheckTags(role pb.Role, tags []string) string {
 	for i, tag := range tags {
-		broker, server := strings.HasSuffix(tag, clusterstate.SuffixBroker), strings.HasSuffix(tag, clusterstate.SuffixRealtime) || strings.HasSuffix(tag, clusterstate.SuffixOffline)
+		broker, server := strings.HasSuffix(tag, clusterstate.SuffixBroker),
+			strings.HasSuffix(tag, clusterstate.SuffixRealtime) || strings.HasSuffix(tag, clusterstate.SuffixOffline)
 		switch {
 		case strings.TrimSpace(tag) != tag || tag == "" || strings.ContainsAny(tag, ",/%\"\\"):
 			return "tag " + strings.TrimSpace(tag) + " is empty or contains an invalid character"

@@ -19,7 +19,11 @@ func (c *cluster) grow(partition uint32, n int, server string) {
 		}
 		c.apply(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{
 			InstanceId: server, Segment: last.Name, EndOffset: fmt.Appendf(nil, "%03d", last.Sequence+1), Rows: 1, Records: 1}}}})
-		c.apply(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{InstanceId: server, Segment: last.Name, Bytes: 1 << 20}}})
+		c.apply(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{
+			InstanceId: server,
+			Segment:    last.Name,
+			Bytes:      1 << 20,
+		}}})
 		c.apply(&pb.Command{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: last.Name, Uri: "u"}}})
 	}
 }

@@ -65,7 +65,8 @@ func (az *Authorizer) Require(ctx context.Context, a access.Action) error {
 
 // Forbidden returns a 403 error. The formatted text names the privilege that the caller lacks.
 func Forbidden(ctx context.Context, format string, args ...any) error {
-	return api.Errorf(http.StatusForbidden, "permission denied: this operation requires "+format+", which user %q does not have", append(args, auth.User(ctx))...)
+	return api.Errorf(http.StatusForbidden, "permission denied: this operation requires "+format+", which user %q does not have",
+		append(args, auth.User(ctx))...)
 }
 
 // CheckRoleChange returns an error unless the caller may replace old with next. old is nil to create

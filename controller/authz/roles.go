@@ -59,7 +59,14 @@ func (az *Authorizer) RoleState(st *state.State) RoleState { return RoleState{st
 func (s RoleState) Docs(attributes func(role string) bool) map[string]*RoleDoc {
 	out := map[string]*RoleDoc{}
 	for _, u := range s.Model.Roles() {
-		d := &RoleDoc{Name: u.Name, Login: !u.NoLogin, Admin: u.Admin, CreateRoles: u.CreateRoles, BypassRowSecurity: u.BypassRowSecurity, NoInherit: u.NoInherit}
+		d := &RoleDoc{
+			Name:              u.Name,
+			Login:             !u.NoLogin,
+			Admin:             u.Admin,
+			CreateRoles:       u.CreateRoles,
+			BypassRowSecurity: u.BypassRowSecurity,
+			NoInherit:         u.NoInherit,
+		}
 		if u.ScramVerifier != "" {
 			d.Password = redact.HiddenSecret
 		}

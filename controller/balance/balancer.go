@@ -317,7 +317,9 @@ func (bal *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.
 		w.balanced = p.Later == 0
 		if len(p.Moves) > 0 {
 			busy[tab.Id] = true
-			out = append(out, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{Reason: "servers, tags, table config or segment ages changed"}, "")}}})
+			out = append(out, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{
+				Job: Rebalance(tab, &Params{Reason: "servers, tags, table config or segment ages changed"}, ""),
+			}}})
 			open++
 		}
 	}

@@ -205,13 +205,15 @@ func (bal *Balancer) replan(st *state.State, c *assign.Cluster, now time.Time, j
 	case len(m.plan) > 0:
 		return m.end(job, pb.JobStatus_JOB_FAILED, "the cluster is changing faster than segments can be moved")
 	case len(m.failed) > 0:
-		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("timed out waiting for new replicas of %s: %s", plural.Count(len(m.failed), "segment"), first(m.failed)))
+		return m.end(job, pb.JobStatus_JOB_FAILED,
+			fmt.Sprintf("timed out waiting for new replicas of %s: %s", plural.Count(len(m.failed), "segment"), first(m.failed)))
 	case job.Kind == KindDrain && st.Held(0, job.Subject) != (state.Held{}):
 		held := st.Held(0, job.Subject)
 		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s cannot be moved: add a server with the same tags and enough free disk space",
 			plural.Count(held.Consuming+held.Sealed, "segment")))
 	case p.Stuck > 0:
-		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s could not be moved because too few servers have the table's tags", plural.Count(p.Stuck, "segment")))
+		return m.end(job, pb.JobStatus_JOB_FAILED,
+			fmt.Sprintf("%s could not be moved because too few servers have the table's tags", plural.Count(p.Stuck, "segment")))
 	}
 	return m.end(job, pb.JobStatus_JOB_DONE, "")
 }

@@ -24,7 +24,11 @@ func newReplicationJob(t *testing.T, partitions int) (*sim, *pb.Job) {
 		s.apply(&pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{InstanceId: "s1", On: []string{seg.Name}}}})
 	}
 	s.join()
-	s.apply(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: tab.Id, ExpectedVersion: tab.Version, ConfigJson: simConfig("t", 2, "DefaultTenant")}}})
+	s.apply(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{
+		TableId:         tab.Id,
+		ExpectedVersion: tab.Version,
+		ConfigJson:      simConfig("t", 2, "DefaultTenant"),
+	}}})
 	s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(s.st.TableByName("t"), &Params{}, "admin")}}})
 	for j := range s.st.Jobs() {
 		return s, j

@@ -226,7 +226,9 @@ func (s *sim) event() {
 		s.bal, s.leaderSince = NewBalancer(), s.now
 		s.logf("another controller leads")
 	case 6:
-		s.logf("rebalance of %s: %s", tab.Name, s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}}).Error)
+		s.logf("rebalance of %s: %s", tab.Name, s.apply(&pb.Command{Body: &pb.Command_BeginJob{
+			BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")},
+		}}).Error)
 	case 7:
 		for j := range s.st.Jobs() {
 			if state.JobOpen(j) {
@@ -244,7 +246,11 @@ func (s *sim) event() {
 		}
 	case 9:
 		tenant, r := []string{"DefaultTenant", "other"}[s.rnd.IntN(2)], 1+s.rnd.IntN(2)
-		s.apply(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: tab.Id, ExpectedVersion: tab.Version, ConfigJson: simConfig(tab.Name, r, tenant)}}})
+		s.apply(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{
+			TableId:         tab.Id,
+			ExpectedVersion: tab.Version,
+			ConfigJson:      simConfig(tab.Name, r, tenant),
+		}}})
 		s.logf("%s belongs to %s, replication %d", tab.Name, tenant, r)
 	default:
 		s.seal(tab)

@@ -34,7 +34,9 @@ func (c *Collector) PruneDeleted(ctx context.Context, before *state.State) (*sta
 	}
 	for len(names) > 0 {
 		n := min(len(names), maxSegmentsPerCommand)
-		if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: &pb.PurgeSegmentsRequest{Segments: names[:n]}}}); err != nil {
+		if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{
+			PurgeSegments: &pb.PurgeSegmentsRequest{Segments: names[:n]},
+		}}); err != nil {
 			return before, err
 		}
 		names = names[n:]

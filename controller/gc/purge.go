@@ -53,7 +53,8 @@ func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, filtered 
 		if !u.Partial {
 			feature = "several comparison columns"
 		}
-		return apierr.Conflict("cannot purge table %q while it is ingesting: it uses %s, which could copy purged values into new rows; pause it until the purge is done", tab.Name, feature)
+		return apierr.Conflict("cannot purge table %q while it is ingesting: it uses %s, which could copy purged values into new rows; "+
+			"pause it until the purge is done", tab.Name, feature)
 	}
 	return nil
 }
@@ -76,7 +77,8 @@ func (c *Collector) Erase(ctx context.Context, r *pb.ApplyDDLRequest, asked *pb.
 // needs.
 func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range c.Cluster.State().Jobs() {
-		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
+		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil &&
+			slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
 			if err := c.Jobs.SetStatusAll(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
 				return nil, err
 			}

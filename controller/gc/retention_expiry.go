@@ -116,7 +116,9 @@ func (u *unexpirable) health() string {
 	if u.count() == 0 {
 		return "ok"
 	}
-	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); see system.segments for details; cluster setting %s controls how segments with implausible timestamps expire", u.segments, u.first, settings.ImplausibleTime)
+	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); "+
+		"see system.segments for details; cluster setting %s controls how segments with implausible timestamps expire",
+		u.segments, u.first, settings.ImplausibleTime)
 }
 
 // Expired returns the committed segments that are past retention, and a reason for each segment
@@ -205,7 +207,8 @@ func CheckOldestFirst(st *state.State, tab *pb.Table, names []string) error {
 		case !goes[seg.Name]:
 			stays[seg.Partition] = seg.Name
 		case older != "":
-			return apierr.Conflict("cannot delete segment %s before the older segment %s, because superseded rows would reappear: delete both, or send records with deleteRecordColumn set", seg.Name, older)
+			return apierr.Conflict("cannot delete segment %s before the older segment %s, because superseded rows would reappear: "+
+				"delete both, or send records with deleteRecordColumn set", seg.Name, older)
 		}
 	}
 	return nil

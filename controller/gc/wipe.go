@@ -48,7 +48,8 @@ func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 	waiting := slices.DeleteFunc(all, func(id string) bool { return observed[id].Heartbeat.GetWiped() >= job.Number })
 	for _, id := range waiting {
 		if c.Liveness.Leases.SinceHeartbeat(id) > WipeTimeout {
-			next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s is unavailable, and its disk may still hold purged rows: start or remove it and retry", id)
+			next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf(
+				"%s is unavailable, and its disk may still hold purged rows: start or remove it and retry", id)
 		}
 	}
 	if c.DeepStore != nil {

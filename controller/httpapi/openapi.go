@@ -38,8 +38,11 @@ func OpenAPI(routes []Route, version string) map[string]any {
 		"info":    map[string]any{"title": "Alluvium controller", "version": version},
 		"paths":   paths,
 		"components": map[string]any{
-			"securitySchemes": map[string]any{"basic": map[string]any{"type": "http", "scheme": "basic"}, "bearer": map[string]any{"type": "http", "scheme": "bearer"}},
-			"schemas":         types.named,
+			"securitySchemes": map[string]any{
+				"basic":  map[string]any{"type": "http", "scheme": "basic"},
+				"bearer": map[string]any{"type": "http", "scheme": "bearer"},
+			},
+			"schemas": types.named,
 		},
 	}
 }

@@ -116,7 +116,8 @@ func (rs *Resolver) HybridTable(r *http.Request) (*pb.Table, *schema.Table, erro
 	raw, _ := schema.SplitTableName(r.PathValue("table"))
 	list := rs.Cluster.State().TablesNamed(raw)
 	if len(list) < 2 {
-		return nil, nil, apierr.NotFound("table %s isn't a hybrid table: it has no %s table", raw, map[string]string{"REALTIME": "OFFLINE", "OFFLINE": "REALTIME"}[list[0].Type])
+		return nil, nil, apierr.NotFound("table %s isn't a hybrid table: it has no %s table",
+			raw, map[string]string{"REALTIME": "OFFLINE", "OFFLINE": "REALTIME"}[list[0].Type])
 	}
 	def, err := clusterstate.DecodeTable(list[1])
 	return list[1], def, err

@@ -244,7 +244,8 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Allow", strings.Join(allowed, ", "))
-	WriteError(w, api.Errorf(http.StatusMethodNotAllowed, "method %s is not allowed for %s; allowed methods: %s", r.Method, r.URL.Path, strings.Join(allowed, ", ")))
+	WriteError(w, api.Errorf(http.StatusMethodNotAllowed, "method %s is not allowed for %s; allowed methods: %s",
+		r.Method, r.URL.Path, strings.Join(allowed, ", ")))
 }
 
 // secureHeaders sets the content security policy and related headers.

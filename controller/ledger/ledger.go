@@ -126,7 +126,8 @@ func (p *Partition) enterGeneration(s *pb.Segment) {
 	}
 	for _, g := range p.Generations {
 		if s.Stream != "" && g.Stream == s.Stream && bytes.Compare(s.StartOffset, g.end) < 0 {
-			p.addProblem("segment %s overlaps earlier segments: it begins at offset %s, but the stream had already been consumed up to %s", s.Name, s.StartOffsetText, g.End)
+			p.addProblem("segment %s overlaps earlier segments: it begins at offset %s, but the stream had already been consumed up to %s",
+				s.Name, s.StartOffsetText, g.End)
 		}
 	}
 	p.Generations = append(p.Generations, Generation{Number: s.Generation, Stream: s.Stream, Start: s.StartOffsetText, End: s.StartOffsetText})

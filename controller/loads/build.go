@@ -55,7 +55,8 @@ func (l *FileLoad) SetOptions(values map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		take, ok := known[key]
 		if !ok {
-			return api.Errorf(http.StatusUnprocessableEntity, "batchConfigMapStr: %q is not supported (supported keys: %s); S3 credentials come from the controller's environment",
+			return api.Errorf(http.StatusUnprocessableEntity,
+				"batchConfigMapStr: %q is not supported (supported keys: %s); S3 credentials come from the controller's environment",
 				key, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		}
 		take(values[key])

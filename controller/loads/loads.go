@@ -88,14 +88,20 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	switch {
 	case err != nil:
 	case def.HasKeyConstraints():
-		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: load a staging table, then run INSERT INTO %s SELECT from the staging table", tab.Name, tab.Name)
+		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: "+
+			"load a staging table, then run INSERT INTO %s SELECT from the staging table",
+			tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
 	case def.Source() != schema.SourceStream || def.Model() == schema.ModelUpsert:
-		return apierr.Conflict("cannot load files into table %q: file loads are not supported for REALTIME tables that use upsert, dedup or SQL writes", lookup.TypedName(tab))
+		return apierr.Conflict("cannot load files into table %q: file loads are not supported for REALTIME tables that use upsert, dedup or SQL writes",
+			lookup.TypedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:
-		return apierr.Conflict("cannot replace rows of table %q with a file load: a table that consumes a stream supports only append mode", lookup.TypedName(tab))
+		return apierr.Conflict("cannot replace rows of table %q with a file load: a table that consumes a stream supports only append mode",
+			lookup.TypedName(tab))
 	case tab.TaskWatermarks[schema.TaskRealtimeToOffline] != "":
-		return apierr.Conflict("cannot load files into table %q: its older rows have been moved to the OFFLINE table, so loaded rows before the time boundary would be invisible; load the files into the OFFLINE table instead", lookup.TypedName(tab))
+		return apierr.Conflict("cannot load files into table %q: its older rows have been moved to the OFFLINE table, "+
+			"so loaded rows before the time boundary would be invisible; load the files into the OFFLINE table instead",
+			lookup.TypedName(tab))
 	default:
 		b.Backfill = true
 	}

@@ -180,7 +180,8 @@ func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 		}
 		names = l.DataSchema.ColumnNames
 		if i := slices.IndexFunc(names, func(n string) bool { return s.Index(n) < 0 }); i >= 0 {
-			return fmt.Errorf("the query result does not match the materialized view: the view's schema has no column %q%s", names[i], apierr.DidYouMean(names[i], lookup.ColumnNames(s)))
+			return fmt.Errorf("the query result does not match the materialized view: the view's schema has no column %q%s",
+				names[i], apierr.DidYouMean(names[i], lookup.ColumnNames(s)))
 		}
 	}
 }

@@ -107,7 +107,8 @@ func (mgr *Manager) pushTarget(ctx context.Context, p *Push, table, name string)
 // pushPinotArchive converts and loads a Pinot segment.
 func (mgr *Manager) pushPinotArchive(ctx context.Context, p *Push, f *Upload) (tab *pb.Table, name string, err error) {
 	if mgr.BuildFile == nil {
-		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "Pinot segment conversion is not configured on this controller: load the segment with the alluvium ingest command")
+		return nil, "", api.Errorf(http.StatusUnprocessableEntity,
+			"Pinot segment conversion is not configured on this controller: load the segment with the alluvium ingest command")
 	}
 	meta, err := ExtractFile(io.NewSectionReader(f.file, 0, f.Size), "metadata.properties")
 	if err != nil {

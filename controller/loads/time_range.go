@@ -69,7 +69,10 @@ func ceilDiv(n, d int64) int64 {
 }
 
 // timeLayouts lists the accepted formats. The default zone is UTC.
-var timeLayouts = []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly}
+var timeLayouts = []string{
+	time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02T15:04",
+	"2006-01-02 15:04", time.DateOnly,
+}
 
 func parseTime(text string) (time.Time, error) {
 	for _, form := range timeLayouts {

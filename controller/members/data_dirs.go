@@ -61,7 +61,9 @@ func (d *dataDirs) claim(r *pb.HeartbeatRequest, now time.Time) error {
 	case u.rival != r.Incarnation:
 		u.rival, u.since = r.Incarnation, now
 	case u.lastHeartbeat.After(u.since):
-		return api.Errorf(http.StatusPreconditionFailed, "instance %s was started on a copy of the data directory of running instance %s: restart with an empty data directory", r.InstanceId, u.instance)
+		return api.Errorf(http.StatusPreconditionFailed,
+			"instance %s was started on a copy of the data directory of running instance %s: restart with an empty data directory",
+			r.InstanceId, u.instance)
 	}
 	return nil
 }

@@ -9,11 +9,21 @@ import (
 // Delta heartbeats are merged with the previous report.
 func TestDeltaHeartbeats(t *testing.T) {
 	report := func(name, state string) *pb.SegmentReport { return &pb.SegmentReport{Name: name, State: state} }
-	first := &pb.HeartbeatRequest{Incarnation: "a", Number: 1, Segments: []*pb.SegmentReport{report("y", "ONLINE"), report("x", "LOADING"), report("z", "ONLINE")}}
+	first := &pb.HeartbeatRequest{
+		Incarnation: "a",
+		Number:      1,
+		Segments:    []*pb.SegmentReport{report("y", "ONLINE"), report("x", "LOADING"), report("z", "ONLINE")},
+	}
 	if !mergeHeartbeat(nil, first) {
 		t.Fatal("a full heartbeat was rejected without a predecessor")
 	}
-	second := &pb.HeartbeatRequest{Incarnation: "a", Number: 2, Delta: true, RemovedSegments: []string{"y"}, Segments: []*pb.SegmentReport{report("x", "ONLINE")}}
+	second := &pb.HeartbeatRequest{
+		Incarnation:     "a",
+		Number:          2,
+		Delta:           true,
+		RemovedSegments: []string{"y"},
+		Segments:        []*pb.SegmentReport{report("x", "ONLINE")},
+	}
 	third := &pb.HeartbeatRequest{Incarnation: "a", Number: 3, Delta: true}
 	if !mergeHeartbeat(first, second) || !mergeHeartbeat(second, third) {
 		t.Fatal("consecutive delta heartbeats were not merged")

@@ -136,7 +136,9 @@ func (v *Voters) Join(ctx context.Context, r *pb.JoinRequest, passed bool) (*pb.
 	case here == "":
 		return &pb.JoinResponse{Empty: v.empty(), Note: "the cluster is not initialized yet"}, nil
 	case r.ClusterId != "" && r.ClusterId != here:
-		return nil, api.Errorf(http.StatusConflict, "the data directory of controller %s belongs to cluster %s, but its peers belong to cluster %s: start it with an empty data directory to join them", r.Id, r.ClusterId, here)
+		return nil, api.Errorf(http.StatusConflict,
+			"the data directory of controller %s belongs to cluster %s, but its peers belong to cluster %s: start it with an empty data directory to join them",
+			r.Id, r.ClusterId, here)
 	case v.Cluster.IsLeader():
 		index, note, err := v.admit(ctx, r)
 		return &pb.JoinResponse{ClusterId: here, Index: index, Note: note}, err
@@ -159,7 +161,8 @@ func (v *Voters) admit(ctx context.Context, r *pb.JoinRequest) (index uint64, no
 	i := slices.IndexFunc(members, func(m member) bool { return m.ID == r.Id })
 	if i < 0 {
 		if !r.Empty {
-			return 0, "", api.Errorf(http.StatusPreconditionFailed, "controller %s was removed from the cluster: stop it, or start it with an empty data directory to add it again", r.Id)
+			return 0, "", api.Errorf(http.StatusPreconditionFailed,
+				"controller %s was removed from the cluster: stop it, or start it with an empty data directory to add it again", r.Id)
 		}
 		v.candidates.seen(r, v.Now())
 		return 0, "waiting to be added: run alluvium controller add " + r.Id, nil
@@ -168,7 +171,8 @@ func (v *Voters) admit(ctx context.Context, r *pb.JoinRequest) (index uint64, no
 	known := v.Cluster.State().Instance(r.Id)
 	moved := m.Address != r.RaftAddr || known != nil && known.GrpcAddr != r.GrpcAddr
 	if silent := v.Liveness.Leases.SinceHeartbeat(r.Id); (moved || r.Empty && m.Voter) && silent <= v.Lease {
-		return 0, "", api.Errorf(http.StatusPreconditionFailed, "controller %s is already running at %s (last heartbeat %.0f s ago): a second controller cannot use the same id or a copy of its data directory",
+		return 0, "", api.Errorf(http.StatusPreconditionFailed,
+			"controller %s is already running at %s (last heartbeat %.0f s ago): a second controller cannot use the same id or a copy of its data directory",
 			r.Id, m.Address, silent.Seconds())
 	}
 	switch {

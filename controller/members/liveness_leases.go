@@ -118,7 +118,12 @@ type Observation struct {
 // NewObservation describes an instance whose last heartbeat is age old. heard is false if the
 // instance has never contacted the current leader.
 func NewObservation(heartbeat *pb.HeartbeatRequest, heard bool, age, lease time.Duration) Observation {
-	return Observation{Heartbeat: heartbeat, Age: age, Alive: heard && age <= lease, State: clusterstate.InstanceState(heard, heartbeat.GetDraining(), age, lease)}
+	return Observation{
+		Heartbeat: heartbeat,
+		Age:       age,
+		Alive:     heard && age <= lease,
+		State:     clusterstate.InstanceState(heard, heartbeat.GetDraining(), age, lease),
+	}
 }
 
 // Serves reports whether the instance is alive and not draining.

@@ -201,7 +201,9 @@ func (v *Voters) Change(ctx context.Context, r *pb.ControllersRequest) (*pb.Cont
 		}
 		if !voter {
 			if r.Remove != "" {
-				return nil, api.Errorf(http.StatusServiceUnavailable, "new controller %s has not caught up yet, so controller %s was not removed: retry the request later", r.Add, r.Remove)
+				return nil, api.Errorf(http.StatusServiceUnavailable,
+					"new controller %s has not caught up yet, so controller %s was not removed: retry the request later",
+					r.Add, r.Remove)
 			}
 			return v.listControllers(fmt.Sprintf("controller %s is catching up and will then become a voter", r.Add)), nil
 		}
@@ -356,7 +358,8 @@ func (v *Voters) listControllers(status string) *pb.ControllersResponse {
 	}
 	slices.SortFunc(res.Controllers, func(a, b *pb.ControllerMember) int { return cmp.Compare(a.Id, b.Id) })
 	if n := len(v.Cluster.Node.Voters()); n%2 == 0 {
-		res.Warnings = append(res.Warnings, fmt.Sprintf("the cluster has %d voters, which is no more fault-tolerant than %d: add or remove a controller to get an odd number", n, n-1))
+		res.Warnings = append(res.Warnings, fmt.Sprintf(
+			"the cluster has %d voters, which is no more fault-tolerant than %d: add or remove a controller to get an odd number", n, n-1))
 	}
 	return res
 }

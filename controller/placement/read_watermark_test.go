@@ -12,7 +12,9 @@ import (
 // not count.
 func TestReadWatermark(t *testing.T) {
 	beat := func(segment string, rows uint64) members.Observation {
-		return members.Observation{Heartbeat: &pb.HeartbeatRequest{Consumers: []*pb.ConsumerReport{{Segment: "x", ReadWatermark: 9}, {Segment: segment, ReadWatermark: rows}}}}
+		return members.Observation{Heartbeat: &pb.HeartbeatRequest{Consumers: []*pb.ConsumerReport{
+			{Segment: "x", ReadWatermark: 9}, {Segment: segment, ReadWatermark: rows},
+		}}}
 	}
 	reports := map[string]members.Observation{"a": beat("s", 100), "b": beat("s", 300), "c": beat("other", 500), "d": {}}
 	f := func(want uint64, from, to []string) {

@@ -72,7 +72,8 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 func (mgr *Manager) StartRebalance(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range mgr.Cluster.State().Jobs() {
 		if other.Kind == job.Kind && other.TableId == job.TableId && other.Owner == "" && other.Parent == 0 && state.JobOpen(other) {
-			if _, err := mgr.Jobs.SetStatus(ctx, other.Id, pb.JobStatus_JOB_CANCELLED, "superseded by another rebalance"); err != nil && !errors.Is(err, api.ErrConflict) {
+			if _, err := mgr.Jobs.SetStatus(ctx, other.Id, pb.JobStatus_JOB_CANCELLED,
+				"superseded by another rebalance"); err != nil && !errors.Is(err, api.ErrConflict) {
 				return nil, err
 			}
 		}

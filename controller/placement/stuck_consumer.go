@@ -68,7 +68,8 @@ func (mgr *Manager) MoveStuck(ctx context.Context) error {
 			} else {
 				moves = append(moves, &pb.Assignment{Segment: seg.Name, Replicas: replicas, Expected: seg.Replicas})
 			}
-			mgr.Log.Warn("reassigning stalled partition to another server", "table", tab.Name, "partition", seg.Partition, "from", id, "to", next, "offset", r.OffsetText)
+			mgr.Log.Warn("reassigning stalled partition to another server", "table", tab.Name,
+				"partition", seg.Partition, "from", id, "to", next, "offset", r.OffsetText)
 		}
 	}
 	if len(moves) == 0 {

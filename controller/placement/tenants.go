@@ -91,7 +91,8 @@ func (mgr *Manager) chooseUntagged(role pb.Role, wanted map[string]int, most int
 	}
 	for tag, n := range wanted {
 		if have[tag] < n {
-			return nil, apierr.Conflict("the tenant needs %d instances with tag %s, but only %d are available, including untagged instances: untag other instances first (PUT /instances/{id}/updateTags?tags=)", n, tag, have[tag])
+			return nil, apierr.Conflict("the tenant needs %d instances with tag %s, but only %d are available, including untagged instances: "+
+				"untag other instances first (PUT /instances/{id}/updateTags?tags=)", n, tag, have[tag])
 		}
 	}
 	return out, nil

@@ -57,7 +57,10 @@ func (p *Proposer) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*
 // waits until all commands enqueued earlier have been applied.
 func (p *Proposer) closeTime(ctx context.Context, micros int64) (*pb.ApplyResponse, error) {
 	if lead := time.UnixMicro(micros).Sub(p.Now()); lead > maxClockLead {
-		return &pb.ApplyResponse{Code: http.StatusConflict, Error: fmt.Sprintf("the broker's clock is %v ahead of the controller's", lead.Round(time.Second))}, nil
+		return &pb.ApplyResponse{
+			Code:  http.StatusConflict,
+			Error: fmt.Sprintf("the broker's clock is %v ahead of the controller's", lead.Round(time.Second)),
+		}, nil
 	}
 	p.closedTime.mu.Lock()
 	p.closedTime.micros = max(p.closedTime.micros, micros)

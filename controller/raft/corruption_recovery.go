@@ -40,7 +40,8 @@ var (
 	// ErrNothingDamaged is returned for an intact directory.
 	ErrNothingDamaged = errors.New("the Raft log and snapshots are intact: there is nothing to recover")
 	// ErrHasPeers is returned if the cluster has other members.
-	ErrHasPeers = errors.New("recovery applies only to a single-controller cluster, but this data directory belongs to a cluster with several controllers: start the controller normally, and it will replicate the log from its peers")
+	ErrHasPeers = errors.New("recovery applies only to a single-controller cluster, " +
+		"but this data directory belongs to a cluster with several controllers: start the controller normally, and it will replicate the log from its peers")
 )
 
 // Recover repairs the directory of a single-controller cluster by rolling back to the last entry

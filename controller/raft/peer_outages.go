@@ -18,7 +18,8 @@ const (
 
 var (
 	// peerFailure matches the log messages of hashicorp/raft about an unreachable peer.
-	peerFailure = regexp.MustCompile(`^failed to (heartbeat to|appendEntries to|pipeline appendEntries|start pipeline replication to|make requestVote RPC|contact:)`)
+	peerFailure = regexp.MustCompile(
+		`^failed to (heartbeat to|appendEntries to|pipeline appendEntries|start pipeline replication to|make requestVote RPC|contact:)`)
 	peerAddress = regexp.MustCompile(`(?:peer|target|server-id)="?(\{[^}]*\}|\S+)`)
 	// routineEvent matches the log messages of hashicorp/raft that any restart or election causes.
 	routineEvent = regexp.MustCompile(`^(heartbeat timeout reached|Election timeout reached|rejecting (pre-)?vote request since (we have a leader|our last)|` +

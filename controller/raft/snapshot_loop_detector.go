@@ -31,7 +31,9 @@ func (d *snapshotLoopDetector) AppendEntries(id raft.ServerID, to raft.ServerAdd
 }
 
 // InstallSnapshot implements raft.Transport.
-func (d *snapshotLoopDetector) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, res *raft.InstallSnapshotResponse, data io.Reader) error {
+func (d *snapshotLoopDetector) InstallSnapshot(
+	id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, res *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	if end, told := d.ends.LoadAndDelete(id); told && end.(uint64) >= req.LastLogIndex {
 		select {
 		case d.past <- end.(uint64):

@@ -42,7 +42,15 @@ type streamLayer struct {
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
 func newStreamLayer(l net.Listener, advertise, secret string, cluster func() string) *streamLayer {
-	return &streamLayer{Listener: l, advertise: advertise, secret: []byte(secret), cluster: cluster, dial: dialTCP, preAuth: auth.NewPreAuthLimiter(0), accepted: map[net.Conn]struct{}{}}
+	return &streamLayer{
+		Listener:  l,
+		advertise: advertise,
+		secret:    []byte(secret),
+		cluster:   cluster,
+		dial:      dialTCP,
+		preAuth:   auth.NewPreAuthLimiter(0),
+		accepted:  map[net.Conn]struct{}{},
+	}
 }
 
 const handshakeTimeout = 5 * time.Second

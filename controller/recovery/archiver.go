@@ -243,7 +243,8 @@ func (arc *Archive) ArchiveOnClose() {
 		(&headSigner{arc: arc}).signIfChanged(ctx, st)
 	}
 	if err != nil && !errors.Is(err, archive.ErrArchiveAhead) { // expected if the leader has archived a newer state
-		arc.Log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(), "index", arc.Cluster.State().Index, "err", err)
+		arc.Log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(),
+			"index", arc.Cluster.State().Index, "err", err)
 	}
 }
 

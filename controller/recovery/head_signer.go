@@ -91,7 +91,8 @@ func (s *headSigner) sign(ctx context.Context, st *state.State) (err error) {
 			continue
 		}
 		if hash = clusterstate.CommitHash(hash, c); !bytes.Equal(hash, c.Hash) {
-			return fmt.Errorf("hash chain mismatch: commit %d does not extend the chain that was signed at commit %d; run alluvium verify", c.Number, s.last.Commit)
+			return fmt.Errorf("hash chain mismatch: commit %d does not extend the chain that was signed at commit %d; run alluvium verify",
+				c.Number, s.last.Commit)
 		}
 		if next.Commit-c.Number < maxPrefixes {
 			next.Prefixes = append(next.Prefixes, hash[:attestation.PrefixBytes]...)

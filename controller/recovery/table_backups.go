@@ -55,7 +55,9 @@ const (
 // store, and returns a manifest of the table's segments. sealedOnly leaves out the segments that
 // are still consuming from a stream.
 func (bk *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
-	res, err := bk.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id, SkipStream: sealedOnly}}})
+	res, err := bk.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_SealTable{
+		SealTable: &pb.SealTable{TableId: tab.Id, SkipStream: sealedOnly},
+	}})
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +71,9 @@ func (bk *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnly
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			hint = "if the stream is unavailable, use sealedOnly (--sealed-only) to include only sealed segments"
 		}
-		return nil, api.Errorf(http.StatusGatewayTimeout, "timed out waiting for segments to reach the deep store: segment %s is still %s after %v; %s", seg.Name, lookup.SegmentStatus(seg), limit, hint)
+		return nil, api.Errorf(http.StatusGatewayTimeout,
+			"timed out waiting for segments to reach the deep store: segment %s is still %s after %v; %s",
+			seg.Name, lookup.SegmentStatus(seg), limit, hint)
 	}
 	m, err := st.Manifest(seal)
 	if size := proto.Size(m); err == nil && size > maxManifestBytes {
@@ -124,7 +128,8 @@ func (bk *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*pb
 		return nil, err
 	}
 	key := fmt.Sprintf("backups/%s-%d.manifest", name, bk.Now().UnixNano())
-	if _, err := objstore.PutEncrypted(ctx, bk.DeepStore, key, bytes.NewReader(raw), int64(len(raw)), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key)); err != nil {
+	if _, err := objstore.PutEncrypted(ctx, bk.DeepStore, key, bytes.NewReader(raw), int64(len(raw)),
+		e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key)); err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "could not write the manifest to the deep store: %v", err)
 	}
 	files, rows, size := ManifestFiles(m)
@@ -134,7 +139,10 @@ func (bk *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*pb
 		b.Table, b.OfflineLineage = m.Table.Name, m.Offline.Table.Lineage
 	}
 	// If the command is rejected, the orphan deletion task later removes the uploaded manifest.
-	if err := bk.Cluster.ProposeLarge(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: b, Files: files}}}); err != nil {
+	if err := bk.Cluster.ProposeLarge(ctx, &pb.Command{
+		Key:  proposer.NewKey(),
+		Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: b, Files: files}},
+	}); err != nil {
 		return nil, err
 	}
 	bk.Log.Info("backup created", "backup", name, "table", b.Table, "segments", len(files))
@@ -232,7 +240,8 @@ func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string
 	}
 	secrets := source.GetSecrets()
 	if _, err := redact.RestoreSecrets(config, secrets); err != nil {
-		return nil, apierr.Invalid("backups do not contain stream secrets: supply the stream credentials in tableConfig (--table-config): %v", apierr.OneLine(err))
+		return nil, apierr.Invalid("backups do not contain stream secrets: supply the stream credentials in tableConfig (--table-config): %v",
+			apierr.OneLine(err))
 	}
 	d, err := bk.Tables.ParseWithSecrets(secrets, config, schemaJSON)
 	if err != nil {
@@ -244,7 +253,8 @@ func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string
 	if (d.Config.Model() == schema.ModelTemporal) != m.Table.Temporal {
 		return nil, apierr.Invalid("table config: temporalConfig cannot be added or removed when restoring or cloning a table")
 	}
-	return d, errors.Join(bk.Tables.CheckConfig(ctx, was, d.Config), bk.Tables.CheckPlacement(ctx, d.Type, d.Config), tables.CheckViewAuthor(ctx, &schema.TableConfig{}, d.Config))
+	return d, errors.Join(bk.Tables.CheckConfig(ctx, was, d.Config), bk.Tables.CheckPlacement(ctx, d.Type, d.Config),
+		tables.CheckViewAuthor(ctx, &schema.TableConfig{}, d.Config))
 }
 
 // Restore atomically creates the tables in list with the segments of a manifest. words describes the

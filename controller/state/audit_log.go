@@ -65,7 +65,8 @@ func (l *auditLog) Record(e logEntry, c *pb.RecordAudit) error {
 	}
 	head := l.mutableHead()
 	if held := head.InlineBytes; held >= maxAuditReserved || held >= maxAuditInline && !c.Reserved {
-		return api.Errorf(http.StatusInsufficientStorage, "the audit log backlog is full: %d MB of audit log entries are waiting to be written to the deep store", held>>20)
+		return api.Errorf(http.StatusInsufficientStorage,
+			"the audit log backlog is full: %d MB of audit log entries are waiting to be written to the deep store", held>>20)
 	}
 	entries, err := audit.Unpack(nil, c.Data)
 	if err != nil || len(entries) == 0 {

@@ -30,7 +30,8 @@ func TestAuditLog(t *testing.T) {
 	}
 	m.must(recordAudit("a", 1, entry+entry))
 	m.must(recordAudit("a", 2, entry))
-	if want, _ := audit.Chain(audit.Link{Hash: audit.Origin}, bytes.Repeat([]byte(entry), 4), nil); want != (audit.Link{Seq: m.st.AuditLog().Head().Last, Hash: m.st.AuditLog().Head().Hash}) {
+	if want, _ := audit.Chain(audit.Link{Hash: audit.Origin}, bytes.Repeat([]byte(entry), 4),
+		nil); want != (audit.Link{Seq: m.st.AuditLog().Head().Last, Hash: m.st.AuditLog().Head().Hash}) {
 		t.Fatalf("%v, want %v", m.st.AuditLog().Head(), want)
 	}
 	f := func(code uint32, cmd *pb.Command, want string) {

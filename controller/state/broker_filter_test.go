@@ -72,7 +72,11 @@ func randomTenancy(rng *rand.Rand, st *State) *pb.Command {
 	case n == 0:
 		return &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name, Type: []string{"", typ}[rng.IntN(2)]}}}
 	case n < 4:
-		return &pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: tab.Id, ExpectedVersion: tab.Version, ConfigJson: tenantTable(name, tenant)}}}
+		return &pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{
+			TableId:         tab.Id,
+			ExpectedVersion: tab.Version,
+			ConfigJson:      tenantTable(name, tenant),
+		}}}
 	case n == 4:
 		return tuned("b", []string{"x", "y", "x_BROKER"}[rng.IntN(3)])
 	case n == 5:
@@ -88,7 +92,9 @@ func randomTenancy(rng *rand.Rand, st *State) *pb.Command {
 }
 
 func tuned(id string, tags ...string) *pb.Command {
-	return &pb.Command{Body: &pb.Command_UpdateInstances{UpdateInstances: &pb.UpdateInstances{Instances: []*pb.InstanceUpdate{{Id: id, Tags: &pb.TagList{Tags: tags}}}}}}
+	return &pb.Command{Body: &pb.Command_UpdateInstances{UpdateInstances: &pb.UpdateInstances{
+		Instances: []*pb.InstanceUpdate{{Id: id, Tags: &pb.TagList{Tags: tags}}},
+	}}}
 }
 
 // TestBrokersKnowTheirTables applies random changes and watch restarts. The broker must always have
@@ -162,7 +168,11 @@ func TestTablesLinger(t *testing.T) {
 	f := NewBrokerFilter(&pb.Instance{Id: "b", Tags: []string{"x"}}, nil)
 	of := Interest{Broker: f}
 	of.Entities(m.st, func(*pb.Change) bool { return true })
-	res := m.must(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: id, ExpectedVersion: m.st.Table(id).Version, ConfigJson: tenantTable("t", "y")}}})
+	res := m.must(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{
+		TableId:         id,
+		ExpectedVersion: m.st.Table(id).Version,
+		ConfigJson:      tenantTable("t", "y"),
+	}}})
 	for i, c := range res.Changes {
 		of.Filter(m.st, c, res.Before[i])
 	}

@@ -127,11 +127,13 @@ func (l *CommitLog) Archive(e logEntry, c *pb.ArchiveCommits) (proto.Message, er
 	}
 	switch {
 	case last == nil || r.GetFirst() != first || !bytes.Equal(last.Hash, r.Hash):
-		return nil, apierr.Conflict("cannot archive commits %d to %d: they do not match the oldest unarchived commits, which begin at commit %d", r.GetFirst(), r.GetLast(), first)
+		return nil, apierr.Conflict("cannot archive commits %d to %d: they do not match the oldest unarchived commits, which begin at commit %d",
+			r.GetFirst(), r.GetLast(), first)
 	case last.Number == l.head:
 		return nil, apierr.Conflict("cannot archive commit %d because it is the latest commit", last.Number)
 	case r.Object == "" && len(c.Records) == 0:
-		return nil, apierr.Invalid("cannot archive commits %d to %d: the request must include either the commit records or their deep store location", r.First, r.Last)
+		return nil, apierr.Invalid("cannot archive commits %d to %d: the request must include either the commit records or their deep store location",
+			r.First, r.Last)
 	}
 	for n := r.First; n <= r.Last; n++ {
 		l.commits.Delete(key64(n))

@@ -76,7 +76,9 @@ func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites) error {
 		return apierr.NotFound("commit %d does not exist", w.Rollback)
 	}
 	if w.Rollback > 0 && w.Rollback < tab.Horizon.GetCommit() {
-		return api.Errorf(clusterstate.CodeHistoryExpired, "table %q retains no history before commit %d and cannot be rolled back to commit %d", tab.Name, tab.Horizon.Commit, w.Rollback)
+		return api.Errorf(clusterstate.CodeHistoryExpired,
+			"table %q retains no history before commit %d and cannot be rolled back to commit %d",
+			tab.Name, tab.Horizon.Commit, w.Rollback)
 	}
 	for _, c := range t.bucketChanges(tab, w) {
 		t.record(c)
@@ -101,7 +103,8 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	}
 	if old, ok := t.commits.ByToken(info.Token); ok && !fromStream(c) {
 		if !t.commits.IsRetryOf(old, t.proposedTableCommits(c)) {
-			return false, api.Errorf(clusterstate.CodeTokenReused, "idempotency token %q was already used by commit %d, which wrote different data", info.Token, old)
+			return false, api.Errorf(clusterstate.CodeTokenReused,
+				"idempotency token %q was already used by commit %d, which wrote different data", info.Token, old)
 		}
 		if len(t.newCommit.Tables) == 0 {
 			t.newCommit = nil
@@ -111,7 +114,9 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	if info.HasHead {
 		for _, w := range c.Tables {
 			if last := t.commits.LastChange(w.TableId); last > info.IfHead {
-				return false, api.Errorf(clusterstate.CodeHeadMoved, "table %q was changed by commit %d, which is later than the expected head commit %d", t.Table(w.TableId).GetName(), last, info.IfHead)
+				return false, api.Errorf(clusterstate.CodeHeadMoved,
+					"table %q was changed by commit %d, which is later than the expected head commit %d",
+					t.Table(w.TableId).GetName(), last, info.IfHead)
 			}
 		}
 	}

@@ -74,7 +74,9 @@ func TestCommits(t *testing.T) {
 	}
 	h.rejected(api.ErrNotFound, "commit 9 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 9}))
 	h.rejected(api.ErrInvalid, "cannot be physically deleted", h.command(1, nil, &pb.TableWrites{TableId: h.a, Truncate: true}))
-	h.rejected(api.ErrConflict, "is temporal", &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: h.a, Key: "l", Mode: pb.LoadMode_LOAD_APPEND}}})
+	h.rejected(api.ErrConflict, "is temporal", &pb.Command{Body: &pb.Command_BeginLoad{
+		BeginLoad: &pb.BeginLoad{TableId: h.a, Key: "l", Mode: pb.LoadMode_LOAD_APPEND},
+	}})
 
 	st, err := Read(bytes.NewReader(snapshotOf(t, h.st)))
 	if err != nil {
@@ -149,7 +151,10 @@ func TestTokenOfMixedCommit(t *testing.T) {
 	plain := h.st.TableByName("plain").Id
 	h.must(propose(plain, &pb.Partition{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0)}))
 	both := func() *pb.Command {
-		return h.command(1, &pb.CommitInfo{Token: "x"}, h.writes(h.a, 3, "x"), &pb.TableWrites{TableId: plain, Blocks: []*pb.WriteBlock{{Id: "p", Rows: 2, SchemaVersion: 1, StagedMicros: 1}}})
+		return h.command(1, &pb.CommitInfo{Token: "x"}, h.writes(h.a, 3, "x"), &pb.TableWrites{
+			TableId: plain,
+			Blocks:  []*pb.WriteBlock{{Id: "p", Rows: 2, SchemaVersion: 1, StagedMicros: 1}},
+		})
 	}
 	h.must(both())
 	h.must(both())
@@ -170,7 +175,14 @@ func TestTokenOfMixedCommit(t *testing.T) {
 func TestTemporalSegmentsCannotBeDeleted(t *testing.T) {
 	h := newHistory(t)
 	sealed := &pb.Segment{Name: "old", TableId: h.a, Partition: clusterstate.WritePartition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Rows: 5, Records: 5}
-	merged := &pb.Segment{Name: "merged", TableId: h.a, Partition: clusterstate.WritePartition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Sequence: 1, RetiredMicros: 1}
+	merged := &pb.Segment{
+		Name:          "merged",
+		TableId:       h.a,
+		Partition:     clusterstate.WritePartition,
+		Status:        pb.SegmentStatus_SEGMENT_DURABLE,
+		Sequence:      1,
+		RetiredMicros: 1,
+	}
 	s := newTx(h.st, 99, &pb.Command{})
 	s.setSegment(sealed)
 	s.setSegment(merged)

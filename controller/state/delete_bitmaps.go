@@ -33,7 +33,8 @@ func (t *tx) markDeleted(tab *pb.Table, deletes []*pb.SegmentRows) error {
 	size := 0
 	for _, d := range deletes {
 		if size += len(d.Rows); size > maxDeleteBitmapBytes {
-			return apierr.Invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB", tab.Name, maxDeleteBitmapBytes>>20)
+			return apierr.Invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB",
+				tab.Name, maxDeleteBitmapBytes>>20)
 		}
 		seg, err := t.chosenSegment(tab, d)
 		if err != nil {

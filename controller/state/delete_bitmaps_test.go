@@ -59,7 +59,9 @@ func TestDeletedRows(t *testing.T) {
 	}
 	broker := Interest{Broker: NewBrokerFilter(&pb.Instance{}, []uint32{tab})}
 	told := broker.Filter(m.st, segmentChange(m.st.Segment("one")), nil)[0].GetSegment()
-	if clusterstate.DeletedRowCount(told) != 3 || clusterstate.DeleteIndex(told) != clusterstate.DeleteIndex(m.st.Segment("one")) || told.DeleteBitmaps[0].Rows != nil {
+	if clusterstate.DeletedRowCount(told) != 3 ||
+		clusterstate.DeleteIndex(told) != clusterstate.DeleteIndex(m.st.Segment("one")) ||
+		told.DeleteBitmaps[0].Rows != nil {
 		t.Errorf("brokers receive %v", told.DeleteBitmaps)
 	}
 }
@@ -127,7 +129,12 @@ func TestHistory(t *testing.T) {
 	from(first)
 	// A retention pass may have selected the segment before it was retired. Its late delete must
 	// not drop the segment.
-	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Retain: true, Reason: ReasonRetention}}})
+	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
+		TableId:  tab,
+		Segments: []string{"two"},
+		Retain:   true,
+		Reason:   ReasonRetention,
+	}}})
 	from(first)
 	m.must(drop) // the second delete drops the retired segment
 	from(retired)

@@ -46,7 +46,13 @@ func (t *tx) lockTable(tab *pb.Table, c *pb.DisableTable) {
 	tab = clone(tab)
 	tab.Disabled = nil
 	if c.Disabled {
-		tab.Disabled = &pb.TablePause{Reason: c.Reason, TimeMicros: cmp.Or(was.GetTimeMicros(), t.cmd.TimeMicros), Code: clusterstate.TableLocked, Key: c.Key, KeyState: c.KeyState}
+		tab.Disabled = &pb.TablePause{
+			Reason:     c.Reason,
+			TimeMicros: cmp.Or(was.GetTimeMicros(), t.cmd.TimeMicros),
+			Code:       clusterstate.TableLocked,
+			Key:        c.Key,
+			KeyState:   c.KeyState,
+		}
 	}
 	t.setTable(tab)
 }

@@ -70,11 +70,14 @@ func (t *tx) refersToKey(tab *pb.Table, f *pb.KeyReference) error {
 	}
 	switch {
 	case slices.Contains(t.lost, f.Table):
-		return api.Errorf(clusterstate.CodeKeyReferenced, "cannot drop %s because other objects depend on it: constraint %s on table %s", what, f.Name, tab.Name)
+		return api.Errorf(clusterstate.CodeKeyReferenced,
+			"cannot drop %s because other objects depend on it: constraint %s on table %s", what, f.Name, tab.Name)
 	case !there:
 		return apierr.NotFound("relation %q does not exist but is referenced by foreign key %q of table %q", f.Table, f.Name, tab.Name)
 	}
-	return api.Errorf(clusterstate.CodeNoUniqueKey, "there is no unique constraint matching given keys for referenced table %q (foreign key %s of table %s)", f.Table, f.Name, tab.Name)
+	return api.Errorf(clusterstate.CodeNoUniqueKey,
+		"there is no unique constraint matching given keys for referenced table %q (foreign key %s of table %s)",
+		f.Table, f.Name, tab.Name)
 }
 
 // markReferenced records the current log index in each table that a new foreign key references.

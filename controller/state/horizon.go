@@ -66,7 +66,8 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	}
 	var told clusterstate.Removed
 	if err := json.Unmarshal([]byte(l.Result), &told); err != nil || told.Rows != gone || len(told.Digest) == 0 {
-		return apierr.Invalid("cannot commit load %d: the task result must include a digest of all %d rows removed from table %q (it reports %d rows)", l.Id, gone, tab.Name, told.Rows)
+		return apierr.Invalid("cannot commit load %d: the task result must include a digest of all %d rows removed from table %q (it reports %d rows)",
+			l.Id, gone, tab.Name, told.Rows)
 	}
 	_, erases := t.removesHistory(l)
 	job := t.JobByNumber(l.Job)
@@ -99,7 +100,9 @@ func (s *State) checkRetained(o *pb.SQLObject) error {
 	}
 	h := s.Table(id).GetHorizon()
 	if _, known := clusterstate.Retains(h, commit); !known {
-		return api.Errorf(clusterstate.CodeHistoryExpired, "%s %s: commit %d has expired; the table retains history from commit %d", o.Kind, o.Name, commit, h.Commit)
+		return api.Errorf(clusterstate.CodeHistoryExpired,
+			"%s %s: commit %d has expired; the table retains history from commit %d",
+			o.Kind, o.Name, commit, h.Commit)
 	}
 	return nil
 }

@@ -44,7 +44,8 @@ func TestNextHorizon(t *testing.T) {
 	if h := next(nil, &pb.Horizon{}); h != nil {
 		t.Errorf("horizon = %v, want nil when nothing expires", h)
 	}
-	objects = append(objects, object(1, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 3}}), object(2, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 4, Table: 8}}))
+	objects = append(objects, object(1, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 3}}),
+		object(2, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 4, Table: 8}}))
 	a := next(nil, &pb.Horizon{Commit: 5, HasValid: true, Valid: 100})
 	known(a, 3, math.MinInt64) // a tag pins commit 3
 	known(a, 4, -1)            // the tag on commit 4 belongs to another table
@@ -53,7 +54,8 @@ func TestNextHorizon(t *testing.T) {
 		t.Errorf("the horizon goes back to %v", h)
 	}
 	// A tag or legal hold that is created later cannot bring back expired history.
-	objects = append(objects, object(3, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 2}}), object(4, clusterstate.KindHold, map[string]any{"hold": clusterstate.Hold{Table: 7, From: 4, To: 6}}),
+	objects = append(objects, object(3, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 2}}),
+		object(4, clusterstate.KindHold, map[string]any{"hold": clusterstate.Hold{Table: 7, From: 4, To: 6}}),
 		object(5, clusterstate.KindHold, map[string]any{"hold": clusterstate.Hold{Table: 7, From: 6, Where: "k = 1"}}))
 	b := next(a, &pb.Horizon{Commit: 9, HasValid: true, Valid: 200})
 	known(b, 2, -1)
@@ -128,7 +130,9 @@ func TestEraseFailsOnUncheckedLegalHold(t *testing.T) {
 	job := beginJob(h.a)
 	job.GetBeginJob().Job.Kind = schema.TaskErase
 	number := h.job(job).Number
-	put := &pb.Command{TimeMicros: 5, Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: &pb.SQLObject{Kind: clusterstate.KindHold, Name: "h", Definition: raw}}}}
+	put := &pb.Command{TimeMicros: 5, Body: &pb.Command_PutObject{PutObject: &pb.PutObject{
+		Object: &pb.SQLObject{Kind: clusterstate.KindHold, Name: "h", Definition: raw},
+	}}}
 	h.must(put)
 	for holds, want := range map[string]bool{"": false, "1": false, "hold": true} {
 		told := clusterstate.Removed{Rows: 1, Digest: []byte("d")}

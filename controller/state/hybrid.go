@@ -106,7 +106,8 @@ func (t *tx) moveBoundary(c *pb.MoveBoundary) (proto.Message, error) {
 	}
 	if c.Boundary != nil {
 		if last := t.lastBoundary(tab.Id); last == nil || last.Time < c.Boundary.Time {
-			return nil, apierr.Conflict("cannot move the time boundary: the data in %s_OFFLINE ends before the requested time boundary %d", tab.Name, c.Boundary.Time)
+			return nil, apierr.Conflict("cannot move the time boundary: the data in %s_OFFLINE ends before the requested time boundary %d",
+				tab.Name, c.Boundary.Time)
 		}
 	}
 	t.setBoundary(tab, clone(c.Boundary))

@@ -13,7 +13,10 @@ import (
 func writable(t *testing.T) (*machine, uint32) {
 	m, tab := offline(t)
 	m.must(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{
-		Request:    &pb.ProposePartitionsRequest{TableId: tab, Partitions: []*pb.Partition{{Id: clusterstate.WritePartition, StartOffset: clusterstate.WriteOffset(0)}}},
+		Request: &pb.ProposePartitionsRequest{TableId: tab, Partitions: []*pb.Partition{{
+			Id:          clusterstate.WritePartition,
+			StartOffset: clusterstate.WriteOffset(0),
+		}}},
 		Placements: []*pb.Placement{{Partition: clusterstate.WritePartition, Replicas: []string{"a", "b"}}},
 	}}})
 	return m, tab
@@ -37,7 +40,11 @@ func TestInlineWrites(t *testing.T) {
 	}
 	keep := func(server string, below uint64) {
 		t.Helper()
-		m.must(&pb.Command{Body: &pb.Command_MarkWritesPersisted{MarkWritesPersisted: &pb.MarkWritesPersisted{Persisted: []*pb.PersistedWrites{{TableId: tab, Server: server, Below: below}}}}})
+		m.must(&pb.Command{Body: &pb.Command_MarkWritesPersisted{
+			MarkWritesPersisted: &pb.MarkWritesPersisted{Persisted: []*pb.PersistedWrites{
+				{TableId: tab, Server: server, Below: below},
+			}},
+		}})
 	}
 	check := func(held uint64, want string) {
 		t.Helper()
@@ -115,7 +122,11 @@ func TestWritePartitionComesBack(t *testing.T) {
 	}
 	keep := func(server string, below uint64) {
 		t.Helper()
-		follow(&pb.Command{Body: &pb.Command_MarkWritesPersisted{MarkWritesPersisted: &pb.MarkWritesPersisted{Persisted: []*pb.PersistedWrites{{TableId: tab, Server: server, Below: below}}}}})
+		follow(&pb.Command{Body: &pb.Command_MarkWritesPersisted{
+			MarkWritesPersisted: &pb.MarkWritesPersisted{Persisted: []*pb.PersistedWrites{
+				{TableId: tab, Server: server, Below: below},
+			}},
+		}})
 	}
 	move := func(from, to []string) {
 		t.Helper()

@@ -37,7 +37,8 @@ func (t *tx) removeInstance(c *pb.RemoveInstance) (proto.Message, error) {
 		return nil, apierr.NotFound("instance %q does not exist", c.Id)
 	}
 	if held := t.HeldBy(c.Id); len(held) > 0 {
-		return nil, apierr.Conflict("cannot remove instance %s: it holds %d segments that would be lost or unavailable: %s", c.Id, len(held), apierr.FirstOf(held, 5))
+		return nil, apierr.Conflict("cannot remove instance %s: it holds %d segments that would be lost or unavailable: %s",
+			c.Id, len(held), apierr.FirstOf(held, 5))
 	}
 	t.instances.Delete(c.Id)
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Instance{Instance: in}})

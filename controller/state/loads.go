@@ -256,7 +256,8 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 				continue
 			}
 			if seg.MinTime < l.FromTime || seg.MaxTime >= l.ToTime {
-				return nil, apierr.Conflict("cannot replace part of a segment: segment %s spans times %d to %d and is only partly within the range to replace (%d to %d)",
+				return nil, apierr.Conflict("cannot replace part of a segment: "+
+					"segment %s spans times %d to %d and is only partly within the range to replace (%d to %d)",
 					seg.Name, seg.MinTime, seg.MaxTime, l.FromTime, l.ToTime)
 			}
 		}

@@ -173,7 +173,9 @@ func (ls *lockTable) CheckCommit(e logEntry, c *pb.CommitWrites, tableByID func(
 			}
 			locked := func(d *pb.SegmentRows) bool { return d.Segment == l.Segment && rowsOverlap(d.Rows, l.Rows) }
 			for _, w := range c.Tables {
-				if w.TableId == l.TableId && (w.Truncate || slices.ContainsFunc(w.Deletes, locked) || l.BlocksReferences && slices.ContainsFunc(w.ReadRows, locked)) {
+				if w.TableId == l.TableId &&
+					(w.Truncate || slices.ContainsFunc(w.Deletes, locked) ||
+						l.BlocksReferences && slices.ContainsFunc(w.ReadRows, locked)) {
 					return apierr.Conflict("table %q: another transaction has locked some of the rows", tableByID(w.TableId).GetName())
 				}
 			}

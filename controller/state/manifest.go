@@ -122,8 +122,16 @@ func SplitManifest(m *pb.Manifest) []*pb.Manifest {
 func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error) {
 	shown := clusterstate.WithoutSecrets(tab)
 	m := &pb.Manifest{Table: &pb.Table{
-		Name: tab.Name, Type: tab.Type, SchemaJson: tab.SchemaJson, ConfigJson: shown.ConfigJson, SchemaVersion: tab.SchemaVersion,
-		ColumnIds: tab.ColumnIds, NextColumnId: tab.NextColumnId, SchemaHistory: tab.SchemaHistory, Lineage: clusterstate.Lineage(tab), LastBucket: tab.LastBucket,
+		Name:          tab.Name,
+		Type:          tab.Type,
+		SchemaJson:    tab.SchemaJson,
+		ConfigJson:    shown.ConfigJson,
+		SchemaVersion: tab.SchemaVersion,
+		ColumnIds:     tab.ColumnIds,
+		NextColumnId:  tab.NextColumnId,
+		SchemaHistory: tab.SchemaHistory,
+		Lineage:       clusterstate.Lineage(tab),
+		LastBucket:    tab.LastBucket,
 	}}
 	if tab.Temporal {
 		m.Table.Temporal, m.Table.Horizon = true, withoutHolds(seal.Horizon)

@@ -21,9 +21,27 @@ func TestMemoryOfSegments(t *testing.T) {
 		for i := range n {
 			name := fmt.Sprintf("table_%04d__0__%d__20260115T101112.123Z", i/1000, i)
 			replicas := []string{fmt.Sprintf("Server_10.0.0.%d_8098", i%250), fmt.Sprintf("Server_10.0.1.%d_8098", i%249)}
-			seg := &pb.Segment{Name: name, TableId: uint32(i/1000) + 1, Sequence: uint64(i), Status: pb.SegmentStatus_SEGMENT_DURABLE, Replicas: replicas, Serving: replicas,
-				Rows: 1_000_000, Records: 1_000_000, Crc: uint32(i) * 7919, Bytes: 1e8, CreatedMicros: 1.7e15, EndedMicros: 1.7e15, CommittedMicros: 1.7e15, RowSum: 1 << 60,
-				Uri: "s3://bucket/cluster/segments/" + name[:10] + "/" + name + "-01234567.seg", HasTime: true, MinTime: 1.7e12, MaxTime: 1.7e12, ColumnStats: make([]byte, 500)}
+			seg := &pb.Segment{
+				Name:            name,
+				TableId:         uint32(i/1000) + 1,
+				Sequence:        uint64(i),
+				Status:          pb.SegmentStatus_SEGMENT_DURABLE,
+				Replicas:        replicas,
+				Serving:         replicas,
+				Rows:            1_000_000,
+				Records:         1_000_000,
+				Crc:             uint32(i) * 7919,
+				Bytes:           1e8,
+				CreatedMicros:   1.7e15,
+				EndedMicros:     1.7e15,
+				CommittedMicros: 1.7e15,
+				RowSum:          1 << 60,
+				Uri:             "s3://bucket/cluster/segments/" + name[:10] + "/" + name + "-01234567.seg",
+				HasTime:         true,
+				MinTime:         1.7e12,
+				MaxTime:         1.7e12,
+				ColumnStats:     make([]byte, 500),
+			}
 			if !yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: segmentChange(seg)}}) {
 				return
 			}

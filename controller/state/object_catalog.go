@@ -138,7 +138,9 @@ func (objs *objectCatalog) InitACL(e logEntry, kind access.Kind, id uint32, raw 
 	raw, _, _ = strings.Cut(raw, "(") // strip a function's parameter list
 	space, name := schema.SplitSchema(raw)
 	o := access.Object{Kind: kind, ID: id, Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
-	acl := access.Initial(o, cmp.Or(e.Command.Owner, e.Command.User), e.Command.Owner, func(name string) *pb.SQLObject { return objs.Named(access.KindACL, name) })
+	acl := access.Initial(o, cmp.Or(e.Command.Owner, e.Command.User), e.Command.Owner, func(name string) *pb.SQLObject {
+		return objs.Named(access.KindACL, name)
+	})
 	if acl != nil {
 		acl.Version, acl.CreatedMicros = 1, e.Command.TimeMicros
 		objs.Set(e, acl)

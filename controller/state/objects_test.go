@@ -103,7 +103,8 @@ func TestAllocateSequence(t *testing.T) {
 	f(draw(0), 32)
 	f(draw(64), 96)
 	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "renamed", Uses: []uint32{table}, Definition: []byte("1")}, 1), 96)
-	m.rejected(api.ErrConflict, "allocated values from it concurrently", putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Definition: []byte("2"), Allocated: 95}, 2))
+	m.rejected(api.ErrConflict, "allocated values from it concurrently",
+		putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Definition: []byte("2"), Allocated: 95}, 2))
 	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("2"), Allocated: 96}, 2), 0)
 	m.rejected(api.ErrConflict, "already exists", createTable("s", "a"))
 	m.must(deleteTable("t")) // also drops the sequence, which table t owns

@@ -63,7 +63,8 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	for _, name := range l.Replaces {
 		seg := t.Segment(name)
 		if seg == nil || seg.RetiredMicros != l.FinishedMicros {
-			return nil, apierr.Conflict("cannot revert the replacement because segment %s is no longer retained: see cluster setting alluvium.snapshot.retention", name)
+			return nil, apierr.Conflict("cannot revert the replacement because segment %s is no longer retained: "+
+				"see cluster setting alluvium.snapshot.retention", name)
 		}
 		old = append(old, seg)
 	}
@@ -74,7 +75,8 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 		brought = append(brought, seg)
 	}
 	if uint64(len(brought)) != l.Segments {
-		return nil, apierr.Conflict("cannot revert the replacement: %d segments were added by load %d, but only %d of them still exist", l.Segments, l.Id, len(brought))
+		return nil, apierr.Conflict("cannot revert the replacement: %d segments were added by load %d, but only %d of them still exist",
+			l.Segments, l.Id, len(brought))
 	}
 	for _, seg := range brought {
 		t.retire(seg)

@@ -10,7 +10,13 @@ import (
 func TestReplaceSegments(t *testing.T) {
 	m, id := offline(t)
 	begin := func(key string, from, to []string) *pb.Command {
-		return &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: id, Key: key, Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Replaces: from, Announced: to}}}
+		return &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{
+			TableId:   id,
+			Key:       key,
+			Mode:      pb.LoadMode_LOAD_REPLACE_SEGMENTS,
+			Replaces:  from,
+			Announced: to,
+		}}}
 	}
 	revert := func(load uint64) *pb.Command {
 		return &pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: load, Reason: "wrong"}}}
@@ -66,7 +72,12 @@ func TestRevertedSegmentsCountAsLoaded(t *testing.T) {
 // another load has reserved.
 func TestReservedSegmentNames(t *testing.T) {
 	m, id := offline(t)
-	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: id, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"b"}}}})
+	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{
+		TableId:   id,
+		Key:       "r",
+		Mode:      pb.LoadMode_LOAD_REPLACE_SEGMENTS,
+		Announced: []string{"b"},
+	}}})
 	other := m.load(begin(id, "upload", pb.LoadMode_LOAD_APPEND))
 	m.rejected(api.ErrConflict, "has already reserved the segment name b", stage(other.Id, "b", 1))
 	m.must(stage(l.Id, "b", 1))
@@ -76,7 +87,12 @@ func TestReservedSegmentNames(t *testing.T) {
 // boundary back.
 func TestRevertMovesTheBoundary(t *testing.T) {
 	m, off, _ := hybrid(t)
-	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: off, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"later"}}}})
+	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{
+		TableId:   off,
+		Key:       "r",
+		Mode:      pb.LoadMode_LOAD_REPLACE_SEGMENTS,
+		Announced: []string{"later"},
+	}}})
 	m.must(stage(l.Id, "later", 1, 20, 29))
 	m.must(commitOf(l.Id, 1))
 	m.must(moveBoundary(m, off, 29))

@@ -14,7 +14,11 @@ func TestRequests(t *testing.T) {
 	var rs requestKeys
 	claim := func(at time.Duration, key, digest string, checkOnly bool, want int) {
 		t.Helper()
-		err := rs.Claim(logEntry{Command: &pb.Command{TimeMicros: at.Microseconds()}}, &pb.RequestKey{Key: []byte(key), Digest: []byte(digest), CheckOnly: checkOnly})
+		err := rs.Claim(logEntry{Command: &pb.Command{TimeMicros: at.Microseconds()}}, &pb.RequestKey{
+			Key:       []byte(key),
+			Digest:    []byte(digest),
+			CheckOnly: checkOnly,
+		})
 		if e, _ := errors.AsType[*api.Error](err); (e == nil) != (want == 0) || e != nil && e.Code != want {
 			t.Errorf("got %v, want code %d", err, want)
 		}

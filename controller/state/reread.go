@@ -115,7 +115,8 @@ func (t *tx) checkReservedSeqs(l *pb.Load) error {
 	}
 	for seg := range t.LoadSegments(l) {
 		if old := t.Segment(seg.Rereads); old != nil && seg.Rows > t.reservedSeqs(old) {
-			return apierr.Conflict("re-ingesting segment %s produced %d rows, but only %d row numbers were reserved: ingest the stream into a new table instead",
+			return apierr.Conflict("re-ingesting segment %s produced %d rows, but only %d row numbers were reserved: "+
+				"ingest the stream into a new table instead",
 				old.Name, seg.Rows, t.reservedSeqs(old))
 		}
 	}

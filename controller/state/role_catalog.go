@@ -99,7 +99,8 @@ func (r *roleCatalog) Exists(name string) bool { return r.Get(name) != nil || ac
 func (r *roleCatalog) drop(e logEntry, u *pb.User, objects *objectCatalog) error {
 	for o := range objects.All() {
 		if roles, _ := access.RolesOf(o); slices.Contains(roles, u.Name) {
-			return apierr.Conflict("role %q cannot be dropped because it owns objects or is referenced by privileges or policies: use DROP OWNED BY or REASSIGN OWNED BY first", u.Name)
+			return apierr.Conflict("role %q cannot be dropped because it owns objects or is referenced by privileges or policies: "+
+				"use DROP OWNED BY or REASSIGN OWNED BY first", u.Name)
 		}
 	}
 	r.users.Delete(u.Name)

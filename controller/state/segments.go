@@ -69,7 +69,8 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			return nil, apierr.Conflict("segment %s belongs to the open load %d; abort the load instead", name, seg.Load)
 		}
 		if seg.RetiredMicros == 0 && !c.Lost && t.Table(c.TableId).GetTemporal() {
-			return nil, apierr.Conflict("cannot delete segment %s because it holds history of temporal table %q: use DELETE to end the validity of rows, DROP TABLE to remove all history, or lost=true to abandon a segment whose files are lost",
+			return nil, apierr.Conflict("cannot delete segment %s because it holds history of temporal table %q: "+
+				"use DELETE to end the validity of rows, DROP TABLE to remove all history, or lost=true to abandon a segment whose files are lost",
 				name, t.Table(c.TableId).GetName())
 		}
 		if c.Lost {

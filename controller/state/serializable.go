@@ -21,7 +21,8 @@ func (t *tx) validateReads(c *pb.ValidateReads) error {
 		case read.Name != "" && read.Name != tab.Name:
 			return apierr.Conflict("table %s has been renamed since the transaction read it", read.Name)
 		case t.streamOnly(tab):
-			return api.Errorf(http.StatusUnprocessableEntity, "table %q is populated from a stream and cannot be read in a serializable transaction that writes data", tab.Name)
+			return api.Errorf(http.StatusUnprocessableEntity,
+				"table %q is populated from a stream and cannot be read in a serializable transaction that writes data", tab.Name)
 		case t.changedSince(read):
 			return apierr.Conflict("table %q has changed since the transaction read it", tab.Name)
 		}

@@ -119,7 +119,9 @@ func TestStaleManifest(t *testing.T) {
 	manifest := m.manifestOf(tab)
 	m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
 	m.rejected(api.ErrConflict, "was deleted concurrently", adoption("u", manifest))
-	m.rejected(api.ErrConflict, "was deleted concurrently", &pb.Command{Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: &pb.Backup{Name: "b", Uri: "u"}, Files: manifest.Segments}}})
+	m.rejected(api.ErrConflict, "was deleted concurrently", &pb.Command{Body: &pb.Command_PutBackup{
+		PutBackup: &pb.PutBackup{Backup: &pb.Backup{Name: "b", Uri: "u"}, Files: manifest.Segments},
+	}})
 }
 
 // A clone of a clone inherits the record of loaded input files, so it does not load them again.

@@ -313,7 +313,8 @@ func TestEndSegmentAgain(t *testing.T) {
 	}
 	m.must(end(m.last(id, 0).Name, "020", 1))
 	res := &pb.EndSegmentResponse{}
-	if err := proto.Unmarshal(m.must(end(seg.Name, "010", 12)).Response, res); err != nil || res.Next.Sequence != 1 || res.Next.Status != pb.SegmentStatus_SEGMENT_ENDED {
+	if err := proto.Unmarshal(m.must(end(seg.Name, "010", 12)).Response, res); err != nil || res.Next.Sequence != 1 ||
+		res.Next.Status != pb.SegmentStatus_SEGMENT_ENDED {
 		t.Errorf("much later: %v, %v", res, err)
 	}
 }

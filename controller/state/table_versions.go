@@ -138,7 +138,8 @@ func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
 	case c.Counterpart != nil && other == nil:
 		return apierr.Conflict("table %s_%s is not part of a hybrid table", tab.Name, tab.Type)
 	case c.Counterpart != nil && c.Counterpart.ExpectedVersion != other.Version:
-		return apierr.Conflict("table %s_%s was modified concurrently (version %d, expected %d)", other.Name, other.Type, other.Version, c.Counterpart.ExpectedVersion)
+		return apierr.Conflict("table %s_%s was modified concurrently (version %d, expected %d)",
+			other.Name, other.Type, other.Version, c.Counterpart.ExpectedVersion)
 	case other == nil || len(c.SchemaJson) == 0 && len(c.Counterpart.GetConfigJson()) == 0:
 		return nil
 	}

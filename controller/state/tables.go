@@ -152,7 +152,9 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 		case len(slices.Collect(t.TableBlocks(old.Id))) > 0:
 			// The time boundary is computed from sealed segments only, so queries would omit the
 			// table's unsealed rows.
-			return nil, apierr.Conflict("table %q cannot become a hybrid table while it has unsealed rows: call POST /tables/%s_%s/forceCommit, wait for the seal, and retry", old.Name, old.Name, old.Type)
+			return nil, apierr.Conflict("table %q cannot become a hybrid table while it has unsealed rows: "+
+				"call POST /tables/%s_%s/forceCommit, wait for the seal, and retry",
+				old.Name, old.Name, old.Type)
 		}
 		other = old
 	}

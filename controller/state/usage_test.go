@@ -69,7 +69,9 @@ func TestUsage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.EqualFunc(slices.Collect(read.Usage().Rows()), slices.Collect(s.Usage().Rows()), func(a, b *pb.UsageRow) bool { return proto.Equal(a, b) }) || read.Usage().Reported("s") != 7 {
+	if !slices.EqualFunc(slices.Collect(read.Usage().Rows()), slices.Collect(s.Usage().Rows()),
+		func(a, b *pb.UsageRow) bool { return proto.Equal(a, b) }) ||
+		read.Usage().Reported("s") != 7 {
 		t.Error("usage differs after a snapshot restore")
 	}
 }

@@ -179,7 +179,8 @@ func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock, fence int64) error {
 	case b.SchemaVersion != tab.SchemaVersion:
 		return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
 	case len(b.Data) == 0 && t.cmd.TimeMicros-b.StagedMicros > clusterstate.StagedWriteTTL.Microseconds():
-		return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, clusterstate.StagedWriteTTL)
+		return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old",
+			tab.Name, clusterstate.StagedWriteTTL)
 	case b.StagedMicros < fence:
 		// The block was staged before rows of the table were erased. This check also covers blocks
 		// stored inline in the commit, because servers later write them to files.

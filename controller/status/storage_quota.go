@@ -91,7 +91,9 @@ func (a *Accountant) CheckQuota(tab *pb.Table, size int64) error {
 	}
 	quota := def.Config.Quota.StorageBytes
 	if used := storedBytes(a.Cluster.State(), tab.Id); quota > 0 && used+size > quota {
-		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes", tab.Name, used, size, quota)
+		return api.Errorf(http.StatusForbidden,
+			"storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes",
+			tab.Name, used, size, quota)
 	}
 	if why := a.overQuota(a.Cluster.State(), tab.Id, size)[tab.Id]; why != "" {
 		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q cannot grow by %d bytes: %s (including this load)", tab.Name, size, why)

@@ -22,8 +22,15 @@ func stateOf(t *testing.T, n int, keep func(int) bool) *state.State {
 			if !keep(i) {
 				continue
 			}
-			seg := &pb.Segment{Name: fmt.Sprintf("t%d__0__%d", i/1000, i), TableId: uint32(i/1000) + 1, Sequence: uint64(i), Status: pb.SegmentStatus_SEGMENT_DURABLE,
-				Replicas: []string{fmt.Sprint("s", i%7)}, Rows: 10, Bytes: 100}
+			seg := &pb.Segment{
+				Name:     fmt.Sprintf("t%d__0__%d", i/1000, i),
+				TableId:  uint32(i/1000) + 1,
+				Sequence: uint64(i),
+				Status:   pb.SegmentStatus_SEGMENT_DURABLE,
+				Replicas: []string{fmt.Sprint("s", i%7)},
+				Rows:     10,
+				Bytes:    100,
+			}
 			if i%1000 == 999 {
 				seg.Status, seg.Rows = pb.SegmentStatus_SEGMENT_CONSUMING, 0
 			}

@@ -89,7 +89,8 @@ func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 	for _, column := range key {
 		if a, b := ruleOf(def.Config, column), ruleOf(next, column); a.Treatment != b.Treatment || a.Key != b.Key || a.Length != b.Length || a.Step != b.Step {
 			return api.Errorf(http.StatusUnprocessableEntity,
-				"table config: ingestionConfig.privacyConfigs: cannot change the privacy treatment of column %q because it is part of the primary key; create a new table", column)
+				"table config: ingestionConfig.privacyConfigs: "+
+					"cannot change the privacy treatment of column %q because it is part of the primary key; create a new table", column)
 		}
 	}
 	return nil

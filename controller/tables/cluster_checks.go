@@ -38,7 +38,8 @@ func (mgr *Manager) CheckPlacement(ctx context.Context, typ schema.TableType, cf
 // checkTiers rejects tiers that would move a temporal table's segments to other servers.
 func checkTiers(cfg *schema.TableConfig) error {
 	if cfg.Model() == schema.ModelTemporal && slices.ContainsFunc(cfg.Placement.Tiers, func(t schema.TierConfig) bool { return t.Tag != "" }) {
-		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers with a server tag, because all versions of a key must be on the same server")
+		return api.Errorf(http.StatusUnprocessableEntity,
+			"table config: tierConfigs: temporal tables do not support tiers with a server tag, because all versions of a key must be on the same server")
 	}
 	return nil
 }
@@ -76,5 +77,7 @@ func CheckViewAuthor(ctx context.Context, was, next *schema.TableConfig) error {
 	if text := lookup.ViewQuery(next); text == "" || text == lookup.ViewQuery(was) || auth.IsAdmin(ctx) {
 		return nil
 	}
-	return api.Errorf(http.StatusForbidden, "table config: only administrators can set %s, and only through the HTTP API; in SQL, use CREATE MATERIALIZED VIEW instead", schema.ViewQuery)
+	return api.Errorf(http.StatusForbidden,
+		"table config: only administrators can set %s, and only through the HTTP API; in SQL, use CREATE MATERIALIZED VIEW instead",
+		schema.ViewQuery)
 }

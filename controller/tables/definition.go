@@ -185,7 +185,8 @@ func schemaFor(st *state.State, name string, schemaJSON []byte) (*Definition, er
 	if schemaJSON == nil {
 		sch := st.Schema(name)
 		if sch == nil {
-			return nil, apierr.NotFound("table config: tableName: schema %q does not exist; create it first%s", name, apierr.DidYouMean(name, lookup.SchemaNames(st)))
+			return nil, apierr.NotFound("table config: tableName: schema %q does not exist; create it first%s",
+				name, apierr.DidYouMean(name, lookup.SchemaNames(st)))
 		}
 		schemaJSON = sch.Json
 	}
@@ -212,8 +213,16 @@ func KeysOf(s *schema.Schema, cfg *schema.TableConfig) *pb.TableKeys {
 // CreateCommand returns the command that creates a table and, if withSchema is set, its schema.
 func CreateCommand(d *Definition, withSchema bool) *pb.Command {
 	cmd := &pb.CreateTable{
-		Table: &pb.Table{Name: d.Name, Type: string(d.Type), SchemaJson: d.SchemaJSON, ConfigJson: d.ConfigJSON, Secrets: d.secrets, Temporal: d.Config.Model() == schema.ModelTemporal,
-			Keys: KeysOf(d.Schema, d.Config), LastBucket: uint32(max(d.Config.Buckets, 1) - 1)},
+		Table: &pb.Table{
+			Name:       d.Name,
+			Type:       string(d.Type),
+			SchemaJson: d.SchemaJSON,
+			ConfigJson: d.ConfigJSON,
+			Secrets:    d.secrets,
+			Temporal:   d.Config.Model() == schema.ModelTemporal,
+			Keys:       KeysOf(d.Schema, d.Config),
+			LastBucket: uint32(max(d.Config.Buckets, 1) - 1),
+		},
 		Columns: lookup.ColumnNames(d.Schema),
 	}
 	if withSchema {

@@ -21,7 +21,8 @@ func (mgr *Manager) checkKeyName(key string) error {
 	case key == "":
 		return nil
 	case mgr.Keys == nil:
-		return apierr.Invalid("table config: encryptionConfig.key requires a cluster started with --cluster-key; otherwise table data would be stored unencrypted in the Raft log")
+		return apierr.Invalid("table config: encryptionConfig.key requires a cluster started with --cluster-key; " +
+			"otherwise table data would be stored unencrypted in the Raft log")
 	}
 	if err := mgr.Keys.CheckName(key); err != nil {
 		return apierr.Invalid("table config: encryptionConfig.key: %v", err)
@@ -37,7 +38,9 @@ func (mgr *Manager) checkKeyChange(ctx context.Context, was, next schema.Encrypt
 		return nil
 	}
 	if who := auth.PrincipalOf(ctx); who != nil && !auth.IsAdmin(ctx) && !mgr.Authz.Model(mgr.Cluster.State()).Of(who).Can(access.Keys) {
-		return api.Errorf(http.StatusForbidden, "table config: encryptionConfig requires the %s privilege, which user %q does not have", access.Keys, auth.User(ctx))
+		return api.Errorf(http.StatusForbidden,
+			"table config: encryptionConfig requires the %s privilege, which user %q does not have",
+			access.Keys, auth.User(ctx))
 	}
 	if next.Key == was.Key || mgr.Keys == nil {
 		return nil

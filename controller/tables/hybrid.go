@@ -47,16 +47,19 @@ func checkHybridPair(s *schema.Schema, a, b *schema.TableConfig) error {
 	case a.TimeColumn == "" || b.TimeColumn == "":
 		return apierr.Invalid("segmentsConfig.timeColumnName is required for hybrid table %q", s.Name)
 	case a.TimeColumn != b.TimeColumn:
-		return apierr.Invalid("segmentsConfig.timeColumnName must be the same in the REALTIME and OFFLINE tables of %s, got %q and %q", s.Name, a.TimeColumn, b.TimeColumn)
+		return apierr.Invalid("segmentsConfig.timeColumnName must be the same in the REALTIME and OFFLINE tables of %s, got %q and %q",
+			s.Name, a.TimeColumn, b.TimeColumn)
 	case tenantOf(a.BrokerTenant) != tenantOf(b.BrokerTenant):
-		return apierr.Invalid("tenants.broker must be the same in the REALTIME and OFFLINE tables of %s, got %s and %s; use PUT /tableConfigs/%s to change both",
+		return apierr.Invalid("tenants.broker must be the same in the REALTIME and OFFLINE tables of %s, got %s and %s; "+
+			"use PUT /tableConfigs/%s to change both",
 			s.Name, tenantOf(a.BrokerTenant), tenantOf(b.BrokerTenant), s.Name)
 	case a.Temporal != nil || b.Temporal != nil:
 		return apierr.Invalid("temporalConfig: %s cannot be both temporal and hybrid", s.Name)
 	case a.Model().Versioned() || b.Model().Versioned():
 		return apierr.Invalid("%s cannot be a hybrid table: upsertConfig and dedupConfig are not supported on hybrid tables", s.Name)
 	case at >= 0 && !s.Fields[at].IsTimeOrdered():
-		return apierr.Invalid("segmentsConfig.timeColumnName: values of %q do not sort chronologically, so they cannot define the time boundary of hybrid table %q",
+		return apierr.Invalid("segmentsConfig.timeColumnName: values of %q do not sort chronologically, "+
+			"so they cannot define the time boundary of hybrid table %q",
 			a.TimeColumn, s.Name)
 	}
 	return nil

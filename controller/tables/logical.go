@@ -96,7 +96,9 @@ func (mgr *Manager) CheckLogicalOwner(ctx context.Context, t *LogicalTable) erro
 	if auth.IsAdmin(ctx) || privileges.Owns(access.Object{Kind: access.Table, ID: t.Object.Id}) {
 		return nil
 	}
-	return api.Errorf(http.StatusForbidden, "permission denied for logical table %q: user %q is neither its owner nor an administrator", t.Config.Name, auth.User(ctx))
+	return api.Errorf(http.StatusForbidden,
+		"permission denied for logical table %q: user %q is neither its owner nor an administrator",
+		t.Config.Name, auth.User(ctx))
 }
 
 // DefineLogical returns the command that creates a logical table with the columns of s, or replaces
@@ -235,7 +237,8 @@ func (u *tableUnion) boundaryPredicates() (older, later string) {
 	column := u.tables[config.RefOffline].Config.TimeColumn
 	at := u.schema.Index(column)
 	if at < 0 || !u.schema.Fields[at].IsEpochBased() || u.schema.Fields[at].Type.ID == schema.TypeDate {
-		u.fail("time column %q of %s cannot define the time boundary: it must be a timestamp or epoch column in the logical table's schema", column, config.RefOffline)
+		u.fail("time column %q of %s cannot define the time boundary: it must be a timestamp or epoch column in the logical table's schema",
+			column, config.RefOffline)
 		return "", ""
 	}
 	var ends []string
@@ -245,14 +248,16 @@ func (u *tableUnion) boundaryPredicates() (older, later string) {
 		if f.Type.IsTime() {
 			step = fmt.Sprintf("INTERVAL '%d hours'", boundaryMargin(t)/time.Hour)
 		}
-		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s AS %s", sqlquote.Ident(column), step, u.refer(name, t), sqlquote.Ident(schema.BoundaryAlias)))
+		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s AS %s",
+			sqlquote.Ident(column), step, u.refer(name, t), sqlquote.Ident(schema.BoundaryAlias)))
 	}
 	from := " FROM (" + strings.Join(ends, " UNION ALL ") + ") AS ends)"
 	never := "-1"
 	if u.schema.Fields[at].Type.IsTime() {
 		never = "'0001-01-01'"
 	}
-	return fmt.Sprintf(" WHERE %s <= (SELECT min(t)%s", sqlquote.Ident(column), from), fmt.Sprintf(" WHERE %s > (SELECT coalesce(min(t), %s)%s", sqlquote.Ident(column), never, from)
+	return fmt.Sprintf(" WHERE %s <= (SELECT min(t)%s", sqlquote.Ident(column), from),
+		fmt.Sprintf(" WHERE %s > (SELECT coalesce(min(t), %s)%s", sqlquote.Ident(column), never, from)
 }
 
 // inOldOrder returns s with the logical table's existing columns first, in their current order,

@@ -73,7 +73,8 @@ func (om *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint3
 		return nil, err
 	}
 	if def.Model().Versioned() && slices.ContainsFunc(moves, func(m *pb.OffsetMove) bool { return m.Reread }) {
-		return nil, apierr.Conflict("offsets were not changed: table %q is an upsert or dedup table, so earlier records cannot be replayed after later ones", tab.Name)
+		return nil, apierr.Conflict("offsets were not changed: table %q is an upsert or dedup table, so earlier records cannot be replayed after later ones",
+			tab.Name)
 	}
 	cmd := &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_MoveOffsets{MoveOffsets: &pb.MoveOffsets{TableId: tab.Id, Moves: moves}}}
 	l, err := om.Cluster.ProposeLoad(ctx, cmd)
@@ -163,7 +164,9 @@ func outOfRange(o *pb.PartitionOffsets) string {
 }
 
 // planReread selects the segments that hold the records from an offset onwards.
-func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows uint64, m rest.PartitionMove, move *pb.OffsetMove) (rest.PartitionMove, *pb.OffsetMove) {
+func planReread(
+	st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows uint64, m rest.PartitionMove, move *pb.OffsetMove,
+) (rest.PartitionMove, *pb.OffsetMove) {
 	var notes []string
 	take := func(seg *pb.Segment, rows, records uint64) {
 		if len(m.Segments) == 0 {

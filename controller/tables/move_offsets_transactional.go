@@ -86,7 +86,15 @@ func (om *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wan
 }
 
 func planTransactionalMove(at *pb.StreamPosition, o *pb.PartitionOffsets) (rest.PartitionMove, *pb.OffsetRange) {
-	m := rest.PartitionMove{Partition: at.Partition, Name: fmt.Sprint(at.Partition), Action: moveNone, From: at.OffsetText, To: o.AtText, Segments: []string{}, Problem: o.Error}
+	m := rest.PartitionMove{
+		Partition: at.Partition,
+		Name:      fmt.Sprint(at.Partition),
+		Action:    moveNone,
+		From:      at.OffsetText,
+		To:        o.AtText,
+		Segments:  []string{},
+		Problem:   o.Error,
+	}
 	if o.Error != "" {
 		return m, nil
 	}
@@ -95,10 +103,23 @@ func planTransactionalMove(at *pb.StreamPosition, o *pb.PartitionOffsets) (rest.
 	if m.Problem != "" || ahead == 0 {
 		return m, nil
 	}
-	move := &pb.OffsetRange{From: at, To: &pb.StreamPosition{Partition: at.Partition, Offset: o.At, OffsetText: o.AtText, Stream: at.Stream, Moves: at.Moves + 1}}
+	move := &pb.OffsetRange{From: at, To: &pb.StreamPosition{
+		Partition:  at.Partition,
+		Offset:     o.At,
+		OffsetText: o.AtText,
+		Stream:     at.Stream,
+		Moves:      at.Moves + 1,
+	}}
 	if ahead > 0 {
 		m.Action, m.Records = moveSkip, o.Ahead
-		move.Gaps = []*pb.Gap{{FromOffset: at.Offset, FromText: at.OffsetText, ToOffset: o.At, ToText: o.AtText, Missing: o.Ahead, Reason: "skipped by an operator"}}
+		move.Gaps = []*pb.Gap{{
+			FromOffset: at.Offset,
+			FromText:   at.OffsetText,
+			ToOffset:   o.At,
+			ToText:     o.AtText,
+			Missing:    o.Ahead,
+			Reason:     "skipped by an operator",
+		}}
 		return m, move
 	}
 	m.Action, m.Records = moveRecommit, -1

@@ -369,7 +369,9 @@ func (b *Boundaries) Pin(ctx context.Context, offline *pb.Table, at *int64) (*pb
 			continue
 		}
 		if !slices.ContainsFunc(clusterstate.Serving(seg), func(id string) bool { return observed[id].Alive }) {
-			return nil, api.Errorf(http.StatusServiceUnavailable, "cannot move the time boundary: segment %s of %s is not being served", seg.Name, lookup.TypedName(offline))
+			return nil, api.Errorf(http.StatusServiceUnavailable,
+				"cannot move the time boundary: segment %s of %s is not being served",
+				seg.Name, lookup.TypedName(offline))
 		}
 		if seg.HasTime {
 			to.Time, rows = max(to.Time, seg.MaxTime), true

@@ -9,8 +9,14 @@ import (
 
 func TestBoundaryRule(t *testing.T) {
 	def := func(hourly bool) *schema.Table {
-		return &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{Name: "at", Type: schema.Int64, Format: schema.TimeFormat{Kind: schema.FormatEpoch, Unit: schema.UnitHours, Size: 1}}}},
-			Config: &schema.TableConfig{TimeColumn: "at", Hourly: hourly}}
+		return &schema.Table{
+			Schema: &schema.Schema{Fields: []schema.Field{{
+				Name:   "at",
+				Type:   schema.Int64,
+				Format: schema.TimeFormat{Kind: schema.FormatEpoch, Unit: schema.UnitHours, Size: 1},
+			}}},
+			Config: &schema.TableConfig{TimeColumn: "at", Hourly: hourly},
+		}
 	}
 	row := func(at int64) rowTime { return rowTime{at: at, known: true} }
 	none, unknown := rowTime{none: true, known: true}, rowTime{}

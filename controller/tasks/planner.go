@@ -51,7 +51,13 @@ type Note struct {
 
 // NewPlanner returns an empty Planner.
 func NewPlanner() *Planner {
-	return &Planner{checked: map[uint32]time.Time{}, lastStarted: map[uint32]string{}, runs: map[subject]time.Time{}, notes: map[subject]Note{}, defs: map[uint32]*definition{}}
+	return &Planner{
+		checked:     map[uint32]time.Time{},
+		lastStarted: map[uint32]string{},
+		runs:        map[subject]time.Time{},
+		notes:       map[subject]Note{},
+		defs:        map[uint32]*definition{},
+	}
 }
 
 // LastCheck returns the outcome of the last planning attempt for a task type and table.

@@ -35,7 +35,8 @@ func offline(t *testing.T, tasks string, times ...[2]int64) *state.State {
 		}
 	}
 	sch := []byte(`{"schemaName":"t","dateTimeFieldSpecs":[{"name":"at","dataType":"TIMESTAMP","format":"TIMESTAMP","granularity":"1:MILLISECONDS"}]}`)
-	cfg := fmt.Appendf(nil, `{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"at","replication":"1"},"task":{"taskTypeConfigsMap":%s}}`, tasks)
+	cfg := fmt.Appendf(nil,
+		`{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"at","replication":"1"},"task":{"taskTypeConfigsMap":%s}}`, tasks)
 	apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"at"}, Schema: &pb.Schema{Name: "t", Json: sch},
 		Table: &pb.Table{Name: "t", Type: "OFFLINE", SchemaJson: sch, ConfigJson: cfg}}}}, nil)
 	l := &pb.Load{}
@@ -86,12 +87,14 @@ func TestMergeLevels(t *testing.T) {
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.bufferTimePeriod":"6d"}}`, "s0+s2", two...)
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d"}}`, "", at(3, 1), [2]int64{day(3), day(4)}) // the second segment spans two days
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.mergeType":"rollup"}}`, "s0", at(3, 1))
-	f(`{"MergeRollupTask":{"1week.bucketTimePeriod":"7d","1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...) // the daily level is planned first and takes all segments
+	// The daily level is planned first and takes all segments.
+	f(`{"MergeRollupTask":{"1week.bucketTimePeriod":"7d","1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...)
 }
 
 func TestSchedule(t *testing.T) {
 	hour := time.Hour.Microseconds()
-	st := offline(t, `{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","schedule":"0 30 3 * * ?"}}`, [2]int64{day(3), day(3) + hour}, [2]int64{day(3), day(3) + 2*hour})
+	st := offline(t, `{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","schedule":"0 30 3 * * ?"}}`,
+		[2]int64{day(3), day(3) + hour}, [2]int64{day(3), day(3) + 2*hour})
 	p := NewPlanner()
 	at := time.UnixMicro(day(10))
 	for _, step := range []struct {

@@ -190,7 +190,10 @@ func (m *mover) complete(to int64) bool {
 func (m *mover) subtask(offline *pb.Table, from, to int64) ([]Subtask, error) {
 	c := m.s.Settings
 	how := MoveSettings{
-		From: m.field.TimeText(m.field.FromMicros(from)), To: m.field.TimeText(m.field.FromMicros(to)), Newest: m.field.FromMicros(to) - 1, Rows: c.Int("maxNumRecordsPerSegment", mergeRows),
+		From:   m.field.TimeText(m.field.FromMicros(from)),
+		To:     m.field.TimeText(m.field.FromMicros(to)),
+		Newest: m.field.FromMicros(to) - 1,
+		Rows:   c.Int("maxNumRecordsPerSegment", mergeRows),
 		RollUp: strings.EqualFold(cmp.Or(c["mergeType"], c["collectorType"]), "rollup"),
 	}
 	if how.RollUp {
@@ -207,8 +210,13 @@ func (m *mover) subtask(offline *pb.Table, from, to int64) ([]Subtask, error) {
 		return nil, err
 	}
 	mark := fmt.Sprintf(`{"watermarkMs":%s}`, strconv.FormatInt(to/1000, 10))
-	s := Subtask{Table: offline.Id, Source: m.s.Table.Id, Settings: raw, Watermarks: []Watermark{{Table: m.s.Table.Id, Type: schema.TaskRealtimeToOffline, Value: mark,
-		Expected: m.s.Table.TaskWatermarks[schema.TaskRealtimeToOffline]}}}
+	s := Subtask{
+		Table:    offline.Id,
+		Source:   m.s.Table.Id,
+		Settings: raw,
+		Watermarks: []Watermark{{Table: m.s.Table.Id, Type: schema.TaskRealtimeToOffline, Value: mark,
+			Expected: m.s.Table.TaskWatermarks[schema.TaskRealtimeToOffline]}},
+	}
 	for _, r := range m.sealed {
 		if r.oldest >= to || r.newest < from {
 			continue

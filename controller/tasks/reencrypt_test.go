@@ -52,6 +52,7 @@ func TestEncryptionChanged(t *testing.T) {
 	after := change(day(3), `"encryptionConfig":{"key":"file:a"}`)
 	change(day(4), `"encryptionConfig":{"key":"file:a"},"metadata":{}`)
 	if !EncryptionChanged(st, before) || EncryptionChanged(st, after) || KeyChangedAt(st, st.Table(1)) != day(3) {
-		t.Errorf("attempt before the key change: %v, after it: %v; changed at %d", EncryptionChanged(st, before), EncryptionChanged(st, after), KeyChangedAt(st, st.Table(1)))
+		t.Errorf("attempt before the key change: %v, after it: %v; changed at %d",
+			EncryptionChanged(st, before), EncryptionChanged(st, after), KeyChangedAt(st, st.Table(1)))
 	}
 }

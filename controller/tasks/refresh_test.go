@@ -26,7 +26,10 @@ func TestBorrowedKey(t *testing.T) {
 // Segments from batch loads must be rewritten in their own subtasks. The state machine does not let
 // one subtask replace them together with segments from a stream or from SQL writes.
 func TestRewriteKeepsSourcesApart(t *testing.T) {
-	subtasks := Rewrite(1, []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: clusterstate.WritePartition}, {Partition: clusterstate.LoadPartition}, {Partition: clusterstate.LoadPartition}}, nil)
+	subtasks := Rewrite(1, []*pb.Segment{
+		{Partition: 0}, {Partition: 1}, {Partition: clusterstate.WritePartition}, {Partition: clusterstate.LoadPartition},
+		{Partition: clusterstate.LoadPartition},
+	}, nil)
 	if len(subtasks) != 3 || len(subtasks[0].Replaces) != 2 || len(subtasks[2].Replaces) != 2 {
 		t.Errorf("units %+v", subtasks)
 	}

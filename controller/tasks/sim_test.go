@@ -132,8 +132,13 @@ func (s *sim) lead() {
 func (s *sim) create() {
 	sch := []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`)
 	s.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: sch},
-		Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: sch, ConfigJson: []byte(`{"tableName":"t","tableType":"REALTIME","segmentsConfig":{"replication":"1"},
-"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"}}}`)}}}})
+		Table: &pb.Table{
+			Name:       "t",
+			Type:       "REALTIME",
+			SchemaJson: sch,
+			ConfigJson: []byte(`{"tableName":"t","tableType":"REALTIME","segmentsConfig":{"replication":"1"},
+"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"}}}`),
+		}}}})
 	s.table = s.st.TableByName("t").Id
 	p := &pb.ProposePartitions{Request: &pb.ProposePartitionsRequest{TableId: s.table}}
 	for i := range uint32(partitions) {
@@ -162,7 +167,12 @@ func (s *sim) seal(partition uint32) {
 	s.rows[partition] += n
 	s.must(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{InstanceId: "s", Segment: seg.Name,
 		EndOffset: at(s.rows[partition]), Rows: uint64(n), Records: uint64(n)}}}})
-	s.must(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{InstanceId: "s", Segment: seg.Name, Bytes: uint64(n), RowSum: uint64(n) * 7}}})
+	s.must(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{
+		InstanceId: "s",
+		Segment:    seg.Name,
+		Bytes:      uint64(n),
+		RowSum:     uint64(n) * 7,
+	}}})
 	s.must(&pb.Command{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: seg.Name, Uri: "file:///" + seg.Name}}})
 }
 
@@ -295,7 +305,8 @@ func (s *sim) merged(l *pb.Load) *pb.Segment {
 			return nil
 		}
 		if i == 0 {
-			out.Partition, out.Sequence, out.FirstSeq, out.StartOffset, out.SchemaVersion = seg.Partition, seg.Sequence, seg.FirstSeq, seg.StartOffset, seg.SchemaVersion
+			out.Partition, out.Sequence, out.FirstSeq, out.StartOffset, out.SchemaVersion = seg.Partition,
+				seg.Sequence, seg.FirstSeq, seg.StartOffset, seg.SchemaVersion
 			out.CreatedMicros = seg.CreatedMicros
 		}
 		out.LastSequence, out.EndOffset, out.EndedMicros = clusterstate.LastSequence(seg), seg.EndOffset, seg.EndedMicros

@@ -203,7 +203,8 @@ func TestSourcesAgree(t *testing.T) {
 	}
 	wg.Wait()
 	for _, f := range followers {
-		if !slices.Equal(f.names, followers[0].names) || !slices.Equal(f.offsets, followers[0].offsets) || len(slices.Compact(slices.Sorted(slices.Values(f.names)))) != files {
+		if !slices.Equal(f.names, followers[0].names) || !slices.Equal(f.offsets, followers[0].offsets) ||
+			len(slices.Compact(slices.Sorted(slices.Values(f.names)))) != files {
 			t.Errorf("one has %q, another %q", f.names, followers[0].names)
 		}
 	}

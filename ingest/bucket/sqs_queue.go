@@ -54,7 +54,11 @@ func openQueue(ctx context.Context, address string, access awsconf.Access) (*que
 func (q *queue) receive(ctx context.Context) ([]message, error) {
 	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
-	out, err := q.client.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{QueueUrl: &q.url, MaxNumberOfMessages: 10, WaitTimeSeconds: int32(ledgerPollInterval / time.Second)})
+	out, err := q.client.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{
+		QueueUrl:            &q.url,
+		MaxNumberOfMessages: 10,
+		WaitTimeSeconds:     int32(ledgerPollInterval / time.Second),
+	})
 	if err != nil {
 		return nil, awsconf.Explain(err, q.url)
 	}

@@ -174,7 +174,8 @@ func (a *AvroReader) Fill(t *avroschema.Type, f *Filler, depth int) (reason stri
 			return a.list(t, f, depth)
 		}
 	case avroschema.Record:
-		if t.ConnectName == connectVariableDecimal && len(t.Fields) == 2 && t.Fields[0].Type.Kind == avroschema.Int && t.Fields[1].Type.Kind == avroschema.Bytes {
+		if t.ConnectName == connectVariableDecimal && len(t.Fields) == 2 && t.Fields[0].Type.Kind == avroschema.Int &&
+			t.Fields[1].Type.Kind == avroschema.Bytes {
 			scale, err := a.long()
 			if err != nil {
 				return "", err

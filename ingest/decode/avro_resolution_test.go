@@ -51,7 +51,10 @@ func TestAvroReaderSchema(t *testing.T) {
 		}
 	}
 
-	for _, field := range []string{`"type":"int","default":"1"`, `"type":"int","default":3000000000`, `"type":"string","default":null`, `"type":"r","default":{}`} {
+	for _, field := range []string{
+		`"type":"int","default":"1"`, `"type":"int","default":3000000000`,
+		`"type":"string","default":null`, `"type":"r","default":{}`,
+	} {
 		if _, err := avroschema.ParseReader(`{"type":"record","name":"r","fields":[{"name":"a",` + field + `}]}`); err == nil {
 			t.Errorf("%s was accepted", field)
 		}

@@ -58,7 +58,10 @@ func decodeRecords(d ingest.Decoder, records ...ingest.Record) *ingest.Decoded {
 var registered = Options{Format: schema.RecordFormat{Registry: true}}
 
 var orderAvro = &ingest.WriterSchema{ID: 7, Format: formatAvro,
-	Imports: []ingest.SchemaImport{{Name: "shop.Place", Text: `{"type":"record","name":"shop.Place","fields":[{"name":"city","type":"string"},{"name":"zip","type":"int"}]}`}},
+	Imports: []ingest.SchemaImport{{
+		Name: "shop.Place",
+		Text: `{"type":"record","name":"shop.Place","fields":[{"name":"city","type":"string"},{"name":"zip","type":"int"}]}`,
+	}},
 	Text: `{"type":"record","name":"Order","namespace":"shop","fields":[
 	{"name":"id","type":"long"},
 	{"name":"unused","type":{"type":"array","items":"null"}},
@@ -78,7 +81,11 @@ var orderFields = []schema.Field{
 var orderValue = avro(1, 0, 1_700_000_000_123_456, "\x04\xd2", 1, 2, "a", "b", 0, 1, "Bonn", 53111, 1, "kg", 2.5, 0)
 
 func TestAvroRecords(t *testing.T) {
-	older := &ingest.WriterSchema{ID: 3, Format: formatAvro, Text: `{"type":"record","name":"Order","fields":[{"name":"state","type":"string"},{"name":"id","type":"long"}]}`}
+	older := &ingest.WriterSchema{
+		ID:     3,
+		Format: formatAvro,
+		Text:   `{"type":"record","name":"Order","fields":[{"name":"state","type":"string"},{"name":"id","type":"long"}]}`,
+	}
 	expect(t, decodeRecords(decoderOf(t, "avro", registered, orderFields...),
 		framed(orderAvro, orderValue),
 		framed(older, avro("OLD", 2)),
@@ -129,7 +136,8 @@ func TestDebeziumAvro(t *testing.T) {
 		{"name":"source","type":{"type":"record","name":"Source","fields":[{"name":"db","type":"string"},{"name":"ts_ms","type":"long"}]}},
 		{"name":"op","type":"string"},{"name":"ts_ms","type":["null","long"]}]}`}
 	d := decoderOf(t, "debezium", registered, schema.Field{Name: "id", Type: schema.Int32}, schema.Field{Name: "born", Type: schema.Date},
-		schema.Field{Name: changeDeleted, Type: schema.Bool}, schema.Field{Name: changeKind, Type: schema.Text}, schema.Field{Name: changeTime, Type: schema.Int64})
+		schema.Field{Name: changeDeleted, Type: schema.Bool}, schema.Field{Name: changeKind, Type: schema.Text},
+		schema.Field{Name: changeTime, Type: schema.Int64})
 	expect(t, decodeRecords(d,
 		framed(w, avro(0, 1, 1, 1, "db", 100, "c", 0)),
 		framed(w, avro(1, 1, 1, 1, 1, 2, "db", 101, "u", 1, 999)),
@@ -137,7 +145,8 @@ func TestDebeziumAvro(t *testing.T) {
 		framed(w, avro(0, 0, "db", 103, "t", 0)),
 		framed(w, avro(0, 0, "db", 104, "d", 0)),
 		framed(&ingest.WriterSchema{ID: 2, Format: formatJSON}, []byte(`{"after":{"id":2},"op":"r","source":{"ts_ms":5}}`))),
-		"1,1970-01-02,false,c,100", "1,1970-01-03,false,u,101", "1,1970-01-03,true,d,102", "NULL,NULL,true,t,103", "2,NULL,false,r,5", "#4 the change event has no row in field before")
+		"1,1970-01-02,false,c,100", "1,1970-01-03,false,u,101", "1,1970-01-03,true,d,102", "NULL,NULL,true,t,103",
+		"2,NULL,false,r,5", "#4 the change event has no row in field before")
 }
 
 var orderProto = &ingest.WriterSchema{ID: 8, Format: formatProtobuf,
@@ -193,7 +202,10 @@ func TestProtobufRecords(t *testing.T) {
 		"#5 malformed Protobuf: the record's message index does not match any message type in the schema",
 		"#6 malformed Protobuf: the wire type of field id does not match its declared type int64")
 
-	opt := Options{Format: schema.RecordFormat{Schema: `syntax = "proto3"; message A { int32 x = 1; message B { int32 id = 1; } }`, Message: "com.shop.Outer$B"}}
+	opt := Options{Format: schema.RecordFormat{
+		Schema:  `syntax = "proto3"; message A { int32 x = 1; message B { int32 id = 1; } }`,
+		Message: "com.shop.Outer$B",
+	}}
 	expect(t, decodeAll(decoderOf(t, "protobuf", opt, orderFields[0]), "\x08\x07"), "7")
 	opt.Format.Message = "C"
 	if _, err := New("protobuf", &schema.Schema{Fields: orderFields}, opt); err == nil || !strings.Contains(err.Error(), "message C is not defined") {
@@ -206,7 +218,10 @@ func TestProtobufRecords(t *testing.T) {
 func TestProtobufPlainValues(t *testing.T) {
 	kinds := map[string]byte{"int32": 0, "int64": 0, "uint32": 0, "uint64": 0, "sint32": 0, "sint64": 0, "bool": 0,
 		"fixed32": 5, "sfixed32": 5, "float": 5, "fixed64": 1, "sfixed64": 1, "double": 1, "string": 2, "bytes": 2}
-	types := []schema.Type{schema.Int32, schema.Int64, schema.Float32, schema.Float64, schema.Bool, schema.Text, schema.Numeric, schema.Timestamp, schema.JSON, schema.Bytea, schema.Int64.AsList()}
+	types := []schema.Type{
+		schema.Int32, schema.Int64, schema.Float32, schema.Float64, schema.Bool, schema.Text, schema.Numeric,
+		schema.Timestamp, schema.JSON, schema.Bytea, schema.Int64.AsList(),
+	}
 	for kind, wire := range kinds {
 		records := []string{"", "\x0b\x0c"}
 		for _, x := range []uint64{1, 7, 1 << 31, 0x3fc00000, math.MaxUint64, 0x4004 << 48} {
@@ -240,16 +255,21 @@ var commas = schema.RecordFormat{Delimiter: ',', ListDelimiter: ';', Quote: '"',
 func TestCSVRecords(t *testing.T) {
 	fields := []schema.Field{{Name: "id", Type: schema.Int32}, {Name: "state", Type: schema.Text}, {Name: "tags", Type: schema.Int32.AsList()}}
 	opt := Options{Format: commas}
-	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), "state,id\r\nx,1\r\ny,2\r\n", "id\n3", "id"), "1,x,NULL", "2,y,NULL", "3,NULL,NULL", "#2 the CSV record has no data row")
+	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), "state,id\r\nx,1\r\ny,2\r\n", "id\n3", "id"),
+		"1,x,NULL", "2,y,NULL", "3,NULL,NULL", "#2 the CSV record has no data row")
 	opt.Format.Header = "id, other ,state,tags"
-	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), `1,x,"a,""b""",1;2`, `2,,"",`, "3,,\\N,\n4,,\"\n\",5", "5,,,\n6,,,1;x", "7", `8,,"a`, `9,,"a"b,`, "10,,\xff,"),
+	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), `1,x,"a,""b""",1;2`, `2,,"",`, "3,,\\N,\n4,,\"\n\",5",
+		"5,,,\n6,,,1;x", "7", `8,,"a`, `9,,"a"b,`, "10,,\xff,"),
 		`1,a,"b",[1|2]`, "2,,NULL", "3,NULL,NULL", "4,\n,[5]",
 		"#3 tags: cannot convert string x to INT", "#4 malformed CSV: found 1 fields, but the header has 4", "#5 malformed CSV: unterminated quoted field",
 		"#6 malformed CSV: unexpected text after the closing quote of a field", "#7 state: text is not valid UTF-8")
 }
 
 func TestLenient(t *testing.T) {
-	fields := []schema.Field{{Name: "at", Type: schema.Int64}, {Name: "x", Type: schema.Float64}, {Name: "s", Type: schema.Text}, {Name: "l", Type: schema.Int32.AsList()}}
+	fields := []schema.Field{
+		{Name: "at", Type: schema.Int64}, {Name: "x", Type: schema.Float64}, {Name: "s", Type: schema.Text},
+		{Name: "l", Type: schema.Int32.AsList()},
+	}
 	records := []string{`{"at":1,"x":1e505}`, `{"at":2,"s":"a\u0000b"}`, `{"at":3,"l":[1,"x"]}`, `{"at":4,"l":[2]}`, `{"at":"x"}`, `{"at":5,"l":["x",}`}
 	expect(t, decodeAll(newJSON(t, Options{Lenient: true, TimeColumn: "at"}, fields...), records...),
 		"1,NULL,NULL,NULL", "2,NULL,NULL,NULL", "3,NULL,NULL,NULL", "4,NULL,NULL,[2]",

@@ -396,11 +396,14 @@ func TestNewRejects(t *testing.T) {
 	f(`field "i": path "a..b": empty key`, Options{}, schema.Field{Name: "i", Type: schema.Text, Path: "a..b"})
 	f(`field "i": path "a.*": array positions and wildcards are not supported`, Options{}, schema.Field{Name: "i", Type: schema.Text, Path: "a.*"})
 	f(`time column "t" is not in the schema`, Options{TimeColumn: "t"}, schema.Field{Name: "i", Type: schema.Text})
-	f(`field "i": cannot store the record's arrival time in a column of type text with format TIMESTAMP`, Options{}, schema.Field{Name: "i", Type: schema.Text, FromArrival: true})
+	f(`field "i": cannot store the record's arrival time in a column of type text with format TIMESTAMP`,
+		Options{}, schema.Field{Name: "i", Type: schema.Text, FromArrival: true})
 	f(`field "i": unknown time zone "Mars/Base"`, Options{}, schema.Field{Name: "i", Type: schema.Timestamp, Format: schema.TimeFormat{Zone: "Mars/Base"}})
-	f(`field "i": time pattern "YYYY-MM-DD": letter 'D' (day of the year) cannot be combined with month-based letters; use 'd' for the day of the month`, Options{},
+	f(`field "i": time pattern "YYYY-MM-DD": letter 'D' (day of the year) cannot be combined with month-based letters; use 'd' for the day of the month`,
+		Options{},
 		schema.Field{Name: "i", Type: schema.Timestamp, Format: schema.TimeFormat{Kind: schema.FormatSimpleDate, Pattern: "YYYY-MM-DD"}})
-	if _, err := New("xml", &schema.Schema{}, Options{}); err == nil || err.Error() != `decoder "xml" is not supported (known: avro, csv, debezium, json, protobuf)` {
+	if _, err := New("xml", &schema.Schema{}, Options{}); err == nil ||
+		err.Error() != `decoder "xml" is not supported (known: avro, csv, debezium, json, protobuf)` {
 		t.Errorf("unknown kind: %v", err)
 	}
 	if d, err := New("JSON", demoSchema(), Options{}); err != nil || d == nil {

@@ -16,7 +16,10 @@ import (
 func TestAvroExpansionIsBounded(t *testing.T) {
 	testutil.Slow(t)
 	arrayOf := func(items string) *ingest.WriterSchema {
-		return &ingest.WriterSchema{Format: formatAvro, Text: `{"type":"record","name":"R","fields":[{"name":"a","type":{"type":"array","items":` + items + `}}]}`}
+		return &ingest.WriterSchema{
+			Format: formatAvro,
+			Text:   `{"type":"record","name":"R","fields":[{"name":"a","type":{"type":"array","items":` + items + `}}]}`,
+		}
 	}
 	d := decoderOf(t, "avro", registered, schema.Field{Name: "a", Type: schema.Text.AsList()})
 	if out := decodeRecords(d, framed(arrayOf(`"null"`), avro(65_000, 0))); len(out.Rejected) != 1 {

@@ -41,7 +41,9 @@ func TestJSONUnnest(t *testing.T) {
 	}
 
 	for path, want := range map[string]string{
-		"other[*].px": "cannot unnest two independent arrays", "[*].px": "a top-level array is already split into one row per element", "quotes[*].": "empty key",
+		"other[*].px": "cannot unnest two independent arrays",
+		"[*].px":      "a top-level array is already split into one row per element",
+		"quotes[*].":  "empty key",
 	} {
 		_, err := NewJSON(&schema.Schema{Fields: []schema.Field{field("a", "quotes[*].a"), field("b", path)}}, Options{})
 		if err == nil || !strings.Contains(err.Error(), want) {

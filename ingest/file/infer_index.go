@@ -108,7 +108,8 @@ func (inf *inferrer) noteList(format string, names []string) {
 // a key or has repeated strings, which excludes free text.
 func candidateOf(field *schema.Field, st *columnStats) (c candidate, ok bool) {
 	t, n, rows := field.Type, len(st.distinct), st.rows-st.nulls
-	if field.Role != schema.Dimension || t.List || t.ID == schema.TypeJSON || t.ID == schema.TypeJSONB || t.ID == schema.TypeBytea || t.ID == schema.TypeInterval || n < 2 {
+	if field.Role != schema.Dimension || t.List || t.ID == schema.TypeJSON || t.ID == schema.TypeJSONB ||
+		t.ID == schema.TypeBytea || t.ID == schema.TypeInterval || n < 2 {
 		return c, false
 	}
 	if t.IsInteger() && !isKeyName(field.Name) {

@@ -207,7 +207,13 @@ func (inf *inferrer) table(s *schema.Schema, time int, inverted []string) (json.
 		segments["timeColumnName"] = s.Fields[time].Name
 		index["sortedColumn"] = []string{s.Fields[time].Name}
 	}
-	doc := map[string]any{"tableName": inf.opt.Table, "segmentsConfig": segments, "tableIndexConfig": index, "tenants": map[string]any{}, "metadata": map[string]any{}}
+	doc := map[string]any{
+		"tableName":        inf.opt.Table,
+		"segmentsConfig":   segments,
+		"tableIndexConfig": index,
+		"tenants":          map[string]any{},
+		"metadata":         map[string]any{},
+	}
 	if inf.opt.Stream != nil {
 		doc["tableType"], index["streamConfigs"] = string(schema.Realtime), inf.opt.Stream
 	} else {

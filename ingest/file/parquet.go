@@ -196,7 +196,9 @@ func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to
 // returns nil, the read continues and the row's value is unspecified.
 type rejectFunc func(row int64, reason string) error
 
-func (p *ParquetFile) readColumn(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
+func (p *ParquetFile) readColumn(
+	ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc,
+) error {
 	if v := p.cols[field].defaultValue; v != nil {
 		f = fillNulls(v, f)
 	}

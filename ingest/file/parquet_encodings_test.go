@@ -26,7 +26,8 @@ func TestEncodings(t *testing.T) {
 		t.Fatal(err)
 	}
 	split := column.New(schema.Float32, 0)
-	if err := appendSplit(split, []byte{0, 0, 0, 0, 0x80, 0, 0x3f, 0x40}, 2, parquet.Types.Float, 0); err != nil || split.Float32s[0] != 1 || split.Float32s[1] != 2 {
+	if err := appendSplit(split, []byte{0, 0, 0, 0, 0x80, 0, 0x3f, 0x40}, 2, parquet.Types.Float,
+		0); err != nil || split.Float32s[0] != 1 || split.Float32s[1] != 2 {
 		t.Fatal(err, split.Float32s)
 	}
 	ids, top, err := appendHybrid(nil, []byte{6, 5, 3, 0b10_001_000, 0b1_100_011_0, 0b111_110_10}, 3, 11)

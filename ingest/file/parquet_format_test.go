@@ -233,7 +233,8 @@ func TestLargeParquetPage(t *testing.T) {
 func TestReadRowsIsBounded(t *testing.T) {
 	rows := testRows(1000)
 	data := writeParquet(rows, true, compress.Codecs.Uncompressed, false)
-	p, err := OpenParquet(t.Context(), Input{Path: "a.parquet", Bytes: int64(len(data))}, &schema.Schema{Fields: testSchema.Fields[1:2]}, Options{content: memoryBlob(data)})
+	p, err := OpenParquet(t.Context(), Input{Path: "a.parquet", Bytes: int64(len(data))},
+		&schema.Schema{Fields: testSchema.Fields[1:2]}, Options{content: memoryBlob(data)})
 	if err != nil {
 		t.Fatal(err)
 	}

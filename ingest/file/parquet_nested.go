@@ -16,7 +16,9 @@ const nestedKey = "v"
 
 // readNested calls f with rows [from, to) of a field whose values do not map to a single column
 // chunk. Each value is assembled as JSON and decoded as a record, as in an S3 source.
-func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
+func (p *ParquetFile) readNested(
+	ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc,
+) error {
 	c := &p.cols[field]
 	// The caller handles defaults and rejected values, so here the field accepts NULL.
 	optional := p.schema.Fields[field]

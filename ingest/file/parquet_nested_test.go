@@ -71,7 +71,8 @@ func TestNestedParquet(t *testing.T) {
 	if err != nil || strings.Contains(strings.Join(inf.Notes, " "), "is skipped") {
 		t.Fatalf("notes %q (%v)", inf.Notes, err)
 	}
-	if got, want := describe(t, inf), "t: id bigint DIM, lists jsonb DIM, items jsonb DIM, map jsonb DIM, st_a bigint DIM, st_in jsonb DIM"; !strings.HasPrefix(got, want) {
+	if got, want := describe(t, inf),
+		"t: id bigint DIM, lists jsonb DIM, items jsonb DIM, map jsonb DIM, st_a bigint DIM, st_in jsonb DIM"; !strings.HasPrefix(got, want) {
 		t.Fatalf("%s, want %s", got, want)
 	}
 }

@@ -205,7 +205,12 @@ func (r *pinotReader) resolve(opt *Options) error {
 		}
 		c := r.seg.Columns[at]
 		if c.List && !fields[i].Type.List {
-			return &Error{Path: r.rows.in.Path, Column: c.Name, Err: fmt.Errorf("%w: the file has lists, but the table column has non-array type %v", ErrMismatch, fields[i].Type)}
+			return &Error{
+				Path:   r.rows.in.Path,
+				Column: c.Name,
+				Err: fmt.Errorf("%w: the file has lists, but the table column has non-array type %v",
+					ErrMismatch, fields[i].Type),
+			}
 		}
 		cursor, err := r.seg.Cursor(c)
 		if err != nil {

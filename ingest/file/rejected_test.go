@@ -29,7 +29,8 @@ func TestRejectedRows(t *testing.T) {
 	lenient = slices.Delete(lenient, 7, 8)
 
 	for name, data := range map[string][]byte{"a.csv": writeCSV(rows), "a.json": writeJSON(rows, false), "a.avro": writeAvro(rows, "null"),
-		"plain.parquet": writeParquet(rows, false, compress.Codecs.Uncompressed, false), "ids.parquet": writeParquet(rows, true, compress.Codecs.Snappy, true)} {
+		"plain.parquet": writeParquet(rows, false, compress.Codecs.Uncompressed, false),
+		"ids.parquet":   writeParquet(rows, true, compress.Codecs.Snappy, true)} {
 		t.Run(name, func(t *testing.T) {
 			path := writeTemp(t, name, data)
 			f := func(opt decode.Options, want []row, leftOut []int64) {

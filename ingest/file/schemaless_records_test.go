@@ -72,7 +72,8 @@ func TestRecordsOfBadFiles(t *testing.T) {
 	f("a.json", "{\"a\":1}\n{\"a\":\n\nnone\r\n{\"a\":4}", Options{}, `{"a":1}`, `{"a":`, "none\r", `{"a":4}`)
 	f("a.jsonl", "{\"a\n{\"a\":2}\n", Options{}, `{"a`, `{"a":2}`)
 	f("a.json", `{"a":1}{"a":2} {"a"`, Options{}, `{"a":1}`, `{"a":2}`, "!!a.json, row 3: corrupt file")
-	f("a.csv", "a,b\n1,\n1,2,3\n\"\",\xff\n\"x,y\",4\n\"open", Options{}, `{"a":"1","b":null}`, "!found 3 fields", "!text is not valid", `{"a":"x,y","b":"4"}`, "!!a.csv")
+	f("a.csv", "a,b\n1,\n1,2,3\n\"\",\xff\n\"x,y\",4\n\"open", Options{}, `{"a":"1","b":null}`, "!found 3 fields",
+		"!text is not valid", `{"a":"x,y","b":"4"}`, "!!a.csv")
 	f("labels", "tabby, cat: 0.5\n", Options{Format: CSV, Delimiter: ':', Header: []string{"l", "p"}}, `{"l":"tabby, cat","p":" 0.5"}`)
 	f("a.txt", "x", Options{}, "!!not supported: cannot infer the format from the file name")
 	f("a.parquet", "PAR1 no more", Options{}, "!!a.parquet: corrupt file")
@@ -99,7 +100,8 @@ func TestRecordsWithUnavailableLastColumn(t *testing.T) {
 			encodeThrift(1, "other.parquet"),
 		}, 3, 1)
 	}
-	footer := encodeThrift(2, []thriftValue{groupElement("root", 2), int32Element("id"), int32Element("external")}, 4, []thriftValue{group(4), group(4 + len(pages))})
+	footer := encodeThrift(2, []thriftValue{groupElement("root", 2), int32Element("id"), int32Element("external")},
+		4, []thriftValue{group(4), group(4 + len(pages))})
 	data := slices.Concat([]byte("PAR1"), pages, pages, footer, binary.LittleEndian.AppendUint32(nil, uint32(len(footer))), []byte("PAR1"))
 	if got := recordsOf("a.parquet", data, Options{}); !slices.Equal(got, []string{`{"id":7}`, `{"id":7}`}) {
 		t.Errorf("got %q, want the rows of both row groups", got)

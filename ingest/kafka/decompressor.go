@@ -195,7 +195,8 @@ func countRecords(b []byte) (n int64) {
 // explainTooLarge rewords the client's error for a batch that exceeds the limit.
 func (d *fetchDecompressor) explainTooLarge(err error) error {
 	if e, ok := errors.AsType[*kgo.ErrDecompressTooLarge](err); ok {
-		return fmt.Errorf("the batch at offset %d exceeds the limit of %d MiB when decompressed; raise max.partition.fetch.bytes above %d, or seek to offset %d to skip the batch",
+		return fmt.Errorf("the batch at offset %d exceeds the limit of %d MiB when decompressed; "+
+			"raise max.partition.fetch.bytes above %d, or seek to offset %d to skip the batch",
 			e.Offset, d.limit>>20, d.limit/maxExpansion, e.NextOffset)
 	}
 	return err

@@ -55,7 +55,8 @@ func TestInvalidOptions(t *testing.T) {
 	f("awsProfileName", "security.protocol", "SASL_SSL", "sasl.mechanism", "AWS_MSK_IAM", "sasl.jaas.config", `x.IAMLoginModule required awsProfileName="p";`)
 	f("roleArn", "security.protocol", "SASL_SSL", "sasl.mechanism", "AWS_MSK_IAM", "stream.role_arn", "reader")
 	f("sasl.mechanism AWS_MSK_IAM", "stream.kafka.broker.list", "boot-a.c1.kafka-serverless.eu-west-1.amazonaws.com:9098")
-	f("security.protocol SASL_SSL and sasl.mechanism SCRAM-SHA-512", "stream.kafka.broker.list", "b-1.x.c2.kafka.eu-west-1.amazonaws.com:9096", "security.protocol", "SSL")
+	f("security.protocol SASL_SSL and sasl.mechanism SCRAM-SHA-512", "stream.kafka.broker.list",
+		"b-1.x.c2.kafka.eu-west-1.amazonaws.com:9096", "security.protocol", "SSL")
 	f("identification", "security.protocol", "SSL", "ssl.endpoint.identification.algorithm", "none")
 	f("no certificate", "security.protocol", "SSL", "ssl.truststore.type", "PEM", "ssl.truststore.certificates", "x")
 	f("are mutually exclusive", "security.protocol", "SSL", "ssl.truststore.type", "PEM",

@@ -152,7 +152,12 @@ func TestConflictingWatchesAreEnded(t *testing.T) {
 func TestClientSharing(t *testing.T) {
 	fx := newFixture(t, 1, nil)
 	login := func(password string) *sharedClient {
-		return fx.open(map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "u", "sasl.password": password}).sharedClient
+		return fx.open(map[string]string{
+			"security.protocol": "SASL_PLAINTEXT",
+			"sasl.mechanism":    "PLAIN",
+			"sasl.username":     "u",
+			"sasl.password":     password,
+		}).sharedClient
 	}
 	first := login("a")
 	expect(t, "same password", first == login("a"), true)

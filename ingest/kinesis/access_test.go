@@ -124,7 +124,10 @@ func TestCost(t *testing.T) {
 		t.Helper()
 		inBubble(t, 1, func(fx *fixture) {
 			fx.stream = "priced"
-			_, err := fx.client.CreateStream(fx.ctx, &kinesis.CreateStreamInput{StreamName: &fx.stream, StreamModeDetails: &types.StreamModeDetails{StreamMode: mode}})
+			_, err := fx.client.CreateStream(fx.ctx, &kinesis.CreateStreamInput{
+				StreamName:        &fx.stream,
+				StreamModeDetails: &types.StreamModeDetails{StreamMode: mode},
+			})
 			fx.must(err)
 			r := fx.follow(fx.table(map[string]string{"fanOut": fanOut}), trimHorizon)
 			fx.expectNoRecords(5*time.Second, r)
@@ -157,7 +160,8 @@ func TestOptionsOfAccess(t *testing.T) {
 		contains(t, got, want)
 	}
 	f("us-east-1|||false|[]", otherStream)
-	f("x|"+role+"|e|true|[]", "s", "stream.region", "x", "stream.role_arn", role, "stream.kinesis.externalid", "e", "stream.kinesis.externalId", "e", "stream.fan_out", "on")
+	f("x|"+role+"|e|true|[]", "s", "stream.region", "x", "stream.role_arn", role, "stream.kinesis.externalid",
+		"e", "stream.kinesis.externalId", "e", "stream.fan_out", "on")
 	f("|||false|[]", "s", "iamRoleBasedAccessEnabled", "false", "roleArn", role, "externalId", "e")
 	f("assumed for one hour", "s", "roleArn", role, "sessionDurationSeconds", "900")
 	f("is in us-east-1", otherStream, "region", "eu-west-1")

@@ -223,7 +223,8 @@ func TestSubscriptionErrors(t *testing.T) {
 			}
 		})
 	}
-	f("SubscribeToShard", "AccessDeniedException", "kinesis:SubscribeToShard on "+ownStream+"/consumer/alluvium-c1:", "missing permission kinesis:SubscribeToShard")
+	f("SubscribeToShard", "AccessDeniedException", "kinesis:SubscribeToShard on "+ownStream+"/consumer/alluvium-c1:",
+		"missing permission kinesis:SubscribeToShard")
 	f("SubscribeToShard", "KMSDisabledException", "KMS key is disabled")
 	f("RegisterStreamConsumer", "AccessDeniedException", "on "+ownStream+": missing permission kinesis:RegisterStreamConsumer")
 	f("RegisterStreamConsumer", "LimitExceededException", "kinesis:RegisterStreamConsumer", "LimitExceededException")

@@ -138,7 +138,8 @@ func (s *Source) hashKeys(ctx context.Context, partition uint32) (*hashRange, er
 		sh, _ = s.listed(partition)
 	}
 	h, r := &hashRange{}, sh.HashKeyRange
-	if r == nil || h.lowest.UnmarshalText([]byte(aws.ToString(r.StartingHashKey))) != nil || h.highest.UnmarshalText([]byte(aws.ToString(r.EndingHashKey))) != nil {
+	if r == nil || h.lowest.UnmarshalText([]byte(aws.ToString(r.StartingHashKey))) != nil ||
+		h.highest.UnmarshalText([]byte(aws.ToString(r.EndingHashKey))) != nil {
 		return nil, fmt.Errorf("kinesis: stream %s did not report the hash key range of shard %d", s.stream.name, partition)
 	}
 	return h, nil

@@ -433,7 +433,13 @@ func TestInvalidOptions(t *testing.T) {
 	f("s", map[string]string{"shardIteratorType": "AT_TIMESTAMP"})
 	f("s", map[string]string{"requests_per_second_limit": "0"})
 	f("s", map[string]string{"requests_per_second_limit": "NaN"})
-	_, warnings, err := readOptions(&schema.StreamConfig{Topic: "s", Properties: map[string]string{"region": "x", "stream.kinesis.endpoint": "y", "shardIteratorType": "AFTER_SEQUENCE_NUMBER", "iamRoleBasedAccessEnabled": "false", "surprise": "1"}})
+	_, warnings, err := readOptions(&schema.StreamConfig{Topic: "s", Properties: map[string]string{
+		"region":                    "x",
+		"stream.kinesis.endpoint":   "y",
+		"shardIteratorType":         "AFTER_SEQUENCE_NUMBER",
+		"iamRoleBasedAccessEnabled": "false",
+		"surprise":                  "1",
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}

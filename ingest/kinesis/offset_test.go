@@ -42,7 +42,8 @@ func TestOffsetsRoundTripAndOrder(t *testing.T) {
 		last = o
 	}
 	for _, bad := range []string{
-		"", "-1", "abc", "1e5", "+5", "1_0", strings.Repeat("9", 131), "SHARD_END+", "+", "@", "TRIM_HORIZON@", "TRIM_HORIZON+", "TRIM_HORIZON@1960-01-01T00:00:00Z",
+		"", "-1", "abc", "1e5", "+5", "1_0", strings.Repeat("9", 131), "SHARD_END+", "+", "@", "TRIM_HORIZON@",
+		"TRIM_HORIZON+", "TRIM_HORIZON@1960-01-01T00:00:00Z",
 		"49590338271490256608559692538361571095921575989136588898++", "49590338271490256608559692538361571095921575989136588898+1",
 		"49590338271490256608559692538361571095921575989136588898:4294967294", "1:", "1:-1", "1:2+",
 	} {

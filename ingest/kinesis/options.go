@@ -134,7 +134,9 @@ func (o *options) set(name, value string) (warning string, err error) {
 		return o.setRate(value)
 	case "shardIteratorType":
 		if !slices.Contains(iteratorTypes, strings.ToUpper(value)) {
-			return "", fmt.Errorf("shardIteratorType %q is not supported (supported: %s); to start at a timestamp, set stream.kinesis.consumer.prop.auto.offset.reset, e.g. to 2024-05-01T00:00:00Z", value, strings.Join(iteratorTypes, ", "))
+			return "", fmt.Errorf("shardIteratorType %q is not supported (supported: %s); "+
+				"to start at a timestamp, set stream.kinesis.consumer.prop.auto.offset.reset, e.g. to 2024-05-01T00:00:00Z",
+				value, strings.Join(iteratorTypes, ", "))
 		}
 	case "sessionDurationSeconds", "asyncSessionUpdateEnabled":
 		return "has no effect: roles are assumed for one hour and renewed automatically", nil

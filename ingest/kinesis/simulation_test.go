@@ -139,7 +139,11 @@ func (s *simulation) reshard() {
 	for _, other := range list.Shards {
 		from, _ := new(big.Int).SetString(*other.HashKeyRange.StartingHashKey, 10)
 		if !isClosed(&other) && from.Sub(from, big.NewInt(1)).String() == next && s.rnd.IntN(2) == 0 {
-			_, err = s.client.MergeShards(s.ctx, &kinesis.MergeShardsInput{StreamName: &s.stream, ShardToMerge: sh.ShardId, AdjacentShardToMerge: other.ShardId})
+			_, err = s.client.MergeShards(s.ctx, &kinesis.MergeShardsInput{
+				StreamName:           &s.stream,
+				ShardToMerge:         sh.ShardId,
+				AdjacentShardToMerge: other.ShardId,
+			})
 			s.must(err)
 			return
 		}

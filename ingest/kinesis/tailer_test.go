@@ -54,7 +54,12 @@ func (fx *fixture) from(src *Source, partition uint32, at ingest.Position) inges
 
 func (fx *fixture) putOne(value string) {
 	fx.t.Helper()
-	_, err := fx.client.PutRecord(fx.ctx, &kinesis.PutRecordInput{StreamName: &fx.stream, Data: []byte(value), PartitionKey: aws.String("k"), ExplicitHashKey: aws.String("0")})
+	_, err := fx.client.PutRecord(fx.ctx, &kinesis.PutRecordInput{
+		StreamName:      &fx.stream,
+		Data:            []byte(value),
+		PartitionKey:    aws.String("k"),
+		ExplicitHashKey: aws.String("0"),
+	})
 	fx.must(err)
 }
 

@@ -140,7 +140,10 @@ func TestWrongArchives(t *testing.T) {
 }
 
 func TestUnescape(t *testing.T) {
-	for in, want := range map[string]string{`a\ b\=c`: "a b=c", `gr\u00F6\u00DFe`: "größe", `\uD83D\uDE42`: "🙂", `\\u0000`: `\u0000`, `a\tb\`: "a\tb\\", `\u12`: "u12"} {
+	for in, want := range map[string]string{
+		`a\ b\=c`: "a b=c", `gr\u00F6\u00DFe`: "größe", `\uD83D\uDE42`: "🙂", `\\u0000`: `\u0000`,
+		`a\tb\`: "a\tb\\", `\u12`: "u12",
+	} {
 		if got := unescape(in); got != want {
 			t.Errorf("%s: %q, want %q", in, got, want)
 		}

@@ -111,8 +111,13 @@ func New(properties map[string]string) (*Client, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConnsPerHost = maxConcurrentRequests
-	c := &Client{header: http.Header{"Accept": {"application/vnd.schemaregistry.v1+json, application/json"}},
-		http: &http.Client{Transport: transport, Timeout: requestTimeout}, now: time.Now, known: map[schemaID]*cacheEntry{}, unknown: map[schemaID]*cacheEntry{}}
+	c := &Client{
+		header:  http.Header{"Accept": {"application/vnd.schemaregistry.v1+json, application/json"}},
+		http:    &http.Client{Transport: transport, Timeout: requestTimeout},
+		now:     time.Now,
+		known:   map[schemaID]*cacheEntry{},
+		unknown: map[schemaID]*cacheEntry{},
+	}
 	for _, text := range strings.Split(take(schema.RegistryURL), ",") {
 		u, err := url.Parse(strings.TrimSpace(text))
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
@@ -123,7 +128,9 @@ func New(properties map[string]string) (*Client, error) {
 	err := errors.Join(c.configureAuth(take), configureTLS(transport, take))
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		if strings.HasPrefix(key, "schema.registry.ssl.") && strings.HasSuffix(key, ".location") {
-			err = errors.Join(err, fmt.Errorf("%s is not supported: supply PEM text or a ${file:/path} reference in schema.registry.ssl.truststore.certificates, schema.registry.ssl.keystore.certificate.chain or schema.registry.ssl.keystore.key", key))
+			err = errors.Join(err,
+				fmt.Errorf("%s is not supported: supply PEM text or a ${file:/path} reference in schema.registry.ssl.truststore.certificates, "+
+					"schema.registry.ssl.keystore.certificate.chain or schema.registry.ssl.keystore.key", key))
 		}
 	}
 	return c, err

@@ -156,7 +156,11 @@ func (m *msk) iam(req kmsg.Request) (kmsg.Response, error, bool) {
 		return res, nil, true
 	case *kmsg.FetchResponse:
 		for _, t := range req.(*kmsg.FetchRequest).Topics {
-			res.Topics = append(res.Topics, kmsg.FetchResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{{ErrorCode: code, PreferredReadReplica: -1}}})
+			res.Topics = append(res.Topics, kmsg.FetchResponseTopic{
+				Topic:      t.Topic,
+				TopicID:    t.TopicID,
+				Partitions: []kmsg.FetchResponseTopicPartition{{ErrorCode: code, PreferredReadReplica: -1}},
+			})
 		}
 		return res, nil, true
 	}
@@ -171,7 +175,11 @@ func signer(login []byte) string {
 	query := url.Values{"Action": {"kafka-cluster:Connect"}, "X-Amz-Expires": {v["x-amz-expires"]}}
 	req := must(http.NewRequest(http.MethodGet, "https://"+v["host"]+"/?"+query.Encode(), nil))
 	empty := sha256.Sum256(nil)
-	signed, _, err := v4.NewSigner().PresignHTTP(context.Background(), aws.Credentials{AccessKeyID: key, SecretAccessKey: "s", SessionToken: v["x-amz-security-token"]},
+	signed, _, err := v4.NewSigner().PresignHTTP(context.Background(), aws.Credentials{
+		AccessKeyID:     key,
+		SecretAccessKey: "s",
+		SessionToken:    v["x-amz-security-token"],
+	},
 		req, hex.EncodeToString(empty[:]), "kafka-cluster", "eu-west-1", must(time.Parse("20060102T150405Z", v["x-amz-date"])))
 	if err != nil || must(url.Parse(signed)).Query().Get("X-Amz-Signature") != v["x-amz-signature"] {
 		return ""

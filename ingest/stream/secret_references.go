@@ -159,7 +159,8 @@ func (r *References) expand(value string) (out string, found []string, err error
 
 func (r *References) variable(name string) (string, error) {
 	if !slices.ContainsFunc(r.EnvPrefixes, func(p string) bool { return p != "" && strings.HasPrefix(name, p) }) {
-		return "", fmt.Errorf("stream properties can reference only environment variables whose names begin with %s (server flag --secret-env)", strings.Join(r.EnvPrefixes, ", "))
+		return "", fmt.Errorf("stream properties can reference only environment variables whose names begin with %s (server flag --secret-env)",
+			strings.Join(r.EnvPrefixes, ", "))
 	}
 	v, ok := os.LookupEnv(name)
 	if !ok {

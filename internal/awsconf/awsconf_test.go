@@ -75,7 +75,14 @@ func TestRole(t *testing.T) {
 	srv := httptest.NewServer(fake)
 	defer srv.Close()
 	caller := func(externalID string) func() string {
-		cfg, conns, err := Load(t.Context(), Access{Region: "eu-west-1", AccessKey: "own", SecretKey: "s", RoleARN: role, ExternalID: externalID, STSEndpoint: srv.URL})
+		cfg, conns, err := Load(t.Context(), Access{
+			Region:      "eu-west-1",
+			AccessKey:   "own",
+			SecretKey:   "s",
+			RoleARN:     role,
+			ExternalID:  externalID,
+			STSEndpoint: srv.URL,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -120,8 +127,10 @@ func TestExplain(t *testing.T) {
 			t.Errorf("%s: kind %d, %v", code, KindOf(err), err)
 		}
 	}
-	f("S3 ListObjectsV2", 403, "AccessDenied", "Access Denied", Denied, "s3:ListObjectsV2 on it: missing permission s3:ListBucket (AccessDenied: Access Denied)")
-	f("S3 PutObject", 403, "AccessDenied", "User: u is not authorized to perform: kms:GenerateDataKey on resource: k", Denied, "missing permission kms:GenerateDataKey")
+	f("S3 ListObjectsV2", 403, "AccessDenied", "Access Denied", Denied,
+		"s3:ListObjectsV2 on it: missing permission s3:ListBucket (AccessDenied: Access Denied)")
+	f("S3 PutObject", 403, "AccessDenied", "User: u is not authorized to perform: kms:GenerateDataKey on resource: k",
+		Denied, "missing permission kms:GenerateDataKey")
 	f("Kinesis GetRecords", 400, "AccessDeniedException", "", Denied, "missing permission kinesis:GetRecords")
 	f("Kinesis GetRecords", 400, "KMSAccessDeniedException", "", Denied, "kms:Decrypt")
 	f("S3 GetObject", 400, "KMS.DisabledException", "arn:key is disabled.", KeyUnusable, "enable the key (KMS.DisabledException: arn:key")

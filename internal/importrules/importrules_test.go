@@ -73,7 +73,10 @@ var rules = []rule{
 	{"internal/treemap", nil},
 	{"security/audit", []string{"api/pb", "security/auth", "security/redact", "internal/resource"}},
 	{"security/audit/sink", []string{"security/audit", "internal/objstore"}},
-	{"api/clusterview", []string{"security/access", "security/audit", "internal/treemap", "internal/resource", "api/...", "internal/schema", "security/auth", "segment"}},
+	{"api/clusterview", []string{
+		"security/access", "security/audit", "internal/treemap", "internal/resource", "api/...",
+		"internal/schema", "security/auth", "segment",
+	}},
 	{"api/metering", []string{"api/...", "security/access", "internal/resource", "internal/schema"}},
 	{"node/demo", []string{"internal/...", "examples/...", "ingest/kpl", "ingest/kinesis/kinesisfake"}},
 	{"api/remotebuild", []string{"api", "api/pb", "ingest/file", "internal/vfs"}},
@@ -86,7 +89,11 @@ var rules = []rule{
 	// Package segment holds only the interfaces that queries and storage share, so it has few
 	// dependencies.
 	{"segment", []string{"internal/schema", "internal/column", "internal/sqlerr", "internal/json/jsonmatch", "internal/fulltext", "internal/geo"}},
-	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsonb", "internal/json/jsontext", "internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
+	{"segment/", []string{
+		"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsonb", "internal/json/jsontext",
+		"internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column",
+		"internal/simd", "internal/vfs", "internal/invariants",
+	}},
 
 	{"internal/hive", nil},
 	{"internal/csvtext", nil},
@@ -98,12 +105,24 @@ var rules = []rule{
 	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
 	// These packages may import the object store, because the files of a batch load can be in S3.
 	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
-	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "api/pinotconf", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
-	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "security/redact", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/awsconf"}},
+	{"ingest/file", []string{
+		"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "api/pinotconf",
+		"internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/objstore",
+		"internal/awsconf", "internal/vfs",
+	}},
+	{"ingest/", []string{
+		"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "security/redact",
+		"internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/awsconf",
+	}},
 
 	{"query/sql", []string{"internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column", "internal/resource"}},
-	{"query/", []string{"query/...", "segment", "segment/indextype", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
+	{"query/", []string{
+		"query/...", "segment", "segment/indextype", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb",
+		"internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch",
+		"internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr",
+		"internal/resource", "internal/invariants",
+	}},
 
 	{"api", []string{"api/pb", "security/auth", "security/certs"}},
 	{"api/clusterstate", []string{"api/pb", "api/pinotconf", "internal/schema", "security/redact"}},
@@ -117,7 +136,10 @@ var rules = []rule{
 	{"node", []string{"broker/...", "controller/...", "server/...", "api/...", "security/...", "segment/...", "ingest/...", "query/...", "internal/..."}},
 	// This test-only package provides in-memory tables for the broker's tests, so it may import the
 	// storage packages.
-	{testTables, []string{"broker/...", "api/...", "segment", "segment/build", "segment/immutable", "segment/mutable", "segment/temporal", "query/...", "security/...", "internal/..."}},
+	{testTables, []string{
+		"broker/...", "api/...", "segment", "segment/build", "segment/immutable", "segment/mutable",
+		"segment/temporal", "query/...", "security/...", "internal/...",
+	}},
 }
 
 // universal lists the small libraries that every package may import.
@@ -125,7 +147,10 @@ var universal = []string{"internal/crc32c", "internal/editdist", "internal/plura
 
 // exempt lists the directory trees that may import any package, because they wire together or test
 // the whole system.
-var exempt = []string{"cmd/", "bench", "test/clustertest", "test/simulation", "test/deploytest", "deploy/sbom", "internal/importrules", "test/modeltest", "docs/", "examples/"}
+var exempt = []string{
+	"cmd/", "bench", "test/clustertest", "test/simulation", "test/deploytest", "deploy/sbom", "internal/importrules",
+	"test/modeltest", "docs/", "examples/",
+}
 
 // forbidden lists exceptions to the tree patterns in rules.
 var forbidden = map[string][]string{
@@ -278,7 +303,8 @@ func check(t *testing.T, from, to string, r rule) {
 		}
 	}
 	for _, a := range r.allowed {
-		if a == to || strings.HasSuffix(a, "/...") && (strings.HasPrefix(to, strings.TrimSuffix(a, "..."))) || to == strings.TrimSuffix(a, "/...") && strings.HasSuffix(a, "/...") {
+		if a == to || strings.HasSuffix(a, "/...") && (strings.HasPrefix(to, strings.TrimSuffix(a, "..."))) ||
+			to == strings.TrimSuffix(a, "/...") && strings.HasSuffix(a, "/...") {
 			return
 		}
 	}

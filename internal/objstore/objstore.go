@@ -138,7 +138,8 @@ func (o *Options) setQuery(query string) error {
 			if known, err := o.Set(name, value); err != nil {
 				return err
 			} else if !known {
-				return fmt.Errorf("unknown option %s (supported: region, endpoint, roleArn, externalId, roleSessionName, stsEndpoint, requesterPays, sse, kmsKey)", name)
+				return fmt.Errorf("unknown option %s (supported: "+
+					"region, endpoint, roleArn, externalId, roleSessionName, stsEndpoint, requesterPays, sse, kmsKey)", name)
 			}
 		}
 	}

@@ -47,7 +47,12 @@ func TestRules(t *testing.T) {
 			t.Errorf("lane %q was accepted", bad)
 		}
 	}
-	rules := ParseRules(map[string]string{BlockPrefix + "big": "text=*from big*", LanePrefix + "a": "user=b*; slots=1", "other": "x", BlockPrefix + "new": "planet=mars"})
+	rules := ParseRules(map[string]string{
+		BlockPrefix + "big": "text=*from big*",
+		LanePrefix + "a":    "user=b*; slots=1",
+		"other":             "x",
+		BlockPrefix + "new": "planet=mars",
+	})
 	if err := rules.Blocked(s); sqlerr.Code(err) != sqlerr.InsufficientPrivilege || len(rules.Blocks) != 1 {
 		t.Errorf("blocked: %v", err)
 	}

@@ -139,7 +139,8 @@ func parseAllowance(m Measure, text string) (Allowance, error) {
 		a.Amount, bad = strconv.ParseFloat(amount, 64)
 	}
 	if a.Per, err = ParseDuration(per); bad != nil || err != nil || !(a.Amount > 0) || math.IsInf(a.Amount, 0) || a.Per <= 0 {
-		return Allowance{}, fmt.Errorf("%s must be an amount per time period, such as %s, not %q", m, [measures]string{"100/s", "10s/1m", "1e9/1h", "1GB/1h"}[m], text)
+		return Allowance{}, fmt.Errorf("%s must be an amount per time period, such as %s, not %q",
+			m, [measures]string{"100/s", "10s/1m", "1e9/1h", "1GB/1h"}[m], text)
 	}
 	return a, nil
 }

@@ -183,7 +183,8 @@ func (b *balance) add(c Cost) {
 
 func quotaExceeded(q *Quota, m Measure, wait time.Duration) error {
 	err := sqlerr.New(sqlerr.ConfigLimitExceeded, "quota %q exceeded: %s=%s", q.Name, m, q.Allowances[m].Written).
-		WithHint("Try again in %s. See system.quotas for the remaining allowance. The quota is defined by cluster setting %s%s.", (wait + time.Millisecond).Round(time.Millisecond), QuotaPrefix, q.Name)
+		WithHint("Try again in %s. See system.quotas for the remaining allowance. The quota is defined by cluster setting %s%s.",
+			(wait + time.Millisecond).Round(time.Millisecond), QuotaPrefix, q.Name)
 	err.Err = sqlerr.ErrQuota
 	return err
 }

@@ -25,7 +25,8 @@ func quotas(t *testing.T, values ...string) *Rules {
 
 func TestParseQuotaErrors(t *testing.T) {
 	for value, want := range map[string]string{
-		"cpu=1s/1m": "must name", "user=bob": "must set at least one limit", "user=bob; cpu=10s": "10s/1m", "user=bob; queries=0/s": "100/s", "user=bob; values=NaN/s": "1e9/1h",
+		"cpu=1s/1m": "must name", "user=bob": "must set at least one limit", "user=bob; cpu=10s": "10s/1m",
+		"user=bob; queries=0/s": "100/s", "user=bob; values=NaN/s": "1e9/1h",
 		"user=bob; memory=much": "size", "each=role; cpu=1s/s": `"each" must`, "user=bob; disk=1G": "unknown key", "user": "not a name=value",
 	} {
 		if _, err := ParseQuota(QuotaPrefix+"q", value); err == nil || !strings.Contains(err.Error(), want) {
@@ -59,7 +60,9 @@ func TestQuotaLimiter(t *testing.T) {
 			}
 		}
 		var e *sqlerr.Error
-		if want == "" && err != nil || want != "" && (!errors.Is(err, sqlerr.ErrQuota) || !errors.As(err, &e) || !strings.Contains(err.Error()+" "+e.Hint, want)) {
+		if want == "" && err != nil ||
+			want != "" && (!errors.Is(err, sqlerr.ErrQuota) || !errors.As(err, &e) ||
+				!strings.Contains(err.Error()+" "+e.Hint, want)) {
 			t.Errorf("%s at %v: %v, want %q", who.User, places, err, want)
 		}
 	}
@@ -94,7 +97,12 @@ func TestMemoryOfQuotas(t *testing.T) {
 
 func TestStorageViolations(t *testing.T) {
 	ann := Principal{"ann", []string{"analyst"}}
-	tables := []Stored{{TableRef{"a", "shop"}, ann, 60}, {TableRef{"b", "shop"}, Principal{}, 50}, {TableRef{"c", "bank"}, ann, 30}, {TableRef{"d", "bank"}, Principal{User: "bob"}, 10}}
+	tables := []Stored{
+		{TableRef{"a", "shop"}, ann, 60},
+		{TableRef{"b", "shop"}, Principal{}, 50},
+		{TableRef{"c", "bank"}, ann, 30},
+		{TableRef{"d", "bank"}, Principal{User: "bob"}, 10},
+	}
 	for quota, want := range map[string]string{
 		"tenant=shop; storage=110": "", "tenant=shop; storage=109": "ab", "each=tenant; storage=100": "ab", "each=table; storage=40": "ab",
 		"role=analyst; storage=80": "ac", "each=user; storage=20": "ac", "user=*; storage=99": "acd", "table=c; storage=29": "c", "table=a; memory=1": "",

@@ -45,7 +45,8 @@ func TestSpillFile(t *testing.T) {
 		t.Errorf("read %q, %v", got, err)
 	}
 	_, err = f.Write([]byte("xyz"))
-	if e := (*sqlerr.Error)(nil); !errors.As(err, &e) || e.Code != sqlerr.DiskFull || !strings.Contains(e.Message, "sort") || !strings.Contains(e.Message, "10 bytes") || e.Hint == "" {
+	if e := (*sqlerr.Error)(nil); !errors.As(err, &e) || e.Code != sqlerr.DiskFull ||
+		!strings.Contains(e.Message, "sort") || !strings.Contains(e.Message, "10 bytes") || e.Hint == "" {
 		t.Errorf("beyond the limit: %v", err)
 	}
 	if s.Used() != 8 {

@@ -71,7 +71,8 @@ func ParseRule(key, value string) (*Rule, error) {
 	case name == "":
 		return nil, fmt.Errorf("the rule has no name: use a setting name of the form %s", key+"NAME")
 	case r.user+r.application+r.text+r.shape == "" && r.rows == 0:
-		return nil, fmt.Errorf("must specify at least one of the keys user, application, text or shape (for example, 'user=bob; text=*from big*'); got %q", value)
+		return nil, fmt.Errorf("must specify at least one of the keys user, application, text or shape (for example, 'user=bob; "+
+			"text=*from big*'); got %q", value)
 	case lane && r.Slots == 0:
 		return nil, fmt.Errorf("must specify the number of concurrent statements, such as slots=2")
 	}

@@ -141,7 +141,9 @@ func (s *splitter) hashValues(v *column.Vector) []uint64 {
 	for i := range s.valueHashes {
 		switch input = input[:0]; {
 		case v.Nulls.Get(i):
-		case i > 0 && !v.Nulls.Get(i-1) && (kind == schema.KindInt32 && v.Int32s[i] == v.Int32s[i-1] || kind == schema.KindInt64 && v.Int64s[i] == v.Int64s[i-1]):
+		case i > 0 && !v.Nulls.Get(i-1) &&
+			(kind == schema.KindInt32 && v.Int32s[i] == v.Int32s[i-1] ||
+				kind == schema.KindInt64 && v.Int64s[i] == v.Int64s[i-1]):
 			// Reuse the previous hash. Runs of equal keys are common, because unnesting repeats a
 			// record's values in each of its rows.
 			s.valueHashes[i] = s.valueHashes[i-1]

@@ -7,7 +7,8 @@ import (
 func TestCheckHistory(t *testing.T) {
 	f := func(was, is Type, now string, ok bool) {
 		t.Helper()
-		old, next := &Schema{Fields: []Field{{Name: "k", Type: was}, {Name: "v", Type: Int32}}}, &Schema{Fields: []Field{{Name: "key", Type: is}, {Name: now, Type: Int64}}}
+		old, next := &Schema{Fields: []Field{{Name: "k", Type: was}, {Name: "v", Type: Int32}}},
+			&Schema{Fields: []Field{{Name: "key", Type: is}, {Name: now, Type: Int64}}}
 		cfg := &Temporal{Key: []string{"key"}}
 		if err := cfg.CheckHistory(old, next, map[string]string{"k": "key"}); (err == nil) != ok {
 			t.Errorf("%s to %s, and v to %s: %v", was, is, now, err)
@@ -24,7 +25,8 @@ func TestCheckHistory(t *testing.T) {
 	f(Symbol, Text, "v", true)
 	f(Type{ID: TypeChar, Length: 3}, Type{ID: TypeChar, Length: 5}, "v", false)
 
-	old, next := &Schema{Fields: []Field{{Name: "k", Type: Int32}, {Name: "since", Type: Date}}}, &Schema{Fields: []Field{{Name: "k", Type: Int32}, {Name: "since", Type: Date}}}
+	old, next := &Schema{Fields: []Field{{Name: "k", Type: Int32}, {Name: "since", Type: Date}}},
+		&Schema{Fields: []Field{{Name: "k", Type: Int32}, {Name: "since", Type: Date}}}
 	cfg := &Temporal{Key: []string{"k"}, ValidFrom: "since"}
 	if err := cfg.CheckHistory(old, next, map[string]string{"other": "since"}); err == nil {
 		t.Error("another column takes the place of valid time")

@@ -18,7 +18,8 @@ func TestPanic(t *testing.T) {
 	if !errors.As(err, &e) || e.Code != sqlerr.InternalError {
 		t.Fatalf("%v", err)
 	}
-	if shown := e.Message + e.Detail + e.Hint; strings.Contains(shown, "runtime") || strings.Contains(shown, ".go") || !strings.HasPrefix(shown, "internal error ") {
+	if shown := e.Message + e.Detail + e.Hint; strings.Contains(shown, "runtime") || strings.Contains(shown, ".go") ||
+		!strings.HasPrefix(shown, "internal error ") {
 		t.Errorf("the client sees %s", shown)
 	}
 	if cause := sqlerr.Cause(err); !strings.Contains(cause, "index out of range") || !strings.Contains(cause, "panic_test.go") {

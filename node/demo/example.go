@@ -109,7 +109,12 @@ func (e *Example) serveKinesis(ctx context.Context, dir string) (address string,
 	}
 	end = func() { fake.Close() }
 	// The in-process transport cannot lose a response, so no retry can duplicate records.
-	cl := kinesis.New(kinesis.Options{Region: "us-east-1", BaseEndpoint: aws.String(fake.URL()), HTTPClient: &http.Client{Transport: fake}, Retryer: aws.NopRetryer{}})
+	cl := kinesis.New(kinesis.Options{
+		Region:       "us-east-1",
+		BaseEndpoint: aws.String(fake.URL()),
+		HTTPClient:   &http.Client{Transport: fake},
+		Retryer:      aws.NopRetryer{},
+	})
 	if err := errors.Join(e.put(ctx, cl, ""), e.writeFiles(dir)); err != nil {
 		end()
 		return "", nil, err

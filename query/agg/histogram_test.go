@@ -44,7 +44,10 @@ func TestHistogramParams(t *testing.T) {
 }
 
 func TestHistogramCorruptStates(t *testing.T) {
-	for _, b := range []string{"", "\x24\x00\x01", "\x24\x00\x01\x00\x00\x00", "\x24\x00\x01\x00\x00\x00\x00\x00", "\x24\x00\x01\xff\xff\xff\xff\xff\xff\xff\xff\x01\x00\x00\x00"} {
+	for _, b := range []string{
+		"", "\x24\x00\x01", "\x24\x00\x01\x00\x00\x00", "\x24\x00\x01\x00\x00\x00\x00\x00",
+		"\x24\x00\x01\xff\xff\xff\xff\xff\xff\xff\xff\x01\x00\x00\x00",
+	} {
 		acc := resolve(t, "histogram", false, fn.Postgres, schema.Float64).New()
 		acc.Grow(1)
 		if err := acc.Merge(nil, 1, []*column.Vector{vec(schema.Bytea, b)}); !errors.Is(err, accum.ErrCorruptState) {

@@ -48,7 +48,8 @@ var (
 		qdigestKind.def(idStoredEst, "percentilestoredest", intQuantile),
 		tupleKind.def(idRawTuple, "distinctcountrawintegersumtuplesketch", inBase64),
 		tupleKind.def(idTupleCount, "distinctcounttuplesketch", tupleSampleResult(func(keys, _, part float64) float64 { return keys / part })),
-		tupleKind.def(idTupleSum, "sumvaluesintegersumtuplesketch", tupleSampleResult(func(_, sum, part float64) float64 { return math.Floor(sum/part + 0.5) })),
+		tupleKind.def(idTupleSum, "sumvaluesintegersumtuplesketch",
+			tupleSampleResult(func(_, sum, part float64) float64 { return math.Floor(sum/part + 0.5) })),
 		tupleKind.def(idTupleAvg, "avgvalueintegersumtuplesketch", tupleSampleResult(func(keys, sum, _ float64) float64 { return math.Floor(sum/keys + 0.5) })),
 	}
 )
@@ -81,10 +82,20 @@ var (
 		open: func(p []column.Value) raw.Sketch {
 			return raw.NewTuple(intParam(p, 0, raw.DefaultTupleEntries), raw.Sum)
 		}}
-	longsKind = rawKind{inputType: countedAs(schema.Int64, schema.Type.IsInteger), duplicateSensitive: true, paramTypes: hllDef.paramTypes, params: frequentParams,
-		open: func(p []column.Value) raw.Sketch { return raw.NewFrequentLongs(intParam(p, 0, raw.DefaultMapSize)) }}
-	stringsKind = rawKind{inputType: countedAs(schema.Text, schema.Type.IsText), duplicateSensitive: true, paramTypes: hllDef.paramTypes, params: frequentParams,
-		open: func(p []column.Value) raw.Sketch { return raw.NewFrequentStrings(intParam(p, 0, raw.DefaultMapSize)) }}
+	longsKind = rawKind{
+		inputType:          countedAs(schema.Int64, schema.Type.IsInteger),
+		duplicateSensitive: true,
+		paramTypes:         hllDef.paramTypes,
+		params:             frequentParams,
+		open:               func(p []column.Value) raw.Sketch { return raw.NewFrequentLongs(intParam(p, 0, raw.DefaultMapSize)) },
+	}
+	stringsKind = rawKind{
+		inputType:          countedAs(schema.Text, schema.Type.IsText),
+		duplicateSensitive: true,
+		paramTypes:         hllDef.paramTypes,
+		params:             frequentParams,
+		open:               func(p []column.Value) raw.Sketch { return raw.NewFrequentStrings(intParam(p, 0, raw.DefaultMapSize)) },
+	}
 )
 
 func hashed(t schema.Type) (schema.Type, bool) { return t, pinotfn.SketchSupportsType(t) }
@@ -331,10 +342,20 @@ func (a *rawSketches) Final(from, to int, dst *column.Vector) error {
 // Percentile sketches in Pinot's serialized formats. The formats cannot represent NaN, so it is
 // skipped. The first parameter is the percentile.
 var (
-	kllKind = rawKind{inputType: countedAs(schema.Float64, schema.Type.IsNumeric), duplicateSensitive: true, paramTypes: percentileKLLDef.paramTypes, params: kllParams,
-		open: func(p []column.Value) raw.Sketch { return approx.NewRawKLL(int(p[1].I)) }}
-	digestKind = rawKind{inputType: kllKind.inputType, duplicateSensitive: true, paramTypes: percentileTDigestDef.paramTypes, params: percentileTDigestDef.params,
-		open: func(p []column.Value) raw.Sketch { return approx.NewRawTDigest(int(p[1].I)) }}
+	kllKind = rawKind{
+		inputType:          countedAs(schema.Float64, schema.Type.IsNumeric),
+		duplicateSensitive: true,
+		paramTypes:         percentileKLLDef.paramTypes,
+		params:             kllParams,
+		open:               func(p []column.Value) raw.Sketch { return approx.NewRawKLL(int(p[1].I)) },
+	}
+	digestKind = rawKind{
+		inputType:          kllKind.inputType,
+		duplicateSensitive: true,
+		paramTypes:         percentileTDigestDef.paramTypes,
+		params:             percentileTDigestDef.params,
+		open:               func(p []column.Value) raw.Sketch { return approx.NewRawTDigest(int(p[1].I)) },
+	}
 	qdigestKind = rawKind{inputType: intOrFloat, duplicateSensitive: true, paramTypes: percentileEstDef.paramTypes, params: kllParams,
 		open: func([]column.Value) raw.Sketch { return raw.NewQDigest() }}
 )

@@ -47,7 +47,11 @@ func inThreeParts(t testing.TB, s *Spec, n int, value func(i int) any) string {
 		}
 		acc, states := s.New(), s.NewStates()
 		acc.Grow(1)
-		for _, err := range []error{acc.Update(nil, len(values), []*column.Vector{vec(s.Args[0], values...)}), acc.State(0, 1, states), all.Merge(nil, 1, states)} {
+		for _, err := range []error{
+			acc.Update(nil, len(values), []*column.Vector{vec(s.Args[0], values...)}),
+			acc.State(0, 1, states),
+			all.Merge(nil, 1, states),
+		} {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -69,7 +73,11 @@ func TestRawSketchStateRoundTrip(t *testing.T) {
 		return text
 	}
 	for _, n := range []int{0, 1, 2, 200, 201, 603, 5000, 60_000} {
-		for kind, decode := range map[string]func(string) ([]byte, error){"kll": base64.StdEncoding.DecodeString, "tdigest": hex.DecodeString, "est": hex.DecodeString} {
+		for kind, decode := range map[string]func(string) ([]byte, error){
+			"kll":     base64.StdEncoding.DecodeString,
+			"tdigest": hex.DecodeString,
+			"est":     hex.DecodeString,
+		} {
 			encoded, _ := decode(write(pinotSpec(t, "percentileraw"+kind, schema.Int64, 50), n, func(i int) any { return i }))
 			for _, p := range []int64{0, 25, 50, 99, 100} {
 				got := final(t, pinotSpec(t, "percentilestored"+kind, schema.Bytea, p), vec(schema.Bytea, string(encoded), nil, ""))

@@ -157,10 +157,23 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	maps.Copy(p.Sizes, consulted)
 	maps.Copy(p.Sizes, trials.Sizes)
 	q := &Query{
-		Root: root, Columns: root.Columns(), ParamTypes: b.ParamTypes,
-		Reads: b.Reads, Hides: b.Hides, PolicyReads: b.PolicyReads, Unchecked: b.Unchecked, ahead: b.Ahead,
-		dynamic: b.Hides || isDynamic(root, map[*plan.CTE]bool{}), sizes: p.Sizes, missing: sampling.Missing, rules: rules,
-		Unnested: inlined || unnested || p.Speculative, Exchanges: exchanges, Repeated: rescannedTables(root), Uncacheable: b.Uncacheable, Written: readsStreamlessTable(root),
+		Root:          root,
+		Columns:       root.Columns(),
+		ParamTypes:    b.ParamTypes,
+		Reads:         b.Reads,
+		Hides:         b.Hides,
+		PolicyReads:   b.PolicyReads,
+		Unchecked:     b.Unchecked,
+		ahead:         b.Ahead,
+		dynamic:       b.Hides || isDynamic(root, map[*plan.CTE]bool{}),
+		sizes:         p.Sizes,
+		missing:       sampling.Missing,
+		rules:         rules,
+		Unnested:      inlined || unnested || p.Speculative,
+		Exchanges:     exchanges,
+		Repeated:      rescannedTables(root),
+		Uncacheable:   b.Uncacheable,
+		Written:       readsStreamlessTable(root),
 		NestedLocking: b.NestedLocking,
 	}
 	if p.HasLeafJoins {

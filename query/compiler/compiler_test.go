@@ -43,7 +43,8 @@ func BenchmarkPrepare(b *testing.B) {
 	opt := plan.Options{Catalog: plantest.NewCatalog()}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := plantest.PrepareSQL(b, "select country, count(*), sum(price) from events where ts >= '2024-01-01' and ok group by country order by 2 desc limit 10", opt); err != nil {
+		if _, err := plantest.PrepareSQL(b,
+			"select country, count(*), sum(price) from events where ts >= '2024-01-01' and ok group by country order by 2 desc limit 10", opt); err != nil {
 			b.Fatal(err)
 		}
 	}

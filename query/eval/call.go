@@ -193,7 +193,9 @@ func (x *cast) eval(fr *frame) (*column.Vector, error) {
 		return &x.out, nil
 	}
 	sel := liveRows(fr, x.vec[:], &x.sel)
-	if err := evalSelected(x.vec[:], fr.n, sel, x.typ, &x.out, func(args []*column.Vector) error { return castfn.Cast(fr.ctx, args[0], x.typ, sel, &x.out) }); err != nil {
+	if err := evalSelected(x.vec[:], fr.n, sel, x.typ, &x.out, func(args []*column.Vector) error {
+		return castfn.Cast(fr.ctx, args[0], x.typ, sel, &x.out)
+	}); err != nil {
 		return nil, err
 	}
 	x.out.Type = x.typ

@@ -59,7 +59,12 @@ func testCachedJoinDocs(t *testing.T, values int) {
 						}
 						cols := []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int32}}
 						k := &plan.ColRef{Index: 0, Name: "k", Typ: schema.Int32}
-						leaf := &plan.Leaf{Cols: cols, Limit: -1, Output: []plan.Expr{k}, Joins: []plan.LeafJoin{{Kind: kind, Keys: []plan.Expr{k}, BuildKeys: []int{0}, Table: table(step)}}}
+						leaf := &plan.Leaf{
+							Cols:   cols,
+							Limit:  -1,
+							Output: []plan.Expr{k},
+							Joins:  []plan.LeafJoin{{Kind: kind, Keys: []plan.Expr{k}, BuildKeys: []int{0}, Table: table(step)}},
+						}
 						batches, _, err := runLeaf(t, e, leaf, []segment.Segment{seg}, Options{})
 						if err != nil {
 							t.Fatal(err)
@@ -104,7 +109,12 @@ func TestDocsOfAnonymousMasksAreNotCached(t *testing.T) {
 			seg := testseg.New("s", rows, testseg.Col{ID: 1, Name: "k", Vec: v, Dict: true, Sorted: true})
 			cols := []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int32}}
 			k := &plan.ColRef{Index: 0, Name: "k", Typ: schema.Int32}
-			leaf := &plan.Leaf{Cols: cols, Limit: -1, Output: []plan.Expr{k}, Joins: []plan.LeafJoin{{Kind: plan.JoinSemi, Keys: []plan.Expr{k}, BuildKeys: []int{0}, Table: table}}}
+			leaf := &plan.Leaf{
+				Cols:   cols,
+				Limit:  -1,
+				Output: []plan.Expr{k},
+				Joins:  []plan.LeafJoin{{Kind: plan.JoinSemi, Keys: []plan.Expr{k}, BuildKeys: []int{0}, Table: table}},
+			}
 			batches, _, err := runLeaf(t, e, leaf, []segment.Segment{segment.MaskDeleted(seg, roaring.BitmapOf(rows-1), nil)}, Options{})
 			if err != nil {
 				t.Fatal(err)

@@ -91,7 +91,13 @@ func New(cfg Config) *Engine {
 	if n == 0 {
 		n = resource.Cores() - 1
 	}
-	e := &Engine{helpers: pool.NewHelpers(n), scheduler: cfg.Scheduler, cache: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), partitionThreshold: group.PartitionThreshold}
+	e := &Engine{
+		helpers:            pool.NewHelpers(n),
+		scheduler:          cfg.Scheduler,
+		cache:              cache.New(cfg.CacheBytes),
+		seed:               maphash.MakeSeed(),
+		partitionThreshold: group.PartitionThreshold,
+	}
 	e.flights.init()
 	if e.scheduler == nil {
 		e.scheduler = resource.NewCPUScheduler(resource.Cores())

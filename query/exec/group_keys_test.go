@@ -48,7 +48,13 @@ func TestCaseKeys(t *testing.T) {
 		for i, e := range []*plan.Case{
 			{Whens: []plan.When{{Cond: less(colInt), Then: ref(colText)}}, Else: konst(column.TextValue(""))},
 			{Whens: []plan.When{{Cond: less(colInt), Then: ref(colText)}, {Cond: less(colFloat), Then: ref(colName)}}},
-			{Whens: []plan.When{{Cond: less(colFloat), Then: konst(column.TextValue("low"))}, {Cond: less(colInt), Then: konst(table[0][colText])}}, Else: ref(colText)},
+			{
+				Whens: []plan.When{
+					{Cond: less(colFloat), Then: konst(column.TextValue("low"))},
+					{Cond: less(colInt), Then: konst(table[0][colText])},
+				},
+				Else: ref(colText),
+			},
 		} {
 			e.Typ = schema.Text
 			leaf := &plan.Leaf{Cols: leafCols(), Aggregate: true, Limit: -1, GroupBy: []plan.Expr{e, ref(colDate)}, Aggs: []plan.AggCall{aggOf(t, "count")}}

@@ -72,7 +72,11 @@ func TestGroupByBuildStrings(t *testing.T) {
 	segs := []segment.Segment{keySegment("a", key), keySegment("b", key)}
 	for _, kind := range []plan.JoinKind{plan.JoinInner, plan.JoinLeft} {
 		leaf := &plan.Leaf{Aggregate: true, Limit: -1, Aggs: []plan.AggCall{aggOf(t, "count")},
-			Cols:    []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}, {Type: schema.Text, Join: 1, BuildCol: 1}, {Type: schema.Text, Join: 1, BuildCol: 2}},
+			Cols: []plan.LeafCol{
+				{ID: 1, Name: "k", Type: schema.Int64},
+				{Type: schema.Text, Join: 1, BuildCol: 1},
+				{Type: schema.Text, Join: 1, BuildCol: 2},
+			},
 			GroupBy: []plan.Expr{&plan.ColRef{Index: 1, Typ: schema.Text}, &plan.ColRef{Index: 2, Typ: schema.Text}},
 			Joins:   []plan.LeafJoin{{Kind: kind, Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, BuildKeys: []int{0}, Table: join.Build(side, []int{0})}}}
 		all := plan.AllGroups()

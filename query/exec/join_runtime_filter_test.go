@@ -35,7 +35,13 @@ func TestJoinRuntimeFilters(t *testing.T) {
 		var cols []testseg.Col
 		for k := range keys {
 			build.Cols = append(build.Cols, random(build.N, r.Int64N(16)-10, 1+r.Int64N(12)))
-			cols = append(cols, testseg.Col{ID: uint32(k + 1), Vec: random(100, -6, 12), Dict: r.IntN(2) == 0, Sorted: r.IntN(2) == 0, FastRange: r.IntN(2) == 0})
+			cols = append(cols, testseg.Col{
+				ID:        uint32(k + 1),
+				Vec:       random(100, -6, 12),
+				Dict:      r.IntN(2) == 0,
+				Sorted:    r.IntN(2) == 0,
+				FastRange: r.IntN(2) == 0,
+			})
 			leaf.Cols = append(leaf.Cols, plan.LeafCol{ID: uint32(k + 1), Type: typ})
 			j.Keys = append(j.Keys, &plan.ColRef{Index: k, Typ: typ})
 		}
@@ -52,6 +58,7 @@ func TestJoinRuntimeFilters(t *testing.T) {
 				}
 			}
 		}
-		compareTexts(t, fmt.Sprint("case ", i), merged(t, parallelEngine(), leaf, []segment.Segment{testseg.New("s", 100, cols...)}), []string{strconv.Itoa(want)})
+		compareTexts(t, fmt.Sprint("case ", i),
+			merged(t, parallelEngine(), leaf, []segment.Segment{testseg.New("s", 100, cols...)}), []string{strconv.Itoa(want)})
 	}
 }

@@ -62,7 +62,9 @@ func newQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, opt Options) *query {
 }
 
 // runLeaf executes a leaf on segs and merges in the cached partial results of other segments.
-func (e *Engine) runLeaf(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, parts []*cacheEntry, opt Options, emit func(*column.Batch) error) (stats.Leaf, leafCost, error) {
+func (e *Engine) runLeaf(
+	ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, parts []*cacheEntry, opt Options, emit func(*column.Batch) error,
+) (stats.Leaf, leafCost, error) {
 	q := newQuery(e, ctx, dropUnselectiveTopN(leaf, segs, opt.MemoryLimit), opt)
 	defer q.Release()
 	err := pool.Guard(func() error { return q.run(segs, parts, emit) })

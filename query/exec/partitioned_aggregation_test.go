@@ -42,7 +42,8 @@ func TestPartitionedGroups(t *testing.T) {
 			compareNear(t, what+" having", finished(t, soon, leaf, segs, having), finished(t, never, leaf, segs, having))
 
 			first := &plan.GroupPushdown{Limit: 7, OrderBy: []plan.SortKey{{Expr: count, Desc: true}}}
-			got, expected := firstCounts(t, finished(t, soon, leaf, segs, first), len(keys), 7), firstCounts(t, finished(t, never, leaf, segs, first), len(keys), 7)
+			got, expected := firstCounts(t, finished(t, soon, leaf, segs, first), len(keys), 7),
+				firstCounts(t, finished(t, never, leaf, segs, first), len(keys), 7)
 			if !slices.Equal(got, expected) {
 				t.Errorf("%s: the first have %v rows, want %v", what, got, expected)
 			}

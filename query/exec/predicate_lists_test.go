@@ -45,9 +45,10 @@ var (
 	containsFunc = listTest("@>", func(list, of []int32) bool {
 		return !slices.ContainsFunc(of, func(x int32) bool { return !slices.Contains(list, x) })
 	})
-	betweenTest = testFunc(plan.AnyPrefix+"between", schema.Bool, []schema.Type{numbers, schema.Int32, schema.Int32}, func(a []column.Value) (column.Value, error) {
-		return column.BoolValue(slices.ContainsFunc(a[0].List.Int32s, func(x int32) bool { return int64(x) >= a[1].I && int64(x) <= a[2].I })), nil
-	})
+	betweenTest = testFunc(plan.AnyPrefix+"between", schema.Bool, []schema.Type{numbers, schema.Int32, schema.Int32},
+		func(a []column.Value) (column.Value, error) {
+			return column.BoolValue(slices.ContainsFunc(a[0].List.Int32s, func(x int32) bool { return int64(x) >= a[1].I && int64(x) <= a[2].I })), nil
+		})
 	// oddFunc is a predicate that cannot be resolved by dictionary lookup.
 	oddFunc = testFunc(plan.AnyPrefix+"of odd", schema.Bool, []schema.Type{numbers, schema.Int32}, func(a []column.Value) (column.Value, error) {
 		return column.BoolValue(slices.ContainsFunc(a[0].List.Int32s, func(x int32) bool { return int64(x)%2 == a[1].I })), nil

@@ -85,7 +85,14 @@ func TestRemoteMetamorphic(t *testing.T) {
 		for q := range 8 {
 			leaf := g.treeLeaf(table)
 			if q%2 == 0 {
-				leaf = &plan.Leaf{Cols: leafCols(), Filter: g.filter(), Aggregate: true, Limit: -1, GroupBy: []plan.Expr{g.key()}[:q/2%2], Aggs: []plan.AggCall{g.aggregation()}}
+				leaf = &plan.Leaf{
+					Cols:      leafCols(),
+					Filter:    g.filter(),
+					Aggregate: true,
+					Limit:     -1,
+					GroupBy:   []plan.Expr{g.key()}[:q/2%2],
+					Aggs:      []plan.AggCall{g.aggregation()},
+				}
 			}
 			want, err := naiveAggregate(leaf, rows)
 			if err != nil {

@@ -407,10 +407,11 @@ func TestResultCacheConcurrently(t *testing.T) {
 			for range 60 {
 				l, n := r.IntN(6), 1+r.IntN(len(segs))
 				var batches []*column.Batch
-				_, err := e.RunLeaf(testContext(), countLeaf(t, int64(l)), segs[:n], Options{Pushdown: &plan.GroupPushdown{Limit: -1}}, func(b *column.Batch) error {
-					batches = append(batches, b)
-					return nil
-				})
+				_, err := e.RunLeaf(testContext(), countLeaf(t, int64(l)), segs[:n],
+					Options{Pushdown: &plan.GroupPushdown{Limit: -1}}, func(b *column.Batch) error {
+						batches = append(batches, b)
+						return nil
+					})
 				got := texts(batchRowsOf(batches))
 				slices.Sort(got)
 				if err != nil || !slices.Equal(got, want[[2]int{l, n}]) {

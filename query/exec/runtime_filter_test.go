@@ -112,7 +112,12 @@ func TestJoinWithoutMemoryForKeyBitmap(t *testing.T) {
 	}
 	k := &plan.ColRef{Index: 0, Typ: schema.Int64}
 	leaf := &plan.Leaf{Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}}, Limit: -1, Output: []plan.Expr{k},
-		Joins: []plan.LeafJoin{{Kind: plan.JoinSemi, Keys: []plan.Expr{k}, BuildKeys: []int{0}, Table: join.Build(&column.Batch{N: build.N, Cols: []*column.Vector{build}}, []int{0})}}}
+		Joins: []plan.LeafJoin{{
+			Kind:      plan.JoinSemi,
+			Keys:      []plan.Expr{k},
+			BuildKeys: []int{0},
+			Table:     join.Build(&column.Batch{N: build.N, Cols: []*column.Vector{build}}, []int{0}),
+		}}}
 	for _, limit := range []int64{0, 1500 << 10} { // the key bitmap needs 2 MB
 		batches, _, err := runLeaf(t, New(Config{Workers: -1}), leaf, []segment.Segment{keySegment("s", v)}, Options{MemoryLimit: limit})
 		if err != nil {
@@ -154,7 +159,12 @@ func TestJoinSearchesUnevenKeys(t *testing.T) {
 		}
 		k := &plan.ColRef{Index: 0, Typ: schema.Int64}
 		leaf := &plan.Leaf{Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}}, Limit: -1, Output: []plan.Expr{k},
-			Joins: []plan.LeafJoin{{Kind: plan.JoinSemi, Keys: []plan.Expr{k}, BuildKeys: []int{0}, Table: join.Build(&column.Batch{N: build.N, Cols: []*column.Vector{build}}, []int{0})}}}
+			Joins: []plan.LeafJoin{{
+				Kind:      plan.JoinSemi,
+				Keys:      []plan.Expr{k},
+				BuildKeys: []int{0},
+				Table:     join.Build(&column.Batch{N: build.N, Cols: []*column.Vector{build}}, []int{0}),
+			}}}
 		batches, stats, err := runLeaf(t, parallelEngine(), leaf, []segment.Segment{keySegment("s", v)}, Options{})
 		if err != nil {
 			t.Fatal(err)

@@ -124,7 +124,14 @@ func TestSelectiveQueriesSkipGlobalDictionary(t *testing.T) {
 	f := func(filter plan.Expr, groups int) *Engine {
 		t.Helper()
 		e := parallelEngine()
-		leaf := &plan.Leaf{Cols: leafCols(), Filter: filter, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{ref(colName)}, Aggs: []plan.AggCall{{Spec: count}}}
+		leaf := &plan.Leaf{
+			Cols:      leafCols(),
+			Filter:    filter,
+			Aggregate: true,
+			Limit:     -1,
+			GroupBy:   []plan.Expr{ref(colName)},
+			Aggs:      []plan.AggCall{{Spec: count}},
+		}
 		batches, _, err := runLeaf(t, e, leaf, segs, Options{})
 		if err != nil {
 			t.Fatal(err)

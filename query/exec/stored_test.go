@@ -122,7 +122,8 @@ func TestStoredSegments(t *testing.T) {
 			for way, segs := range ways {
 				compareTexts(t, fmt.Sprintf("seed %d query %d %s (%s)", seed, q, way, leafText(leaf)), merged(t, parallelEngine(), leaf, segs), want)
 			}
-			compareTexts(t, fmt.Sprintf("seed %d query %d merging (%s)", seed, q, leafText(leaf)), merged(t, dictionaryMergingEngine(), leaf, ways["mixed"]), want)
+			compareTexts(t, fmt.Sprintf("seed %d query %d merging (%s)", seed, q, leafText(leaf)),
+				merged(t, dictionaryMergingEngine(), leaf, ways["mixed"]), want)
 		}
 		checkStoredTopN(t, g, rows, ways)
 	}

@@ -78,7 +78,8 @@ func TestStreamingAggregation(t *testing.T) {
 			compareNear(t, what+" having", finished(t, spans, leaf, segs, having), finished(t, never, leaf, segs, having))
 
 			first := &plan.GroupPushdown{Limit: 7, OrderBy: []plan.SortKey{{Expr: count, Desc: true}}}
-			got, want := firstCounts(t, finished(t, spans, leaf, segs, first), len(keys), 7), firstCounts(t, finished(t, never, leaf, segs, first), len(keys), 7)
+			got, want := firstCounts(t, finished(t, spans, leaf, segs, first), len(keys), 7),
+				firstCounts(t, finished(t, never, leaf, segs, first), len(keys), 7)
 			if !slices.Equal(got, want) {
 				t.Errorf("%s: the first have %v rows, want %v", what, got, want)
 			}

@@ -64,7 +64,8 @@ func timeSegmentWith(tb testing.TB, n int, seed uint64, trees []schema.StarTreeC
 	}
 	fsys := vfs.NewMem()
 	table := &schema.Table{Name: "t", Schema: s, Config: &schema.TableConfig{Indexing: ix}}
-	if _, err := build.FromBatches(context.Background(), fsys, "a", []*column.Batch{{N: n, Cols: cols}}, build.Config{Table: table, StarTrees: startree.Compiler{}}); err != nil {
+	if _, err := build.FromBatches(context.Background(), fsys, "a", []*column.Batch{{N: n, Cols: cols}},
+		build.Config{Table: table, StarTrees: startree.Compiler{}}); err != nil {
 		tb.Fatal(err)
 	}
 	seg, err := immutable.Open(fsys, "a", immutable.Options{VerifyAll: true})

@@ -64,7 +64,8 @@ func TestOrderPrefixes(t *testing.T) {
 				for j := range n {
 					a, b := AppendOrderKey(nil, v, i, desc, nullsFirst), AppendOrderKey(nil, v, j, desc, nullsFirst)
 					if bytes.Compare(a, b) < 0 && got[i] > got[j] {
-						t.Fatalf("%s desc %v nulls first %v: rows %d and %d have %x and %x, keys %x and %x", v.Type, desc, nullsFirst, i, j, got[i], got[j], a, b)
+						t.Fatalf("%s desc %v nulls first %v: rows %d and %d have %x and %x, keys %x and %x",
+							v.Type, desc, nullsFirst, i, j, got[i], got[j], a, b)
 					}
 				}
 			}

@@ -9,7 +9,9 @@ import (
 
 // The predicate selects rows for permanent deletion, so injected clauses must be rejected.
 func TestCheck(t *testing.T) {
-	def := schema.NewTable(1, 1, "t", schema.Realtime, &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "a", Type: schema.Int64}}}, &schema.TableConfig{})
+	def := schema.NewTable(1, 1, "t", schema.Realtime, &schema.Schema{Name: "t", Fields: []schema.Field{
+		{ID: 1, Name: "a", Type: schema.Int64},
+	}}, &schema.TableConfig{})
 	f := func(where, fault string) {
 		t.Helper()
 		err := Check(def, where)

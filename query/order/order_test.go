@@ -39,7 +39,10 @@ func randomColumn(r *rand.Rand, t schema.Type, n int) *column.Vector {
 
 // TestSortRandom checks Sort and Starts against a comparison sort on byte-encoded keys.
 func TestSortRandom(t *testing.T) {
-	types := []schema.Type{schema.Bool, schema.Int32, schema.Int64, schema.Float32, schema.Float64, schema.Text, schema.Interval, schema.Numeric, schema.Timestamp}
+	types := []schema.Type{
+		schema.Bool, schema.Int32, schema.Int64, schema.Float32, schema.Float64, schema.Text,
+		schema.Interval, schema.Numeric, schema.Timestamp,
+	}
 	for seed := range testutil.Scale[uint64](50, 400) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		n := []int{0, 1, 7, 300, 3000}[r.IntN(5)]

@@ -17,7 +17,8 @@ var sqlTypeNames = map[string]schema.Type{
 	"character varying": schema.Varchar, "character": {ID: schema.TypeChar, Length: 1},
 	"time without time zone": schema.Time, "timestamp without time zone": schema.Timestamp,
 	"timestamp with time zone": schema.TimestampTZ, "string": schema.Text, "symbol": schema.Symbol,
-	"time with time zone": {ID: schema.TypeTimeTZ}, "bit varying": {ID: schema.TypeVarbit}, `"char"`: {ID: schema.TypeInternalChar}, "char": {ID: schema.TypeChar, Length: 1},
+	"time with time zone": {ID: schema.TypeTimeTZ}, "bit varying": {ID: schema.TypeVarbit},
+	`"char"`: {ID: schema.TypeInternalChar}, "char": {ID: schema.TypeChar, Length: 1},
 }
 
 // typesByOID holds every type and array type by PostgreSQL's OID.
@@ -229,7 +230,8 @@ var ByInternalName = map[string]schema.Type{
 	"xid": {ID: schema.TypeXID}, "cid": {ID: schema.TypeCID}, "xid8": {ID: schema.TypeXID8}, "pg_lsn": {ID: schema.TypePGLSN},
 	"tid": {ID: schema.TypeTID}, "aclitem": {ID: schema.TypeACLItem}, "pg_node_tree": {ID: schema.TypePGNodeTree},
 	"cstring": {ID: schema.TypeCString}, "refcursor": {ID: schema.TypeRefcursor}, "jsonpath": {ID: schema.TypeJSONPath},
-	"timetz": {ID: schema.TypeTimeTZ}, "money": {ID: schema.TypeMoney}, "bit": {ID: schema.TypeBit}, "varbit": {ID: schema.TypeVarbit}, "inet": {ID: schema.TypeInet},
+	"timetz": {ID: schema.TypeTimeTZ}, "money": {ID: schema.TypeMoney}, "bit": {ID: schema.TypeBit},
+	"varbit": {ID: schema.TypeVarbit}, "inet": {ID: schema.TypeInet},
 	"cidr": {ID: schema.TypeCIDR}, "macaddr": {ID: schema.TypeMacaddr}, "macaddr8": {ID: schema.TypeMacaddr8},
 	"void": {ID: schema.TypeVoid}, "record": {ID: schema.TypeRecord}, "unknown": schema.Unknown,
 	"any": AnyType, "anynonarray": AnyNonArray, "anyelement": AnyElement, "anyarray": AnyArray,

@@ -69,7 +69,9 @@ func (l *Leaf) ensureTimeColumn() (int, error) {
 	s := l.Table.Schema
 	at := s.Index(l.Table.Config.TimeColumn)
 	if at < 0 || !isIntegerTime(s.Fields[at].Type) {
-		return 0, sqlerr.New(sqlerr.ObjectNotInState, "cannot compute the time boundary: time column %q of hybrid table %q is missing or has an unsupported type", l.Table.Config.TimeColumn, l.Table.Name)
+		return 0, sqlerr.New(sqlerr.ObjectNotInState,
+			"cannot compute the time boundary: time column %q of hybrid table %q is missing or has an unsupported type",
+			l.Table.Config.TimeColumn, l.Table.Name)
 	}
 	f := &s.Fields[at]
 	l.Cols = append(l.Cols[:len(l.Cols):len(l.Cols)], LeafCol{ID: f.ID, Name: f.Name, Type: f.Type})

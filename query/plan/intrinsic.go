@@ -29,7 +29,9 @@ const (
 )
 
 func isIntrinsic(name string) bool {
-	return name == SubscriptName || name == SliceName || name == slicesName || name == flatName || strings.HasPrefix(name, VariadicPrefix) || name == singleValueName || name == elementName || strings.HasPrefix(name, FilterMVPrefix) || strings.HasPrefix(name, AnyPrefix) || strings.HasPrefix(name, AllPrefix)
+	return name == SubscriptName || name == SliceName || name == slicesName || name == flatName ||
+		strings.HasPrefix(name, VariadicPrefix) || name == singleValueName || name == elementName ||
+		strings.HasPrefix(name, FilterMVPrefix) || strings.HasPrefix(name, AnyPrefix) || strings.HasPrefix(name, AllPrefix)
 }
 
 // Intrinsic instantiates an intrinsic function for the argument types. It returns nil if there is

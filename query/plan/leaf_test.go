@@ -45,7 +45,8 @@ func TestSplitHybridIsSound(t *testing.T) {
 // the keys inside, and that both keep the original filter.
 func TestSplitByRanges(t *testing.T) {
 	c, s := plantest.TPCH()
-	q, err := plantest.PrepareSQL(t, "select l_orderkey, sum(l_quantity) from lineitem where l_tax > 0 group by l_orderkey", plan.Options{Catalog: c, Statistics: s})
+	q, err := plantest.PrepareSQL(t, "select l_orderkey, sum(l_quantity) from lineitem where l_tax > 0 group by l_orderkey",
+		plan.Options{Catalog: c, Statistics: s})
 	if err != nil {
 		t.Fatal(err)
 	}

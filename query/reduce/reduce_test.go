@@ -78,9 +78,21 @@ func aggs(t *testing.T) []plan.AggCall {
 func TestMerger(t *testing.T) {
 	m := NewMerger(2, []schema.Type{schema.Text, schema.Int32}, aggs(t))
 	batches := []*column.Batch{
-		{N: 3, Cols: []*column.Vector{texts("a", "b", "-"), ints(schema.Int32, 1, 1, -99), ints(schema.Int64, 2, 1, 1), ints(schema.Int64, 10, 3, -99), ints(schema.Int64, 2, 1, 0)}},
+		{
+			N: 3,
+			Cols: []*column.Vector{
+				texts("a", "b", "-"), ints(schema.Int32, 1, 1, -99), ints(schema.Int64, 2, 1, 1),
+				ints(schema.Int64, 10, 3, -99), ints(schema.Int64, 2, 1, 0),
+			},
+		},
 		{N: 0},
-		{N: 2, Cols: []*column.Vector{texts("-", "a"), ints(schema.Int32, -99, 1), ints(schema.Int64, 4, 1), ints(schema.Int64, 8, 5), ints(schema.Int64, 4, 1)}},
+		{
+			N: 2,
+			Cols: []*column.Vector{
+				texts("-", "a"), ints(schema.Int32, -99, 1), ints(schema.Int64, 4, 1),
+				ints(schema.Int64, 8, 5), ints(schema.Int64, 4, 1),
+			},
+		},
 	}
 	for _, b := range batches {
 		if err := m.Add(b); err != nil {

@@ -53,7 +53,15 @@ func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &aggregate{rt: b.Runtime(), sources: sources{input: input}, types: typesOf(n.Out), inTypes: typesOf(n.Input.Columns()), sets: n.GroupingSets, number: n.NumberSets, partial: n.Partial}
+	a := &aggregate{
+		rt:      b.Runtime(),
+		sources: sources{input: input},
+		types:   typesOf(n.Out),
+		inTypes: typesOf(n.Input.Columns()),
+		sets:    n.GroupingSets,
+		number:  n.NumberSets,
+		partial: n.Partial,
+	}
 	if a.groupBy, err = b.CompileAll(n.GroupBy); err != nil {
 		return nil, err
 	}

@@ -115,7 +115,8 @@ func (h *hooks) constant(e plan.Expr) (column.Value, bool, error) {
 		return v, true, err
 	case *plan.Subquery:
 		if e.Arg != nil {
-			return column.Value{}, false, sqlerr.New(sqlerr.FeatureNotSupported, "ANY and ALL subqueries are not supported in a predicate that is pushed down to servers")
+			return column.Value{}, false, sqlerr.New(sqlerr.FeatureNotSupported,
+				"ANY and ALL subqueries are not supported in a predicate that is pushed down to servers")
 		}
 		v, err := h.Subquery(h.q.Ctx, e, nil, &column.Batch{N: 1}, nil)
 		if err != nil {

@@ -195,7 +195,8 @@ func TestJoinsMatchNestedLoop(t *testing.T) {
 					t.Fatal(err)
 				}
 				if want := naiveJoin(n, left, right, conds.keys, conds.rest); !slices.Equal(got, want) {
-					t.Fatalf("condition %d, kind %d, null-aware %v, left in memory %v, %d and %d rows: %s", c, kind, n.NullAware, n.BuildLeft, left.N, right.N, difference(got, want))
+					t.Fatalf("condition %d, kind %d, null-aware %v, left in memory %v, %d and %d rows: %s",
+						c, kind, n.NullAware, n.BuildLeft, left.N, right.N, difference(got, want))
 				}
 			}
 		}
@@ -243,7 +244,11 @@ func TestAsofMatchesNestedLoop(t *testing.T) {
 					for _, kind := range []plan.JoinKind{plan.JoinInner, plan.JoinLeft} {
 						near, rest := pairCond{col, col, op}, [][]pairCond{nil, {{3, 3, "<>"}, {0, 0, "<="}}}[r.IntN(2)]
 						n := joinNode(t, kind, left, right, keys, rest)
-						n.Asof = &plan.Inequality{Left: &plan.ColRef{Index: col, Typ: joinTypes[col]}, Right: &plan.ColRef{Index: col, Typ: joinTypes[col]}, Op: op}
+						n.Asof = &plan.Inequality{
+							Left:  &plan.ColRef{Index: col, Typ: joinTypes[col]},
+							Right: &plan.ColRef{Index: col, Typ: joinTypes[col]},
+							Op:    op,
+						}
 						got, err := readAll(testContext(), n, Env{})
 						if err != nil {
 							t.Fatal(err)

@@ -42,7 +42,8 @@ func TestOperators(t *testing.T) {
 	f("select 1, 'x', null", "1 x null")
 	f("values (1, 'a'), (2, null)", "1 a,2 null")
 	// GROUP BY, grouping sets and aggregates.
-	f("select grp, count(*), sum(id), avg(id) from a group by grp order by grp", "0 3 9 3.0000000000000000,1 3 12 4.0000000000000000,2 3 15 5.0000000000000000,null 1 9 9.0000000000000000")
+	f("select grp, count(*), sum(id), avg(id) from a group by grp order by grp",
+		"0 3 9 3.0000000000000000,1 3 12 4.0000000000000000,2 3 15 5.0000000000000000,null 1 9 9.0000000000000000")
 	f("select count(*) filter (where id > 5), count(grp) from a", "4 9")
 	f("select grp, count(*) from a group by rollup(grp) order by grp nulls last, 2", "0 3,1 3,2 3,null 1,null 10")
 	f("select grp, grouping(grp), count(*) from a group by rollup(grp) order by grouping(grp), grp", "0 0 3,1 0 3,2 0 3,null 0 1,null 1 10")
@@ -80,7 +81,8 @@ func TestOperators(t *testing.T) {
 	f("select a.id from a left join b on false where a.id < 2 order by 1", "0,1")
 	f("select a.id, b.id from a asof join b on a.id >= b.aid order by 1", "0 1,1 1,2 3,3 3,4 5,5 5,6 7,7 7,8 9,9 9")
 	f("select a.id, b.id from a asof join b on a.id > b.aid where a.id < 3 order by 1", "1 1,2 1")
-	f("select a.id, b.id from a asof left join b on a.id = b.aid and a.grp < b.x where b.id is null or a.id = 2 order by 1", "1 null,2 null,3 null,5 null,7 null,9 null")
+	f("select a.id, b.id from a asof left join b on a.id = b.aid and a.grp < b.x where b.id is null or a.id = 2 order by 1",
+		"1 null,2 null,3 null,5 null,7 null,9 null")
 	f("select id, x.aid from a asof join (select id, aid from b) x using (id) where id > 7 order by 1", "8 8,9 8")
 	f("select a.id from a asof join b on a.id = b.id", "plan: 42601")
 	f("select a.id from a asof join b on a.id > b.id and a.id < b.aid", "plan: 42601")
@@ -98,7 +100,8 @@ func TestOperators(t *testing.T) {
 	f("select count(*) from events where v > (select avg(v) from events)", "50")
 	f("select id from a where grp = (select max(grp) from a) order by id", "2,5,8")
 	f("select id, exists (select 1 from b where b.aid = a.id) from a where id < 2 order by id", "0 t,1 f")
-	f("select x.id, (select count(*) from b where b.aid = x.id and exists (select 1 from a y where y.id = x.id + 1)) from a x where x.id in (8, 9) order by 1", "8 2,9 0")
+	f("select x.id, (select count(*) from b where b.aid = x.id and exists (select 1 from a y where y.id = x.id + 1)) from a x where x.id in (8, 9) order by 1",
+		"8 2,9 0")
 	// Set operations.
 	f("select grp from a union select 5 order by 1", "0,1,2,5,null")
 	f("select count(*) from (select id from a union all select id from b) s", "30")

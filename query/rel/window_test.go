@@ -23,7 +23,8 @@ func TestWindowExtensions(t *testing.T) {
 	f("select id, count(distinct grp) over (order by id rows 1 preceding) from a where id in (0, 3, 4, 9) order by 1", "0 1,3 1,4 2,9 1")
 	f("select id, interpolate(case when id % 3 = 0 then id * id end, id) over (order by id) from a where id < 5 order by 1", "0 0,1 3,2 6,3 9,4 null")
 	// Per-partition top-N, with each ranking function and predicate form.
-	f("select grp, id from (select grp, id, row_number() over (partition by grp order by id desc) n from a) x where n < 3 order by 1, 2", "0 3,0 6,1 4,1 7,2 5,2 8,null 9")
+	f("select grp, id from (select grp, id, row_number() over (partition by grp order by id desc) n from a) x where n < 3 order by 1, 2",
+		"0 3,0 6,1 4,1 7,2 5,2 8,null 9")
 	f("select id, n from (select id, rank() over (order by grp) n from a) x where 4 >= n order by 2, 1", "0 1,3 1,6 1,1 4,4 4,7 4")
 	f("select count(*) from (select rank() over (order by grp) n, dense_rank() over (order by grp) d from a) x where d = 2", "3")
 	f("select count(*) from (select row_number() over (order by id) n from a) x where n <= 0", "0")
@@ -54,14 +55,19 @@ func TestGapFill(t *testing.T) {
 		}
 	}
 	const hours = "select to_char(time_bucket_gapfill('1 hour', t), 'HH24') from " + series
-	f("select extract(hour from h)::int, n, x, y from (select time_bucket_gapfill('1 hour', t) h, sum(v) n, locf(sum(v)) x, interpolate(sum(v)) y from "+series+" where k = 'a' group by 1) s order by 1",
+	f("select extract(hour from h)::int, n, x, y from (select time_bucket_gapfill('1 hour', t) h, sum(v) n, locf(sum(v)) x, interpolate(sum(v)) y from "+
+		series+" where k = 'a' group by 1) s order by 1",
 		"0 1 1 1,1 null 1 3.333333333333333,2 null 1 5.666666666666666,3 8 8 8")
 	// Each series gets every bucket in the requested range.
-	f("select k, extract(hour from h)::int, n from (select k, time_bucket_gapfill('1 hour', t) h, count(*) n from "+series+" where t >= '2024-01-01 01:30' and t < '2024-01-01 04:00' group by k, h) s order by 1, 2",
+	f("select k, extract(hour from h)::int, n from (select k, time_bucket_gapfill('1 hour', t) h, count(*) n from "+
+		series+" where t >= '2024-01-01 01:30' and t < '2024-01-01 04:00' group by k, h) s order by 1, 2",
 		"a 1 null,a 2 null,a 3 2,b 1 null,b 2 1,b 3 null")
-	f("select extract(day from d)::int, n from (select time_bucket_gapfill('1 day', t, '2023-12-31', '2024-01-02') d, count(*) n from "+series+" group by d) s order by d", "31 null,1 4")
-	f("select extract(month from d)::int from (select time_bucket_gapfill('1 month', t, '2023-12-31', '2024-03-01') d from "+series+" group by d) s order by d", "12,1,2")
-	f("select b, sum(v) from (select time_bucket_gapfill(10, id) b, count(*) v from b where id between 0 and 39 group by 1) s group by b order by b", "0 10,10 10,20 null,30 null")
+	f("select extract(day from d)::int, n from (select time_bucket_gapfill('1 day', t, '2023-12-31', '2024-01-02') d, count(*) n from "+
+		series+" group by d) s order by d", "31 null,1 4")
+	f("select extract(month from d)::int from (select time_bucket_gapfill('1 month', t, '2023-12-31', '2024-03-01') d from "+
+		series+" group by d) s order by d", "12,1,2")
+	f("select b, sum(v) from (select time_bucket_gapfill(10, id) b, count(*) v from b where id between 0 and 39 group by 1) s group by b order by b",
+		"0 10,10 10,20 null,30 null")
 	// With empty input, gaps are filled only if the time range is explicit and the time bucket is
 	// the only group key.
 	f("select time_bucket_gapfill(1, id, 1, 3), count(*) from a where false group by 1 order by 1", "1 null,2 null")
@@ -87,7 +93,8 @@ func TestPinotGapFill(t *testing.T) {
 	}
 	const from = " from (values (600000, 'a', 1, 5), (7200000, 'a', 2, 6), (3600000, 'b', 7, 7), (90000000, 'b', 1, 1)) s(t, k, v, w)"
 	const fill = "GapFill(t, '1:MILLISECONDS:EPOCH', '0', '14400000', '1:HOURS', FILL(v, 'FILL_PREVIOUS_VALUE'), TIMESERIESON(k)) as t"
-	f("select "+fill+", k, v, w"+from+" order by k, t", "600000 a 1 5,3600000 a 1 0,7200000 a 2 6,10800000 a 2 0,0 b 0 0,3600000 b 7 7,7200000 b 7 0,10800000 b 7 0")
+	f("select "+fill+", k, v, w"+from+" order by k, t",
+		"600000 a 1 5,3600000 a 1 0,7200000 a 2 6,10800000 a 2 0,0 b 0 0,3600000 b 7 7,7200000 b 7 0,10800000 b 7 0")
 	f("select t, sum(v) from (select "+fill+", k, v"+from+") x where v > 1 group by t order by t", "3600000 7,7200000 9,10800000 9")
 	f("select GAPFILL(d, '1:DAYS:SIMPLE_DATE_FORMAT:yyyy-MM-dd', '2024-01-30', '2024-02-02', '1:DAYS', FILL(v, 'FILL_DEFAULT_VALUE'), TIMESERIESON(k)) d, k, v "+
 		"from (values ('2024-01-31', 'a', 5)) s(d, k, v) order by d", "2024-01-30 a 0,2024-01-31 a 5,2024-02-01 a 0")
@@ -165,7 +172,8 @@ func TestTopNInBuckets(t *testing.T) {
 	for _, ranking := range []string{"row_number", "rank", "dense_rank"} {
 		text := `select count(*), sum(n * g), sum(m * g) from (select g, ` + ranking + `() over w n, rank() over w m from generate_series(1, 260000) g
 window w as (partition by g % 30011 order by nullif(g::bigint * g % 11, 3) desc)) x where `
-		if got, want := result(limited(1<<30), text+"n <= 3", Env{}), result(limited(1<<30), text+"abs(n) <= 3", Env{}); got != want || !strings.Contains(got, " ") {
+		if got, want := result(limited(1<<30), text+"n <= 3", Env{}),
+			result(limited(1<<30), text+"abs(n) <= 3", Env{}); got != want || !strings.Contains(got, " ") {
 			t.Errorf("%s\n got %s\nwant %s", ranking, got, want)
 		}
 	}

@@ -148,7 +148,8 @@ func onTenant(s *source, toks []token, i int) (int, error) {
 		first--
 	}
 	if !s.is(toks, first, "grant") && !s.is(toks, first, "revoke") || !s.is(toks, i-1, "on") ||
-		s.is(toks, i+1, "to") || s.is(toks, i+1, "from") || i+1 < len(toks) && (toks[i+1].kind == ',' || toks[i+1].kind == '.') { // a table or schema named "tenant"
+		s.is(toks, i+1, "to") || s.is(toks, i+1, "from") || i+1 < len(toks) && (toks[i+1].kind == ',' || toks[i+1].kind == '.') {
+		// A table or schema named "tenant".
 		return 0, nil
 	}
 	s.extend(toks[first].start, extension{Kind: extTenants, Start: toks[first].start, End: toks[first].start})

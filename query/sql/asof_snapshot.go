@@ -96,7 +96,9 @@ func (s *source) tableBefore(toks []token, i int) int {
 // none does.
 func (s *source) nameBefore(toks []token, i int) int {
 	isName := func(k int) bool {
-		return k >= 0 && (toks[k].kind == tokQuoted || toks[k].kind == tokWord && !slices.Contains(wordsBeforeName, strings.ToLower(s.text[toks[k].start:toks[k].end])))
+		return k >= 0 &&
+			(toks[k].kind == tokQuoted ||
+				toks[k].kind == tokWord && !slices.Contains(wordsBeforeName, strings.ToLower(s.text[toks[k].start:toks[k].end])))
 	}
 	if i--; !isName(i) {
 		return -1

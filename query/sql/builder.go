@@ -158,7 +158,13 @@ func CTE(name string, query *pg.Node) *pg.Node {
 func Union(all bool, first Select, others ...Select) *pg.Node {
 	sel := first.Node().GetSelectStmt()
 	for _, q := range others {
-		sel = &pg.SelectStmt{Op: pg.SetOperation_SETOP_UNION, All: all, Larg: sel, Rarg: q.Node().GetSelectStmt(), LimitOption: pg.LimitOption_LIMIT_OPTION_DEFAULT}
+		sel = &pg.SelectStmt{
+			Op:          pg.SetOperation_SETOP_UNION,
+			All:         all,
+			Larg:        sel,
+			Rarg:        q.Node().GetSelectStmt(),
+			LimitOption: pg.LimitOption_LIMIT_OPTION_DEFAULT,
+		}
 	}
 	return SelectNode(sel)
 }

@@ -51,7 +51,9 @@ func diffArgs(s *source, toks []token, i int) (int, error) {
 		}
 	}
 	if next != end || d.To == "" {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)").At(toks[min(next, end)].start).
+		return 0, sqlerr.New(sqlerr.SyntaxError,
+			"DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)").
+			At(toks[min(next, end)].start).
 			WithHint("The arguments can be followed by VALID_TIME FROM a TO b, and by KEYS WHERE with a condition on the key.")
 	}
 	s.extend(toks[i].start, extension{Kind: extDiff, Start: toks[first].start, End: toks[end-1].end, Diff: d})

@@ -79,7 +79,8 @@ func (s *source) markNamedPeriods(parse string) bool {
 	s.parse = []byte(parse)
 	toks, before := tokens(parse), len(s.periods)
 	for i := 1; i+1 < len(toks); i++ {
-		if k := toks[i+1].kind; k != ',' && k != ')' && toks[i-1].kind != '.' && toks[i].kind == tokWord && !s.is(toks, i+1, "from") && s.nameBefore(toks, i) >= 0 {
+		if k := toks[i+1].kind; k != ',' && k != ')' && toks[i-1].kind != '.' && toks[i].kind == tokWord &&
+			!s.is(toks, i+1, "from") && s.nameBefore(toks, i) >= 0 {
 			i += s.predicateAt(toks, i)
 		}
 	}

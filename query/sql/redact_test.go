@@ -22,7 +22,8 @@ func TestHide(t *testing.T) {
 	f(true, `WITH (stream.sasl_password = hunter2, "ssl.Password" = "X", topic = t)`, `WITH (stream.sasl_password = #, "ssl.Password" = #, topic = t)`)
 	f(true, `SET my.password TO 'x'`, `SET my.password TO #`)
 	f(false, `SELECT set_config('my.password', 'x', false), 1`, `SELECT set_config('my.password', #, false), 1`)
-	f(false, `WHERE password = md5('x') AND n = 1 OR password IN ($1, 2) OR password = other`, `WHERE password = md5(#) AND n = 1 OR password IN (#, #) OR password = other`)
+	f(false, `WHERE password = md5('x') AND n = 1 OR password IN ($1, 2) OR password = other`,
+		`WHERE password = md5(#) AND n = 1 OR password IN (#, #) OR password = other`)
 }
 
 func FuzzHide(f *testing.F) {

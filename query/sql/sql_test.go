@@ -172,14 +172,19 @@ func TestParseErrors(t *testing.T) {
 	f("select sum(a) over (rows between current row and 1 preceding) from t", "42P20", "frame starting from current row", "", 50)
 	f("select * from t as of snapshot x", "42601", "AS OF SNAPSHOT requires", "Use SHOW last_snapshot to get the snapshot of the most recent query.", 17)
 	f("erase from t", "42601", "requires a WHERE clause", "Use DROP TABLE to erase all keys.", 13)
-	f("select a from t group by valid_time every '1 day'", "22023", "VALID_TIME EVERY requires", "Add FOR VALID_TIME FROM <start> TO <end> after the table name.", 26)
+	f("select a from t group by valid_time every '1 day'", "22023", "VALID_TIME EVERY requires",
+		"Add FOR VALID_TIME FROM <start> TO <end> after the table name.", 26)
 	f("select a from t group by valid_time every '1 day' at time zone x", "42601", "the time zone of VALID_TIME EVERY", "", 51)
-	f("select * from diff(t, version 1)", "42601", "DIFF requires a table and two points in time", "The arguments can be followed by VALID_TIME FROM a TO b, and by KEYS WHERE with a condition on the key.", 32)
-	f("select * from diff(t, version 1, version 2, keys where , 1)", "42601", "DIFF requires a table and two points in time", "The arguments can be followed by VALID_TIME FROM a TO b, and by KEYS WHERE with a condition on the key.", 45)
+	f("select * from diff(t, version 1)", "42601", "DIFF requires a table and two points in time",
+		"The arguments can be followed by VALID_TIME FROM a TO b, and by KEYS WHERE with a condition on the key.", 32)
+	f("select * from diff(t, version 1, version 2, keys where , 1)", "42601", "DIFF requires a table and two points in time",
+		"The arguments can be followed by VALID_TIME FROM a TO b, and by KEYS WHERE with a condition on the key.", 45)
 	f("select * from t with shadowed", "42601", "WITH SHADOWED is only allowed after HISTORY(table)", "", 17)
 	f("put into t values (1); select 1 skip unchanged", "42601", "SKIP UNCHANGED is only allowed after the VALUES list or query of PUT INTO", "", 33)
-	f("select valid_time from t where a within period (b)", "42601", "WITHIN requires a period as its right operand", "Use PERIOD (a, b), or the VALID_TIME of another table.", 34)
-	f("select valid_time from t where period (a) contains b", "42601", "CONTAINS requires VALID_TIME", "Use PERIOD (a, b), or the VALID_TIME of another table.", 43)
+	f("select valid_time from t where a within period (b)", "42601", "WITHIN requires a period as its right operand",
+		"Use PERIOD (a, b), or the VALID_TIME of another table.", 34)
+	f("select valid_time from t where period (a) contains b", "42601", "CONTAINS requires VALID_TIME",
+		"Use PERIOD (a, b), or the VALID_TIME of another table.", 43)
 	f("select a from t where valid_time overlaps 1", "42601", "OVERLAPS requires VALID_TIME", "Use PERIOD (a, b), or the VALID_TIME of another table.", 34)
 }
 

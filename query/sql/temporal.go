@@ -433,7 +433,8 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 		return 0, nil
 	}
 	if name := s.nameAt(toks, i+3); name == "" || name == "system_time" {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF can only be used with VALID_TIME or the name of the table's valid-time period").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError,
+			"FOR PORTION OF can only be used with VALID_TIME or the name of the table's valid-time period").At(toks[i].start)
 	}
 	c := &TimeClause{}
 	next, err := s.timeClause(toks, i+4, c, true)
@@ -491,7 +492,8 @@ func put(s *source, toks []token, i int) (int, error) {
 	if len(names) == 2 {
 		ins.Relation.Schemaname = names[0]
 	}
-	if next < len(toks) && toks[next].kind == '(' && !s.is(toks, next+1, "select") && !s.is(toks, next+1, "values") && !s.is(toks, next+1, "with") && !s.is(toks, next+1, "table") {
+	if next < len(toks) && toks[next].kind == '(' && !s.is(toks, next+1, "select") && !s.is(toks, next+1, "values") &&
+		!s.is(toks, next+1, "with") && !s.is(toks, next+1, "table") {
 		for next++; next < len(toks) && toks[next].kind != ')'; next++ {
 			if toks[next].kind == ',' {
 				continue

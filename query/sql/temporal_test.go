@@ -124,9 +124,11 @@ func TestParseVersioning(t *testing.T) {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}
-	f("create table px (id int, vf date, vt date, key (id, \"B\"), period for valid_time (vf, vt)) with system versioning", "id vf vt false &{[id B] false vf vt")
+	f("create table px (id int, vf date, vt date, key (id, \"B\"), period for valid_time (vf, vt)) with system versioning",
+		"id vf vt false &{[id B] false vf vt")
 	f("create table px (KEY (id), period for valid_time (vf, vt), id int, vf date, vt date) WITH SYSTEM VERSIONING", "id vf vt false &{[id] false vf vt")
-	f("create table px (id int, key (id), vf date, valid_time forward (vf), b int) with system versioning with (replication = 1) ", "id vf b true &{[id] true vf  ")
+	f("create table px (id int, key (id), vf date, valid_time forward (vf), b int) with system versioning with (replication = 1) ",
+		"id vf b true &{[id] true vf  ")
 	f("create table px (id int, vf date, key (id), valid_time forward (vf)) with system versioning partition by (id, Month(\"vf\")) with (replication = 1)",
 		"id vf true &{[id] true vf  44 {<nil> <nil>} [{ id 106} {month vf 110}]")
 	for _, clause := range []string{"", "range (vf)", "(", "(vf", "(vf,)", "(month(vf, id))", "(month())", "(vf id)", "(1)"} {
@@ -144,7 +146,8 @@ func TestParseHold(t *testing.T) {
 		t.Fatal(list, err)
 	}
 	c, e := list[0].Command, list[1].Command
-	if c.Tag != "Case" || c.Table.Schemaname != "a" || c.Where != "(k = 1 or f in (select 'from version')) and x" || c.Until.Node == nil || c.From != 3 || c.To != 5 || c.Message != "it's" {
+	if c.Tag != "Case" || c.Table.Schemaname != "a" || c.Where != "(k = 1 or f in (select 'from version')) and x" ||
+		c.Until.Node == nil || c.From != 3 || c.To != 5 || c.Message != "it's" {
 		t.Errorf("the hold is %+v", c)
 	}
 	if e.Name != "ERASE" || e.Where != "k = 2" {
@@ -185,7 +188,8 @@ func TestParsePut(t *testing.T) {
 		if p := st.Node.GetPrepareStmt(); p != nil {
 			n = p.Query.GetInsertStmt()
 		}
-		got := fmt.Sprint(st.IsPut(), " ", n.GetRelation().GetSchemaname(), ".", n.GetRelation().GetRelname(), " ", len(n.GetCols()), " ", n.GetSelectStmt().GetSelectStmt() != nil)
+		got := fmt.Sprint(st.IsPut(), " ", n.GetRelation().GetSchemaname(), ".", n.GetRelation().GetRelname(),
+			" ", len(n.GetCols()), " ", n.GetSelectStmt().GetSelectStmt() != nil)
 		if got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
@@ -211,7 +215,8 @@ func TestParseCommands(t *testing.T) {
 			t.Errorf("%s: no command", text)
 			return
 		}
-		got := fmt.Sprint(c.Name, " ", c.Table.GetSchemaname(), ".", c.Table.GetRelname(), " ", c.Tag, " ", c.At.Kind, c.At.Node != nil, c.Valid.Node != nil, " ", c.Message, " ", c.From, c.To)
+		got := fmt.Sprint(c.Name, " ", c.Table.GetSchemaname(), ".", c.Table.GetRelname(), " ", c.Tag,
+			" ", c.At.Kind, c.At.Node != nil, c.Valid.Node != nil, " ", c.Message, " ", c.From, c.To)
 		if got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
@@ -227,7 +232,10 @@ func TestParseCommands(t *testing.T) {
 		t.Errorf("COMMIT: %v %v", list, err)
 	}
 	for text, want := range map[string]string{
-		"set system_time = version 47": "version 47", "set local valid_time to date '2024-01-01'": "date '2024-01-01'", "set system_time = 'x'": "", "commit": "",
+		"set system_time = version 47":              "version 47",
+		"set local valid_time to date '2024-01-01'": "date '2024-01-01'",
+		"set system_time = 'x'":                     "",
+		"commit":                                    "",
 	} {
 		if list, err := Parse(text, false); err != nil || list[0].TimeSetting() != want {
 			t.Errorf("%s: %v, want %q", text, err, want)
@@ -255,7 +263,8 @@ func TestParseAsOfJoin(t *testing.T) {
 			t.Errorf("%s: a tolerance at %d, want %d", text, at, tolerance)
 		}
 	}
-	f("select 1 from t asof join p on t.k = p.k and t.d within p.valid_time for system_time as of version 7 tolerance '3 days' where true", "p on", "system 0 1@99", 111)
+	f("select 1 from t asof join p on t.k = p.k and t.d within p.valid_time for system_time as of version 7 tolerance '3 days' where true",
+		"p on", "system 0 1@99", 111)
 	f("select 1 from t asof join p on t.k = p.k and t.d within p.valid_time tolerance 3 for valid_time all", "p on", "valid 3", 79)
 	f("select 1 from t asof join p for valid_time all on t.d >= p.d for system_time as of version 7", "p for", "system 0 1@91 valid 3", -1)
 }

@@ -28,7 +28,10 @@ func randomCall(rng *rand.Rand, name string) (c *Call, types []schema.Type) {
 	for range 2000 {
 		types = make([]schema.Type, rng.IntN(4))
 		for i := range types {
-			types[i] = hostile.Pick(rng, []schema.Type{schema.Int32, schema.Int64, schema.Float64, schema.Numeric, schema.Text, schema.Bool, schema.Interval, schema.Int32.AsList()})
+			types[i] = hostile.Pick(rng, []schema.Type{
+				schema.Int32, schema.Int64, schema.Float64, schema.Numeric, schema.Text, schema.Bool,
+				schema.Interval, schema.Int32.AsList(),
+			})
 		}
 		if Exists(name) {
 			if castTo, result, ok := Resolve(name, types); ok && (len(types) < 3 || name == "anomaly_score" || castTo[2] == result) {

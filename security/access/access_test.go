@@ -16,7 +16,8 @@ var orders = Object{Kind: Table, ID: 7, Name: "orders", Schema: "public"}
 
 func modelOf(objects ...*pb.SQLObject) *Model {
 	roles := []*pb.User{
-		{Name: "root", Admin: true}, {Name: "analyst", MemberOf: []*pb.Membership{{Role: Analyst}}}, {Name: "staff", NoLogin: true}, {Name: "off", NoLogin: true},
+		{Name: "root", Admin: true}, {Name: "analyst", MemberOf: []*pb.Membership{{Role: Analyst}}},
+		{Name: "staff", NoLogin: true}, {Name: "off", NoLogin: true},
 		{Name: "ann", MemberOf: []*pb.Membership{{Role: "staff"}}}, {Name: "bob", MemberOf: []*pb.Membership{{Role: "staff"}}},
 		{Name: "boss", MemberOf: []*pb.Membership{{Role: Administrator}}},
 	}
@@ -54,7 +55,8 @@ func TestCorruptObjectsFailClosed(t *testing.T) {
 		{Kind: KindPolicy, Name: "7:p", Uses: []uint32{7}, Definition: []byte(`{"mask": 5}`)},
 	} {
 		m := modelOf(o)
-		if rows := m.OfRole("analyst").Rows(orders, Select); rows == nil || len(rows.Permissive) > 0 || !m.HasRestrictions(7) || m.OfRole("root").Restricted(orders) {
+		if rows := m.OfRole("analyst").Rows(orders, Select); rows == nil || len(rows.Permissive) > 0 ||
+			!m.HasRestrictions(7) || m.OfRole("root").Restricted(orders) {
 			t.Errorf("%s: %+v", o.Definition, rows)
 		}
 	}

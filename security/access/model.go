@@ -192,7 +192,8 @@ func (m *Model) Policies(table uint32) (out []*Policy) {
 // HasRestrictions reports whether a table has row-level security or column masks.
 func (m *Model) HasRestrictions(table uint32) bool {
 	e := m.acls[Object{ID: table}.key()]
-	return e != nil && (e.acl.RowSecurity || e.broken) || slices.ContainsFunc(m.policies[table], func(e *entry) bool { return e.broken || e.policy.Mask != nil })
+	return e != nil && (e.acl.RowSecurity || e.broken) ||
+		slices.ContainsFunc(m.policies[table], func(e *entry) bool { return e.broken || e.policy.Mask != nil })
 }
 
 // Empty reports whether there are no stored roles.

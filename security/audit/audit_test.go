@@ -32,10 +32,18 @@ func TestPolicy(t *testing.T) {
 		t.Error("an event that the policy does not select is recorded")
 	}
 	p := policy(SettingEvents, "changes, query", SettingExcept, "grafana,dash_*", SettingMode, "buffered")
-	if !p.Records(DDL, "grafana") || p.Records(Query, "dash_1") || !p.Records(Query, "ann") || p.Records(Write, "ann") || p.IsSynchronous(Query) || !p.IsSynchronous(Privileges) {
+	if !p.Records(DDL, "grafana") || p.Records(Query, "dash_1") || !p.Records(Query, "ann") ||
+		p.Records(Write, "ann") || p.IsSynchronous(Query) || !p.IsSynchronous(Privileges) {
 		t.Errorf("%+v", p)
 	}
-	for name, value := range map[string]string{SettingEvents: "queries", SettingMode: "fast", SettingText: "", SettingExcept: "[", SettingRetention: "5m", SettingMaxBytes: "1TB"} {
+	for name, value := range map[string]string{
+		SettingEvents:    "queries",
+		SettingMode:      "fast",
+		SettingText:      "",
+		SettingExcept:    "[",
+		SettingRetention: "5m",
+		SettingMaxBytes:  "1TB",
+	} {
 		if Check(name, value) == nil {
 			t.Errorf("%s = %q was taken", name, value)
 		}
@@ -188,7 +196,8 @@ func TestRecorderWithoutControllers(t *testing.T) {
 		c.set(false)
 		time.Sleep(time.Minute)
 		kept := c.count(`"long"`)
-		if c.count(`"done"`) != 1 || c.count("rescuer") != 1 || c.count(`"refused"`) != 0 || kept == many || c.count(fmt.Sprintf(`"count":%d}`, many-kept)) != 1 || r.Err() != nil {
+		if c.count(`"done"`) != 1 || c.count("rescuer") != 1 || c.count(`"refused"`) != 0 || kept == many ||
+			c.count(fmt.Sprintf(`"count":%d}`, many-kept)) != 1 || r.Err() != nil {
 			t.Errorf("%d of %d entries were recorded, and the audit log ends with %s", kept, many, c.text[len(c.text)-300:])
 		}
 	})

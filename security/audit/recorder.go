@@ -259,7 +259,13 @@ func (r *Recorder) flush(ctx context.Context) {
 		r.mu.Unlock()
 		close(b.durable)
 		if dropped > 0 {
-			r.Add(Entry{Kind: AuditLog, Action: "dropped", Outcome: Failed, Count: dropped, Detail: "the queue was full while the controllers were not accepting entries"})
+			r.Add(Entry{
+				Kind:    AuditLog,
+				Action:  "dropped",
+				Outcome: Failed,
+				Count:   dropped,
+				Detail:  "the queue was full while the controllers were not accepting entries",
+			})
 		}
 	}
 }

@@ -193,7 +193,10 @@ func TestTokenEndsWhenItsUserNameIsReused(t *testing.T) {
 		t.Fatal(err)
 	}
 	own := gf.mint(l, TokenRequest{})
-	tokens := []string{own, gf.mint(l, TokenRequest{Subject: "bot", Roles: []string{"sales"}}), gf.gate.DelegationHeader(l), gf.gate.DelegationHeader(gf.expect(own, "bot"))}
+	tokens := []string{
+		own, gf.mint(l, TokenRequest{Subject: "bot", Roles: []string{"sales"}}), gf.gate.DelegationHeader(l),
+		gf.gate.DelegationHeader(gf.expect(own, "bot")),
+	}
 	for _, token := range tokens {
 		gf.expect(token, "bot")
 	}

@@ -73,7 +73,8 @@ func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 		// trusted CA issued it. If so, the client gets the expiry error; otherwise the certificate
 		// is ignored.
 		o.CurrentTime = leaf.NotAfter
-		err = Rejectf("the client certificate of %q expired on %s: get a new one (alluvium certs user)", leaf.Subject.CommonName, leaf.NotAfter.UTC().Format(time.DateOnly))
+		err = Rejectf("the client certificate of %q expired on %s: get a new one (alluvium certs user)",
+			leaf.Subject.CommonName, leaf.NotAfter.UTC().Format(time.DateOnly))
 	}
 	if _, bad := leaf.Verify(o); bad != nil {
 		return "", nil, nil

@@ -66,7 +66,12 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 	case l.customRoles && !g.accounts.Superuser(maker):
 		return "", nil, fmt.Errorf("%w: only administrators can set roles and attributes on a token; other users can only add filters", ErrNotAllowed)
 	case l.customRoles:
-		p = Principal{User: tokenPrefix + cmp.Or(req.Subject, rand.Text()), External: true, Roles: slices.Compact(slices.Sorted(slices.Values(req.Roles))), Attributes: req.Attributes}
+		p = Principal{
+			User:       tokenPrefix + cmp.Or(req.Subject, rand.Text()),
+			External:   true,
+			Roles:      slices.Compact(slices.Sorted(slices.Values(req.Roles))),
+			Attributes: req.Attributes,
+		}
 	}
 	p.Token, p.Filters = true, req.Filters
 	l.Principal = &p

@@ -90,7 +90,10 @@ func subject(name string) pkix.Name {
 
 // IssueRole writes a directory for --cluster-certs, valid for the given DNS names or IP addresses.
 func (a *Authority) IssueRole(dir string, hosts []string, life time.Duration) (until time.Time, err error) {
-	t := &x509.Certificate{Subject: subject("role: " + filepath.Base(dir)), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
+	t := &x509.Certificate{
+		Subject:     subject("role: " + filepath.Base(dir)),
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}
 	AddHosts(t, append([]string{RoleName}, hosts...))
 	return a.issue(dir, t, life)
 }

@@ -123,7 +123,13 @@ func (t *TLS) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 		return errors.New("no certificate was presented")
 	}
 	leaf := chain[0]
-	o := x509.VerifyOptions{DNSName: RoleName, Roots: t.ca.get().pool, Intermediates: x509.NewCertPool(), CurrentTime: t.cfg.Now(), KeyUsages: []x509.ExtKeyUsage{usage}}
+	o := x509.VerifyOptions{
+		DNSName:       RoleName,
+		Roots:         t.ca.get().pool,
+		Intermediates: x509.NewCertPool(),
+		CurrentTime:   t.cfg.Now(),
+		KeyUsages:     []x509.ExtKeyUsage{usage},
+	}
 	for _, c := range chain[1:] {
 		o.Intermediates.AddCert(c)
 	}
@@ -136,7 +142,8 @@ func (t *TLS) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	case errors.As(err, new(x509.HostnameError)):
 		return fmt.Errorf("the certificate of %q is not a cluster certificate: it lacks the DNS name %s", leaf.Subject.CommonName, RoleName)
 	}
-	return fmt.Errorf("could not verify the certificate of %q against the CAs in %s, which must be the same on all nodes: %w", leaf.Subject.CommonName, CAFile, err)
+	return fmt.Errorf("could not verify the certificate of %q against the CAs in %s, which must be the same on all nodes: %w",
+		leaf.Subject.CommonName, CAFile, err)
 }
 
 func day(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }

@@ -83,7 +83,8 @@ func TestFiles(t *testing.T) {
 			fsys := FS(ring, mem, always(form, ""))
 			writeInPieces(fsys, "f", want, rng)
 			writeInPieces(fsys, "text", text(size), rng)
-			if stored := must(vfs.ReadFile(mem, "text")); bytes.Contains(stored, []byte(marker)) || form == WriteOnce && int64(len(stored)) != StoredBytes(int64(size)) {
+			if stored := must(vfs.ReadFile(mem, "text")); bytes.Contains(stored, []byte(marker)) ||
+				form == WriteOnce && int64(len(stored)) != StoredBytes(int64(size)) {
 				t.Errorf("form %d: %d bytes are stored as %d, or in plaintext", form, size, len(stored))
 			}
 			f := must(fsys.Open("f"))
@@ -113,7 +114,8 @@ func TestMappingDecryptsOnDemand(t *testing.T) {
 	m := must(vfs.MapSparse(fsys, name))
 	check(errors.Join(m.Fill(chunkBytes+5, chunkBytes), m.Fill(chunkBytes, 9)))
 	must(m.Pager.ReadAt(make([]byte, 50*chunkBytes), 0))
-	if held, lacking := m.Pager.Held(), m.Pager.MissingBytes(0, 4*chunkBytes); held != 2*chunkBytes || lacking != 2*chunkBytes || vfs.OffHeapBytes()-before != held {
+	if held, lacking := m.Pager.Held(), m.Pager.MissingBytes(0, 4*chunkBytes); held != 2*chunkBytes ||
+		lacking != 2*chunkBytes || vfs.OffHeapBytes()-before != held {
 		t.Errorf("held %d, lacking %d, counted %d", held, lacking, vfs.OffHeapBytes()-before)
 	}
 	if check(m.Unmap()); vfs.OffHeapBytes() != before {
@@ -309,7 +311,9 @@ func TestBrokenStream(t *testing.T) {
 	w := must(cipher.Writer(stored))
 	must(w.Write(text(3 * chunkBytes)))
 	check(w.Close())
-	r, size, err := cipher.Reader(io.NopCloser(io.MultiReader(io.LimitReader(stored, 2*chunkBytes), iotest.ErrReader(io.ErrUnexpectedEOF))), int64(stored.Len()))
+	r, size, err := cipher.Reader(io.NopCloser(io.MultiReader(io.LimitReader(stored, 2*chunkBytes),
+		iotest.ErrReader(io.ErrUnexpectedEOF))),
+		int64(stored.Len()))
 	check(err)
 	if _, err := io.ReadAll(r); size != 3*chunkBytes || !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("%d bytes, %v", size, err)
@@ -324,7 +328,8 @@ func TestLogCipher(t *testing.T) {
 	ring.Check(t.Context(), "file:a")
 	cipher.left = 0
 	second := must(cipher.Encrypt(text(40), []byte("2"))) // works without the master key, because the data key stays cached
-	if !bytes.Equal(must(cipher.Decrypt(first, []byte("1"))), text(40)) || !bytes.Equal(must(cipher.Decrypt(second, []byte("2"))), text(40)) || bytes.Contains(first, []byte(marker)) {
+	if !bytes.Equal(must(cipher.Decrypt(first, []byte("1"))), text(40)) ||
+		!bytes.Equal(must(cipher.Decrypt(second, []byte("2"))), text(40)) || bytes.Contains(first, []byte(marker)) {
 		t.Error("messages do not round-trip, or are not encrypted")
 	}
 	_, moved := cipher.Decrypt(first, []byte("2"))

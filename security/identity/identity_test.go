@@ -194,8 +194,14 @@ func TestDevice(t *testing.T) {
 func TestLDAP(t *testing.T) {
 	const people, sales = "ou=people,dc=example", "cn=sales,ou=groups,dc=example"
 	dir := identitytest.NewDirectory(t, map[string]identitytest.Entry{
-		"cn=search":                            {"userPassword": {"find"}},
-		"uid=ann," + people:                    {"uid": {"ann"}, "userPassword": {"pw"}, "o": {"acme"}, "active": {"yes"}, "memberOf": {"CN=Sales, ou=groups,dc=example"}},
+		"cn=search": {"userPassword": {"find"}},
+		"uid=ann," + people: {
+			"uid":          {"ann"},
+			"userPassword": {"pw"},
+			"o":            {"acme"},
+			"active":       {"yes"},
+			"memberOf":     {"CN=Sales, ou=groups,dc=example"},
+		},
 		"uid=bob," + people:                    {"uid": {"bob"}, "userPassword": {"pw"}, "active": {"yes"}},
 		"uid=gone," + people:                   {"uid": {"gone"}, "userPassword": {"pw"}},
 		"cn=a," + people:                       {"uid": {"twin"}, "userPassword": {"pw"}, "active": {"yes"}},

@@ -133,7 +133,8 @@ func TestNames(t *testing.T) {
 	for name, ok := range map[string]bool{
 		"file:a.key": true, "vault:team/transit/a-b": true, "aws-kms:alias/a": true, "aws-kms:arn:aws:kms:eu-west-1:111122223333:key/1-2": true,
 		"": false, "k": false, "file:": false, "gcp:k": false, "file:../k": false, "file:/etc/k": false, "file:..": false, "vault:k": false,
-		"vault:transit/../sys/seal": false, "vault:transit/k?x=1": false, "vault:/k": false, "aws-kms:a b": false, "file:" + strings.Repeat("k", MaxName): false,
+		"vault:transit/../sys/seal": false, "vault:transit/k?x=1": false, "vault:/k": false, "aws-kms:a b": false,
+		"file:" + strings.Repeat("k", MaxName): false,
 	} {
 		if err := r.CheckName(name); (err == nil) != ok {
 			t.Errorf("%q: %v", name, err)

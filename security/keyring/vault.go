@@ -132,7 +132,12 @@ func (v *vault) request(ctx context.Context, route string, body map[string]any) 
 	if err != nil {
 		return nil, err
 	}
-	for name, value := range map[string]string{"X-Vault-Token": token, "X-Vault-Namespace": v.Namespace, "X-Vault-Request": "true", "Content-Type": "application/json"} {
+	for name, value := range map[string]string{
+		"X-Vault-Token":     token,
+		"X-Vault-Namespace": v.Namespace,
+		"X-Vault-Request":   "true",
+		"Content-Type":      "application/json",
+	} {
 		if value != "" {
 			req.Header.Set(name, value)
 		}

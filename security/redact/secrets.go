@@ -263,7 +263,8 @@ func (r rules) below(key string) rules {
 var (
 	columnKeys = setOf("columnPartitionMap", "partialUpsertStrategies", "noDictionaryConfig",
 		"jsonPathIndexes", "multiColumnTextIndexConfig", "columnMajorSegmentBuilder", "fieldToFunctionMap", "prefixesToRename")
-	expressionKeys = setOf("transformFunction", "filterFunction", "aggregationFunction", "fieldToFunctionMap", "expression", "columnName", "query", "description")
+	expressionKeys = setOf("transformFunction", "filterFunction", "aggregationFunction", "fieldToFunctionMap",
+		"expression", "columnName", "query", "description")
 )
 
 func setOf(names ...string) map[string]bool {

@@ -71,7 +71,8 @@ func (c *Cache) openDisk() {
 		names, _ := c.cfg.FS.List(dir.path)
 		for _, name := range names {
 			var s span
-			if _, err := fmt.Sscanf(name, "%d-%d", &s.offset, &s.length); err != nil || s.name() != name || s.length < 0 || s.length > c.cfg.DiskBytes-c.disk.bytes-diskBlock {
+			if _, err := fmt.Sscanf(name, "%d-%d", &s.offset, &s.length); err != nil || s.name() != name ||
+				s.length < 0 || s.length > c.cfg.DiskBytes-c.disk.bytes-diskBlock {
 				c.dropped.files = append(c.dropped.files, filepath.Join(dir.path, name))
 				continue
 			}

@@ -450,7 +450,13 @@ func BenchmarkSeal(b *testing.B) {
 }
 
 func TestTimeRangeOfInfiniteDates(t *testing.T) {
-	c := &segment.ColumnMeta{ID: 1, Type: schema.Date, HasRange: true, Min: column.IntValue(schema.Date, math.MinInt32), Max: column.IntValue(schema.Date, math.MaxInt32)}
+	c := &segment.ColumnMeta{
+		ID:       1,
+		Type:     schema.Date,
+		HasRange: true,
+		Min:      column.IntValue(schema.Date, math.MinInt32),
+		Max:      column.IntValue(schema.Date, math.MaxInt32),
+	}
 	m := &segment.Metadata{TimeColumn: 1}
 	b := builder{footer: format.Footer{Meta: m, Columns: []format.Column{{Meta: c}}}}
 	b.finishMeta()

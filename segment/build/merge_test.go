@@ -213,7 +213,11 @@ func TestRollUp(t *testing.T) {
 func TestRollUpTypes(t *testing.T) {
 	f := func(typ schema.Type, agg Aggregate, values, want string) {
 		t.Helper()
-		def := &schema.Table{Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: typ, Role: schema.Metric}}}}
+		def := &schema.Table{
+			Name:   "t",
+			Config: &schema.TableConfig{},
+			Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: typ, Role: schema.Metric}}},
+		}
 		v, fs := column.New(typ, 0), vfs.NewMem()
 		for text := range strings.FieldsSeq(values) {
 			switch n, err := column.ParseNumeric(text); {
@@ -226,7 +230,8 @@ func TestRollUpTypes(t *testing.T) {
 			}
 		}
 		pieces := []MergeInput{{Segment: buildStreamed(t, fs, "p", def, 0, &column.Batch{N: v.N, Cols: []*column.Vector{v}})}}
-		if _, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}}, Rollup{Metrics: map[string]Aggregate{"n": agg}}); err != nil {
+		if _, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}},
+			Rollup{Metrics: map[string]Aggregate{"n": agg}}); err != nil {
 			t.Fatalf("%s of %s: %v", agg, values, err)
 		}
 		s := open(t, fs, "m")

@@ -23,7 +23,11 @@ func TestParallelBuildIsIdentical(t *testing.T) {
 		s, ix := &schema.Schema{Name: "t", Version: 1}, schema.IndexingConfig{SortedColumn: "c3"}
 		var cols vectors
 		for c := range 2 * maxPendingColumns {
-			f := schema.Field{ID: uint32(c + 1), Name: "c" + strconv.Itoa(c), Type: []schema.Type{schema.Int64, schema.Float64, schema.Text, schema.JSON}[rng.IntN(4)]}
+			f := schema.Field{
+				ID:   uint32(c + 1),
+				Name: "c" + strconv.Itoa(c),
+				Type: []schema.Type{schema.Int64, schema.Float64, schema.Text, schema.JSON}[rng.IntN(4)],
+			}
 			v, values, run, nulls := column.New(f.Type, rows), []int{1, 9, 300, 600, rows}[rng.IntN(5)], 1+7*rng.IntN(2), rng.IntN(4) == 0
 			for i := range rows {
 				x := i / run * 7919 % values * 1_000_003

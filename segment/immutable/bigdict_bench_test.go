@@ -38,8 +38,12 @@ func buildBigDict(b *testing.B, path string, rows int) {
 		{ID: 1, Name: "key", Type: schema.Text}, {ID: 2, Name: "number", Type: schema.Int64, Role: schema.Metric},
 	}}
 	w, err := build.NewBuilder(build.Config{
-		Table: &schema.Table{Name: "t", Schema: s, Config: &schema.TableConfig{Indexing: schema.IndexingConfig{Dictionary: []string{"key"}, Inverted: []string{"key"}}}},
-		Meta:  &segment.Metadata{Name: "s", Table: "t"},
+		Table: &schema.Table{
+			Name:   "t",
+			Schema: s,
+			Config: &schema.TableConfig{Indexing: schema.IndexingConfig{Dictionary: []string{"key"}, Inverted: []string{"key"}}},
+		},
+		Meta: &segment.Metadata{Name: "s", Table: "t"},
 	})
 	if err != nil {
 		b.Fatal(err)

@@ -24,7 +24,10 @@ func vectorFile(t *testing.T) []byte {
 	}
 	cfg := build.Config{Table: &schema.Table{
 		Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "k", Type: schema.Int32}, {ID: 2, Name: "v", Type: schema.Float32.AsList()}}},
-		Config: &schema.TableConfig{Indexing: schema.IndexingConfig{SortedColumn: "k", Vector: map[string]schema.VectorIndexConfig{"v": {Distance: schema.DistanceL2}}}},
+		Config: &schema.TableConfig{Indexing: schema.IndexingConfig{
+			SortedColumn: "k",
+			Vector:       map[string]schema.VectorIndexConfig{"v": {Distance: schema.DistanceL2}},
+		}},
 	}}
 	fs := vfs.NewMem()
 	_, err := build.FromBatches(t.Context(), fs, "seg", []*column.Batch{{N: rows, Cols: []*column.Vector{keys, hnswtest.Column(vectors)}}}, cfg)

@@ -205,7 +205,8 @@ func WriteBench(w io.Writer, cols []ColumnBench) error {
 	fmt.Fprintln(t, "column\tencoding\tbytes\tbits/row\tindex bytes\tread Mrows/s\tgather Mrows/s\tmatch Mrows/s\t")
 	for i := range cols {
 		c := &cols[i]
-		fmt.Fprintf(t, "%s\t%s\t%d\t%.2f\t%d\t%s\t%s\t%s\t\n", c.Name, c.Encoding, c.Bytes, c.BitsPerRow, c.IndexBytes, rate(c.Read), rate(c.Gather), rate(c.Match))
+		fmt.Fprintf(t, "%s\t%s\t%d\t%.2f\t%d\t%s\t%s\t%s\t\n",
+			c.Name, c.Encoding, c.Bytes, c.BitsPerRow, c.IndexBytes, rate(c.Read), rate(c.Gather), rate(c.Match))
 	}
 	return t.Flush()
 }

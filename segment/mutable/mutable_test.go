@@ -360,7 +360,13 @@ func TestEncodingFollowsCardinality(t *testing.T) {
 }
 
 func TestTimeRangeOfInfiniteDates(t *testing.T) {
-	c := &segment.ColumnMeta{ID: 1, Type: schema.Date, HasRange: true, Min: column.IntValue(schema.Date, math.MinInt32), Max: column.IntValue(schema.Date, math.MaxInt32)}
+	c := &segment.ColumnMeta{
+		ID:       1,
+		Type:     schema.Date,
+		HasRange: true,
+		Min:      column.IntValue(schema.Date, math.MinInt32),
+		Max:      column.IntValue(schema.Date, math.MaxInt32),
+	}
 	if lo, hi, _ := timesOf(c); lo != math.MinInt64 || hi != math.MaxInt64 {
 		t.Errorf("time range is %d to %d", lo, hi)
 	}

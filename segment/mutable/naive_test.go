@@ -100,7 +100,8 @@ var allTypes = []schema.Type{
 	schema.Bool, schema.Int16, schema.Int32, schema.Int64, schema.Float32, schema.Float64,
 	{ID: schema.TypeNumeric, Precision: 10, Scale: 2}, schema.Numeric, schema.Date, schema.Timestamp,
 	schema.Interval, schema.Text, schema.Symbol, schema.JSON, schema.UUID, schema.Bytea,
-	schema.Int64.AsList(), schema.Text.AsList(), schema.Bool.AsList(), schema.Float64.AsList(), schema.Date.AsList(), schema.Numeric.AsList(), schema.UUID.AsList(),
+	schema.Int64.AsList(), schema.Text.AsList(), schema.Bool.AsList(), schema.Float64.AsList(), schema.Date.AsList(),
+	schema.Numeric.AsList(), schema.UUID.AsList(),
 }
 
 // randomTable returns a table of n columns with generators for them.

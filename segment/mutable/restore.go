@@ -92,7 +92,8 @@ func (w *columnWriter) restoreDictionary(p *part, fresh *column.Vector, scratch 
 		}
 	}
 	if w.dict.size() != p.dictSize || p.ids != nil && int(p.hi) >= max(p.dictSize, 1) {
-		return segment.Corruptf("block does not match its dictionary: the dictionary has %d values, but the block expects %d and uses ids up to %d", w.dict.size(), p.dictSize, p.hi)
+		return segment.Corruptf("block does not match its dictionary: the dictionary has %d values, but the block expects %d and uses ids up to %d",
+			w.dict.size(), p.dictSize, p.hi)
 	}
 	return nil
 }

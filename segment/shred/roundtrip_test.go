@@ -183,7 +183,10 @@ func typeOf(text string) segment.JSONType {
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return segment.JSONInt
 	}
-	types := [...]segment.JSONType{segment.JSONNumber, segment.JSONString, segment.JSONBool, segment.JSONBool, segment.JSONNull, segment.JSONArray, segment.JSONObject}
+	types := [...]segment.JSONType{
+		segment.JSONNumber, segment.JSONString, segment.JSONBool, segment.JSONBool, segment.JSONNull,
+		segment.JSONArray, segment.JSONObject,
+	}
 	return types[1+strings.IndexByte(`"tfn[{`, text[0])]
 }
 

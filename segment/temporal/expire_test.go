@@ -99,13 +99,25 @@ func (ret *retention) results(t *testing.T) (out []string) {
 	for c := ret.from; ret.held >= 0 && c <= ret.to; c++ {
 		note(fmt.Sprint("held commit ", c), &Query{Seen: ret.seen(c), Valid: Always}, func(rows []row) []row { return ret.of(ret.held, rows) })
 	}
-	sys := &System{From: ret.horizon, To: uint64(len(ret.Commits)) + 1, Epochs: []Epoch{{Commit: ret.horizon, Seen: ret.seen(ret.horizon), Next: uint64(ret.EndAt(ret.horizon))}}}
+	sys := &System{
+		From:   ret.horizon,
+		To:     uint64(len(ret.Commits)) + 1,
+		Epochs: []Epoch{{Commit: ret.horizon, Seen: ret.seen(ret.horizon), Next: uint64(ret.EndAt(ret.horizon))}},
+	}
 	for _, e := range ret.epochs() {
 		if e.Commit > ret.horizon {
 			sys.Epochs = append(sys.Epochs, e)
 		}
 	}
-	q := &Query{Seen: []Rows{{0, uint64(len(ret.Events))}}, Valid: known, Known: known, System: sys, Clip: true, Commits: ret.history, Extra: extraColumns(ret.def)}
+	q := &Query{
+		Seen:    []Rows{{0, uint64(len(ret.Events))}},
+		Valid:   known,
+		Known:   known,
+		System:  sys,
+		Clip:    true,
+		Commits: ret.history,
+		Extra:   extraColumns(ret.def),
+	}
 	return append(out, fmt.Sprint("history: ", ret.query(t, q, true)))
 }
 

@@ -43,7 +43,10 @@ func manyKeys(tb testing.TB, n, periods int, types ...schema.Type) (Columns, []s
 				b.Cols[2+i].Append(keyValue(types, i, row%n*[]int{1, 7919, 104729}[period%3]%n))
 			}
 		}
-		res, err := build.FromBatches(tb.Context(), fs, meta.Name, []*column.Batch{b}, build.Config{Table: &schema.Table{ID: 1, Name: "t", Schema: s, Config: cfg}, Meta: meta})
+		res, err := build.FromBatches(tb.Context(), fs, meta.Name, []*column.Batch{b}, build.Config{
+			Table: &schema.Table{ID: 1, Name: "t", Schema: s, Config: cfg},
+			Meta:  meta,
+		})
 		segs = append(segs, openBuilt(tb, fs, res, err))
 	}
 	return cols, segs, []Rows{{first, first + uint64(n*periods)}}

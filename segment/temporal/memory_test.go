@@ -54,7 +54,12 @@ func TestManyKeysUnderMemoryLimit(t *testing.T) {
 		for _, c := range []struct {
 			q    Query
 			rows int
-		}{{Query{Valid: At(0)}, keys}, {Query{Valid: At(1), Clip: true}, keys}, {Query{Valid: Always}, 2 * keys}, {Query{Valid: Always, Keys: []uint32{7, keys - 1}}, 4}} {
+		}{
+			{Query{Valid: At(0)}, keys},
+			{Query{Valid: At(1), Clip: true}, keys},
+			{Query{Valid: Always}, 2 * keys},
+			{Query{Valid: Always, Keys: []uint32{7, keys - 1}}, 4},
+		} {
 			c.q.Seen, c.q.Reserve, c.q.UnderPressure = seen, account.Reserve, account.UnderPressure
 			m.Arena.Dir = filepath.Join(dir, "missing")
 			for _, room := range []int64{0, 900_000} { // fail at different allocations

@@ -71,7 +71,10 @@ func endless(is func(i, key int, corrects bool) bool) func(i, key int, corrects 
 }
 
 var priceSchema = &schema.Schema{Name: "px", Fields: []schema.Field{
-	{ID: 1, Name: "instrument", Type: schema.Int32}, {ID: 2, Name: "vf", Type: schema.Date}, {ID: 3, Name: "vt", Type: schema.Date}, {ID: 4, Name: "price", Type: schema.Float64},
+	{ID: 1, Name: "instrument", Type: schema.Int32},
+	{ID: 2, Name: "vf", Type: schema.Date},
+	{ID: 3, Name: "vt", Type: schema.Date},
+	{ID: 4, Name: "price", Type: schema.Float64},
 }}
 
 // segments builds the files, and returns them with the number of their rows and bytes.

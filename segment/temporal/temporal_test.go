@@ -498,7 +498,10 @@ func (h *history) maintain(t *testing.T, r *rand.Rand) {
 
 func (h *history) checkCommit(t *testing.T, r *rand.Rand, commit uint64) {
 	t.Helper()
-	spans := []Span{Always, At(r.Int64N(temporaltest.Days + 2)), At(r.Int64N(temporaltest.Days + 2)), {r.Int64N(temporaltest.Days), temporaltest.Days}, {-5, r.Int64N(temporaltest.Days)}}
+	spans := []Span{
+		Always, At(r.Int64N(temporaltest.Days + 2)), At(r.Int64N(temporaltest.Days + 2)),
+		{r.Int64N(temporaltest.Days), temporaltest.Days}, {-5, r.Int64N(temporaltest.Days)},
+	}
 	for _, span := range spans {
 		if span.From >= span.To {
 			continue
@@ -561,7 +564,15 @@ func (h *history) checkChanges(t *testing.T, a, b uint64) {
 	ask := func(parts [][]Span) []row {
 		sys := &System{From: a, To: b + 1, Epochs: h.epochs(), Changes: true}
 		sys.Epochs = slices.DeleteFunc(sys.Epochs, func(e Epoch) bool { return e.Commit > b })
-		return h.query(t, &Query{Seen: []Rows{{0, uint64(h.EndAt(b))}}, System: sys, Valid: Always, Keys: keys, Parts: parts, Commits: h, Extra: extraColumns(h.def)}, true)
+		return h.query(t, &Query{
+			Seen:    []Rows{{0, uint64(h.EndAt(b))}},
+			System:  sys,
+			Valid:   Always,
+			Keys:    keys,
+			Parts:   parts,
+			Commits: h,
+			Extra:   extraColumns(h.def),
+		}, true)
 	}
 	changes := ask(parts)
 	h.same(t, fmt.Sprintf("changes from %d to %d in %v", a, b, parts), changes, ask(nil))
@@ -609,7 +620,10 @@ func (h *history) of(key int, rows []row) []row {
 
 func extraColumns(def *schema.Table) []Extra {
 	date := def.Schema.Fields[2].Type
-	return []Extra{{ValidFrom, date}, {ValidTo, date}, {SystemFrom, schema.Int64}, {SystemTo, schema.Int64}, {AssertedAt, schema.Type{ID: schema.TypeTimestampTZ}}}
+	return []Extra{
+		{ValidFrom, date}, {ValidTo, date}, {SystemFrom, schema.Int64}, {SystemTo, schema.Int64},
+		{AssertedAt, schema.Type{ID: schema.TypeTimestampTZ}},
+	}
 }
 
 // checkKey checks a single-key query.

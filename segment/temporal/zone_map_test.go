@@ -23,7 +23,10 @@ func TestZoneMapPruning(t *testing.T) {
 	const keys, days, rows = 300, 5000, segment.BlockRows + 3000
 	h, r, date := &history{Model: &temporaltest.Model{}}, rand.New(rand.NewPCG(8, 8)), schema.Type{ID: schema.TypeDate}
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{
-		{ID: colKey, Name: "k", Type: schema.Int32}, {ID: colFrom, Name: "vf", Type: date}, {ID: colTo, Name: "vt", Type: date}, {ID: colEvent, Name: "event", Type: schema.Int64},
+		{ID: colKey, Name: "k", Type: schema.Int32},
+		{ID: colFrom, Name: "vf", Type: date},
+		{ID: colTo, Name: "vt", Type: date},
+		{ID: colEvent, Name: "event", Type: schema.Int64},
 	}}
 	cols := Columns{Key: []uint32{colKey}, From: colFrom, To: colTo, Time: date}
 	h.table = NewTable(cols)

@@ -69,7 +69,15 @@ type Index struct {
 // New returns an empty index for a partition that starts at sequence number first. find fetches
 // previously indexed rows. arena allocates the key map, and nil means no limit.
 func New(rule Rule, first uint64, find Find, arena *vfs.Arena) *Index {
-	x := &Index{rule: rule, find: find, truncateKey: rule.truncateKey(), next: first, keys: newKeyMap(arena), masks: map[string]*cachedMask{}, watermark: newWatermark()}
+	x := &Index{
+		rule:        rule,
+		find:        find,
+		truncateKey: rule.truncateKey(),
+		next:        first,
+		keys:        newKeyMap(arena),
+		masks:       map[string]*cachedMask{},
+		watermark:   newWatermark(),
+	}
 	x.keys.base = schema.BucketOfSeq(first).FirstSeq()
 	x.Begin(first)
 	return x

@@ -126,7 +126,10 @@ func tableOf(rng *rand.Rand) *schema.Table {
 		cfg.Upsert.Compare = "v"
 	}
 	return &schema.Table{Name: "t", ID: 1, Config: cfg, Schema: &schema.Schema{PrimaryKey: []string{"k", "part"}, Fields: []schema.Field{
-		{ID: 1, Name: "k", Type: key}, {ID: 2, Name: "part", Type: schema.Int32}, {ID: 3, Name: "v", Type: schema.Int64}, {ID: 4, Name: "gone", Type: schema.Bool},
+		{ID: 1, Name: "k", Type: key},
+		{ID: 2, Name: "part", Type: schema.Int32},
+		{ID: 3, Name: "v", Type: schema.Int64},
+		{ID: 4, Name: "gone", Type: schema.Bool},
 	}}}
 }
 

@@ -21,7 +21,13 @@ func TestMerger(t *testing.T) {
 		{ID: 4, Name: "first", Type: schema.Text}, {ID: 5, Name: "sum", Type: schema.Int32}, {ID: 6, Name: "most", Type: schema.Float64},
 		{ID: 7, Name: "tags", Type: tags}, {ID: 8, Name: "gone", Type: schema.Bool}, {ID: 9, Name: "exact", Type: schema.Int64},
 	}}, Config: &schema.TableConfig{Upsert: &schema.UpsertConfig{Partial: true, Default: schema.Overwrite, Compare: "at", Deleted: "gone",
-		Strategies: map[string]schema.Strategy{"first": schema.Ignore, "sum": schema.Increment, "most": schema.Max, "tags": schema.Union, "exact": schema.ForceOverwrite}}}}
+		Strategies: map[string]schema.Strategy{
+			"first": schema.Ignore,
+			"sum":   schema.Increment,
+			"most":  schema.Max,
+			"tags":  schema.Union,
+			"exact": schema.ForceOverwrite,
+		}}}}
 	add, shows := merging(t, def)
 	add("1 1 a x 5 1 ab - 7", "2 1 b - - - - - 7")
 	shows("1 1 a x 5 1 ab - 7", "2 1 b - - - - - 7")
@@ -141,7 +147,10 @@ func merging(t *testing.T, def *schema.Table, prepare ...func(*Merger)) (add, sh
 
 func TestGatherWidensOlderRows(t *testing.T) {
 	field := schema.Field{ID: 1, Name: "n", Type: schema.Int32}
-	live, err := mutable.New(mutable.Config{Name: "s", Table: &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{field}}, Config: &schema.TableConfig{}}})
+	live, err := mutable.New(mutable.Config{Name: "s", Table: &schema.Table{
+		Schema: &schema.Schema{Fields: []schema.Field{field}},
+		Config: &schema.TableConfig{},
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,8 @@ func (p *partition) purge(named func(row uint64) bool) {
 	}
 	for i, s := range segs {
 		name := p.name()
-		if _, err := build.Merge(p.t.Context(), p.fs, "/"+name, []build.MergeInput{{Segment: s, Drop: gone[i]}}, p.config(name, s.Metadata().FirstSeq)); err != nil {
+		if _, err := build.Merge(p.t.Context(), p.fs, "/"+name, []build.MergeInput{{Segment: s, Drop: gone[i]}},
+			p.config(name, s.Metadata().FirstSeq)); err != nil {
 			p.t.Fatal(err)
 		}
 		p.files[i] = p.opened(name)

@@ -37,7 +37,8 @@ func BenchmarkStart(b *testing.B) {
 				}
 				name := fmt.Sprint("/s", s)
 				meta := &segment.Metadata{Name: name, Streamed: true, FirstSeq: uint64(s) * rows}
-				if _, err := build.FromBatches(b.Context(), fs, name, []*column.Batch{{N: rows, Cols: []*column.Vector{v}}}, build.Config{Table: def, Meta: meta}); err != nil {
+				if _, err := build.FromBatches(b.Context(), fs, name, []*column.Batch{{N: rows, Cols: []*column.Vector{v}}},
+					build.Config{Table: def, Meta: meta}); err != nil {
 					b.Fatal(err)
 				}
 				f, err := immutable.Open(fs, name, immutable.Options{})

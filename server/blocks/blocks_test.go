@@ -30,7 +30,8 @@ func TestAcknowledgedBlocksOutliveACrash(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 50 {
 		all.Go(func() {
-			if err := s.Put(Block{fmt.Sprint(i), time.UnixMicro(int64(i)), data(i), crc32c.Sum(data(i))}, Block{fmt.Sprint(i + 50), time.UnixMicro(int64(i)), data(i), crc32c.Sum(data(i))}); err != nil {
+			if err := s.Put(Block{fmt.Sprint(i), time.UnixMicro(int64(i)), data(i), crc32c.Sum(data(i))},
+				Block{fmt.Sprint(i + 50), time.UnixMicro(int64(i)), data(i), crc32c.Sum(data(i))}); err != nil {
 				t.Error(err)
 			}
 		})

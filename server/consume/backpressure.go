@@ -47,7 +47,8 @@ func (c *Consumer) withCPUSlot(b *ingest.RawBatch, f func() error) error {
 	return c.rt.WithCPUSlot(f)
 }
 
-var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; it resumes when segments have been written to disk")
+var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; " +
+	"it resumes when segments have been written to disk")
 
 // waitForMemory pauses the consumer briefly if consuming segments exceed the hard memory limit, and
 // reports whether it did. The consumer of an empty segment does not pause unless a segment build is
@@ -77,6 +78,7 @@ func (s *Service) SealLargest() {
 		}
 	}
 	if largest != nil && !largest.forced.Swap(true) {
-		s.env.Log.Warn("consuming segments exceed their memory limit; sealing early", "bytes", s.segments.Memory.Held.Load(), "keys", s.segments.Memory.Keys.Load(), "limit", s.segments.Memory.Limit.Load(), "segment", largest.Name())
+		s.env.Log.Warn("consuming segments exceed their memory limit; sealing early", "bytes", s.segments.Memory.Held.Load(),
+			"keys", s.segments.Memory.Keys.Load(), "limit", s.segments.Memory.Limit.Load(), "segment", largest.Name())
 	}
 }

@@ -82,7 +82,8 @@ func (c *Consumer) sealAt(end, next *pb.Segment, reason string) {
 // abandon drops the in-memory rows of a replica that cannot reach the agreed end. The journal
 // stays, in case no other server has the segment.
 func (c *Consumer) abandon(end *pb.Segment, why error) {
-	c.env.Log.Warn("replica cannot consume up to the segment's end offset; downloading the segment from another replica", "segment", end.Name, "end", end.EndOffsetText, "err", why)
+	c.env.Log.Warn("replica cannot consume up to the segment's end offset; downloading the segment from another replica",
+		"segment", end.Name, "end", end.EndOffsetText, "err", why)
 	if err := c.FlushJournal(); err != nil {
 		c.svc.journalFailed(c.Name(), err)
 	}

@@ -63,7 +63,9 @@ func (c *Consumer) resumeAfterGap(ctx context.Context, s *offsetSkip) (done bool
 func (c *Consumer) gapError(out *ingest.OutOfRangeError) error {
 	call := "POST /tables/" + c.table.Name + "/resumeConsumption?consumeFrom="
 	if out.Earliest <= out.Wanted {
-		return fmt.Errorf("offset %s is beyond the end of the stream (%s) because the stream was truncated: use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream", c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Latest), call, call)
+		return fmt.Errorf("offset %s is beyond the end of the stream (%s) because the stream was truncated: "+
+			"use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream",
+			c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Latest), call, call)
 	}
 	if out.Reason != "" {
 		return fmt.Errorf("%s; use %ssmallest to resume after the gap", out.Reason, call)
@@ -190,6 +192,7 @@ func (c *Consumer) handleLostWrites(ctx context.Context, out *ingest.OutOfRangeE
 		c.NotifyEnded(seg)
 		return false, nil
 	}
-	c.stop(ctx, c.rt.Def(), fmt.Errorf("%d committed rows, starting at row %s, are no longer on any server: %s", out.Missing, c.src.FormatOffset(out.Wanted), abandonHint(c.table, c.seg)))
+	c.stop(ctx, c.rt.Def(), fmt.Errorf("%d committed rows, starting at row %s, are no longer on any server: %s",
+		out.Missing, c.src.FormatOffset(out.Wanted), abandonHint(c.table, c.seg)))
 	return false, errStopped
 }

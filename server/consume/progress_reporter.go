@@ -76,7 +76,8 @@ func (p *progressReporter) recordIdleFetch(heard time.Time, tracked bool, caught
 		caughtUp()
 	}
 	responsive := time.Since(p.asOf) < errorWindow
-	if p.report.State == streams.ConsumerCatchingUp || p.report.State == streams.ConsumerRetrying && !faulty || p.report.State == streams.ConsumerNoPartition && responsive {
+	if p.report.State == streams.ConsumerCatchingUp || p.report.State == streams.ConsumerRetrying && !faulty ||
+		p.report.State == streams.ConsumerNoPartition && responsive {
 		p.report.State, p.report.Error = streams.ConsumerConsuming, ""
 	}
 }

@@ -138,7 +138,8 @@ func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
 		err = s.env.FS.Rename(tmp, dir)
 	}
 	if err != nil {
-		s.env.Log.Warn("records have expired from the stream, and their rows could not be copied from another replica", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+		s.env.Log.Warn("records have expired from the stream, and their rows could not be copied from another replica",
+			"table", c.table.Name, "segment", c.seg.Name, "err", err)
 		s.env.FS.RemoveAll(tmp)
 		return false
 	}
@@ -169,7 +170,8 @@ func (c *Consumer) checkJournalAhead(dir string) error {
 	}
 	j.Close()
 	if at := live.Snapshot().Position(); ingest.Offset(at.NextOffset) <= c.next {
-		return fmt.Errorf("cannot catch up from the other server: its copy of the segment (%d rows) is not ahead of the local copy (%d rows)", at.Rows, c.live.Rows())
+		return fmt.Errorf("cannot catch up from the other server: its copy of the segment (%d rows) is not ahead of the local copy (%d rows)",
+			at.Rows, c.live.Rows())
 	}
 	return nil
 }

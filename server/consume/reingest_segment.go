@@ -21,7 +21,8 @@ type replayer struct{ appender }
 func (r *replayer) checkReplayable() error {
 	seg, t := r.seg, r.env.View.State().Tables[r.table.ID]
 	if t != nil && seg.Stream == "" && seg.Generation != t.Partitions[seg.Partition].GetGeneration() {
-		return fmt.Errorf("cannot re-ingest the %d records of segment %s: the stream has been recreated; %s", seg.Records, seg.Name, abandonHint(r.table, r.seg))
+		return fmt.Errorf("cannot re-ingest the %d records of segment %s: the stream has been recreated; %s",
+			seg.Records, seg.Name, abandonHint(r.table, r.seg))
 	}
 	return nil
 }

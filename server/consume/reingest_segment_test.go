@@ -74,7 +74,13 @@ func TestTruncateBatchAddsLag(t *testing.T) {
 	offsets := []ingest.Offset{"b", "d", "f"}
 	f := func(lag, millis int64, end ingest.Offset, wantLag, wantMillis int64) {
 		t.Helper()
-		b := &ingest.RawBatch{Records: make([]ingest.Record, 3), Next: "h", Lag: lag, LagMillis: millis, Offset: func(i int) ingest.Offset { return offsets[i] }}
+		b := &ingest.RawBatch{
+			Records:   make([]ingest.Record, 3),
+			Next:      "h",
+			Lag:       lag,
+			LagMillis: millis,
+			Offset:    func(i int) ingest.Offset { return offsets[i] },
+		}
 		if got := truncateBatch(b, end); got.Lag != wantLag || got.LagMillis != wantMillis {
 			t.Errorf("lag %d, %d ms, end %s: lag %d, %d ms", lag, millis, end, got.Lag, got.LagMillis)
 		}

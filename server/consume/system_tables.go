@@ -41,7 +41,8 @@ func (s *Service) IngestionErrors() *column.Batch {
 
 // ConsumerRows returns this server's rows of clusterstate.SystemConsumers.
 func (s *Service) ConsumerRows() *column.Batch {
-	b := instance.NewRows(schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64, schema.Int64, schema.Text, schema.Int64, schema.Int64)
+	b := instance.NewRows(schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text, schema.Text,
+		schema.Int64, schema.Int64, schema.Int64, schema.Text, schema.Int64, schema.Int64)
 	for _, rt := range s.runtimes() {
 		if why, since := rt.startError(s.env.View.State()); why != "" {
 			instance.AppendRow(b, rt.Def().Name, int64(-1), "", streams.ConsumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))

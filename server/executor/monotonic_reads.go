@@ -49,7 +49,8 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 		if s.env.Draining.Load() {
 			return nil, nil, s.laggingError(f, f.ReadWatermarks[short].Partition)
 		}
-		if why := s.writes.LostWrites(f.Leaf.Table.ID, f.ReadWatermarks[short].Partition); why != "" && schema.IsWritePartition(f.ReadWatermarks[short].Partition) {
+		if why := s.writes.LostWrites(f.Leaf.Table.ID,
+			f.ReadWatermarks[short].Partition); why != "" && schema.IsWritePartition(f.ReadWatermarks[short].Partition) {
 			return nil, nil, &segstore.MissingError{Segments: f.Consuming, Reason: why}
 		}
 		if end == nil {

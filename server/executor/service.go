@@ -143,7 +143,9 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 }
 
 // runLeaf runs the leaf of a fragment over its segments.
-func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, segs []segment.Segment, emit func(*column.Batch) error) (stats.Leaf, error) {
+func (s *Service) runLeaf(
+	ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, segs []segment.Segment, emit func(*column.Batch) error,
+) (stats.Leaf, error) {
 	leaf, err := s.resolve(f)
 	if err != nil {
 		return stats.Leaf{}, err
@@ -184,7 +186,13 @@ func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *p
 		if scan, err = late.Apply(ctx, scan); err != nil {
 			return err
 		}
-		st, err = s.cfg.Engine.RunLeaf(fctx, scan.Leaf, scan.Segments, exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Pushdown: f.Pushdown, Codes: f.Codes}, put)
+		st, err = s.cfg.Engine.RunLeaf(fctx, scan.Leaf, scan.Segments, exec.Options{
+			MemoryLimit: f.MemoryLimit,
+			Trace:       f.Trace,
+			Settings:    f.Settings,
+			Pushdown:    f.Pushdown,
+			Codes:       f.Codes,
+		}, put)
 		return err
 	}))
 	st.ResultBytes = resultBytes

@@ -23,7 +23,10 @@ import (
 // Expired returns, per segment, the documents that no query within retention horizon h can observe.
 // For each bucket that they cover, segs must hold all rows from the start up to some sequence
 // number. reserve, if not nil, is called before memory is allocated.
-func Expired(ctx context.Context, st *clusterview.State, t *clusterview.Table, h *pb.Horizon, segs []segment.Segment, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
+func Expired(
+	ctx context.Context, st *clusterview.State, t *clusterview.Table, h *pb.Horizon, segs []segment.Segment,
+	reserve func(bytes int64) error,
+) ([]*roaring.Bitmap, error) {
 	if h == nil {
 		return emptyBitmaps(len(segs)), nil
 	}
@@ -50,7 +53,10 @@ func Expired(ctx context.Context, st *clusterview.State, t *clusterview.Table, h
 	return gone, nil
 }
 
-func expiredInBucket(ctx context.Context, st *clusterview.State, t *clusterview.Table, b clusterview.Bucket, h *pb.Horizon, segs []segment.Segment, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
+func expiredInBucket(
+	ctx context.Context, st *clusterview.State, t *clusterview.Table, b clusterview.Bucket, h *pb.Horizon,
+	segs []segment.Segment, reserve func(bytes int64) error,
+) ([]*roaring.Bitmap, error) {
 	kept := []temporal.RetainedRange{retainedRange(b, h.Commit, math.MaxUint64, h.HasValid, h.Valid)}
 	for _, p := range h.Pins {
 		r := retainedRange(b, p.From, p.To, p.HasValid, p.Valid)
@@ -152,7 +158,10 @@ func docs(ctx context.Context, cond *match.Condition, segs []segment.Segment) ([
 
 // Erased returns, per segment, the documents that match where and whose sequence number is below
 // their bucket's entry in ends. It returns an error if a legal hold protects any of them.
-func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, where string, now int64, ends clusterstate.BucketEnds, segs []segment.Segment) ([]*roaring.Bitmap, error) {
+func Erased(
+	ctx context.Context, st *clusterview.State, t *clusterview.Table, where string, now int64,
+	ends clusterstate.BucketEnds, segs []segment.Segment,
+) ([]*roaring.Bitmap, error) {
 	cond, err := match.Compile(t.Def, where, now)
 	if err != nil {
 		return nil, fmt.Errorf("predicate: %w", err)

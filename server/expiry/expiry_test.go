@@ -16,7 +16,8 @@ func TestValidTimeHold(t *testing.T) {
 	for forward, want := range map[bool]temporal.Span{false: {From: from, To: to}, true: {From: temporal.Always.From, To: to}} {
 		def := &schema.Table{Config: &schema.TableConfig{Temporal: &schema.Temporal{Forward: forward}}}
 		r := temporal.RetainedRange{Valid: temporal.Always}
-		if err := restrictToHold(t.Context(), &r, &clusterview.Table{Def: def}, &clusterstate.Hold{ValidFrom: &from, ValidTo: &to}, nil); err != nil || r.Valid != want {
+		if err := restrictToHold(t.Context(), &r, &clusterview.Table{Def: def},
+			&clusterstate.Hold{ValidFrom: &from, ValidTo: &to}, nil); err != nil || r.Valid != want {
 			t.Errorf("forward %v: it keeps what begins in %v, want %v: %v", forward, r.Valid, want, err)
 		}
 	}

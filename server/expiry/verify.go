@@ -107,7 +107,10 @@ func (v *RowVerifier) Verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 // or erased. The removal recomputes the digests of the affected commits from the stored rows, so
 // without this check it would record tampered rows as authentic. end, segs and gone are as in
 // Digests.
-func VerifyBeforeRemoval(ctx context.Context, t *pb.Table, commits iter.Seq2[*pb.Commit, error], end uint64, segs []segment.Segment, gone []*roaring.Bitmap) error {
+func VerifyBeforeRemoval(
+	ctx context.Context, t *pb.Table, commits iter.Seq2[*pb.Commit, error], end uint64,
+	segs []segment.Segment, gone []*roaring.Bitmap,
+) error {
 	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
 		return nil
 	}
@@ -258,7 +261,8 @@ func (v *RowVerifier) checkAddedColumns(r rowRange) error {
 // checkRemainders verifies the commits with missing rows against the digests that the latest
 // removal recorded for their remaining rows. removal may be nil.
 func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, end uint64) error {
-	const unrecorded, changed = "are incomplete, and no recorded erasure or expiry explains the missing rows", "do not match the digest recorded by the last erasure or expiry"
+	const unrecorded, changed = "are incomplete, and no recorded erasure or expiry explains the missing rows",
+		"do not match the digest recorded by the last erasure or expiry"
 	var rest []byte
 	groups := removal.GetRemainders()
 	sums, group := make([][]byte, len(groups)), 0

@@ -122,8 +122,18 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 	now, size := time.Now(), 0
 	out, files := make([]*pb.WriteBlock, len(list)), make([]*pb.StageBlockRequest, len(list))
 	for i, x := range list {
-		b := &pb.WriteBlock{Id: clusterstate.BlockID(f.id, f.blockCount.Add(1), f.table.ID), TableId: f.table.ID, Bucket: uint32(x.bucket), Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
-			Crc: crc32c.Sum(x.data), SchemaVersion: f.table.Schema.Version, StagedMicros: now.UnixMicro(), Digest: x.digest, KeyHashes: x.keyHashes}
+		b := &pb.WriteBlock{
+			Id:            clusterstate.BlockID(f.id, f.blockCount.Add(1), f.table.ID),
+			TableId:       f.table.ID,
+			Bucket:        uint32(x.bucket),
+			Rows:          uint64(x.rows),
+			Bytes:         uint64(len(x.data)),
+			Crc:           crc32c.Sum(x.data),
+			SchemaVersion: f.table.Schema.Version,
+			StagedMicros:  now.UnixMicro(),
+			Digest:        x.digest,
+			KeyHashes:     x.keyHashes,
+		}
 		out[i], files[i] = b, &pb.StageBlockRequest{ProtocolVersion: api.ProtocolVersion, Block: b, Data: x.data}
 		size += len(x.data)
 	}

@@ -105,7 +105,8 @@ func (r *partitionReader) splitChanges(last *feedPart, b *ingest.RawBatch, first
 		if deletes {
 			rows.Cols[rules.op].Int32s[row] = schema.OpDelete
 		} else if len(change.Unchanged) > 0 {
-			reason := table.Schema.Fields[change.Unchanged[0]].Name + ": the event omits this unchanged value, and the table has no previous version of the row" + replicaIdentityHint
+			reason := table.Schema.Fields[change.Unchanged[0]].Name +
+				": the event omits this unchanged value, and the table has no previous version of the row" + replicaIdentityHint
 			last.omissions = append(last.omissions, omission{last.n, change.Unchanged, change.Op == ingest.ChangeInsert, rowError(record, reason)})
 		}
 		last.appendRow(rows, row)

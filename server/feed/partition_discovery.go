@@ -143,7 +143,12 @@ func (f *feeder) register(parts []ingest.Partition) error {
 		if err != nil {
 			return fmt.Errorf("could not find the start of partition %s: %w", p.Name, err)
 		}
-		w.OffsetRanges = append(w.OffsetRanges, &pb.OffsetRange{To: &pb.StreamPosition{Partition: p.ID, Offset: []byte(off), OffsetText: f.src.FormatOffset(off), Stream: p.Stream}})
+		w.OffsetRanges = append(w.OffsetRanges, &pb.OffsetRange{To: &pb.StreamPosition{
+			Partition:  p.ID,
+			Offset:     []byte(off),
+			OffsetText: f.src.FormatOffset(off),
+			Stream:     p.Stream,
+		}})
 	}
 	if len(w.OffsetRanges) == 0 {
 		return nil

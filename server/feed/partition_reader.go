@@ -112,7 +112,14 @@ func (r *partitionReader) run() {
 
 // position returns the commit position for an offset in the current stream.
 func (r *partitionReader) position(at ingest.Offset, mark string) *pb.StreamPosition {
-	return &pb.StreamPosition{Partition: r.part.ID, Offset: []byte(at), OffsetText: r.f.src.FormatOffset(at), Stream: r.at.Stream, Mark: mark, Moves: r.at.Moves}
+	return &pb.StreamPosition{
+		Partition:  r.part.ID,
+		Offset:     []byte(at),
+		OffsetText: r.f.src.FormatOffset(at),
+		Stream:     r.at.Stream,
+		Mark:       mark,
+		Moves:      r.at.Moves,
+	}
 }
 
 func (r *partitionReader) read() error {
@@ -312,7 +319,8 @@ func (r *partitionReader) skipTo(to ingest.Offset, stream string, g *pb.Gap) err
 	next := r.position(to, "")
 	next.Stream = stream
 	g.FromOffset, g.FromText, g.ToOffset, g.ToText = r.at.Offset, r.at.OffsetText, next.Offset, next.OffsetText
-	r.f.env.Log.Error("resuming ingestion after an offset gap", "table", r.f.table.Name, "partition", r.part.ID, "from", g.FromText, "to", g.ToText, "missing", g.Missing)
+	r.f.env.Log.Error("resuming ingestion after an offset gap", "table", r.f.table.Name, "partition", r.part.ID,
+		"from", g.FromText, "to", g.ToText, "missing", g.Missing)
 	return r.send(&feedPart{from: r.at, to: next, gaps: []*pb.Gap{g}})
 }
 

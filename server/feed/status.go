@@ -330,7 +330,8 @@ func (fd *Feed) Reports() (out []*pb.ConsumerReport) {
 			r.LastResponseMicros = p.asOf.UnixMicro()
 		}
 		streams.AssumeCaughtUp(r)
-		if silent := time.Since(p.asOf); !p.busy && silent > streams.SilenceTimeout && (r.State == streams.ConsumerConsuming || r.State == streams.ConsumerCatchingUp) {
+		if silent := time.Since(p.asOf); !p.busy && silent > streams.SilenceTimeout &&
+			(r.State == streams.ConsumerConsuming || r.State == streams.ConsumerCatchingUp) {
 			r.State, r.Error = streams.ConsumerRetrying, "the stream has not responded for "+silent.Round(time.Second).String()
 			r.LagRecords, r.LagMillis = -1, -1
 		}

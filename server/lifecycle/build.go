@@ -92,7 +92,8 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	if err != nil {
 		return instance.StepFailed(metrics.StepCommit, err)
 	}
-	if now := s.env.View.State().Segment(seg.TableId, seg.Name); now != nil && now.Status >= pb.SegmentStatus_SEGMENT_COMMITTED && now.Crc == crc && now.Bytes == size {
+	if now := s.env.View.State().Segment(seg.TableId, seg.Name); now != nil &&
+		now.Status >= pb.SegmentStatus_SEGMENT_COMMITTED && now.Crc == crc && now.Bytes == size {
 		h.Verified.Store(true)
 		return nil
 	}

@@ -42,9 +42,15 @@ type decryptedMemory struct {
 
 func (d *decryptedMemory) register(r prometheus.Registerer) {
 	r.MustRegister(
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "alluvium_server_decrypted_bytes", Help: "Memory holding decrypted parts of encrypted segment files, in bytes."},
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "alluvium_server_decrypted_bytes",
+			Help: "Memory holding decrypted parts of encrypted segment files, in bytes.",
+		},
 			func() float64 { return float64(d.held.Load()) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "alluvium_server_decrypted_misses_total", Help: "Total number of times the cache of decrypted data was full, so that a query had to decrypt segment data as it read it."},
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "alluvium_server_decrypted_misses_total",
+			Help: "Total number of times the cache of decrypted data was full, so that a query had to decrypt segment data as it read it.",
+		},
 			func() float64 { return float64(d.misses.Load()) }))
 }
 

@@ -51,7 +51,8 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	//     store, so the task is retried instead.
 	rebuildable := (streamed || schema.IsWritePartition(seg.Partition)) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
 	if rebuildable && isLost(err) {
-		s.env.Log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)
+		s.env.Log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream",
+			"segment", seg.Name, "err", err)
 		return s.rebuild(ctx, t, seg)
 	}
 	if err != nil {

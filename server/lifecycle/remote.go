@@ -142,7 +142,8 @@ func (s *Service) RemoteFailure(ctx context.Context, tableID uint32, err error) 
 	const only = "The segment is in a remote tier, so its only copy is in the deep store."
 	switch {
 	case errors.Is(err, segment.ErrCorrupt):
-		return sqlerr.New(sqlerr.DataCorrupted, "the deep store has a damaged object: %s", text).WithHint("%s", only+" Restore the object, or delete the segment.")
+		return sqlerr.New(sqlerr.DataCorrupted, "the deep store has a damaged object: %s", text).
+			WithHint("%s", only+" Restore the object, or delete the segment.")
 	case errors.Is(err, objstore.ErrNotFound):
 		return sqlerr.New(sqlerr.IOError, "could not read from the deep store: %s", text).WithHint("%s", only+" Restore the object, or delete the segment.")
 	}

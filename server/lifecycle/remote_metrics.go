@@ -16,12 +16,14 @@ func newRemoteMetrics(s *Service) *remoteMetrics {
 		return prometheus.NewDesc("alluvium_server_"+name, help, labels, nil)
 	}
 	return &remoteMetrics{
-		s:             s,
-		segments:      desc("remote_segments", "Number of remote segments, which are read from the deep store.", "table", "type"),
-		stored:        desc("remote_segment_bytes", "Total size of remote segments, in bytes.", "table", "type"),
-		requests:      desc("remote_requests_total", "Total number of range reads from the deep store.", "table", "type"),
-		failures:      desc("remote_request_errors_total", "Total number of failed range reads from the deep store.", "table", "type"),
-		read:          desc("remote_read_bytes_total", "Total bytes read from remote segments, by source: the deep store, the disk cache or the memory cache.", "table", "type", "from"),
+		s:        s,
+		segments: desc("remote_segments", "Number of remote segments, which are read from the deep store.", "table", "type"),
+		stored:   desc("remote_segment_bytes", "Total size of remote segments, in bytes.", "table", "type"),
+		requests: desc("remote_requests_total", "Total number of range reads from the deep store.", "table", "type"),
+		failures: desc("remote_request_errors_total", "Total number of failed range reads from the deep store.", "table", "type"),
+		read: desc("remote_read_bytes_total",
+			"Total bytes read from remote segments, by source: the deep store, the disk cache or the memory cache.",
+			"table", "type", "from"),
 		cached:        desc("block_cache_bytes", "Size of the block cache in memory and on disk, in bytes.", "place"),
 		limit:         desc("block_cache_limit_bytes", "Capacity of the block cache in memory and on disk, in bytes.", "place"),
 		held:          desc("block_cache_pinned_bytes", "Block cache memory pinned by running queries, in bytes."),

@@ -149,7 +149,8 @@ const diskReserve = 4 << 30
 func (s *Service) checkDiskSpace(seg *pb.Segment) error {
 	used, total := s.cfg.DiskBytes(s.env.DataDir)
 	if reserve := min(total/10, diskReserve); total > 0 && used+seg.Bytes+reserve > total {
-		return fmt.Errorf("not enough disk space to store the segment locally (%d MiB must stay free); queries read it from the deep store until you add disk space or servers, or configure an S3 tier", reserve>>20)
+		return fmt.Errorf("not enough disk space to store the segment locally (%d MiB must stay free); "+
+			"queries read it from the deep store until you add disk space or servers, or configure an S3 tier", reserve>>20)
 	}
 	return nil
 }

@@ -439,7 +439,8 @@ func (rl *rowLoader) full(l *partitionWriter) (bool, error) {
 		return l.b.Rows() >= rl.l.opt.RowsPerSegment || l.b.MemoryBytes() >= segmentMemory, nil
 	}
 	if l.b.Rows() >= rl.l.opt.RowsPerSegment || l.b.MemoryBytes() >= namedMemory {
-		return false, fmt.Errorf("too many rows to fit in segment %s (memory limit %d MiB): use alluvium ingest to split the input into several segments", rl.name(l), namedMemory>>20)
+		return false, fmt.Errorf("too many rows to fit in segment %s (memory limit %d MiB): use alluvium ingest to split the input into several segments",
+			rl.name(l), namedMemory>>20)
 	}
 	return false, nil
 }

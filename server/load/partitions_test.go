@@ -98,7 +98,12 @@ func TestPartitionsOfParquet(t *testing.T) {
 
 func TestPartitionsShareMemory(t *testing.T) {
 	got, emit := collect()
-	l := &loader{opt: Options{Table: keyedTable(4), Dir: t.TempDir(), FS: vfs.OS, RowsPerSegment: 100}, emit: emit, plan: &planner{}, names: make([][]string, 1)}
+	l := &loader{
+		opt:   Options{Table: keyedTable(4), Dir: t.TempDir(), FS: vfs.OS, RowsPerSegment: 100},
+		emit:  emit,
+		plan:  &planner{},
+		names: make([][]string, 1),
+	}
 	u, keys := l.newRowLoader(0, &unit{name: "u"}), column.New(schema.Int64, 0)
 	for _, key := range []int64{0, 2, 6, 10, 3} {
 		keys.Append(column.IntValue(schema.Int64, key))

@@ -77,7 +77,11 @@ func (rl *rowLoader) options(in file.Input) file.Options {
 			if e.Column != "" {
 				reason = e.Column + ": " + reason
 			}
-			rl.errors = append(rl.errors, segment.RowError{Offset: fmt.Sprintf("%s, row %d", e.Path, e.Row), Time: in.ModifiedMicros, Reason: strings.ToValidUTF8(reason, "?")})
+			rl.errors = append(rl.errors, segment.RowError{
+				Offset: fmt.Sprintf("%s, row %d", e.Path, e.Row),
+				Time:   in.ModifiedMicros,
+				Reason: strings.ToValidUTF8(reason, "?"),
+			})
 		}
 		rl.l.mu.Lock()
 		defer rl.l.mu.Unlock()

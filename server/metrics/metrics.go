@@ -98,34 +98,67 @@ func New(reg prometheus.Registerer) *Metrics {
 		Records:  counter("records_consumed_total", "Total number of stream records consumed.", "table"),
 		Rows:     counter("rows_ingested_total", "Total number of ingested rows made visible to queries.", "table"),
 		Rejected: counter("records_rejected_total", "Total number of stream records rejected.", "table", "partition"),
-		LateRows: counter("late_rows_total", "Total number of rows that arrived late in a hybrid table. A row is late if its timestamp is at or before the table's time boundary.", "table"),
-		Retries:  counter("fetch_retries_total", "Total number of stream fetches retried after an error.", "table"),
-		Steps: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "alluvium_server_step_seconds",
-			Help: "Duration of ingestion, sealing, loading and query steps, in seconds.", Buckets: prometheus.ExponentialBuckets(50e-6, 2.5, 16)}, []string{"step"}),
+		LateRows: counter("late_rows_total",
+			"Total number of rows that arrived late in a hybrid table. A row is late if its timestamp is at or before the table's time boundary.", "table"),
+		Retries: counter("fetch_retries_total", "Total number of stream fetches retried after an error.", "table"),
+		Steps: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name:    "alluvium_server_step_seconds",
+			Help:    "Duration of ingestion, sealing, loading and query steps, in seconds.",
+			Buckets: prometheus.ExponentialBuckets(50e-6, 2.5, 16),
+		}, []string{"step"}),
 		StepErrors: counter("step_errors_total", "Total number of failed ingestion, sealing, loading and query steps.", "step"),
-		Freshness: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "alluvium_server_freshness_seconds",
-			Help: "Delay between a record's stream timestamp and the time it became visible to queries, in seconds. Measured for the newest record of each batch.", Buckets: prometheus.ExponentialBuckets(1e-3, 2, 20)}, []string{"table"}),
-		lag:            gauge("consumer_lag_records", "Consumer lag in records, or -1 if unknown.", "table", "partition"),
-		lossHorizon:    gauge("consumer_loss_horizon_seconds", "Time until unconsumed records expire from the stream, in seconds, or -1 if unknown.", "table", "partition"),
-		lagSeconds:     gauge("consumer_lag_seconds", "Consumer lag in seconds. The value is 0 if the consumer has reached the end of the partition, and -1 if the lag is unknown.", "table", "partition"),
-		Memory:         gauge("consuming_memory_bytes", "Memory used by the consuming segment, in bytes.", "table", "partition"),
-		Sealed:         counter("segments_sealed_total", "Total number of consuming segments sealed, by reason.", "reason"),
-		Queries:        counter("fragments_total", "Total number of query fragments executed, by result.", "result"),
-		Quarantined:    prometheus.NewCounter(prometheus.CounterOpts{Name: "alluvium_server_segments_quarantined_total", Help: "Total number of corrupt segment files quarantined."}),
-		ScrubBytes:     counter("scrub_bytes_total", "Total bytes that integrity checks read to verify the checksums of segment copies.", "copy"),
-		ScrubDamaged:   counter("scrub_damaged_total", "Total number of segment copies found missing, modified or corrupt.", "copy"),
-		ScrubRepaired:  counter("scrub_repaired_total", "Total number of damaged segment copies that were restored.", "copy"),
-		DiskBytes:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "alluvium_server_segment_disk_bytes", Help: "Size of the local segment files in use, in bytes."}),
-		PendingUploads: prometheus.NewGauge(prometheus.GaugeOpts{Name: "alluvium_server_uploads_pending", Help: "Number of sealed segments not yet uploaded to the deep store."}),
-		MemoryHeld:     prometheus.NewGauge(prometheus.GaugeOpts{Name: "alluvium_server_consuming_memory_total_bytes", Help: "Memory used by consuming segments and by sealed segments whose files have not been built yet, in bytes."}),
-		KeysHeld:       prometheus.NewGauge(prometheus.GaugeOpts{Name: "alluvium_server_keys_memory_total_bytes", Help: "Memory used by primary key indexes, in bytes. This memory counts toward the memory limit for consuming segments."}),
-		MemoryWaits:    prometheus.NewCounter(prometheus.CounterOpts{Name: "alluvium_server_memory_waits_total", Help: "Total number of times a consumer paused because of the memory limit."}),
-		Restarts:       prometheus.NewCounter(prometheus.CounterOpts{Name: "alluvium_server_stream_restarts_total", Help: "Total number of times a stream was reopened because its consumer stalled."}),
+		Freshness: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "alluvium_server_freshness_seconds",
+			Help: "Delay between a record's stream timestamp and the time it became visible to queries, in seconds. " +
+				"Measured for the newest record of each batch.",
+			Buckets: prometheus.ExponentialBuckets(1e-3, 2, 20),
+		}, []string{"table"}),
+		lag: gauge("consumer_lag_records", "Consumer lag in records, or -1 if unknown.", "table", "partition"),
+		lossHorizon: gauge("consumer_loss_horizon_seconds",
+			"Time until unconsumed records expire from the stream, in seconds, or -1 if unknown.", "table", "partition"),
+		lagSeconds: gauge("consumer_lag_seconds",
+			"Consumer lag in seconds. The value is 0 if the consumer has reached the end of the partition, and -1 if the lag is unknown.",
+			"table", "partition"),
+		Memory:  gauge("consuming_memory_bytes", "Memory used by the consuming segment, in bytes.", "table", "partition"),
+		Sealed:  counter("segments_sealed_total", "Total number of consuming segments sealed, by reason.", "reason"),
+		Queries: counter("fragments_total", "Total number of query fragments executed, by result.", "result"),
+		Quarantined: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "alluvium_server_segments_quarantined_total",
+			Help: "Total number of corrupt segment files quarantined.",
+		}),
+		ScrubBytes:    counter("scrub_bytes_total", "Total bytes that integrity checks read to verify the checksums of segment copies.", "copy"),
+		ScrubDamaged:  counter("scrub_damaged_total", "Total number of segment copies found missing, modified or corrupt.", "copy"),
+		ScrubRepaired: counter("scrub_repaired_total", "Total number of damaged segment copies that were restored.", "copy"),
+		DiskBytes: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "alluvium_server_segment_disk_bytes",
+			Help: "Size of the local segment files in use, in bytes.",
+		}),
+		PendingUploads: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "alluvium_server_uploads_pending",
+			Help: "Number of sealed segments not yet uploaded to the deep store.",
+		}),
+		MemoryHeld: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "alluvium_server_consuming_memory_total_bytes",
+			Help: "Memory used by consuming segments and by sealed segments whose files have not been built yet, in bytes.",
+		}),
+		KeysHeld: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "alluvium_server_keys_memory_total_bytes",
+			Help: "Memory used by primary key indexes, in bytes. This memory counts toward the memory limit for consuming segments.",
+		}),
+		MemoryWaits: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "alluvium_server_memory_waits_total",
+			Help: "Total number of times a consumer paused because of the memory limit.",
+		}),
+		Restarts: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "alluvium_server_stream_restarts_total",
+			Help: "Total number of times a stream was reopened because its consumer stalled.",
+		}),
 	}
 	m.QueryTime, m.QueriesOK = m.Steps.WithLabelValues(StepQuery), m.Queries.WithLabelValues("ok")
 	if reg != nil {
 		reg.MustRegister(m.Records, m.Rows, m.LateRows, m.Rejected, m.Retries, m.Steps, m.StepErrors, m.Freshness, m.lag, m.lagSeconds,
-			m.lossHorizon, m.Memory, m.Sealed, m.Queries, m.Quarantined, m.ScrubBytes, m.ScrubDamaged, m.ScrubRepaired, m.DiskBytes, m.PendingUploads, m.MemoryHeld, m.KeysHeld, m.MemoryWaits, m.Restarts)
+			m.lossHorizon, m.Memory, m.Sealed, m.Queries, m.Quarantined, m.ScrubBytes, m.ScrubDamaged,
+			m.ScrubRepaired, m.DiskBytes, m.PendingUploads, m.MemoryHeld, m.KeysHeld, m.MemoryWaits, m.Restarts)
 	}
 	return m
 }

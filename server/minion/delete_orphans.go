@@ -115,7 +115,8 @@ func (w *Work) checkSoleCluster(ctx context.Context) error {
 	return w.m.cfg.DeepStore.List(ctx, "state/", func(i objstore.Info) error {
 		id, _, _ := strings.Cut(strings.TrimPrefix(i.Key, "state/"), "/")
 		if id != own {
-			return fmt.Errorf("nothing was deleted because cluster %s also uses this deep store (%s was modified at %s)", id, i.Key, i.Modified.UTC().Format(time.RFC3339))
+			return fmt.Errorf("nothing was deleted because cluster %s also uses this deep store (%s was modified at %s)",
+				id, i.Key, i.Modified.UTC().Format(time.RFC3339))
 		}
 		return nil
 	})

@@ -41,7 +41,9 @@ func erase(ctx context.Context, w *Work) error {
 
 // removeTemporalRows rewrites the input segments without the documents that choose returns, and
 // reports the digests as the subtask's result. The segments must belong to one bucket.
-func (w *Work) removeTemporalRows(ctx context.Context, choose func(*clusterview.State, *clusterview.Table, []segment.Segment) ([]*roaring.Bitmap, error)) error {
+func (w *Work) removeTemporalRows(
+	ctx context.Context, choose func(*clusterview.State, *clusterview.Table, []segment.Segment) ([]*roaring.Bitmap, error),
+) error {
 	st, t, err := w.current(ctx)
 	if err != nil {
 		return err

@@ -68,7 +68,9 @@ func merge(ctx context.Context, w *Work) error {
 
 // rollUp merges the input segments and aggregates their rows. It fails if a metric was renamed
 // after planning, because that metric would silently default to SUM.
-func (w *Work) rollUp(ctx context.Context, path string, pieces []build.MergeInput, cfg build.Config, sums map[string]string, round map[string]int64) (build.Result, error) {
+func (w *Work) rollUp(
+	ctx context.Context, path string, pieces []build.MergeInput, cfg build.Config, sums map[string]string, round map[string]int64,
+) (build.Result, error) {
 	def, err := clusterstate.DecodeTable(w.Attempt.Table)
 	if err != nil {
 		return build.Result{}, err

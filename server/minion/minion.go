@@ -82,7 +82,8 @@ type Minion struct {
 // New returns a minion that does nothing until Start.
 func New(cfg Config) (*Minion, error) {
 	if cfg.Instance == nil || cfg.Controller == nil || cfg.DeepStore == nil || cfg.Dir == "" || cfg.Logger == nil {
-		return nil, errors.New("cannot create the minion: its configuration must include an instance, a controller client, a deep store, a directory and a logger")
+		return nil, errors.New("cannot create the minion: " +
+			"its configuration must include an instance, a controller client, a deep store, a directory and a logger")
 	}
 	cfg.MaxSubtasks = max(cfg.MaxSubtasks, 1)
 	if cfg.Poll == 0 {

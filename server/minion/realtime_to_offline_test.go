@@ -34,8 +34,14 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	m := &Minion{fs: vfs.OS, view: clusterview.New("m", slog.New(slog.DiscardHandler)), cfg: Config{Dir: t.TempDir(), DeepStore: store}, metrics: newMetrics(nil)}
-	realtime := hybridTable(1, "REALTIME", `,"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"localhost:9092"}}`)
+	m := &Minion{
+		fs:      vfs.OS,
+		view:    clusterview.New("m", slog.New(slog.DiscardHandler)),
+		cfg:     Config{Dir: t.TempDir(), DeepStore: store},
+		metrics: newMetrics(nil),
+	}
+	realtime := hybridTable(1, "REALTIME",
+		`,"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"localhost:9092"}}`)
 	offline := hybridTable(2, "OFFLINE", "")
 	def, err := clusterstate.DecodeTable(realtime)
 	if err != nil {
@@ -46,7 +52,8 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 		hours.Append(column.IntValue(schema.Int64, at))
 	}
 	path := filepath.Join(t.TempDir(), "a")
-	res, err := build.FromBatches(t.Context(), vfs.OS, path, []*column.Batch{{N: 3, Cols: []*column.Vector{hours}}}, build.Config{Table: def, Meta: &segment.Metadata{Name: "a"}})
+	res, err := build.FromBatches(t.Context(), vfs.OS, path, []*column.Batch{{N: 3, Cols: []*column.Vector{hours}}},
+		build.Config{Table: def, Meta: &segment.Metadata{Name: "a"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +84,13 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 	run("written anew", &pb.SubtaskAttempt{Load: 4, Kind: schema.TaskRefresh, Replaces: moved}, struct{}{}, 24, 47)
 	plain := run("a move as it is", &pb.SubtaskAttempt{Load: 5, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.outputs},
 		moveSettings{From: "0", To: "48", Newest: 47, Rows: 100}, 30, 40)
-	w := newWork(m, &pb.SubtaskAttempt{Load: 7, Kind: schema.TaskMerge, Table: offline, Replaces: plain, Settings: []byte(`{"rollUp":true,"aggregations":{"price":"max"}}`)})
+	w := newWork(m, &pb.SubtaskAttempt{
+		Load:     7,
+		Kind:     schema.TaskMerge,
+		Table:    offline,
+		Replaces: plain,
+		Settings: []byte(`{"rollUp":true,"aggregations":{"price":"max"}}`),
+	})
 	if err := w.execute(t.Context()); err == nil || !strings.Contains(err.Error(), `cannot aggregate "price"`) {
 		t.Errorf("an aggregation of a column that is not there: %v", err)
 	}

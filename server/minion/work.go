@@ -245,7 +245,8 @@ func (w *Work) Add(ctx context.Context, path string, res build.Result, def *sche
 	}
 	defer f.Close()
 	e := def.Config.Encryption
-	kept, err := objstore.PutEncrypted(ctx, w.m.cfg.DeepStore, key, io.NewSectionReader(f, 0, int64(res.Bytes)), int64(res.Bytes), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key))
+	kept, err := objstore.PutEncrypted(ctx, w.m.cfg.DeepStore, key, io.NewSectionReader(f, 0, int64(res.Bytes)),
+		int64(res.Bytes), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key))
 	if err != nil {
 		return fmt.Errorf("could not write segment %s to the deep store: %w", m.Name, err)
 	}

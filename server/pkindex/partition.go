@@ -321,5 +321,9 @@ func (part *Partition) IndexBefore(ctx context.Context, row uint64) (*upsert.Ind
 
 // NotReadyError returns the error for a fragment that needs rows that are not indexed yet.
 func (part *Partition) NotReadyError(segments []string) error {
-	return &segstore.MissingError{Segments: segments, Reason: fmt.Sprintf("partition %d of table %q is still building its primary key index", part.id.partition, part.def.Name)}
+	return &segstore.MissingError{
+		Segments: segments,
+		Reason: fmt.Sprintf("partition %d of table %q is still building its primary key index",
+			part.id.partition, part.def.Name),
+	}
 }

@@ -38,7 +38,8 @@ func (s *Set) AccountMemory() {
 	resource.AdjustGCLimit()
 	if crowded := filed > 0 || n > m.Limit.Load()/4*3; crowded != s.crowded {
 		if s.crowded = crowded; crowded {
-			s.env.Log.Warn("primary key indexes use most of the memory for consuming segments; sealing early and spilling keys to disk (add memory or servers, or set a key TTL)",
+			s.env.Log.Warn("primary key indexes use most of the memory for consuming segments; "+
+				"sealing early and spilling keys to disk (add memory or servers, or set a key TTL)",
 				"bytes", n, "filed", filed, "limit", m.Limit.Load())
 		}
 	}

@@ -32,7 +32,8 @@ func (b *batcher) addArrow(body []byte) error {
 	for line := int32(1); ; line++ {
 		text, err := rows.next()
 		if errors.Is(err, batchcodec.ErrMalformed) {
-			return invalidBody("the Arrow IPC stream is corrupt or uses an unsupported feature (dictionaries, unions, view types or buffer compression): %w", err)
+			return invalidBody("the Arrow IPC stream is corrupt or uses an unsupported feature (dictionaries, unions, "+
+				"view types or buffer compression): %w", err)
 		} else if err != nil {
 			return invalidBody("invalid Arrow IPC stream: %w", err)
 		}

@@ -36,7 +36,8 @@ func TestArrow(t *testing.T) {
 	add(arrow.ListOf(arrow.PrimitiveTypes.Uint8), "[1,null]", schema.Int32.AsList(), "{1,NULL}")
 	add(arrow.MapOf(arrow.BinaryTypes.String, arrow.FixedWidthTypes.Boolean), `[{"key":"k","value":true}]`, schema.JSONB, `{"k": true}`)
 	add(arrow.ListOf(arrow.Null), "[null]", schema.JSONB, "[null]")
-	record, _, err := array.RecordFromJSON(memory.DefaultAllocator, arrow.NewSchema(fields, nil), strings.NewReader(`[{"a":3000000000},{`+strings.Join(members, ",")+"}]"))
+	record, _, err := array.RecordFromJSON(memory.DefaultAllocator, arrow.NewSchema(fields, nil),
+		strings.NewReader(`[{"a":3000000000},{`+strings.Join(members, ",")+"}]"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,10 +58,11 @@ func TestJSONColumnKeepsItsText(t *testing.T) {
 	for path, body := range map[string]string{schema.WholeRecordPath: value, "": `{"doc": ` + value + ` }`} {
 		s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSON, Path: path}}}
 		var got string
-		_, err := Decode(&schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil, "ndjson", []byte(body), func(rows *column.Batch, _ []*column.Vector, _ []int32) error {
-			got += string(rows.Cols[0].Data)
-			return nil
-		}, func(_ int32, reason string) { t.Error(reason) })
+		_, err := Decode(&schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil,
+			"ndjson", []byte(body), func(rows *column.Batch, _ []*column.Vector, _ []int32) error {
+				got += string(rows.Cols[0].Data)
+				return nil
+			}, func(_ int32, reason string) { t.Error(reason) })
 		if err != nil || got != value {
 			t.Errorf("path %q: got %s, %v", path, got, err)
 		}

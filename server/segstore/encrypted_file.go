@@ -47,7 +47,12 @@ func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutab
 		return err
 	}
 	meta := file.Metadata()
-	pieces, err := immutable.OpenRemote(session, &blockcache.Object{Name: meta.Name, Read: read, Local: true, Counters: new(blockcache.Counters)}, file.SizeBytes())
+	pieces, err := immutable.OpenRemote(session, &blockcache.Object{
+		Name:     meta.Name,
+		Read:     read,
+		Local:    true,
+		Counters: new(blockcache.Counters),
+	}, file.SizeBytes())
 	if err != nil {
 		return nil
 	}

@@ -18,9 +18,13 @@ func NewUsageCollector(read func() []ingest.Usage) prometheus.Collector {
 		return prometheus.NewDesc("alluvium_server_stream_"+name, help, append([]string{"stream"}, labels...), nil)
 	}
 	return &usageMetrics{
-		read: read, calls: desc("calls_total", "Total number of requests to Kinesis."), throttled: desc("throttled_total", "Total number of requests throttled by Kinesis."),
-		dollars: desc("cost_dollars_total", "Estimated total cost of reading from Kinesis, in US dollars at us-east-1 list prices."),
-		bytes:   desc("read_bytes_total", "Total bytes of records received from Kinesis, by read method (fan-out or polling).", "way"), shards: desc("shards", "Number of Kinesis shards currently being read, by read method (fan-out or polling).", "way"),
+		read:      read,
+		calls:     desc("calls_total", "Total number of requests to Kinesis."),
+		throttled: desc("throttled_total", "Total number of requests throttled by Kinesis."),
+		dollars:   desc("cost_dollars_total", "Estimated total cost of reading from Kinesis, in US dollars at us-east-1 list prices."),
+		bytes: desc("read_bytes_total",
+			"Total bytes of records received from Kinesis, by read method (fan-out or polling).", "way"),
+		shards: desc("shards", "Number of Kinesis shards currently being read, by read method (fan-out or polling).", "way"),
 	}
 }
 

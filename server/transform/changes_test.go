@@ -37,7 +37,8 @@ func TestDeleteEvents(t *testing.T) {
 
 	const deleteEvent = `{"op":"d","before":{"id":1}}`
 	expect(t, changeTable(t, "id:INT! gone:BOOLEAN", filter("__op = 'd'"), &schema.UpsertConfig{Deleted: "gone"}), deleteEvent, "")
-	expect(t, changeTable(t, "id:INT!", "", &schema.UpsertConfig{}), deleteEvent, "refused: delete events require", truncateEvent, "refused: cannot apply a TRUNCATE event")
+	expect(t, changeTable(t, "id:INT!", "", &schema.UpsertConfig{}), deleteEvent, "refused: delete events require",
+		truncateEvent, "refused: cannot apply a TRUNCATE event")
 	expect(t, changeTable(t, "id:INT! __deleted:BOOLEAN", "", &schema.UpsertConfig{}), deleteEvent, "1|t")
 	expect(t, changeTable(t, "id:INT! body:STRING", "", nil), truncateEvent, "refused: cannot apply a TRUNCATE event", omittedBody, "1|NULL")
 }

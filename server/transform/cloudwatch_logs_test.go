@@ -20,7 +20,10 @@ func TestInvalidLogEventIsRejectedAlone(t *testing.T) {
 		d := newDecoder(t, tab)
 		for _, bad := range []string{`{"n":"x"}`, `{"message":"soon"}`, `{"n":3,"s":"\ud800"}`, "{\"n\":3,\"s\":\"\xff\"}", "{}", "1",
 			`{"n":3,"s":` + strings.Repeat("[", 999) + strings.Repeat("]", 999) + "}"} {
-			records := []ingest.Record{{Value: []byte(record())}, {Value: []byte("{")}, {}, {Value: []byte(record(first, bad, last, bad))}, {Value: []byte(record(last))}}
+			records := []ingest.Record{
+				{Value: []byte(record())}, {Value: []byte("{")}, {}, {Value: []byte(record(first, bad, last, bad))},
+				{Value: []byte(record(last))},
+			}
 			want := regexp.MustCompile(`^\nrefused: malformed .*\n\ng\|1; g\|2refused: log event 2: .*refused: log event 4: .*\ng\|2$`)
 			for size := range records {
 				if got := strings.Join(inBatches(t, d, records, size+1), "\n"); !want.MatchString(got) {

@@ -90,7 +90,8 @@ func checkTreatedColumns(t *schema.Table) error {
 	}
 	for _, p := range t.Config.Ingestion.Privacy {
 		if p.Treatment != "" && storedexpr.ReferencesColumn(p.Column, expressions...) {
-			return fmt.Errorf("ingestionConfig.privacyConfigs: column %q cannot have a privacy treatment because it is used by a CHECK constraint or generated column", p.Column)
+			return fmt.Errorf("ingestionConfig.privacyConfigs: "+
+				"column %q cannot have a privacy treatment because it is used by a CHECK constraint or generated column", p.Column)
 		}
 	}
 	return nil

@@ -150,7 +150,10 @@ func TestTransforms(t *testing.T) {
 		`{"at":"soon","x":0}`, "1970-01-01 00:00:00", `{"at":"2021-07-21T10:00:00Z"}`, "2021-07-21 10:00:00")
 	f("LONG", "1704067200000", `{}`, "1704067200000", `{"x":1}`, "1")
 	f("INT", "a / b", `{"a":7,"b":2}`, "3", `{"a":1e30,"b":2}`, "refused: x: ", `{"a":-7,"b":2}`, "-3")
-	for _, cut := range []string{"CAST(a AS INT)", "CAST(a * 1.0 AS INT)", "CAST(a / 1 AS LONG)", "(a + 0)::int", "CAST(CAST(a AS DOUBLE) AS BIGINT)", "toEpochSeconds(a * 1000 + 299.7)", "length(substr('abcdef', 0, abs(a))) * sign(a)"} {
+	for _, cut := range []string{
+		"CAST(a AS INT)", "CAST(a * 1.0 AS INT)", "CAST(a / 1 AS LONG)", "(a + 0)::int", "CAST(CAST(a AS DOUBLE) AS BIGINT)",
+		"toEpochSeconds(a * 1000 + 299.7)", "length(substr('abcdef', 0, abs(a))) * sign(a)",
+	} {
 		f("DOUBLE", cut, `{"a":2.7}`, "2", `{"a":-2.7}`, "-2")
 	}
 	f("INT[]", "split(s, ',')::double precision[]", `{"s":"2.7,-2.7"}`, "{2,-2}")
@@ -169,7 +172,8 @@ func TestTransforms(t *testing.T) {
 	f("LONG[]", "other", `{"other":[1,2]}`, "{1,2}")
 	f("BIG_DECIMAL", "other", `{"other":0.10000000000000000001}`, "0.10000000000000000001")
 	f("INT", "toEpochSeconds(ms)", `{"ms":5000}`, "5", `{"ms":9000000000000}`, "refused: x: 9000000000 is out of range")
-	f("STRING", "convert_from(decode(h, 'hex'), 'UTF8')", `{"h":"616161616161616161"}`, "aaaaaaaaa", `{"h":"610061616161616161"}`, "refused: x: ", `{"h":"c3a4"}`, "ä")
+	f("STRING", "convert_from(decode(h, 'hex'), 'UTF8')", `{"h":"616161616161616161"}`, "aaaaaaaaa",
+		`{"h":"610061616161616161"}`, "refused: x: ", `{"h":"c3a4"}`, "ä")
 	f("INT!", "a + 1", `{}`, "refused: x: missing value", `{"a":1}`, "2")
 	f("INT=7", "a + 1", `{}`, "7", `{"a":1}`, "2")
 	f("STRING", "__key || '/' || __header$from || '/' || __metadata$offset", `{}`, "k/web/0", `{}`, "k/web/1")
@@ -208,7 +212,8 @@ func TestFilter(t *testing.T) {
 }
 
 func TestFilterOfUnnestedRows(t *testing.T) {
-	tab := table(t, "at:LONG l:INT", transforms("at", "fromDateTime(day, 'yyyy-MM-dd')")+`,"complexTypeConfig":{"fieldsToUnnest":["l"]},`+filter("kind = 'ping' OR l = 0"))
+	tab := table(t, "at:LONG l:INT", transforms("at", "fromDateTime(day, 'yyyy-MM-dd')")+
+		`,"complexTypeConfig":{"fieldsToUnnest":["l"]},`+filter("kind = 'ping' OR l = 0"))
 	expect(t, tab,
 		`{"day":"1970-01-02","l":[1,0,2]}`, "86400000|1; 86400000|2",
 		`{"kind":"ping","day":"never","l":[1,2]}`, "",
@@ -232,7 +237,8 @@ func TestAvroTimes(t *testing.T) {
 
 func TestContinueOnError(t *testing.T) {
 	tab := table(t, "id:INT! n:INT=9 at:LONG", transforms("at", "fromDateTime(day, 'yyyy-MM-dd')")+`,"continueOnError":true`)
-	expect(t, tab, `{"id":1,"n":"x","day":"never"}`, "1|9|NULL", `{"id":"x"}`, "refused: id: missing value", `{"id":2,"n":1,"day":"1970-01-02"}`, "2|1|86400000")
+	expect(t, tab, `{"id":1,"n":"x","day":"never"}`, "1|9|NULL", `{"id":"x"}`, "refused: id: missing value",
+		`{"id":2,"n":1,"day":"1970-01-02"}`, "2|1|86400000")
 }
 
 func TestComplexTypes(t *testing.T) {
@@ -252,7 +258,8 @@ func TestComplexTypes(t *testing.T) {
 		`,"enrichmentConfigs":[{"enricherType":"generateColumn","preComplexTypeTransform":true,"properties":{"fieldToFunctionMap":{"list":"trim(data)"}}}]`),
 		`{"data":"[{\"name\":\"a\"},{\"name\":\"b\"}]"}`, "a; b")
 	wide := `{"s":"` + strings.Repeat("x", 1<<20) + `","l":[` + strings.Repeat("1,", 99) + `1]}`
-	got := inBatches(t, newDecoder(t, table(t, "s:STRING l:INT", complex(`"fieldsToUnnest":["l"]`))), []ingest.Record{{Value: []byte(wide)}, {Value: []byte(`{"l":[2,3]}`)}}, 2)
+	got := inBatches(t, newDecoder(t, table(t, "s:STRING l:INT", complex(`"fieldsToUnnest":["l"]`))),
+		[]ingest.Record{{Value: []byte(wide)}, {Value: []byte(`{"l":[2,3]}`)}}, 2)
 	if !strings.HasPrefix(got[0], "refused: l: unnesting the array would exceed") || got[1] != "NULL|2; NULL|3" {
 		t.Errorf("a long string next to a long array: %.100q", got)
 	}
@@ -290,7 +297,8 @@ func TestWideBatches(t *testing.T) {
 }
 
 func TestRecordParts(t *testing.T) {
-	expect(t, table(t, "__key:BYTES __header$from:STRING __header$to:STRING __metadata$partition:INT __metadata$offset:LONG __metadata$recordTimestamp:STRING", ""),
+	expect(t, table(t,
+		"__key:BYTES __header$from:STRING __header$to:STRING __metadata$partition:INT __metadata$offset:LONG __metadata$recordTimestamp:STRING", ""),
 		`{"__key":"00"}`, `\x6b|web|NULL|3|0|1700000000123`, `[{},{}]`, `\x6b|web|NULL|3|1|1700000000123; \x6b|web|NULL|3|1|1700000000123`)
 }
 
@@ -310,8 +318,10 @@ func TestCheck(t *testing.T) {
 			}
 		}
 	}
-	f("a:LONG b:LONG c:LONG d:LONG e:LONG", transforms("a", "now()", "b", "nothing(x)", "c", "1 +", "d", "sum(x)", "e", "(SELECT 1)")+","+filter("random() < 0.5"),
-		`of "a": cannot use now() because its result can differ`, `of "b": function nothing`, `of "c": syntax error`, `of "d"`, `of "e"`, "filterFunction: cannot use random()")
+	f("a:LONG b:LONG c:LONG d:LONG e:LONG",
+		transforms("a", "now()", "b", "nothing(x)", "c", "1 +", "d", "sum(x)", "e", "(SELECT 1)")+","+filter("random() < 0.5"),
+		`of "a": cannot use now() because its result can differ`, `of "b": function nothing`, `of "c": syntax error`,
+		`of "d"`, `of "e"`, "filterFunction: cannot use random()")
 	f("a:LONG b:LONG", transforms("a", "b + 1", "b", "a + 1"), "has a circular dependency on itself")
 	f("a:LONG", transforms("a", "1) FROM t WHERE (true"), "expected a single scalar expression")
 	f("a:LONG", transforms("b", "1"), `column "b" does not exist`)
@@ -395,7 +405,11 @@ func FuzzExpressions(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, expression, record string) {
 		tab := table(t, "x:LONG y:STRING[] z:STRING", `"complexTypeConfig":{"fieldsToUnnest":["l"]}`)
-		tab.Config.Ingestion.Transforms = []schema.Transform{{Column: "x", Expression: expression}, {Column: "y", Expression: expression}, {Column: "z", Expression: expression}}
+		tab.Config.Ingestion.Transforms = []schema.Transform{
+			{Column: "x", Expression: expression},
+			{Column: "y", Expression: expression},
+			{Column: "z", Expression: expression},
+		}
 		if len(expression) > 60 || Check(tab) != nil {
 			return
 		}
@@ -425,14 +439,16 @@ func BenchmarkTransforms(b *testing.B) {
 		})
 	}
 	f("none", table(b, columns, ""))
-	f("three", table(b, columns+" day:INT gross:DOUBLE code:STRING", transforms("day", "toEpochDays(at)", "gross", "price * 1.19", "code", "upper(department)")))
+	f("three", table(b, columns+" day:INT gross:DOUBLE code:STRING",
+		transforms("day", "toEpochDays(at)", "gross", "price * 1.19", "code", "upper(department)")))
 }
 
 func TestPrivacy(t *testing.T) {
 	t.Setenv("PRIVACY_KEY", strings.Repeat("\x0b", 20))
 	const pseudonym = "~b0344c61d8db38535ca8afceaf0bf12b"
 	erased := func(x column.Value) string { return `"erased":["` + privacy.Digest(x) + `"]` }
-	tab := table(t, "id:INT mail:STRING[] who:STRING size:INT zip:STRING note:STRING", transforms("size", "length(note)")+","+filter("id = 0")+`,"privacyConfigs":[
+	tab := table(t, "id:INT mail:STRING[] who:STRING size:INT zip:STRING note:STRING",
+		transforms("size", "length(note)")+","+filter("id = 0")+`,"privacyConfigs":[
 		{"columnName":"mail","treatment":"HASH","key":"${env:PRIVACY_KEY}"},
 		{"columnName":"who","treatment":"HASH","key":"${env:PRIVACY_KEY}",`+erased(column.TextValue(pseudonym))+`},
 		{"columnName":"zip","treatment":"TRUNCATE","length":2}, {"columnName":"note","treatment":"DROP"},

@@ -118,7 +118,8 @@ func (c *compiler) levelOf(name string) int {
 		l.array = c.locate(own, name)
 	}
 	if t := l.array.typ; t.List || t.Kind() != schema.KindBytes {
-		c.fail("ingestionConfig.complexTypeConfig.fieldsToUnnest", fmt.Errorf("cannot unnest column %q: its type must be JSON or STRING, not %s, because other columns read fields of its elements", name, t))
+		c.fail("ingestionConfig.complexTypeConfig.fieldsToUnnest",
+			fmt.Errorf("cannot unnest column %q: its type must be JSON or STRING, not %s, because other columns read fields of its elements", name, t))
 	}
 	c.p.levels = append(c.p.levels, l)
 	return len(c.p.levels) - 1
@@ -280,7 +281,9 @@ func (p *pipeline) rejectOversized(at int, times []uint32) (some bool, total int
 			total += row
 		} else {
 			some = true
-			p.reject(p.origin[i], fmt.Sprintf("%s: unnesting the array would exceed %d MB, because the record's other values are repeated for each element", p.levels[at].name, maxRepeatedBytes>>20))
+			p.reject(p.origin[i],
+				fmt.Sprintf("%s: unnesting the array would exceed %d MB, because the record's other values are repeated for each element",
+					p.levels[at].name, maxRepeatedBytes>>20))
 		}
 	}
 	return some, total

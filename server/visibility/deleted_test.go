@@ -21,7 +21,12 @@ import (
 // The first segment ends after three of five rows, and rows 1 and 3 are deleted. Both must stay
 // hidden, whether the server's cluster view or its consumer learns of the segment's end first.
 func TestDeletedRowsAcrossSegmentEnd(t *testing.T) {
-	def := &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}}}}
+	def := &schema.Table{
+		ID:     1,
+		Name:   "t",
+		Config: &schema.TableConfig{},
+		Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}}},
+	}
 	consuming := func(name string, first uint64, rows int) segment.Segment {
 		live, err := mutable.New(mutable.Config{Name: name, Table: def, Partition: clusterstate.WritePartition, FirstSeq: first})
 		if err != nil {

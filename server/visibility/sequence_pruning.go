@@ -38,5 +38,10 @@ func sequenceRange(seg segment.Segment) pruning.Range {
 		return pruning.Unbounded
 	}
 	first := int64(m.FirstSeq)
-	return pruning.Range{Type: schema.Int64, HasRange: true, Min: column.IntValue(schema.Int64, first), Max: column.IntValue(schema.Int64, first+int64(seg.NumDocs()))}
+	return pruning.Range{
+		Type:     schema.Int64,
+		HasRange: true,
+		Min:      column.IntValue(schema.Int64, first),
+		Max:      column.IntValue(schema.Int64, first+int64(seg.NumDocs())),
+	}
 }

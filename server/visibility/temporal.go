@@ -374,7 +374,8 @@ func (f *temporalFilter) awaitCommits(ctx context.Context, leaf *plan.Leaf) (*cl
 			if ctx.Err() != nil {
 				return nil, instance.CancellationError(ctx)
 			}
-			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s is at commit %d, but table %q is being read as of commit %d", plan.ErrFenced, f.env.Instance.Id, st.Head(), leaf.Table.Name, want)
+			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s is at commit %d, but table %q is being read as of commit %d",
+				plan.ErrFenced, f.env.Instance.Id, st.Head(), leaf.Table.Name, want)
 		}
 	}
 	t := st.Tables[leaf.Table.ID]

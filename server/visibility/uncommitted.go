@@ -116,11 +116,16 @@ func (u *Uncommitted) blocksByBucket(f *plan.Fragment) [][]plan.UncommittedBlock
 	return out
 }
 
-func (u *Uncommitted) buildSegment(ctx context.Context, table uint32, bucket schema.Bucket, firstSeq uint64, blocks []plan.UncommittedBlock, deleted []plan.DeletedRows) (segment.Segment, error) {
+func (u *Uncommitted) buildSegment(
+	ctx context.Context, table uint32, bucket schema.Bucket, firstSeq uint64,
+	blocks []plan.UncommittedBlock, deleted []plan.DeletedRows,
+) (segment.Segment, error) {
 	r := u.find(blocks[0].ID, time.Now())
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	known := len(r.ids) <= len(blocks) && slices.EqualFunc(r.ids, blocks[:min(len(r.ids), len(blocks))], func(id string, b plan.UncommittedBlock) bool { return id == b.ID })
+	known := len(r.ids) <= len(blocks) &&
+		slices.EqualFunc(r.ids, blocks[:min(len(r.ids), len(blocks))],
+			func(id string, b plan.UncommittedBlock) bool { return id == b.ID })
 	if r.live == nil || !known { // first use, or ROLLBACK TO discarded cached blocks
 		t := u.env.View.State().Tables[table]
 		if t == nil || t.Def == nil {
@@ -132,7 +137,11 @@ func (u *Uncommitted) buildSegment(ctx context.Context, table uint32, bucket sch
 		}
 		r.ids, r.ends = nil, nil
 		if r.live, err = mutable.New(mutable.Config{
-			Name: clusterstate.UncommittedSegment(blocks[0].ID), Table: def, Partition: bucket.Partition(), FirstSeq: firstSeq, CreatedMicros: time.Now().UnixMicro(),
+			Name:          clusterstate.UncommittedSegment(blocks[0].ID),
+			Table:         def,
+			Partition:     bucket.Partition(),
+			FirstSeq:      firstSeq,
+			CreatedMicros: time.Now().UnixMicro(),
 		}); err != nil {
 			return nil, err
 		}

@@ -43,7 +43,10 @@ func TestErasure(t *testing.T) {
 	e := newErasure(t)
 	e.fill()
 	before := e.filesOfAnn()
-	for _, kind := range []string{`server-\d/.*\.blocks`, `server-\d/.*\.seg`, `controller-0/.*\.wal`, `controller-2/.*\.wal`, `s3/.*/segments/`, `s3/.*/state/`} {
+	for _, kind := range []string{
+		`server-\d/.*\.blocks`, `server-\d/.*\.seg`, `controller-0/.*\.wal`, `controller-2/.*\.wal`,
+		`s3/.*/segments/`, `s3/.*/state/`,
+	} {
 		if !slices.ContainsFunc(before, regexp.MustCompile(kind).MatchString) {
 			t.Fatalf("the data to erase is not in %s, which makes the test vacuous; found only in %q", kind, before)
 		}
@@ -111,7 +114,8 @@ func newErasure(t *testing.T) *erasure {
 	must(t, e.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"2s"}`), nil))
 	streamed := func(name, topic, key, options string) {
 		e.exec(fmt.Sprintf(`CREATE TABLE %s (k int %s, email text, note text, at bigint, gone boolean)
-			WITH (replication = 2, stream = kafka, stream.topic = '%s', stream.brokers = '%s', stream.start = smallest%s)`, name, key, topic, kafka.ListenAddrs()[0], options))
+			WITH (replication = 2, stream = kafka, stream.topic = '%s', stream.brokers = '%s', stream.start = smallest%s)`,
+			name, key, topic, kafka.ListenAddrs()[0], options))
 	}
 	const upsert = ", compare_by = at, deleted_by = gone, mode = "
 	streamed("clicks", "events", "", "")

@@ -43,7 +43,8 @@ func TestExamplesThroughKills(t *testing.T) {
 			t.Cleanup(s.kill)
 			s.start()
 			blocks := pages.Blocks(strings.NewReplacer("http://localhost:4566", stream, "localhost:9092", stream,
-				"stream.path = 's3://", "stream.endpoint = '"+buckets.URL+"', stream.accessKey = 'demo', stream.secretKey = 'any-will-do', stream.path = 's3://",
+				"stream.path = 's3://", "stream.endpoint = '"+buckets.URL+
+					"', stream.accessKey = 'demo', stream.secretKey = 'any-will-do', stream.path = 's3://",
 				"s3://", "file://"+s.files()+"/", "127.0.0.1:8099", s.addr("broker"), "127.0.0.1:9000", s.addr("controller")).Replace(e.Page))
 			for i := range blocks {
 				if s.run(&blocks[i]); i == 0 {

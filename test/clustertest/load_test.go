@@ -177,7 +177,8 @@ func (l *loads) load(args []string) (kills, runs int) {
 		if err == nil {
 			return kills, runs
 		}
-		if text := out.String(); text != "" && !strings.Contains(text, "to resume, run") && cmd.ProcessState.ExitCode() != -1 && !strings.Contains(text, "refused") {
+		if text := out.String(); text != "" && !strings.Contains(text, "to resume, run") &&
+			cmd.ProcessState.ExitCode() != -1 && !strings.Contains(text, "refused") {
 			l.t.Fatalf("ingest %v: %v\n%s", args, err, text)
 		}
 	}

@@ -112,8 +112,10 @@ type orderStream struct {
 func newOrderStream(t *testing.T, c *Cluster) *orderStream {
 	topic := CreateTopic(t, 3)
 	s := &orderStream{c: c, rng: rand.New(rand.NewPCG(1, 7)), latest: map[int]int64{}}
-	must(t, execOne(context.Background(), c, s.rng, "CREATE TABLE orders (id int PRIMARY KEY, n bigint) WITH (stream = kafka, stream.topic = '"+topic.Name+"', stream.brokers = '"+
-		topic.Broker+"', stream.start = smallest, stream.flush_rows = 700, mode = upsert, compare_by = n, replication = 2)"))
+	must(t, execOne(context.Background(), c, s.rng,
+		"CREATE TABLE orders (id int PRIMARY KEY, n bigint) WITH (stream = kafka, stream.topic = '"+
+			topic.Name+"', stream.brokers = '"+
+			topic.Broker+"', stream.start = smallest, stream.flush_rows = 700, mode = upsert, compare_by = n, replication = 2)"))
 	var err error
 	s.client, err = kgo.NewClient(kgo.SeedBrokers(topic.Broker), kgo.DefaultProduceTopic(topic.Name))
 	must(t, err)
@@ -147,7 +149,8 @@ func (s *orderStream) check(t *testing.T) {
 	}
 	until(t, "the latest orders are visible", func() error {
 		var got [2]int64
-		if err := s.c.Query(context.Background(), "SELECT count(*), coalesce(sum((id + 1) * n), 0)::bigint FROM orders", &got[0], &got[1]); err != nil || got == want {
+		if err := s.c.Query(context.Background(), "SELECT count(*), coalesce(sum((id + 1) * n), 0)::bigint FROM orders",
+			&got[0], &got[1]); err != nil || got == want {
 			return err
 		}
 		return fmt.Errorf("keys and sum are %v, want %v", got, want)

@@ -112,7 +112,10 @@ func restoreLive(t *testing.T, c *Cluster) {
 // putFiles uploads files of increasing numbers until ctx ends. The file names are not in upload
 // order.
 func putFiles(ctx context.Context, endpoint string, rows *int64) error {
-	store, err := objstore.Open(ctx, "s3://alluvium/incoming", objstore.Options{S3Endpoint: endpoint, Access: awsconf.Access{AccessKey: "alluvium", SecretKey: "alluvium-secret"}})
+	store, err := objstore.Open(ctx, "s3://alluvium/incoming", objstore.Options{
+		S3Endpoint: endpoint,
+		Access:     awsconf.Access{AccessKey: "alluvium", SecretKey: "alluvium-secret"},
+	})
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,8 @@ func TestRollingUpgrade(t *testing.T) {
 	ctx := context.Background()
 	topic := createKillTable(t, c)
 	must(t, c.Call(ctx, "POST", "/schemas", []byte(strings.Replace(killSchema, `"kills"`, `"copied"`, 1)), nil))
-	twice := strings.NewReplacer(`"tableName":"kills"`, `"tableName":"copied"`, `"schemaName":"kills"`, `"schemaName":"copied"`, `"replication":"1"`, `"replication":"2"`)
+	twice := strings.NewReplacer(`"tableName":"kills"`, `"tableName":"copied"`, `"schemaName":"kills"`,
+		`"schemaName":"copied"`, `"replication":"1"`, `"replication":"2"`)
 	must(t, c.Call(ctx, "POST", "/tables", []byte(twice.Replace(killTableConfig(topic))), nil))
 
 	var ledger Ledger

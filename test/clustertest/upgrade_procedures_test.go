@@ -50,7 +50,8 @@ func testUpgradeProcedure(t *testing.T, p platform) {
 	defer runner.Stop()
 	until(t, "the cluster has sealed segments of streams and of SQL writes", func() error {
 		var streams, tables int
-		err := c.Query(ctx, `SELECT count(*) FILTER (WHERE table_name ~ '^(events|devices)'), count(*) FILTER (WHERE table_name !~ '^(events|devices|migration)')
+		err := c.Query(ctx,
+			`SELECT count(*) FILTER (WHERE table_name ~ '^(events|devices)'), count(*) FILTER (WHERE table_name !~ '^(events|devices|migration)')
 			FROM system.segments WHERE state = 'DURABLE'`, &streams, &tables)
 		if err == nil && (streams == 0 || tables == 0) {
 			err = fmt.Errorf("it has %d and %d", streams, tables)

@@ -295,7 +295,8 @@ func (m *machine) startUnit(name string) error {
 	}
 	private := m.path("/var/lib/private/" + setting("StateDirectory"))
 	return cmp.Or(os.MkdirAll(private, 0o700), os.Symlink(private, m.path("/var/lib/"+setting("StateDirectory"))),
-		m.start(strings.Fields(setting("ExecStart"))[1:], append(strings.Fields(string(env)), "AWS_ENDPOINT_URL="+m.endpoint, "AWS_EC2_METADATA_SERVICE_ENDPOINT="+m.endpoint)))
+		m.start(strings.Fields(setting("ExecStart"))[1:],
+			append(strings.Fields(string(env)), "AWS_ENDPOINT_URL="+m.endpoint, "AWS_EC2_METADATA_SERVICE_ENDPOINT="+m.endpoint)))
 }
 
 // invoke runs a Lambda function of the stack with its environment, and returns its log output.

@@ -156,7 +156,8 @@ func TestECS(t *testing.T) {
 		for i := range n {
 			values := map[string]string{"N": strconv.Itoa(i), "NAMESPACE": "alluvium.internal", "DEEP_STORE": "s3://bucket/ecs", "AWS_REGION": region,
 				"ADMIN_PASSWORD_ARN": password, "CLUSTER_SECRET_ARN": "a-secret-of-twenty-letters"}
-			task := parseJSON(t, os.Expand(read(t, "deploy/ecs/"+role+".json"), func(v string) string { return values[v] })).at("containerDefinitions").list()[0]
+			task := parseJSON(t, os.Expand(read(t, "deploy/ecs/"+role+".json"), func(v string) string { return values[v] })).
+				at("containerDefinitions").list()[0]
 			c := cs.add(fmt.Sprintf("%s-%d.alluvium.internal", role, i), task.at("command").texts())
 			for _, v := range append(task.at("environment").list(), task.at("secrets").list()...) {
 				c.env = append(c.env, v.at("name").text()+"="+v.at("value").text()+v.at("valueFrom").text())
@@ -175,7 +176,8 @@ func TestChart(t *testing.T) {
 	t.Parallel()
 	cs := newContainers(t)
 	objects := map[string]tree{}
-	for _, o := range parseYAML(t, output(t, nil, requireEnv(t, "ALLUVIUM_TEST_HELM"), "template", "shop", root+"/deploy/helm/alluvium", "--namespace=data", "--kube-version=1.27",
+	for _, o := range parseYAML(t, output(t, nil, requireEnv(t, "ALLUVIUM_TEST_HELM"), "template",
+		"shop", root+"/deploy/helm/alluvium", "--namespace=data", "--kube-version=1.27",
 		"--set=image.repository=alluvium,image.tag=test,deepStore=s3://bucket/chart,existingSecret=mine", "--set-json=server.flags.cache-bytes=100000000")) {
 		objects[o.at("kind").text()+"/"+o.at("metadata/name").text()] = o
 	}

@@ -129,14 +129,17 @@ func (p *controlPlane) helm(pods int, args ...string) (started []string) {
 		results <- err
 	}
 	running := 1
-	go background(exec.CommandContext(t.Context(), requireEnv(t, "ALLUVIUM_TEST_HELM"), append(args, "--kubeconfig", p.kubeconfig)...), func() error { return nil })
+	go background(exec.CommandContext(t.Context(), requireEnv(t, "ALLUVIUM_TEST_HELM"),
+		append(args, "--kubeconfig", p.kubeconfig)...),
+		func() error { return nil })
 	setStatus := func(pod tree, status string) error {
 		_, err := p.call("PATCH", podsPath+"/"+pod.at("metadata/name").text()+"/status", `{"status":`+status+`}`)
 		return err
 	}
 	// Backdate the Ready condition by an hour, so that the rollout does not wait for the chart's
 	// minReadySeconds.
-	ready := fmt.Sprintf(`{"phase":"Running","conditions":[{"type":"Ready","status":"True","lastTransitionTime":%q}]}`, time.Now().Add(-time.Hour).Format(time.RFC3339))
+	ready := fmt.Sprintf(`{"phase":"Running","conditions":[{"type":"Ready","status":"True","lastTransitionTime":%q}]}`,
+		time.Now().Add(-time.Hour).Format(time.RFC3339))
 	eventually(t, func() error {
 		for _, pod := range p.list(podsPath) {
 			if pod.at("status/phase").text() != "Pending" {
@@ -149,7 +152,9 @@ func (p *controlPlane) helm(pods int, args ...string) (started []string) {
 				continue
 			}
 			running++
-			go background(p.asPod(pod, append(container.at("args").texts(), "--period=100ms")...), func() error { return setStatus(pod, `{"phase":"Succeeded"}`) })
+			go background(p.asPod(pod, append(container.at("args").texts(), "--period=100ms")...), func() error {
+				return setStatus(pod, `{"phase":"Succeeded"}`)
+			})
 		}
 		for ; len(results) > 0; running-- {
 			must(t, <-results)

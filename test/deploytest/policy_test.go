@@ -33,7 +33,8 @@ var iamActions = map[string][]string{
 var libraryActions = map[string][]string{
 	"/credentials/stscreds": {"sts:AssumeRole"},
 	// franz-go needs these actions to read partitions without a consumer group.
-	"/franz-go/pkg/sasl/aws": {"kafka-cluster:Connect", "kafka-cluster:DescribeTopic", "kafka-cluster:DescribeTopicDynamicConfiguration", "kafka-cluster:ReadData"},
+	"/franz-go/pkg/sasl/aws": {"kafka-cluster:Connect", "kafka-cluster:DescribeTopic",
+		"kafka-cluster:DescribeTopicDynamicConfiguration", "kafka-cluster:ReadData"},
 }
 
 // producerDirs lists directories whose code only produces records to streams. Cluster nodes never run

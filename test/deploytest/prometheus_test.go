@@ -102,7 +102,8 @@ func startNodeWithIngestionProblems(t *testing.T) *host {
 	cs.start(node)
 	cs.exec(node, "alluvium", "health", "--wait", waitTimeout.String(), node.url())
 	for table, cluster := range map[string]*kfake.Cluster{"events": kafka, "paused": kafka, "missing": doomed} {
-		_, err := node.query("prefer", fmt.Sprintf("CREATE TABLE %s (id int) WITH (stream = kafka, stream.topic = 'events', stream.brokers = '%s', stream.start = 'smallest')",
+		_, err := node.query("prefer", fmt.Sprintf(
+			"CREATE TABLE %s (id int) WITH (stream = kafka, stream.topic = 'events', stream.brokers = '%s', stream.start = 'smallest')",
 			table, cluster.ListenAddrs()[0]))
 		must(t, err)
 	}

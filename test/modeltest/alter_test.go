@@ -126,7 +126,8 @@ func (r *runner) index(st step) error {
 	case "btree":
 		sql = fmt.Sprintf("CREATE INDEX ON %s (%s)", r.name, c.name)
 	case "star-tree":
-		sql = fmt.Sprintf("CREATE MATERIALIZED VIEW %s_view%d WITH (refresh = live) AS SELECT %s AS k, count(*), sum(n) FROM %[1]s GROUP BY 1", r.name, st.number, c.name)
+		sql = fmt.Sprintf("CREATE MATERIALIZED VIEW %s_view%d WITH (refresh = live) AS SELECT %s AS k, count(*), sum(n) FROM %[1]s GROUP BY 1",
+			r.name, st.number, c.name)
 	}
 	if c.typ.isDocument && s.chance("path index", 60) {
 		path, _ := pickPath(s, c)

@@ -93,7 +93,10 @@ func TestModel(t *testing.T) {
 	}
 	// The model allows the node to reject a step as unsupported, so a node that rejected everything
 	// would pass. Check that the basic operations took effect.
-	for _, step := range []string{opInsert.name, opModify.name, opAdd.name, opRetype.name, "index inverted", opSeal.name, opMerge.name, opRestart.name, opQuery.name} {
+	for _, step := range []string{
+		opInsert.name, opModify.name, opAdd.name, opRetype.name, "index inverted", opSeal.name,
+		opMerge.name, opRestart.name, opQuery.name,
+	} {
 		if coverage[step] == 0 {
 			t.Errorf("no %q step had an effect in %d programs", step, done)
 		}

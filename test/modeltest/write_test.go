@@ -131,7 +131,10 @@ func (r *runner) planInsert(st step, view table) statement {
 				days = append(days, r.renew(fact))
 			}
 		}
-		return statement{sql: fmt.Sprintf("PUT INTO %s (%s, vf, vt) VALUES %s", r.name, names, strings.Join(tuples, ", ")), change: view.insert(r.definition, days)}
+		return statement{
+			sql:    fmt.Sprintf("PUT INTO %s (%s, vf, vt) VALUES %s", r.name, names, strings.Join(tuples, ", ")),
+			change: view.insert(r.definition, days),
+		}
 	}
 	var s statement
 	var onConflict string
@@ -219,7 +222,10 @@ func (r *runner) planModify(st step, view table) statement {
 	case form == 0:
 		return statement{sql: "TRUNCATE " + r.name, change: change{truncates: true, removed: view.rows}}
 	case form < 3 && r.model == appendModel && len(matched) < 200:
-		return statement{sql: fmt.Sprintf("INSERT INTO %[1]s SELECT * FROM %[1]s WHERE %s", r.name, p.sql), change: change{added: derive(func(old row) row { return old })}}
+		return statement{
+			sql:    fmt.Sprintf("INSERT INTO %[1]s SELECT * FROM %[1]s WHERE %s", r.name, p.sql),
+			change: change{added: derive(func(old row) row { return old })},
+		}
 	case form < 8:
 		return statement{sql: fmt.Sprintf("DELETE FROM %s WHERE %s", target, p.sql), change: change{removed: matched}}
 	case form < 11 || !hasRandom:

@@ -109,7 +109,8 @@ func runSeed(t *testing.T, seed uint64) error {
 	cmd.Env = append(os.Environ(), fmt.Sprint(seedEnv, "=", seed), logEnv+"="+logPath, "TMPDIR="+scratch, "GOMAXPROCS=1", "GOGC=200")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("seed %d failed (%w):\n%s\nThe log of the nodes is in %s. To repeat the seed, pass -sim-seed=%d %q", seed, err, out, logPath, seed, args)
+		return fmt.Errorf("seed %d failed (%w):\n%s\nThe log of the nodes is in %s. To repeat the seed, pass -sim-seed=%d %q",
+			seed, err, out, logPath, seed, args)
 	}
 	t.Logf("seed %d: %s, in %v of CPU time", seed, summaryPattern.Find(out), cmd.ProcessState.UserTime().Round(time.Second))
 	return os.Remove(logPath)

@@ -167,7 +167,9 @@ func (c *cluster) moveBuckets(ctx context.Context) {
 	defer conn.Close()
 	awaitSegments := func(tables string, want bool) {
 		c.eventually(func() error {
-			res, err := conn.Exec(ctx, fmt.Sprintf("SELECT segment_name FROM system.segments WHERE table_name ~ '^(%s)' AND '%s' = ANY (servers)", tables, serverID(m)))
+			res, err := conn.Exec(ctx,
+				fmt.Sprintf("SELECT segment_name FROM system.segments WHERE table_name ~ '^(%s)' AND '%s' = ANY (servers)",
+					tables, serverID(m)))
 			if err == nil && len(res.Rows) > 0 != want {
 				err = fmt.Errorf("%s has the segments %q", m.name, res.Text)
 			}

@@ -132,7 +132,8 @@ func (bank) setup(options string) []string {
 	for i, table := range []string{"checking", "savings"} {
 		statements = append(statements,
 			"CREATE TABLE "+table+" (id int PRIMARY KEY, branch int, balance bigint) WITH ("+options+")",
-			fmt.Sprintf("INSERT INTO %s SELECT n, n %% 3, %d FROM generate_series(%d, %d) n", table, openingBalance, i*accountsPerTable, (i+1)*accountsPerTable-1))
+			fmt.Sprintf("INSERT INTO %s SELECT n, n %% 3, %d FROM generate_series(%d, %d) n",
+				table, openingBalance, i*accountsPerTable, (i+1)*accountsPerTable-1))
 	}
 	return append(statements, `CREATE MATERIALIZED VIEW branches WITH (refresh = live) AS
 		SELECT branch, count(*) AS accounts, sum(balance) AS total FROM checking GROUP BY branch`)

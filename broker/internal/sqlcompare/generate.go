@@ -37,7 +37,10 @@ type source struct {
 }
 
 var tableCols = map[string][]col{
-	"t1": {{"id", kInt}, {"a", kInt}, {"b", kBig}, {"d", kFloat}, {"n", kNum}, {"s", kText}, {"f", kBool}, {"ts", kTime}, {"et", kTime}, {"y", kReal}, {"dd", kDate}, {"m", kNum}},
+	"t1": {
+		{"id", kInt}, {"a", kInt}, {"b", kBig}, {"d", kFloat}, {"n", kNum}, {"s", kText}, {"f", kBool},
+		{"ts", kTime}, {"et", kTime}, {"y", kReal}, {"dd", kDate}, {"m", kNum},
+	},
 	"t2": {{"id", kInt}, {"k", kInt}, {"v", kBig}, {"s", kText}, {"d", kFloat}, {"ts", kTime}},
 	"t3": {{"k", kInt}, {"s", kText}, {"n", kNum}, {"f", kBool}},
 	"lt": {{"id", kInt}, {"tags", kTexts}, {"nums", kInts}, {"y", kReal}},

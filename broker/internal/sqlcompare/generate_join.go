@@ -195,7 +195,8 @@ func (g *generator) joinedGroups(from string) string {
 		if n := pickKind(g.r, g.cols, kNum); n != "" && g.oneIn(3) {
 			x = oneOf(g.r, n, n+" * (1 - "+n+")", n+" + "+x)
 		}
-		list = append(list, oneOf(g.r, "count(*)", "count("+x+")", "sum("+x+")", "sum("+x+")", "avg("+x+")", "min("+x+")", "max("+x+")", "count(DISTINCT "+x+")"))
+		list = append(list, oneOf(g.r, "count(*)", "count("+x+")", "sum("+x+")", "sum("+x+")", "avg("+x+")",
+			"min("+x+")", "max("+x+")", "count(DISTINCT "+x+")"))
 	}
 	if g.oneIn(5) {
 		by += " HAVING count(*) > " + oneOf(g.r, "1", "3", "(SELECT count(*) / 20 FROM t2)")

@@ -154,7 +154,8 @@ func (g *grammar) pivotReport() *Syntax {
 // outerJoinReport generates a left join that is followed by a selective inner join.
 func (g *grammar) outerJoinReport() *Syntax {
 	table := func() string { return oneOf(g.r, g.tables...).name }
-	return seq("SELECT f.k, f.v, d.s", oneOf(g.r, "", ", r.w"), " FROM ", table(), " f LEFT JOIN ", table(), " r ON r.k = f.k", oneOf(g.r, "", " AND r.v = f.v", " AND r.v < f.w"),
+	return seq("SELECT f.k, f.v, d.s", oneOf(g.r, "", ", r.w"), " FROM ", table(), " f LEFT JOIN ", table(),
+		" r ON r.k = f.k", oneOf(g.r, "", " AND r.v = f.v", " AND r.v < f.w"),
 		" JOIN ", table(), " d ON d.k = ", oneOf(g.r, "f.v", "f.w"), oneOf(g.r, "", " AND d.w >= coalesce(r.w, 0)"),
 		" WHERE d.v ", oneOf(g.r, "= 1", "IN (0, 2)"), oneOf(g.r, "", " AND r.k IS NULL"))
 }

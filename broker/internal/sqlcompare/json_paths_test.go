@@ -122,7 +122,8 @@ var pathGrammar = map[string][]string{
 		"SELECT e::text, count(*) FROM docs, jsonb_array_elements(CASE WHEN jsonb_typeof(«json») = 'array' THEN «json» END) e GROUP BY 1",
 	},
 	"<value>": {
-		"«text»", "«text»", "«json»", "«json»", "jsonb_typeof(«json»)", "«json»::text", "(«json»->>0)", "(«json»[0])", "(«json»[nullif(id % 3, 2)])", "(«json»->-1->'a')", "coalesce(«text», 'z')",
+		"«text»", "«text»", "«json»", "«json»", "jsonb_typeof(«json»)", "«json»::text", "(«json»->>0)",
+		"(«json»[0])", "(«json»[nullif(id % 3, 2)])", "(«json»->-1->'a')", "coalesce(«text», 'z')",
 		"«text»::<type>", "«json»::<type>", "jsonb_path_query_array(DOC, '<mode>«jsonpath»')", "jsonb_path_query_first(DOC, '«jsonpath»[*]')",
 		"jsonExtractScalar(DOC, '«dollar»', 'STRING')", "jsonExtractScalar(DOC, '«dollar»', 'STRING', 'z')",
 		"jsonExtractScalar(DOC, '«dollar»', 'LONG', 5)", "jsonExtractScalar(DOC, '«dollar»', '<pinot>')", "jsonPathString(DOC, '«dollar»')",
@@ -191,7 +192,8 @@ func randomDocuments(r *rand.Rand, shape *documentShape) (table Table, parts [][
 		for range oneOf(r, 3, 40, 150) {
 			id, doc := fmt.Sprint(len(table.Rows)), shape.generate(r)
 			if r.Float64() < nulls {
-				table.Rows, part = append(table.Rows, []string{id, Null, Null, Null}), append(part, []string{id, testengine.Null, testengine.Null, testengine.Null})
+				table.Rows, part = append(table.Rows, []string{id, Null, Null, Null}),
+					append(part, []string{id, testengine.Null, testengine.Null, testengine.Null})
 			} else {
 				table.Rows, part = append(table.Rows, []string{id, doc, doc, doc}), append(part, []string{id, doc, doc, doc})
 			}

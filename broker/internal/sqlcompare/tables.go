@@ -65,7 +65,10 @@ func (t *Table) fill(r *rand.Rand, rows int) {
 
 func oneOf[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
-var oddTexts = []string{"", "a", "A", "b", "ab", "abc", "Ab", "x%y", "x_y", "é", "É", "ß", "Zürich", " a", "a ", "10", "-3", "2.5", "true", "foo bar", `\`, "日本", "aXbXc"}
+var oddTexts = []string{
+	"", "a", "A", "b", "ab", "abc", "Ab", "x%y", "x_y", "é", "É", "ß", "Zürich", " a", "a ", "10", "-3",
+	"2.5", "true", "foo bar", `\`, "日本", "aXbXc",
+}
 
 // randomText returns a random value for a column, in text format.
 func randomText(r *rand.Rand, c Column) string {

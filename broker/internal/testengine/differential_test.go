@@ -163,7 +163,8 @@ func mixedConfig(t *testing.T, r *rand.Rand) schema.TableConfig {
 }
 
 var mixedKeys = []string{
-	"k", "s", "n", "m", "f", "g", "d", "e + '0.00'::numeric", "late", "w", "o", "day", "n + 1", "n % 2", "upper(s)", "date_trunc('day', ts)", "length(k)", "k || s",
+	"k", "s", "n", "m", "f", "g", "d", "e + '0.00'::numeric", "late", "w", "o", "day", "n + 1", "n % 2",
+	"upper(s)", "date_trunc('day', ts)", "length(k)", "k || s",
 	"100 / m", "10 / (m - n)", "coalesce(n, m)", "n IS NULL", "late + w", "b", "day + 1", "date_trunc('week', day)",
 }
 
@@ -179,7 +180,8 @@ var mixedConds = []string{
 	"n > 0", "n <= -1", "n = 2", "n <> 2", "NOT (n > 0)", "n IN (1, 2, NULL)", "n NOT IN (1, 2)", "m <> n", "m BETWEEN 5 AND 9", "k LIKE 'key1%'",
 	"k LIKE '%2%'", "NOT (k LIKE '%2%')", "s = 'bee'", "s >= 'bee'", "s IS NULL", "s IS NOT NULL", "f < 1", "f > 0.25", "f = 0", "NOT (f < 1)", "f = 'NaN'",
 	"e = 1", "e > 0.5", "d >= 1.01", "late = 1", "late IS NULL", "late < 5", "w = 2", "w > 0", "o", "NOT o", "o IS NULL", "ts < '2026-01-03'",
-	"ts >= '2026-01-02 12:00'", "day > '2026-02-04'", "day <= '2026-03-01'", "b > 50", "b < 0", "m > 0", "m < 100", "id > 10", "date_trunc('day', ts) = '2026-01-02'",
+	"ts >= '2026-01-02 12:00'", "day > '2026-02-04'", "day <= '2026-03-01'", "b > 50", "b < 0", "m > 0",
+	"m < 100", "id > 10", "date_trunc('day', ts) = '2026-01-02'",
 	"coalesce(late, 7) = 7", "g <= 0", "g <> 0",
 }
 
@@ -221,7 +223,8 @@ func mixedQuery(r *rand.Rand) string {
 		sql += " GROUP BY " + set
 	}
 	if r.IntN(3) == 0 {
-		sql += " HAVING " + pick(r, "count(*) > 2", "sum(m) > 20", "count(n) = 0", "max(s) IS NULL", "avg(n) > 0 OR min(f) < 0", "count(DISTINCT w) > 1", "true")
+		sql += " HAVING " + pick(r, "count(*) > 2", "sum(m) > 20", "count(n) = 0", "max(s) IS NULL",
+			"avg(n) > 0 OR min(f) < 0", "count(DISTINCT w) > 1", "true")
 	}
 	if r.IntN(2) == 0 {
 		sql += " ORDER BY " + strings.Join(someOrder(r, len(keys)+len(aggs)), ", ")

@@ -17,7 +17,12 @@ import (
 // TestExchangesMatchSingleServer runs each statement on one server and with forced exchanges.
 func TestExchangesMatchSingleServer(t *testing.T) {
 	c := New(t)
-	fields := []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "s", Type: schema.Text}, {ID: 3, Name: "d", Type: schema.Type{ID: schema.TypeNumeric, Precision: 12, Scale: 2}}, {ID: 4, Name: "n", Type: schema.Int32}}
+	fields := []schema.Field{
+		{ID: 1, Name: "k", Type: schema.Int64},
+		{ID: 2, Name: "s", Type: schema.Text},
+		{ID: 3, Name: "d", Type: schema.Type{ID: schema.TypeNumeric, Precision: 12, Scale: 2}},
+		{ID: 4, Name: "n", Type: schema.Int32},
+	}
 	parts := make([][][]string, 5)
 	for i := range 5000 {
 		row := []string{fmt.Sprint(i % 1700), fmt.Sprint("text", i%300), fmt.Sprintf("%d.%02d", i%90, i%7), fmt.Sprint(i % 13)}

@@ -51,7 +51,9 @@ func TestGeoIndexBySQL(t *testing.T) {
 		v.ids(t, "ST_WITHIN(place, "+box+")", "21 22", index)
 		v.ids(t, "ST_CONTAINS("+box+", place) AND id <> 21", "22", index)
 		v.ids(t, "ST_DISTANCE(place, ST_POINT(100, 0, 1)) < 10 OR id = 400", "400", "")
-		if got, err := run(v.sessions["pinot"], "SELECT id FROM indexed WHERE ST_WITHIN(place, "+box+") = 1 AND ST_CONTAINS("+box+", place) <> 0"); err != nil || strings.Join(got, " ") != "21 22" {
+		if got, err := run(v.sessions["pinot"],
+			"SELECT id FROM indexed WHERE ST_WITHIN(place, "+box+") = 1 AND ST_CONTAINS("+box+
+				", place) <> 0"); err != nil || strings.Join(got, " ") != "21 22" {
 			t.Errorf("with = 1: %v, %v", got, err)
 		}
 		if got, err := run(v.sessions["pinot"], "SELECT count(*) FROM indexed WHERE ST_WITHIN(place, "+box+") = 0"); err != nil || got[0] != "399" {

@@ -150,7 +150,8 @@ func TestHybridPruning(t *testing.T) {
 		}
 		return out
 	}
-	c.PutHybrid(t, "t", schema.TableConfig{TimeColumn: "at"}, fields, 19, [][][]string{rows(0, 20), rows(20, 30), nil}, [][][]string{rows(10, 25), rows(25, 40)})
+	c.PutHybrid(t, "t", schema.TableConfig{TimeColumn: "at"}, fields, 19, [][][]string{rows(0, 20), rows(20, 30), nil},
+		[][][]string{rows(10, 25), rows(25, 40)})
 	s, err := c.Engine(session.Config{}).Open(session.Options{User: "admin", Database: Database})
 	if err != nil {
 		t.Fatal(err)

@@ -189,7 +189,9 @@ func TestJSONIndexBySQL(t *testing.T) {
 		}
 		one.ids(t, s.where, s.want, method)
 	}
-	if _, err := run(v.sessions["pinot"], `SELECT id FROM indexed WHERE JSON_MATCH(doc, '"$.a" ~ 1')`); err == nil || !strings.Contains(err.Error(), "invalid JSON_MATCH condition") {
+	if _, err := run(v.sessions["pinot"],
+		`SELECT id FROM indexed WHERE JSON_MATCH(doc, '"$.a" ~ 1')`); err == nil ||
+		!strings.Contains(err.Error(), "invalid JSON_MATCH condition") {
 		t.Errorf("error %v", err)
 	}
 }
@@ -289,7 +291,9 @@ func TestTextIndexBySQL(t *testing.T) {
 		match("*:* AND NOT disk", "2 4 6")
 		v.ids(t, "NOT TEXT_MATCH(note, 'disk')", "2 4 6", "")
 		v.ids(t, "TEXT_MATCH(note, 'disk') AND id > 0", "1 5", "text index")
-		if _, err := run(v.sessions["pinot"], "SELECT id FROM indexed WHERE TEXT_MATCH(note, 'a AND')"); err == nil || !strings.Contains(err.Error(), "invalid TEXT_MATCH query") {
+		if _, err := run(v.sessions["pinot"],
+			"SELECT id FROM indexed WHERE TEXT_MATCH(note, 'a AND')"); err == nil ||
+			!strings.Contains(err.Error(), "invalid TEXT_MATCH query") {
 			t.Errorf("error %v", err)
 		}
 	}

@@ -31,7 +31,10 @@ func TestMultiValueConditionsBySQL(t *testing.T) {
 	}
 	rows := first
 	for i := range 600 { // enough rows for an index to be chosen
-		rows = append(rows, []string{fmt.Sprint(100 + i), fmt.Sprintf("{t%d,u%d}", i%50, i%7), fmt.Sprintf("{%d,%d}", 1000+i%50, 2000+i%7), fmt.Sprintf("{%d}", 100+i%9)})
+		rows = append(rows, []string{
+			fmt.Sprint(100 + i), fmt.Sprintf("{t%d,u%d}", i%50, i%7), fmt.Sprintf("{%d,%d}", 1000+i%50, 2000+i%7),
+			fmt.Sprintf("{%d}", 100+i%9),
+		})
 	}
 	v := newVariants(t, fields, schema.IndexingConfig{Inverted: []string{"tags", "nums", "prices"}}, rows...)
 	pg, pinot := v.only("postgres"), v.only("pinot")

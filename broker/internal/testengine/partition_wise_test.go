@@ -13,7 +13,12 @@ import (
 // at segment boundaries span servers. The results must match those of one server.
 func TestSortedTablesOnServers(t *testing.T) {
 	c := New(t)
-	fields := []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "s", Type: schema.Text}, {ID: 3, Name: "day", Type: schema.Date}, {ID: 4, Name: "n", Type: schema.Int32}}
+	fields := []schema.Field{
+		{ID: 1, Name: "k", Type: schema.Int64},
+		{ID: 2, Name: "s", Type: schema.Text},
+		{ID: 3, Name: "day", Type: schema.Date},
+		{ID: 4, Name: "n", Type: schema.Int32},
+	}
 	const rows, segments = 3000, 6
 	parts, nulls := make([][][]string, segments), make([][][]string, segments)
 	for i := range rows {

@@ -51,15 +51,18 @@ var (
 	}
 	// subValues lists scalar subqueries; %s is FROM and WHERE.
 	subValues = []string{
-		"(SELECT max(i.x) %s)", "(SELECT count(*) %s)", "(SELECT 0.5 * sum(i.d) + count(i.x) %s)", "(SELECT coalesce(sum(i.x), -1) + o.x %s)", "(SELECT avg(i.x) %s)",
+		"(SELECT max(i.x) %s)", "(SELECT count(*) %s)", "(SELECT 0.5 * sum(i.d) + count(i.x) %s)",
+		"(SELECT coalesce(sum(i.x), -1) + o.x %s)", "(SELECT avg(i.x) %s)",
 		"(SELECT min(i.x) %s LIMIT 1 OFFSET 0)", "(SELECT i.u %s ORDER BY i.u LIMIT 1)", "(SELECT max(i.u) %s HAVING count(*) > 1)",
 		"(SELECT count(DISTINCT i.g) %s)", "(SELECT min(i.u) FILTER (WHERE i.f) %s)", "cardinality(ARRAY(SELECT i.x %s))", "(SELECT sum(i.x + o.x) %s)",
 		"(SELECT count(*) FROM (SELECT i.g %s GROUP BY i.g) y)",
 	}
 	// subConds lists subquery predicates.
 	subConds = []string{
-		"EXISTS (SELECT 1 %s)", "NOT EXISTS (SELECT * %s)", "o.x IN (SELECT i.x %s)", "o.x NOT IN (SELECT i.x %s)", "o.x > ALL (SELECT i.x %s)", "o.x <= ANY (SELECT i.x %s)",
-		"o.x <> ANY (SELECT i.x %s)", "o.x = ALL (SELECT i.x %s)", "o.g IN (SELECT i.g %s GROUP BY i.g HAVING count(*) > 1)", "EXISTS (SELECT i.g %s GROUP BY i.g HAVING sum(i.x) > 2)",
+		"EXISTS (SELECT 1 %s)", "NOT EXISTS (SELECT * %s)", "o.x IN (SELECT i.x %s)", "o.x NOT IN (SELECT i.x %s)",
+		"o.x > ALL (SELECT i.x %s)", "o.x <= ANY (SELECT i.x %s)",
+		"o.x <> ANY (SELECT i.x %s)", "o.x = ALL (SELECT i.x %s)", "o.g IN (SELECT i.g %s GROUP BY i.g HAVING count(*) > 1)",
+		"EXISTS (SELECT i.g %s GROUP BY i.g HAVING sum(i.x) > 2)",
 		"(o.x, o.g) IN (SELECT i.x, i.g %s)", "o.x IN (SELECT max(i.x) %s)", "EXISTS (SELECT 1 %s LIMIT 1)",
 	}
 )
@@ -88,17 +91,22 @@ func subqueryStatement(r *rand.Rand, mayRaise string) string {
 	cond := func() string { return subquery(r, subConds, keys) }
 	where := pick(r, "", " WHERE "+cond(), " WHERE "+cond(), " WHERE o.x >= "+value(), " WHERE o.x = 1 OR "+cond(), " WHERE NOT ("+cond()+" AND o.f)",
 		" WHERE "+value()+" > 1 AND "+cond(), " WHERE o.k = 4 AND o.x < "+value(), " WHERE CASE WHEN o.f THEN "+cond()+" ELSE o.x = 2 END")
-	from := pick(r, " FROM o", " FROM o", " FROM o", " FROM o LEFT JOIN i j ON j.u = o.u", " FROM o JOIN o j ON j.k = o.k", " FROM (SELECT * FROM o OFFSET 0) o")
+	from := pick(r, " FROM o", " FROM o", " FROM o", " FROM o LEFT JOIN i j ON j.u = o.u",
+		" FROM o JOIN o j ON j.k = o.k", " FROM (SELECT * FROM o OFFSET 0) o")
 	switch r.IntN(7) {
 	case 6:
 		left := pick(r, "o.k", "o.k, o.g", "o.id")
-		return "SELECT " + left + ", " + strings.Join(someOf(r, []string{"count(i.x)", "sum(i.x)", "sum(i.u)", "min(i.g)", "max(i.d)", "sum(i.d)", "sum(i.x + 1)"}, 1+r.IntN(3)), ", ") +
+		return "SELECT " + left + ", " + strings.Join(someOf(r, []string{
+			"count(i.x)", "sum(i.x)", "sum(i.u)", "min(i.g)", "max(i.d)", "sum(i.d)", "sum(i.x + 1)",
+		}, 1+r.IntN(3)), ", ") +
 			" FROM o LEFT JOIN i ON " + pick(r, "i.k = o.k", "i.k = o.k AND i.g = o.g", "o.k = i.k AND i.x > 1", "i.k = o.k + 1 AND i.f", "i.k = o.k AND o.f") +
-			pick(r, "", " WHERE o.x > 1", " WHERE i.x IS NULL") + " GROUP BY " + left + pick(r, "", " HAVING count(i.x) > 1", " HAVING count(i.x) = 0", " HAVING sum(i.u) > 9")
+			pick(r, "", " WHERE o.x > 1", " WHERE i.x IS NULL") + " GROUP BY " + left +
+			pick(r, "", " HAVING count(i.x) > 1", " HAVING count(i.x) = 0", " HAVING sum(i.u) > 9")
 	case 0:
 		return "SELECT " + value() + ", count(*), sum(o.x)" + from + where + " GROUP BY 1"
 	case 1:
-		return "SELECT o.k, o.x, o.g, sum(o.id), " + value() + from + where + " GROUP BY o.k, o.x, o.g, o.u, o.d, o.f HAVING " + pick(r, "count(*) > 0", cond(), "sum(o.x) > "+value())
+		return "SELECT o.k, o.x, o.g, sum(o.id), " + value() + from + where +
+			" GROUP BY o.k, o.x, o.g, o.u, o.d, o.f HAVING " + pick(r, "count(*) > 0", cond(), "sum(o.x) > "+value())
 	case 2:
 		return "SELECT max(" + value() + "), count(*) FILTER (WHERE " + cond() + ")" + from + where
 	}

@@ -78,7 +78,9 @@ func TestOrderByDistance(t *testing.T) {
 		}
 	}
 	for by, order := range map[schema.Distance]string{
-		schema.DistanceL2: "l2_distance(v, ARRAY[%s])", schema.DistanceCosine: "cosine_distance(ARRAY[%s], v)", schema.DistanceInnerProduct: "inner_product(v, ARRAY[%s]) DESC",
+		schema.DistanceL2:           "l2_distance(v, ARRAY[%s])",
+		schema.DistanceCosine:       "cosine_distance(ARRAY[%s], v)",
+		schema.DistanceInnerProduct: "inner_product(v, ARRAY[%s]) DESC",
 	} {
 		v, order := vectorVariants(t, by, texts...), " ORDER BY "+fmt.Sprintf(order, commas(q))
 		all, want := "SELECT id FROM indexed"+order+" LIMIT 5", hnswtest.Nearest(by, vectors, q, 5, nil)

@@ -324,7 +324,9 @@ func (cp *copyFromPlan) readWhere(ctx context.Context, env *stmt.Env, where *pg.
 	}
 	for _, f := range cp.where.Fields {
 		if !slices.Contains(cp.cols, f) {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "the WHERE condition of COPY FROM cannot reference column %s because it is not in the column list", cp.table.Schema.Fields[f].Name)
+			return sqlerr.New(sqlerr.FeatureNotSupported,
+				"the WHERE condition of COPY FROM cannot reference column %s because it is not in the column list",
+				cp.table.Schema.Fields[f].Name)
 		}
 	}
 	return nil

@@ -71,7 +71,15 @@ func (f *copyToFiles) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 		return fileError(f.address, err)
 	}
 	defer store.Close()
-	out := &fileSetWriter{copyToFiles: f, ctx: ex.Ctx, fn: ex.FnCtx, store: store, prefix: prefix, open: map[string]*outputFile{}, memory: resource.Reservation{Account: ex.Memory}}
+	out := &fileSetWriter{
+		copyToFiles: f,
+		ctx:         ex.Ctx,
+		fn:          ex.FnCtx,
+		store:       store,
+		prefix:      prefix,
+		open:        map[string]*outputFile{},
+		memory:      resource.Reservation{Account: ex.Memory},
+	}
 	n, err := out.writeAll(ex)
 	if err != nil {
 		out.undo()
@@ -122,7 +130,8 @@ type outputFile struct {
 // destination is not empty.
 func (w *fileSetWriter) writeAll(ex *stmt.Execution) (n int64, err error) {
 	err = w.store.List(w.ctx, w.prefix, func(i objstore.Info) error {
-		return sqlerr.New(duplicateFile, "COPY destination %s is not empty: found %s", w.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
+		return sqlerr.New(duplicateFile, "COPY destination %s is not empty: found %s", w.address, i.Key).
+			WithHint("Use a different prefix, or delete the existing files.")
 	})
 	if err != nil {
 		return 0, fileError(w.address, err)

@@ -137,7 +137,8 @@ func copiedCommit(env *stmt.Env, parsed *sql.Statement, r *pg.RangeVar) (sql.Tim
 	case t == nil:
 		return sql.TimePoint{}, nil
 	case t.Valid != nil || t.System.Kind != sql.TimeAsOf || t.System.Current:
-		return sql.TimePoint{}, sqlerr.New(sqlerr.FeatureNotSupported, "COPY to Iceberg does not support time clauses other than FOR SYSTEM_TIME AS OF").At(t.At).
+		return sql.TimePoint{}, sqlerr.New(sqlerr.FeatureNotSupported,
+			"COPY to Iceberg does not support time clauses other than FOR SYSTEM_TIME AS OF").At(t.At).
 			WithHint("Use COPY (SELECT …) TO to copy the result of a query.")
 	}
 	return t.System.From, nil
@@ -297,7 +298,8 @@ func (ci *copyToIceberg) commit(env *stmt.Env, ex *stmt.Execution) (*iceberg.Sna
 	}
 	switch {
 	case state.ID == 0 && ci.asOf.Node != nil:
-		return nil, nil, sqlerr.New(sqlerr.UnknownCommit, "nothing to copy: table %q had not been written to as of commit %d", catalog.BaseName(ci.table.Name), to)
+		return nil, nil, sqlerr.New(sqlerr.UnknownCommit, "nothing to copy: table %q had not been written to as of commit %d",
+			catalog.BaseName(ci.table.Name), to)
 	case state.ID == 0:
 		return state, ci.table, nil
 	}

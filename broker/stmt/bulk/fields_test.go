@@ -21,7 +21,10 @@ func TestPlainDates(t *testing.T) {
 			t.Fatalf("%s is day %d (%v), want %d", at, got, ok, day)
 		}
 	}
-	for _, text := range []string{"", "2024-1-01", "2024-13-01", "2024-00-01", "2024-02-30", "0000-01-01", "2024-01-0x", "20240101xx", "infinity  ", "2024-01-011"} {
+	for _, text := range []string{
+		"", "2024-1-01", "2024-13-01", "2024-00-01", "2024-02-30", "0000-01-01", "2024-01-0x",
+		"20240101xx", "infinity  ", "2024-01-011",
+	} {
 		if got, ok := plainDate([]byte(text)); ok {
 			t.Errorf("%q is day %d", text, got)
 		}
@@ -50,10 +53,12 @@ func TestFastPathsMatchParseText(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	pick := func(list ...string) string { return list[rng.IntN(len(list))] }
 	for range 5000 {
-		number := pick("", "-", "+") + pick("", "0", "007", "999", "999999999999999999") + pick("", ".", ".0", ".5", ".995", ".1.2", "9") + pick("", "", "0", "e1")
+		number := pick("", "-", "+") + pick("", "0", "007", "999", "999999999999999999") +
+			pick("", ".", ".0", ".5", ".995", ".1.2", "9") + pick("", "", "0", "e1")
 		check(schema.Numeric, number)
 		check(schema.Type{ID: schema.TypeNumeric, Precision: 5, Scale: 2}, number)
 		at := time.Unix(rng.Int64N(1e10)-5e9, 0).UTC().Format(pick(time.DateTime, "2006-01-02T15:04:05"))
-		check(schema.TimestampTZ, at+pick("", ".", ".5", ".123456", ".1234567")+pick("Z", "+00", "-00", "-08", "+15", "+16", "+5", "")+pick("", "", ":30", ":60", "30", ":30:15"))
+		check(schema.TimestampTZ, at+pick("", ".", ".5", ".123456", ".1234567")+
+			pick("Z", "+00", "-00", "-08", "+15", "+16", "+5", "")+pick("", "", ":30", ":60", "30", ":30:15"))
 	}
 }

@@ -29,7 +29,8 @@ func checkFileAccess(env *stmt.Env, c *pg.CopyStmt) error {
 	switch {
 	case !strings.HasPrefix(c.Filename, "s3://") && !strings.HasPrefix(c.Filename, "file://"):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY %s a file on the server is not allowed", direction).
-			WithHint("%s", "Use COPY … "+strings.ToUpper(direction)+` 's3://bucket/prefix/' for S3. For files on the client, use psql's \copy, or STDIN and STDOUT.`)
+			WithHint("%s", "Use COPY … "+strings.ToUpper(direction)+
+				` 's3://bucket/prefix/' for S3. For files on the client, use psql's \copy, or STDIN and STDOUT.`)
 	case !env.Authz.Privileges().Can(access.Administer):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to COPY %s %s", direction, c.Filename).
 			WithHint("Only administrators can COPY to or from files. Anyone can COPY to STDOUT.")

@@ -61,7 +61,8 @@ func (p *optionParser) option(d *pg.DefElem) error {
 				WithHint("This format is available for COPY with files, such as 's3://bucket/prefix/'.")
 		}
 		if value == "iceberg" && p.from {
-			return sqlerr.Unsupported("COPY FROM an Iceberg table").At(int(d.Location)).WithHint("Use FORMAT parquet to read the files in the table's data directory.")
+			return sqlerr.Unsupported("COPY FROM an Iceberg table").At(int(d.Location)).
+				WithHint("Use FORMAT parquet to read the files in the table's data directory.")
 		}
 		if !slices.Contains([]string{"text", "csv", "binary", "parquet", "iceberg"}, value) {
 			return sqlerr.New(sqlerr.InvalidParameter, "COPY format %q not recognized", syntax.DefValue(d)).At(int(d.Location))

@@ -188,7 +188,9 @@ func DefaultValue(ctx *fn.Context, f *schema.Field) (column.Value, error) {
 
 // NotNullError returns the error for a NULL in a NOT NULL column.
 func NotNullError(t *schema.Table, f *schema.Field) error {
-	return sqlerr.New(sqlerr.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", f.Name, catalog.BaseName(t.Name)).On(ErrorFields(t, f.Name, ""))
+	return sqlerr.New(sqlerr.NotNullViolation, "null value in column %q of relation %q violates not-null constraint",
+		f.Name, catalog.BaseName(t.Name)).
+		On(ErrorFields(t, f.Name, ""))
 }
 
 // ErrorFields returns the schema, table, column and constraint fields of an error response.

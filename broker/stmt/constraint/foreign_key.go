@@ -234,8 +234,11 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 			return nil, nil, err
 		}
 		if at := slices.Index(found, false); at >= 0 {
-			return nil, nil, sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", catalog.BaseName(k.table.Name), f.Name).
-				WithDetail("%s is not present in table %q.", DescribeKey(ex.FnCtx, f.Columns, k.Keys[i].cols, values.First[at]), catalog.BaseName(to.Name)).On(ErrorFields(k.table, "", f.Name))
+			return nil, nil, sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q",
+				catalog.BaseName(k.table.Name), f.Name).
+				WithDetail("%s is not present in table %q.",
+					DescribeKey(ex.FnCtx, f.Columns, k.Keys[i].cols, values.First[at]), catalog.BaseName(to.Name)).
+				On(ErrorFields(k.table, "", f.Name))
 		}
 		for _, text := range values.Encoded {
 			hashes = append(hashes, ReferenceHash(f, text))

@@ -115,5 +115,6 @@ func rejectDuplicates(env *stmt.Env, ex *stmt.Execution, duplicates *sql.Stateme
 	if err != nil || duplicate == nil {
 		return err
 	}
-	return sqlerr.New(sqlerr.UniqueViolation, "could not create unique index %q", index).WithDetail("%s is duplicated.", DescribeKey(ex.FnCtx, names, duplicate.Cols, 0))
+	return sqlerr.New(sqlerr.UniqueViolation, "could not create unique index %q", index).
+		WithDetail("%s is duplicated.", DescribeKey(ex.FnCtx, names, duplicate.Cols, 0))
 }

@@ -291,7 +291,10 @@ func replaceColumns(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 
 // withDependentDrops returns cmds, preceded by commands that drop the views and policies which need
 // a dropped column. Without CASCADE, such a dependent is an error.
-func withDependentDrops(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt, cmds []*pb.Command) ([]*pb.Command, error) {
+func withDependentDrops(
+	ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation,
+	a *pg.AlterTableStmt, cmds []*pb.Command,
+) ([]*pb.Command, error) {
 	column, yes := "", false
 	for _, n := range a.Cmds {
 		if c := n.GetAlterTableCmd(); c.Subtype == pg.AlterTableType_AT_DropColumn {

@@ -96,7 +96,10 @@ type dropPlan struct {
 }
 
 var relationKinds = map[pg.ObjectType]string{
-	pg.ObjectType_OBJECT_SEQUENCE: "sequence", pg.ObjectType_OBJECT_TABLE: "table", pg.ObjectType_OBJECT_VIEW: "view", pg.ObjectType_OBJECT_MATVIEW: "materialized view",
+	pg.ObjectType_OBJECT_SEQUENCE: "sequence",
+	pg.ObjectType_OBJECT_TABLE:    "table",
+	pg.ObjectType_OBJECT_VIEW:     "view",
+	pg.ObjectType_OBJECT_MATVIEW:  "materialized view",
 }
 
 func (dp *dropPlan) relation(ctx context.Context, name []string, typ pg.ObjectType) error {
@@ -200,7 +203,8 @@ func (dp *dropPlan) schema(name string) error {
 	tables := c.TableNames(name)
 	var objects []*pb.SQLObject
 	for _, o := range c.Objects() {
-		if space, _ := schema.SplitSchema(o.Name); space == name && o.Kind != access.KindACL && o.Kind != access.KindPolicy && o.Kind != catalog.KindComment && o.Kind != catalog.KindIndex && (o.Kind != catalog.KindSequence || len(o.Uses) == 0) {
+		if space, _ := schema.SplitSchema(o.Name); space == name && o.Kind != access.KindACL && o.Kind != access.KindPolicy &&
+			o.Kind != catalog.KindComment && o.Kind != catalog.KindIndex && (o.Kind != catalog.KindSequence || len(o.Uses) == 0) {
 			objects = append(objects, o)
 		}
 	}

@@ -69,7 +69,14 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 			return tag, err
 		}
 	}
-	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindFunction, Name: at.Raw, Uses: object.Uses(rec.Refs), Owner: env.Authz.User}
+	next := &pb.SQLObject{
+		Id:      old.GetId(),
+		Version: old.GetVersion(),
+		Kind:    catalog.KindFunction,
+		Name:    at.Raw,
+		Uses:    object.Uses(rec.Refs),
+		Owner:   env.Authz.User,
+	}
 	return tag, object.Put(ctx, env, ex, next, def, ddl.DuplicateFunction)
 }
 
@@ -124,7 +131,8 @@ func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Defin
 		case pg.FunctionParameterMode_FUNC_PARAM_TABLE:
 			def.Columns, def.Set = append(def.Columns, col), true
 		default:
-			return nil, sqlerr.Unsupported("an OUT, INOUT or VARIADIC parameter").At(int(a.Location)).WithHint("Use RETURNS TABLE (…) to return multiple columns.")
+			return nil, sqlerr.Unsupported("an OUT, INOUT or VARIADIC parameter").At(int(a.Location)).
+				WithHint("Use RETURNS TABLE (…) to return multiple columns.")
 		}
 	}
 	if c.ReturnType != nil && len(def.Columns) == 0 {

@@ -53,7 +53,9 @@ func alterOffline(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelati
 	})
 	if rel.Offline != nil && setsOptions {
 		if strings.EqualFold(a.Relation.Relname, catalog.BaseName(rel.Raw)+"_"+string(schema.Offline)) {
-			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "ALTER TABLE cannot change the options of the OFFLINE part of a hybrid table").WithHint("Update its table config with the REST API.")
+			return nil, sqlerr.New(sqlerr.FeatureNotSupported,
+				"ALTER TABLE cannot change the options of the OFFLINE part of a hybrid table").
+				WithHint("Update its table config with the REST API.")
 		}
 		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the options apply only to the REALTIME table of this hybrid table")
 	}

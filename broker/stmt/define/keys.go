@@ -110,7 +110,8 @@ func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Sch
 		for i, c := range u.Columns {
 			columns[i] = f.Columns[slices.Index(f.Keys, c)]
 			from, to := own.Fields[own.Index(columns[i])].Type, other.Fields[other.Index(c)].Type
-			if from.IsNumeric() != to.IsNumeric() || !from.IsNumeric() && from.IsText() != to.IsText() || !from.IsNumeric() && !from.IsText() && from.ID != to.ID {
+			if from.IsNumeric() != to.IsNumeric() || !from.IsNumeric() && from.IsText() != to.IsText() ||
+				!from.IsNumeric() && !from.IsText() && from.ID != to.ID {
 				return sqlerr.New(sqlerr.DatatypeMismatch, "foreign key constraint %q cannot be implemented", f.Name).
 					WithDetail("Key columns %q and %q are of incompatible types: %s and %s.", columns[i], c, from, to)
 			}

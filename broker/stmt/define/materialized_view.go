@@ -73,7 +73,8 @@ func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {
 			continue
 		}
 		if kind = strings.ToLower(ddl.OptionText(d.Arg)); kind != "live" && kind != "manual" {
-			return "", nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %q", "refresh", kind).WithHint("Valid values are live and manual.")
+			return "", nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %q", "refresh", kind).
+				WithHint("Valid values are live and manual.")
 		}
 	}
 	return kind, others, nil

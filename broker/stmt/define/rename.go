@@ -118,7 +118,8 @@ func renameViewColumn(ctx context.Context, env *stmt.Env, ex *stmt.Execution, re
 	if err != nil || rel.Store == nil {
 		return errors.Join(err, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, put))
 	}
-	store, err := object.EditCommand(env, ex, &catalog.ResolvedRelation{ID: rel.Store.ID, Table: rel.Store}, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
+	store, err := object.EditCommand(env, ex, &catalog.ResolvedRelation{ID: rel.Store.ID, Table: rel.Store},
+		func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
 	if err != nil {
 		return err
 	}

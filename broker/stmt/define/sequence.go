@@ -265,7 +265,8 @@ func createSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *
 			return err
 		}
 		seq.Table, seq.Column = rel.ID, rel.Table.Schema.Fields[rel.Table.Schema.Index(n.Column)].ID
-		if err := object.Create(ctx, env, ex, catalog.KindSequence, object.Name{Raw: n.Sequence}, catalog.Definition{Sequence: seq}, []uint32{rel.ID}, sqlerr.DuplicateTable); err != nil {
+		if err := object.Create(ctx, env, ex, catalog.KindSequence, object.Name{Raw: n.Sequence},
+			catalog.Definition{Sequence: seq}, []uint32{rel.ID}, sqlerr.DuplicateTable); err != nil {
 			return err
 		}
 	}

@@ -46,7 +46,8 @@ func createTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c *
 		return err
 	}
 	if len(t.References) > 0 {
-		return sqlerr.Unsupported("a foreign key on a temporary table").WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
+		return sqlerr.Unsupported("a foreign key on a temporary table").
+			WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
 	}
 	if len(t.SerialColumns) > 0 {
 		return sqlerr.Unsupported("a serial or identity column in a temporary table").WithHint("Use row_number() to number the rows when you insert them.")
@@ -126,7 +127,8 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 	for _, n := range a.Cmds {
 		c := n.GetAlterTableCmd()
 		if c.Subtype == pg.AlterTableType_AT_AlterColumnType {
-			return sqlerr.Unsupported("changing the type of a column of a temporary table").WithHint("Use CREATE TEMPORARY TABLE … AS SELECT with a cast instead.")
+			return sqlerr.Unsupported("changing the type of a column of a temporary table").
+				WithHint("Use CREATE TEMPORARY TABLE … AS SELECT with a cast instead.")
 		}
 		if err := t.Alter(c); err != nil {
 			return err

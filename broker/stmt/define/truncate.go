@@ -39,7 +39,8 @@ func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg
 			return err
 		}
 		if t.Model() == schema.ModelUpsert {
-			return sqlerr.Unsupported("TRUNCATE of a stream table").WithHint("Use DELETE instead. A deleted key reappears if the stream delivers a newer row for it.")
+			return sqlerr.Unsupported("TRUNCATE of a stream table").
+				WithHint("Use DELETE instead. A deleted key reappears if the stream delivers a newer row for it.")
 		}
 		tables = append(tables, t)
 	}

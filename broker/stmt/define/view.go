@@ -70,7 +70,8 @@ func createView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 	case old.Object == nil || old.Object.Kind != catalog.KindView:
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a view", at.Base)
 	}
-	if slices.Contains(refs, old.ID) || slices.ContainsFunc(env.Catalog().Dependents(old.ID), func(o *pb.SQLObject) bool { return slices.Contains(refs, o.Id) }) {
+	if slices.Contains(refs, old.ID) ||
+		slices.ContainsFunc(env.Catalog().Dependents(old.ID), func(o *pb.SQLObject) bool { return slices.Contains(refs, o.Id) }) {
 		return tag, sqlerr.New(ddl.InvalidDefinition, "infinite recursion detected in view %q", at.Base)
 	}
 	if err := checkViewColumns(env.Catalog().Columns(old), def.Columns); err != nil {

@@ -35,7 +35,11 @@ func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 	if !t.Config.Overwrites() {
 		return rejectDuplicates{}, nil
 	}
-	clause := &pg.OnConflictClause{Action: pg.OnConflictAction_ONCONFLICT_NOTHING, Infer: &pg.InferClause{Conname: schema.PrimaryKeyName(t.Name), Location: -1}, Location: -1}
+	clause := &pg.OnConflictClause{
+		Action:   pg.OnConflictAction_ONCONFLICT_NOTHING,
+		Infer:    &pg.InferClause{Conname: schema.PrimaryKeyName(t.Name), Location: -1},
+		Location: -1,
+	}
 	u := t.Config.Upsert
 	if u == nil {
 		// In dedup mode the first row with a key wins, as with ON CONFLICT DO NOTHING.

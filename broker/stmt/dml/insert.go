@@ -158,7 +158,9 @@ func checkCount(values, columns int, named bool, loc int) error {
 }
 
 // prepareQuery plans the query whose rows are inserted.
-func (ins *insertPlan) prepareQuery(ctx context.Context, env *stmt.Env, p *stmt.Prepared, cols []int, named bool, sel *pg.SelectStmt, with *pg.WithClause) (int, error) {
+func (ins *insertPlan) prepareQuery(
+	ctx context.Context, env *stmt.Env, p *stmt.Prepared, cols []int, named bool, sel *pg.SelectStmt, with *pg.WithClause,
+) (int, error) {
 	own := &pg.SelectStmt{}
 	syntax.CopySelect(own, sel)
 	if with != nil && own.WithClause != nil {

@@ -63,7 +63,10 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 		if slices.ContainsFunc(with.Ctes[:i], func(o *pg.Node) bool { return o.GetCommonTableExpr().Ctename == cte.Ctename }) {
 			return sqlerr.New(sqlerr.DuplicateAlias, "WITH query name %q specified more than once", cte.Ctename).At(int(cte.Location))
 		}
-		if with.Recursive && slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool { return sqltree.Mentions(cte.Ctequery, o.GetCommonTableExpr().Ctename) }) {
+		if with.Recursive &&
+			slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool {
+				return sqltree.Mentions(cte.Ctequery, o.GetCommonTableExpr().Ctename)
+			}) {
 			return sqlerr.Unsupported("a forward reference between WITH RECURSIVE queries").At(int(cte.Location))
 		}
 		part, names := cte.Ctequery, cte.Aliascolnames
@@ -124,7 +127,10 @@ func referencedCTEs(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
 
 // add prepares a CTE or the main statement as the next step of c. known lists the CTEs that are in
 // scope. types accumulates the parameter types that the steps infer.
-func (c *ctePlan) add(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, n *pg.Node, known []*pg.Node, recursive bool, types *[]schema.Type) error {
+func (c *ctePlan) add(
+	ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, n *pg.Node, known []*pg.Node,
+	recursive bool, types *[]schema.Type,
+) error {
 	if read := referencedCTEs(n, known); len(read) > 0 {
 		with := syntax.WithOf(n)
 		*with = &pg.WithClause{Ctes: append(read, (*with).GetCtes()...), Recursive: recursive || (*with).GetRecursive(), Location: -1}
@@ -193,7 +199,8 @@ func (c *ctePlan) checkTarget(env *stmt.Env, t *schema.Table) error {
 	if env.Txn.Temps.Of(t) != nil {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot combine a write to temporary table %s with other data-modifying statements", t.Name)
 	}
-	if t.Model() == schema.ModelTemporal && slices.ContainsFunc(c.parts, func(p *ctePart) bool { o := writtenTable(p.Prepared); return o != nil && o.ID == t.ID }) {
+	if t.Model() == schema.ModelTemporal &&
+		slices.ContainsFunc(c.parts, func(p *ctePart) bool { o := writtenTable(p.Prepared); return o != nil && o.ID == t.ID }) {
 		return sqlerr.Unsupported("writing twice to temporal table " + catalog.BaseName(t.Name) + " in one statement")
 	}
 	return nil

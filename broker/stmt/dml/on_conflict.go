@@ -50,7 +50,10 @@ const excluded = "excluded"
 
 // prepareConflict plans ON CONFLICT for an ordinary table, which is one that is not append-only.
 // implicit is nil unless the action comes from the table's upsert mode.
-func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause, implicit *implicitUpsert) (conflictHandler, error) {
+func prepareConflict(
+	ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar,
+	c *pg.OnConflictClause, implicit *implicitUpsert,
+) (conflictHandler, error) {
 	keys, index, err := arbiters(t, c)
 	if err != nil || len(keys) == 0 {
 		return rejectDuplicates{}, err
@@ -252,7 +255,8 @@ func (c *onConflict) classify(env *stmt.Env, ex *stmt.Execution, keys *constrain
 			return errUpdatedTwice
 		})
 	}
-	return taken, duplicate, keys.EachDuplicate(func(row int) bool { return taken[row] }, func(_ *constraint.UniqueKey, row int) error { duplicate[row] = true; return nil })
+	return taken, duplicate, keys.EachDuplicate(func(row int) bool { return taken[row] },
+		func(_ *constraint.UniqueKey, row int) error { duplicate[row] = true; return nil })
 }
 
 // replace runs DO UPDATE for the conflicting rows in others.
@@ -277,7 +281,9 @@ func (c *onConflict) replace(env *stmt.Env, ex *stmt.Execution, w *tableWriter, 
 		return err
 	}
 	if w.more, err = frees.enforce(env, ex, c.update, w); err == nil && frees != nil && len(frees.deferred) > 0 {
-		err = sqlerr.New(sqlerr.FeatureNotSupported, "ON CONFLICT DO UPDATE cannot change a column that is referenced by a foreign key with an ON UPDATE action").WithHint("Use UPDATE instead.")
+		err = sqlerr.New(sqlerr.FeatureNotSupported,
+			"ON CONFLICT DO UPDATE cannot change a column that is referenced by a foreign key with an ON UPDATE action").
+			WithHint("Use UPDATE instead.")
 	}
 	return err
 }

@@ -202,7 +202,8 @@ func (s versionedStrategy) prepareConflict(ctx context.Context, env *stmt.Env, p
 	for _, k := range by.key {
 		where = append(where, sql.Equal(syntax.InternalColumn(name, k), syntax.InternalColumn(excluded, k)))
 	}
-	from, end := []*pg.Node{syntax.InternalColumn(name, by.from), syntax.InternalColumn(excluded, by.from)}, []*pg.Node{syntax.InternalColumn(name, by.to), syntax.InternalColumn(excluded, by.to)}
+	from, end := []*pg.Node{syntax.InternalColumn(name, by.from), syntax.InternalColumn(excluded, by.from)},
+		[]*pg.Node{syntax.InternalColumn(name, by.to), syntax.InternalColumn(excluded, by.to)}
 	switch {
 	case by.from == "":
 	case by.to == "":

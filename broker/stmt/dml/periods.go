@@ -28,7 +28,10 @@ import (
 // checkPut rejects PUT INTO for tables that keep no history.
 func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {
 	if t.Model() != schema.ModelTemporal && parsed.IsPut() {
-		return sqlerr.New(sqlerr.WrongObjectType, "cannot use PUT INTO because %q is not a temporal table", catalog.BaseName(t.Name)).At(int(n.Relation.Location)).WithHint("Use INSERT instead.")
+		return sqlerr.New(sqlerr.WrongObjectType, "cannot use PUT INTO because %q is not a temporal table",
+			catalog.BaseName(t.Name)).
+			At(int(n.Relation.Location)).
+			WithHint("Use INSERT instead.")
 	}
 	return nil
 }
@@ -55,7 +58,8 @@ func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 	to := rows.Cols[at]
 	if row := firstEmpty(from.Flatten(), to.Flatten()); row >= 0 {
 		return sqlerr.New(sqlerr.InvalidPeriod, "invalid period in a row of table %q: end %s is not after start %s", catalog.BaseName(t.Name),
-			textio.FormatValue(ctx, to.Value(row)), textio.FormatValue(ctx, from.Value(row))).WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
+			textio.FormatValue(ctx, to.Value(row)), textio.FormatValue(ctx, from.Value(row))).
+			WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
 	}
 	return nil
 }

@@ -83,7 +83,8 @@ func (up *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.S
 // checkMergeable rejects a MERGE action that would remove referenced keys.
 func (up *updatePlan) checkMergeable(env *stmt.Env) error {
 	if up.selectReferencedKeys(env, "", &pg.SelectStmt{}); len(up.frees) > 0 {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "MERGE cannot delete or update keys that are referenced by a foreign key").WithHint("Use DELETE or UPDATE instead.")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "MERGE cannot delete or update keys that are referenced by a foreign key").
+			WithHint("Use DELETE or UPDATE instead.")
 	}
 	return nil
 }
@@ -260,8 +261,12 @@ func findReferencedKey(env *stmt.Env, ex *stmt.Execution, ref *freedKey, values 
 
 func (f *freedKeys) stillReferencedError(ex *stmt.Execution, t *schema.Table, ref *freedKey, values *constraint.KeyRows, at int) error {
 	other := catalog.BaseName(ref.Table.Name)
-	return sqlerr.New(constraint.ForeignKeyViolation, "update or delete on table %q violates foreign key constraint %q on table %q", catalog.BaseName(t.Name), ref.Key.Name, other).
-		WithDetail("%s is still referenced from table %q.", constraint.DescribeKey(ex.FnCtx, ref.Key.Keys, values.Cols, at), other).On(constraint.ErrorFields(ref.Table, "", ref.Key.Name))
+	return sqlerr.New(constraint.ForeignKeyViolation,
+		"update or delete on table %q violates foreign key constraint %q on table %q",
+		catalog.BaseName(t.Name), ref.Key.Name, other).
+		WithDetail("%s is still referenced from table %q.",
+			constraint.DescribeKey(ex.FnCtx, ref.Key.Keys, values.Cols, at), other).
+		On(constraint.ErrorFields(ref.Table, "", ref.Key.Name))
 }
 
 // Referential actions, as stored in a foreign key's definition. The empty string means that
@@ -281,7 +286,10 @@ func (up *updatePlan) action(ref *freedKey) string {
 
 // runAction executes a referential action as a nested UPDATE or DELETE. next are the new key
 // values, or nil if the keys are deleted. It skips the rows in deleted.
-func runAction(env *stmt.Env, ex *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows, next []*column.Vector, deleted *pendingDeletes) error {
+func runAction(
+	env *stmt.Env, ex *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows,
+	next []*column.Vector, deleted *pendingDeletes,
+) error {
 	cols, err := constraint.CastKeys(ex.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
 		return err

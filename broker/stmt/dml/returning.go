@@ -36,7 +36,12 @@ func prepareReturning(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *s
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", of.Relname).At(int(of.Location))
 	}
 	name := env.TableRef(t, "")
-	v := &plan.Virtual{Schema: name.Schemaname, Name: name.Relname, Replacing: true, Scan: func(*fn.Context, []int) (*column.Batch, error) { return ret.rows, nil }}
+	v := &plan.Virtual{
+		Schema:    name.Schemaname,
+		Name:      name.Relname,
+		Replacing: true,
+		Scan:      func(*fn.Context, []int) (*column.Batch, error) { return ret.rows, nil },
+	}
 	for i := range t.Schema.Fields {
 		v.Cols = append(v.Cols, plan.OutCol{Name: t.Schema.Fields[i].Name, Type: t.Schema.Fields[i].Type})
 	}

@@ -16,7 +16,10 @@ import (
 // planSource plans the query that produces the rows for the statement p. extra is an additional
 // relation in scope, or nil. Each non-nil target maps outputs of the query to table columns, and
 // planSource checks that these outputs are scalar and can be assigned to their columns.
-func planSource(ctx context.Context, env *stmt.Env, p *stmt.Prepared, sel *pg.SelectStmt, types []schema.Type, extra *plan.Virtual, targets ...*insertPlan) (*stmt.Prepared, error) {
+func planSource(
+	ctx context.Context, env *stmt.Env, p *stmt.Prepared, sel *pg.SelectStmt, types []schema.Type,
+	extra *plan.Virtual, targets ...*insertPlan,
+) (*stmt.Prepared, error) {
 	parsed := *p.Parsed
 	parsed.Node = sql.SelectNode(sel)
 	if len(targets) > 0 {

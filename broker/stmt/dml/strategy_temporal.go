@@ -25,7 +25,9 @@ func (s temporalStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
 
 func (s temporalStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) error {
 	if times := parsed.TimesOf(u.target); times != nil && (!times.Portion || times.System != nil) {
-		return sqlerr.New(sqlerr.SyntaxError, "the only time clause allowed in %s is FOR PORTION OF VALID_TIME", u.verb).At(times.At).WithHint("Use FOR PORTION OF VALID_TIME FROM a TO b to choose the period to change.")
+		return sqlerr.New(sqlerr.SyntaxError,
+			"the only time clause allowed in %s is FOR PORTION OF VALID_TIME", u.verb).At(times.At).
+			WithHint("Use FOR PORTION OF VALID_TIME FROM a TO b to choose the period to change.")
 	} else if times != nil && s.table.Temporal().SystemOnly() {
 		return sqlerr.New(sqlerr.WrongObjectType, "cannot use FOR PORTION OF because table %q has no valid time", u.target.Relname).At(times.At)
 	} else if times != nil && times.Period != "" && times.Period != s.table.Temporal().PeriodName {

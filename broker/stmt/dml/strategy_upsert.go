@@ -25,7 +25,8 @@ func (s upsertStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) erro
 		return err
 	}
 	if s.table.Config.Upsert.Partial && len(u.returning) > 0 {
-		return sqlerr.Unsupported(u.verb + " with RETURNING on a partial upsert table").WithHint("Partial rows are merged after they are written. Use SELECT to read the merged rows.")
+		return sqlerr.Unsupported(u.verb + " with RETURNING on a partial upsert table").
+			WithHint("Partial rows are merged after they are written. Use SELECT to read the merged rows.")
 	}
 	return nil
 }
@@ -89,7 +90,8 @@ func (ins *insertPlan) nullOmittedColumns() {
 // checkMerge rejects MERGE into a partial upsert stream table.
 func checkMerge(t *schema.Table) error {
 	if t.Model() == schema.ModelUpsert && t.Config.Upsert.Partial {
-		return sqlerr.Unsupported("MERGE into a stream table with partial upserts").WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
+		return sqlerr.Unsupported("MERGE into a stream table with partial upserts").
+			WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
 	}
 	return nil
 }

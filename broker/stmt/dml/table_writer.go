@@ -136,7 +136,8 @@ func (w *tableWriter) add(b *column.Batch) error {
 func (w *tableWriter) applyPrivacy(b *column.Batch) (_ *column.Batch, err error) {
 	if w.privacyColumns == nil {
 		if w.privacyColumns, err = privacy.Columns(w.table.Config, w.table.Schema); err != nil {
-			return nil, sqlerr.New(sqlerr.ObjectNotInState, "%w", err).WithHint("Brokers need access to the encryption keys of the tables that are written with SQL.")
+			return nil, sqlerr.New(sqlerr.ObjectNotInState, "%w", err).
+				WithHint("Brokers need access to the encryption keys of the tables that are written with SQL.")
 		}
 	}
 	if len(w.privacyColumns) > 0 {

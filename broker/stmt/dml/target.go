@@ -41,7 +41,8 @@ func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.R
 	case rel.Virtual != nil && rel.Virtual.Schema == catalog.TempSchema:
 		return env.Txn.Temps.Find(rel.Virtual.Name).Table, nil
 	case isMaterialized(env.Catalog(), rel):
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).WithHint("Write to its underlying tables instead.")
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).
+			WithHint("Write to its underlying tables instead.")
 	case rel.View != nil:
 		return nil, sqlerr.Unsupported("writing to view " + strconv.Quote(r.Relname)).At(loc).WithHint("Write to its underlying table instead.")
 	case rel.Virtual != nil && rel.Virtual.Schema == "pg_catalog":
@@ -53,7 +54,9 @@ func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.R
 		return nil, err
 	}
 	if rel.Offline != nil || rel.Table.Source() == schema.SourceStream {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it ingests from a stream", r.Relname).At(loc).WithHint("%s", streamHint(rel.Table))
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it ingests from a stream",
+			r.Relname).At(loc).
+			WithHint("%s", streamHint(rel.Table))
 	}
 	return rel.Table, nil
 }
@@ -63,7 +66,8 @@ func rejectSnapshotTarget(parsed *sql.Statement, r *pg.RangeVar, verb string) er
 	if parsed.SnapshotOf(r) == "" && parsed.DefaultSnapshot() == "" {
 		return nil
 	}
-	return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use AS OF SNAPSHOT on the target table of %s", verb).WithHint("AS OF SNAPSHOT can be used in subqueries of the statement.")
+	return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use AS OF SNAPSHOT on the target table of %s", verb).
+		WithHint("AS OF SNAPSHOT can be used in subqueries of the statement.")
 }
 
 // AuthorizeWrite checks the privileges to write some columns of a table, or all if columns is nil.
@@ -85,7 +89,8 @@ func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need ac
 	}
 	if privileges.Rows(o, access.Select) != nil && !supportsRowSecurity(p.Parsed, rel.Table) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s: this statement could change rows that its policies hide", o.Name).
-			WithHint("With row-level security, the only supported writes are INSERT (without ON CONFLICT DO UPDATE), COPY, UPDATE and DELETE. Temporal and upsert tables cannot be written.")
+			WithHint("With row-level security, the only supported writes are INSERT (without ON CONFLICT DO UPDATE), COPY, UPDATE and DELETE. " +
+				"Temporal and upsert tables cannot be written.")
 	}
 	if privileges.On(o, 0).Has(need) {
 		return nil

@@ -143,7 +143,8 @@ func (up *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*p
 		}
 	}
 	if name := up.movedColumn(); name != "" && !up.mayMove {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "column %s is part of the key or valid time, so it cannot be changed by FOR PORTION OF, MERGE or ON CONFLICT", name).
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported,
+			"column %s is part of the key or valid time, so it cannot be changed by FOR PORTION OF, MERGE or ON CONFLICT", name).
 			WithHint("Use a plain UPDATE instead.")
 	}
 	return values, nil
@@ -181,7 +182,8 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 	}
 	row := m.Source.GetRowExpr()
 	if row == nil {
-		return nil, sqlerr.Unsupported("UPDATE ... SET (columns) = (subquery)").WithHint("Use a separate subquery for each column, or join the query in a FROM clause.")
+		return nil, sqlerr.Unsupported("UPDATE ... SET (columns) = (subquery)").
+			WithHint("Use a separate subquery for each column, or join the query in a FROM clause.")
 	}
 	if len(row.Args) != int(m.Ncolumns) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "number of columns does not match number of values").At(int(row.Location))
@@ -192,7 +194,9 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 // plan adds the outputs to sel and plans it as up.query. values holds the new row's expressions,
 // and given holds the known parameter types. For a table with delete bitmaps, the outputs are the
 // row's position, then the values, and then the old keys that foreign keys reference.
-func (up *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) (err error) {
+func (up *updatePlan) plan(
+	ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type,
+) (err error) {
 	var position []*pg.Node
 	if !up.table.Model().Versioned() {
 		position = selectPosition(name)
@@ -309,7 +313,9 @@ func (up *updatePlan) collect(ex *stmt.Execution, a applier, w *tableWriter, par
 // forEachTarget removes these duplicates by key and valid time, so rows.from must point to the
 // query outputs with the stored values of those columns. For other tables, applier.retire later
 // removes the duplicates by row position.
-func (up *updatePlan) forEachTarget(env *stmt.Env, ex *stmt.Execution, query *stmt.Prepared, rows *insertPlan, params []column.Value, f func(*column.Batch) error) error {
+func (up *updatePlan) forEachTarget(
+	env *stmt.Env, ex *stmt.Execution, query *stmt.Prepared, rows *insertPlan, params []column.Value, f func(*column.Batch) error,
+) error {
 	params = params[:min(len(params), len(query.ParamTypes))]
 	if !up.joined || !up.table.Model().Versioned() {
 		return env.ForEachBatch(ex, query, params, f)

@@ -36,7 +36,8 @@ func findPolicyTable(ctx context.Context, env *stmt.Env, v *pg.RangeVar) (policy
 	}
 	rel := env.Catalog().ByID(o.ID)
 	if rel == nil || rel.Table == nil {
-		return policyTable{}, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", v.Relname).WithHint("The policies of the underlying tables also apply when they are read through a view.")
+		return policyTable{}, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", v.Relname).
+			WithHint("The policies of the underlying tables also apply when they are read through a view.")
 	}
 	return policyTable{o, rel.Table}, env.Authz.CheckOwner(o.ID, rel.Raw)
 }
@@ -59,7 +60,13 @@ func CreatePolicy(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stm
 	if err != nil {
 		return tag, err
 	}
-	policy := access.Policy{Name: c.PolicyName, Commands: access.AllCommands, Restrictive: !c.Permissive, Using: p.Parsed.Clause("using"), Check: p.Parsed.Clause("check")}
+	policy := access.Policy{
+		Name:        c.PolicyName,
+		Commands:    access.AllCommands,
+		Restrictive: !c.Permissive,
+		Using:       p.Parsed.Clause("using"),
+		Check:       p.Parsed.Clause("check"),
+	}
 	if command, ok := access.Named(c.CmdName); ok {
 		policy.Commands = command
 	}
@@ -70,7 +77,8 @@ func CreatePolicy(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stm
 		return tag, err
 	}
 	if acl, _ := env.Authz.Privileges().Model().ACL(t.Object); !acl.RowSecurity {
-		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the policy has no effect until you run ALTER TABLE %s ENABLE ROW LEVEL SECURITY", c.Table.Relname))
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion,
+			fmt.Sprintf("the policy has no effect until you run ALTER TABLE %s ENABLE ROW LEVEL SECURITY", c.Table.Relname))
 	}
 	return tag, nil
 }
@@ -219,7 +227,8 @@ func CheckPolicyColumns(env *stmt.Env, rel *catalog.ResolvedRelation, rewrites [
 		for _, p := range env.Authz.Privileges().Model().Policies(rel.ID) {
 			if i >= 0 && p.Reads[rel.Table.Schema.Fields[i].ID] != "" {
 				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
-					WithDetail("%s of table %s depends on column %q.", catalog.PolicyTitle(p), rel.Raw, x.Column).WithHint("Drop it, then create it again for the new type.")
+					WithDetail("%s of table %s depends on column %q.", catalog.PolicyTitle(p), rel.Raw, x.Column).
+					WithHint("Drop it, then create it again for the new type.")
 			}
 		}
 	}
@@ -242,7 +251,8 @@ func DropColumnPolicies(env *stmt.Env, ex *stmt.Execution, rel *catalog.Resolved
 				continue
 			}
 			if !cascade {
-				return nil, sqlerr.New(ddl.DependentObjects, "cannot drop column %s of table %s because %s depends on it", f.Name, rel.Raw, catalog.PolicyTitle(p)).
+				return nil, sqlerr.New(ddl.DependentObjects, "cannot drop column %s of table %s because %s depends on it",
+					f.Name, rel.Raw, catalog.PolicyTitle(p)).
 					WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 			}
 			ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+catalog.PolicyTitle(p))

@@ -134,7 +134,8 @@ func protectedSchema(env *stmt.Env, name string) (access.Object, error) {
 		return access.Object{}, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", name)
 	}
 	if catalog.IsSystemSchema(name) {
-		return access.Object{}, sqlerr.Unsupported("changing the privileges of system schema " + name).WithHint("All users can use this schema. Grant MONITOR on the database for more access to the system schema.")
+		return access.Object{}, sqlerr.Unsupported("changing the privileges of system schema " + name).
+			WithHint("All users can use this schema. Grant MONITOR on the database for more access to the system schema.")
 	}
 	return env.Authz.Privileges().Model().Schema(name), nil
 }

@@ -200,7 +200,8 @@ func AlterRole(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.P
 		return tag, err
 	}
 	only := func(option string) bool { return len(a.Options) == 1 && a.Options[0].GetDefElem().Defname == option }
-	own := only("password") && name == env.Authz.Identity().Session.Name() && env.Authz.CheckNotReadOnly() == nil && (env.Authz.Principal == nil || !env.Authz.Principal.Token)
+	own := only("password") && name == env.Authz.Identity().Session.Name() && env.Authz.CheckNotReadOnly() == nil &&
+		(env.Authz.Principal == nil || !env.Authz.Principal.Token)
 	if err := env.Authz.Privileges().MayChangeRole(e.model.Role(name), u); err != nil && !own && !only("rolemembers") {
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to alter role: %w", err)
 	}
@@ -236,7 +237,8 @@ func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node,
 			err = e.members(u, d, add)
 		case "createdb", "isreplication":
 			if on {
-				e.ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "CREATEDB and REPLICATION have no effect: there is only one database and no replication protocol")
+				e.ex.Notice("NOTICE", sqlerr.SuccessfulCompletion,
+					"CREATEDB and REPLICATION have no effect: there is only one database and no replication protocol")
 			}
 		case "connectionlimit":
 			limit := int(d.Arg.GetInteger().GetIval())

@@ -142,7 +142,9 @@ func CommitAt(env *stmt.Env, ex *stmt.Execution, p sql.TimePoint) (uint64, error
 		return 0, err
 	}
 	if v.Null {
-		return 0, sqlerr.New(sqlerr.UnknownCommit, "commit or tag does not exist").At(int(p.Node.GetAConst().GetLocation())).WithHint("Query system.commits and system.tags to list the existing commits and tags.")
+		return 0, sqlerr.New(sqlerr.UnknownCommit, "commit or tag does not exist").
+			At(int(p.Node.GetAConst().GetLocation())).
+			WithHint("Query system.commits and system.tags to list the existing commits and tags.")
 	}
 	return uint64(v.I), nil
 }

@@ -44,7 +44,9 @@ func checkKeyCondition(env *stmt.Env, ex *stmt.Execution, t *schema.Table, where
 		}
 		for _, c := range leaf.Cols {
 			if !t.Temporal().InKey(c.Name) {
-				return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition references %s, which is not a key column of table %q", c.Name, catalog.BaseName(t.Name)).
+				return sqlerr.New(sqlerr.InvalidParameter,
+					"the WHERE condition references %s, which is not a key column of table %q",
+					c.Name, catalog.BaseName(t.Name)).
 					WithHint("The key is %s.", strings.Join(t.Temporal().Key, ", "))
 			}
 		}
@@ -56,7 +58,8 @@ func checkKeyCondition(env *stmt.Env, ex *stmt.Execution, t *schema.Table, where
 		return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must not depend on the current time")
 	case foreign:
 		return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must not depend on the session's time zone or date style").
-			WithHint("Compare the columns directly with ISO dates such as '2024-01-31', or with timestamps that include a time zone, such as '2024-01-31 09:00+01'.")
+			WithHint("Compare the columns directly with ISO dates such as '2024-01-31', or with timestamps that include a time zone, " +
+				"such as '2024-01-31 09:00+01'.")
 	}
 	return nil
 }

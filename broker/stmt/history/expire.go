@@ -44,7 +44,11 @@ func alterTemporal(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 // expireColumns describe the result of EXPIRE: the new retention horizon, before which history is
 // dropped, and the amount of data removed.
 var expireColumns = []plan.OutCol{
-	{Name: "earliest_commit", Type: schema.Int64}, {Name: "valid_from", Type: schema.Text}, {Name: "rows", Type: schema.Int64}, {Name: "bytes", Type: schema.Int64}, {Name: "kept_for", Type: schema.Text},
+	{Name: "earliest_commit", Type: schema.Int64},
+	{Name: "valid_from", Type: schema.Text},
+	{Name: "rows", Type: schema.Int64},
+	{Name: "bytes", Type: schema.Int64},
+	{Name: "kept_for", Type: schema.Text},
 }
 
 // expireTable executes EXPIRE, which drops the history outside the RETAIN period. The rows are
@@ -60,7 +64,8 @@ func expireTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	}
 	old, due := f.Horizons(t)
 	if due == nil {
-		return sqlerr.New(sqlerr.ObjectNotInState, "table %q has no history retention period", catalog.BaseName(t.Name)).WithHint("Set a retention period first, for example with ALTER TABLE … RETAIN SYSTEM_TIME '7 years'.")
+		return sqlerr.New(sqlerr.ObjectNotInState, "table %q has no history retention period", catalog.BaseName(t.Name)).
+			WithHint("Set a retention period first, for example with ALTER TABLE … RETAIN SYSTEM_TIME '7 years'.")
 	}
 	next := clusterstate.NextHorizon(old, due, t.ID, f.Objects())
 	if next == nil {
@@ -115,7 +120,9 @@ func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32
 	for o := range objects {
 		tag, hold := clusterstate.ParseTagOrHold(o)
 		keeps := func(p *pb.Pin) bool {
-			return tag != nil && (tag.Table == 0 || tag.Table == table) && p.From <= tag.Commit && tag.Commit <= p.To || hold != nil && hold.Table == table && (p.Hold == o.Id || p.Hold == 0 && p.From <= max(hold.From, p.From) && hold.From <= p.To)
+			return tag != nil && (tag.Table == 0 || tag.Table == table) && p.From <= tag.Commit && tag.Commit <= p.To ||
+				hold != nil && hold.Table == table &&
+					(p.Hold == o.Id || p.Hold == 0 && p.From <= max(hold.From, p.From) && hold.From <= p.To)
 		}
 		if slices.ContainsFunc(h.GetPins(), keeps) {
 			names = append(names, o.Kind+" "+o.Name)

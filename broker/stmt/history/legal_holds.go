@@ -118,5 +118,7 @@ func LegalHoldError(o *pb.SQLObject, what string) error {
 	if hold != nil {
 		reason = hold.Reason
 	}
-	return sqlerr.New(sqlerr.RowsHeld, "legal hold %q prevents the removal of %s", o.Name, what).WithDetail("Reason for the hold: %s", reason).WithHint("Use DROP HOLD to release the hold.")
+	return sqlerr.New(sqlerr.RowsHeld, "legal hold %q prevents the removal of %s", o.Name, what).
+		WithDetail("Reason for the hold: %s", reason).
+		WithHint("Use DROP HOLD to release the hold.")
 }

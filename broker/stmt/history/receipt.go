@@ -58,7 +58,8 @@ func issueReceipt(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	case err != nil:
 		return err
 	case p.Query.Hides || p.Query.PolicyReads:
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "cannot issue a receipt: a policy hides rows or values from you, so a verifier would compute a different result")
+		return sqlerr.New(sqlerr.InsufficientPrivilege,
+			"cannot issue a receipt: a policy hides rows or values from you, so a verifier would compute a different result")
 	case len(p.Query.ParamTypes) > 0:
 		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the query must not have parameters")
 	case len(tables) == 0:
@@ -87,7 +88,8 @@ func issueReceipt(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 func parseReceiptQuery(env *stmt.Env, text string) (*sql.Statement, error) {
 	switch {
 	case env.Signer == nil || env.Past == nil:
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: this broker has no signing key").WithHint("Start the brokers and controllers with --signing-key.")
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: this broker has no signing key").
+			WithHint("Start the brokers and controllers with --signing-key.")
 	case env.Txn.DefersCommit():
 		return nil, sqlerr.New(sqlerr.ActiveTransaction, "RECEIPT cannot run inside a transaction block")
 	case env.Settings.Dialect() != fn.Postgres:

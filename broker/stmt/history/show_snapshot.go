@@ -13,7 +13,10 @@ import (
 // snapshotColumns describe the result of SHOW SNAPSHOT: the point in time that the session reads by
 // default.
 var snapshotColumns = []plan.OutCol{
-	{Name: "snapshot", Type: schema.Text}, {Name: "commit", Type: schema.Int64}, {Name: "committed_at", Type: schema.TimestampTZ}, {Name: "valid_time", Type: schema.Text},
+	{Name: "snapshot", Type: schema.Text},
+	{Name: "commit", Type: schema.Int64},
+	{Name: "committed_at", Type: schema.TimestampTZ},
+	{Name: "valid_time", Type: schema.Text},
 }
 
 // showSnapshot executes SHOW SNAPSHOT.

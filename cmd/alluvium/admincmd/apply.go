@@ -64,7 +64,8 @@ The exit status is 0 if nothing changed, 2 if something changed (or would change
 	f := cmd.Flags()
 	f.StringSliceVarP(&files, "file", "f", nil, "file or directory to apply (repeatable)")
 	f.BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
-	f.BoolVar(&prune, "prune", false, "delete objects that are not defined in the files. An object is deleted only if the files define at least one object of the same kind")
+	f.BoolVar(&prune, "prune", false,
+		"delete objects that are not defined in the files. An object is deleted only if the files define at least one object of the same kind")
 	cli.AddYesFlag(cmd)
 	f.BoolVar(&force, "force", false, "allow dropping columns from existing tables")
 	cmd.MarkFlagRequired("file")

@@ -109,13 +109,15 @@ cannot change it. Later, pass the link to --expect to prove that the log was not
 				return err
 			}
 			if fs.expect != "" && !fs.foundExpected {
-				return fmt.Errorf("%w: entries %d to %d do not include the entry specified with --expect (%s)", audit.ErrBroken, v.First.Seq, v.Last.Seq, fs.expect)
+				return fmt.Errorf("%w: entries %d to %d do not include the entry specified with --expect (%s)",
+					audit.ErrBroken, v.First.Seq, v.Last.Seq, fs.expect)
 			}
 			fs.print(cmd.OutOrStdout(), v)
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&fs.expect, "expect", "", "require the log to contain this link of the hash chain; use the NUMBER:HASH value that an earlier run printed")
+	cmd.Flags().StringVar(&fs.expect, "expect", "",
+		"require the log to contain this link of the hash chain; use the NUMBER:HASH value that an earlier run printed")
 	return cmd
 }
 

@@ -77,7 +77,8 @@ without a restart.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&name, "subdir", "roles", "subdirectory of --ca-dir to write to; to give each machine its own key, use a separate subdirectory for each")
+	cmd.Flags().StringVar(&name, "subdir", "roles",
+		"subdirectory of --ca-dir to write to; to give each machine its own key, use a separate subdirectory for each")
 	cmd.Flags().IntVar(&f.days, "days", 365, "validity period in days")
 	return cmd
 }

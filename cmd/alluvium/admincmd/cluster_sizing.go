@@ -107,8 +107,10 @@ func (w *workload) check() error {
 		}
 	}
 	must(positive(w.rows), "--rows-per-second is required and must be greater than 0")
-	must(positive(w.recordBytes) && positive(w.cores) && positive(w.diskGB) && w.replicas > 0, "--record-bytes, --server-cores, --server-disk-gb and --replicas must be greater than 0")
-	must(positive(1+w.storedBytes+w.queries+w.queryMs) && min(w.storedBytes, w.queries, w.queryMs) >= 0, "--stored-bytes, --queries-per-second and --query-ms must be finite and not negative")
+	must(positive(w.recordBytes) && positive(w.cores) && positive(w.diskGB) && w.replicas > 0,
+		"--record-bytes, --server-cores, --server-disk-gb and --replicas must be greater than 0")
+	must(positive(1+w.storedBytes+w.queries+w.queryMs) && min(w.storedBytes, w.queries, w.queryMs) >= 0,
+		"--stored-bytes, --queries-per-second and --query-ms must be finite and not negative")
 	must(w.busy > 0 && w.busy <= 1, "--busy must be greater than 0 and at most 1")
 	_, known := queryKinds[w.kind]
 	must(known, "--query-kind must be lookup, dashboard or heavy")
@@ -158,8 +160,11 @@ func (w *workload) size(out io.Writer) error {
 	byCores := ws.step("servers for CPU", math.Ceil(cores/w.cores), "", "%s cores / %s each, rounded up", cores, w.cores)
 	byDisks := ws.step("servers for storage", math.Ceil(disks/w.diskGB), "", "%s GB / %s GB each, rounded up", disks, w.diskGB)
 	servers := ws.step("servers", max(max(byCores, byDisks)+1, copies), "", "the larger count + 1 spare, at least %s for replication", copies)
-	brokerCores := ws.step("cores per broker", max(math.Ceil(w.queries*brokerQueryMs/1000/w.busy), 2), "", "%s queries/s × %s ms / %s utilization, at least 2; either broker can carry the full load", w.queries, brokerQueryMs, w.busy)
-	fmt.Fprintf(ws, "\n%s servers with %s cores, %s GB of memory and %s GB of disk; 2 brokers with %s cores; 3 controllers with 2 cores; %s GB in the deep store.\n",
+	brokerCores := ws.step("cores per broker", max(math.Ceil(w.queries*brokerQueryMs/1000/w.busy), 2),
+		"", "%s queries/s × %s ms / %s utilization, at least 2; either broker can carry the full load",
+		w.queries, brokerQueryMs, w.busy)
+	fmt.Fprintf(ws,
+		"\n%s servers with %s cores, %s GB of memory and %s GB of disk; 2 brokers with %s cores; 3 controllers with 2 cores; %s GB in the deep store.\n",
 		rounded(servers), rounded(w.cores), rounded(w.cores*memoryPerCore), rounded(w.diskGB), rounded(brokerCores), rounded(deep))
 	if byDisks > byCores {
 		fmt.Fprintln(ws, "Storage is the limit: larger disks (--server-disk-gb) would reduce the number of servers.")
@@ -170,16 +175,22 @@ func (w *workload) size(out io.Writer) error {
 // totalCores returns the CPU cores needed across all servers. covers is the time range, in seconds,
 // that a query scans.
 func (w *workload) totalCores(ws worksheet, covers float64) float64 {
-	wide := ws.step("record size factor", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / %s B in the benchmark, at least 1", w.recordBytes, demoRecordBytes)
+	wide := ws.step("record size factor", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / %s B in the benchmark, at least 1",
+		w.recordBytes, demoRecordBytes)
 	copies := float64(w.replicas)
-	ingest := ws.step("ingestion", w.rows*wide*copies/ingestedRows, "cores", "%s rows/s × %s × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s rows/s per core", w.rows, wide, copies, ingestedRows)
-	build := ws.step("building segments", w.rows*wide*copies/builtRows, "cores", "%s rows/s × %s × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s rows/s per core", w.rows, wide, copies, builtRows)
+	ingest := ws.step("ingestion", w.rows*wide*copies/ingestedRows, "cores",
+		"%s rows/s × %s × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s rows/s per core",
+		w.rows, wide, copies, ingestedRows)
+	build := ws.step("building segments", w.rows*wide*copies/builtRows, "cores",
+		"%s rows/s × %s × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s rows/s per core",
+		w.rows, wide, copies, builtRows)
 	ms, kind := w.queryMs, queryKinds[w.kind]
 	switch {
 	case ms > 0:
 	case kind.grows:
 		rows := ws.step("rows per query", w.rows*covers, "rows", "%s rows/s × %s s", w.rows, covers)
-		ms = ws.step("CPU per query", max(kind.ms*rows/measuredRows, brokerQueryMs), "ms", "%s ms ("+kind.what+") × %s / %s rows, at least %s ms", kind.ms, rows, measuredRows, brokerQueryMs)
+		ms = ws.step("CPU per query", max(kind.ms*rows/measuredRows, brokerQueryMs),
+			"ms", "%s ms ("+kind.what+") × %s / %s rows, at least %s ms", kind.ms, rows, measuredRows, brokerQueryMs)
 	default:
 		ms = ws.step("CPU per query", kind.ms, "ms", kind.what)
 	}
@@ -195,5 +206,6 @@ func (w *workload) storage(ws worksheet, retention float64) (deep, disks float64
 		row = ws.step("stored row size", w.recordBytes/4, "B", "%s B / 4 (estimate; override with --stored-bytes)", w.recordBytes)
 	}
 	deep = ws.step("deep store", w.rows*retention*row/1e9, "GB", "%s rows/s × %s s × %s B", w.rows, retention, row)
-	return deep, ws.step("disks", deep*copies/diskFill, "GB", "%s GB × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s utilization", deep, copies, diskFill)
+	return deep, ws.step("disks", deep*copies/diskFill,
+		"GB", "%s GB × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s utilization", deep, copies, diskFill)
 }

@@ -24,7 +24,8 @@ func AddControllerCommands(parent *cobra.Command) {
 		return cli.WithOutput(cmd)
 	}
 	change("list", "List controllers and their Raft state", 0, "GET", func([]string) string { return "" })
-	change("add ID", "Add a controller as a voting member (start it with --join first)", 1, "POST", func(a []string) string { return "/" + url.PathEscape(a[0]) })
+	change("add ID", "Add a controller as a voting member (start it with --join first)", 1,
+		"POST", func(a []string) string { return "/" + url.PathEscape(a[0]) })
 	remove := change("remove ID", "Remove a controller from the cluster", 1, "DELETE", func(a []string) string { return "/" + url.PathEscape(a[0]) })
 	cli.Destructive("remove controller $1 from the cluster", remove)
 	replace := change("replace OLD NEW", "Replace a controller with one that was started with --join", 2, "POST", func(a []string) string {

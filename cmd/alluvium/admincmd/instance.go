@@ -20,7 +20,8 @@ func newInstance() *cobra.Command {
 		instanceCommand(c, "undrain INSTANCE", "Return a drained server to service", "DELETE", "/v1/instances/%s/drain", cobra.ExactArgs(1)),
 		cli.Destructive("unregister instance $1",
 			instanceCommand(c, "remove INSTANCE", "Unregister an instance that holds no segments", "DELETE", "/instances/%s", cobra.ExactArgs(1))),
-		instanceCommand(c, "tag INSTANCE [TAG…]", "Replace the tags of an instance, or clear them if none are given", "PUT", "/instances/%s/updateTags?tags=%s", cobra.MinimumNArgs(1)))
+		instanceCommand(c, "tag INSTANCE [TAG…]", "Replace the tags of an instance, or clear them if none are given",
+			"PUT", "/instances/%s/updateTags?tags=%s", cobra.MinimumNArgs(1)))
 	return cmd
 }
 

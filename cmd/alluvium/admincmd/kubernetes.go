@@ -33,7 +33,8 @@ type kubeClient struct {
 
 func addKubernetesFlags(cmd *cobra.Command, k *kubeClient) {
 	cmd.Flags().StringVar(&k.api, "kubernetes-api", "", "address of the Kubernetes API server (default: the in-cluster address)")
-	cmd.Flags().StringVar(&k.account, "service-account", "/var/run/secrets/kubernetes.io/serviceaccount", "directory that contains the pod's service account credentials")
+	cmd.Flags().StringVar(&k.account, "service-account", "/var/run/secrets/kubernetes.io/serviceaccount",
+		"directory that contains the pod's service account credentials")
 }
 
 func inCluster() string {

@@ -166,7 +166,8 @@ func (t *target) storedValue(name string, value column.Value) (column.Value, err
 		switch {
 		case rule.Column != name || rule.Treatment == "":
 		case rule.Treatment != schema.TreatHash:
-			return value, fmt.Errorf("cannot search for a person by column %q because its values were altered at ingestion (privacy treatment %s)", name, rule.Treatment)
+			return value, fmt.Errorf("cannot search for a person by column %q because its values were altered at ingestion (privacy treatment %s)",
+				name, rule.Treatment)
 		default:
 			columns, err := privacy.Columns(&schema.TableConfig{Ingestion: schema.Ingestion{Privacy: []schema.Protection{rule}}}, t.def.Schema)
 			if err != nil {

@@ -56,20 +56,29 @@ type erasedTable struct {
 func privacyErase(c *rest.Client) *cobra.Command {
 	var deleteBackups, refreshViews bool
 	cmd := &cobra.Command{
-		Use: "erase COLUMN=VALUE...", Short: "Permanently erase a person's rows from all tables and print a receipt", Args: cobra.MinimumNArgs(1),
-		Long: "Permanently erase a person's rows from all tables and their files. Rows for that person\nare also filtered out of future ingestion. The command prints a JSON receipt.\n\n" +
+		Use:   "erase COLUMN=VALUE...",
+		Short: "Permanently erase a person's rows from all tables and print a receipt",
+		Args:  cobra.MinimumNArgs(1),
+		Long: "Permanently erase a person's rows from all tables and their files. Rows for that person\n" +
+			"are also filtered out of future ingestion. The command prints a JSON receipt.\n\n" +
 			"The command fails if any rows might remain. It is safe to run again.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			targets, tables, unsearched, err := findTargets(cmd, c, args)
 			if err != nil {
 				return err
 			}
-			out, r := cmd.OutOrStdout(), &receipt{Tables: make([]erasedTable, len(targets)), DeletedBackups: []string{}, Left: append([]string{}, unsearched...), NotChecked: notChecked}
+			out, r := cmd.OutOrStdout(), &receipt{
+				Tables:         make([]erasedTable, len(targets)),
+				DeletedBackups: []string{},
+				Left:           append([]string{}, unsearched...),
+				NotChecked:     notChecked,
+			}
 			cmd.SetOut(cmd.ErrOrStderr()) // job progress is not part of the receipt
 			r.eraseTables(cmd, c, targets)
 			person := valuePattern(args)
 			// List backups after the purge, to include any that were taken while it ran.
-			if err := errors.Join(r.handleViews(cmd, c, targets, tables, refreshViews), r.handleBackups(cmd, c, targets, tables, deleteBackups), r.checkRejectedRecords(cmd, c, person)); err != nil {
+			if err := errors.Join(r.handleViews(cmd, c, targets, tables, refreshViews),
+				r.handleBackups(cmd, c, targets, tables, deleteBackups), r.checkRejectedRecords(cmd, c, person)); err != nil {
 				r.Left = append(r.Left, err.Error())
 			}
 			if r.Wipe, err = wipe(cmd, c); err != nil {
@@ -90,7 +99,8 @@ func privacyErase(c *rest.Client) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&deleteBackups, "delete-backups", false, "delete all backups of tables that have any of the specified columns")
-	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false, "refresh a stored materialized view if it depends on an affected table but does not itself contain any of the specified columns")
+	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false,
+		"refresh a stored materialized view if it depends on an affected table but does not itself contain any of the specified columns")
 	return cmd
 }
 
@@ -111,7 +121,8 @@ func (r *receipt) eraseTables(cmd *cobra.Command, c *rest.Client, targets []*tar
 			e.After, err = t.count(cmd, c)
 		}
 		if err == nil && e.After > 0 {
-			err = fmt.Errorf("the erasure is incomplete: %d %s written while it was running", e.After, plural.Form(e.After, "matching row was", "matching rows were"))
+			err = fmt.Errorf("the erasure is incomplete: %d %s written while it was running",
+				e.After, plural.Form(e.After, "matching row was", "matching rows were"))
 		}
 		if err != nil {
 			r.Left = append(r.Left, fmt.Sprintf("table %s: %v", t.name, err))
@@ -228,7 +239,9 @@ func (r *receipt) handleBackups(cmd *cobra.Command, c *rest.Client, targets []*t
 		case affected:
 			r.Left = append(r.Left, fmt.Sprintf("backup %q of table %q: use --delete-backups to delete it", b.Name, b.Table))
 		case !slices.Contains(tables, b.Table):
-			r.Left = append(r.Left, fmt.Sprintf("backup %q: table %q no longer exists, so its columns are unknown; delete the backup, or restore it and erase again", b.Name, b.Table))
+			r.Left = append(r.Left,
+				fmt.Sprintf("backup %q: table %q no longer exists, so its columns are unknown; delete the backup, or restore it and erase again",
+					b.Name, b.Table))
 		}
 	}
 	return nil
@@ -239,7 +252,8 @@ func (r *receipt) handleBackups(cmd *cobra.Command, c *rest.Client, targets []*t
 func (r *receipt) checkRejectedRecords(cmd *cobra.Command, c *rest.Client, person *regexp.Regexp) error {
 	rows, err := rest.Query[[2]string](cmd.Context(), c, "SELECT DISTINCT table_name, record FROM system.ingestion_errors ORDER BY 1 LIMIT 2000000000")
 	for _, row := range rows {
-		note := fmt.Sprintf("table %q: a rejected record in system.ingestion_errors still contains the person's identifier; the record remains until its segment is deleted", row[0])
+		note := fmt.Sprintf("table %q: a rejected record in system.ingestion_errors still contains the person's identifier; "+
+			"the record remains until its segment is deleted", row[0])
 		if record, _ := hex.DecodeString(row[1]); person.Match(record) && !slices.Contains(r.Left, note) {
 			r.Left = append(r.Left, note)
 		}

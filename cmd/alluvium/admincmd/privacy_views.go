@@ -74,7 +74,8 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*tar
 		switch {
 		case store < 0 || slices.Contains(purged, v.name):
 		case !refreshes:
-			r.Left = append(r.Left, fmt.Sprintf("materialized view %q may still contain data derived from the erased rows: use --refresh-views to refresh it", v.name))
+			r.Left = append(r.Left, fmt.Sprintf(
+				"materialized view %q may still contain data derived from the erased rows: use --refresh-views to refresh it", v.name))
 		default:
 			if err := v.refresh(cmd, c, tables[store]); err != nil {
 				return fmt.Errorf("could not refresh materialized view %s: %w", v.name, err) // stop, because later views may read this one

@@ -53,7 +53,8 @@ func rollOut(ctx context.Context, k *kubeClient, name string, period time.Durati
 		if p := set.Spec.UpdateStrategy.RollingUpdate.Partition; p != 0 {
 			return fmt.Errorf("rollingUpdate.partition was changed to %d during the rollout; another upgrade may be running", p)
 		}
-		now := fmt.Sprintf("%s: %s, %d updated, %d available", name, plural.Count(set.Spec.Replicas, "pod"), set.Status.UpdatedReplicas, set.Status.AvailableReplicas)
+		now := fmt.Sprintf("%s: %s, %d updated, %d available",
+			name, plural.Count(set.Spec.Replicas, "pod"), set.Status.UpdatedReplicas, set.Status.AvailableReplicas)
 		if now != said {
 			fmt.Fprintln(out, now)
 			said = now

@@ -41,7 +41,8 @@ func waitUntilPaused(cmd *cobra.Command, c *rest.Client, table string) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the pause was recorded, but these segments are still consuming after %v: %s", pauseTimeout, strings.Join(status.ConsumingSegments, ", "))
+			return fmt.Errorf("the pause was recorded, but these segments are still consuming after %v: %s",
+				pauseTimeout, strings.Join(status.ConsumingSegments, ", "))
 		}
 		if err := retry.Wait(cmd.Context(), 100*time.Millisecond); err != nil {
 			return err

@@ -73,8 +73,9 @@ func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bo
 // countByPartition counts the rows of each partition. Rows loaded from files have no partition
 // and are excluded.
 func countByPartition(cmd *cobra.Command, c *rest.Client, table string) (map[uint32]uint64, error) {
-	rows, err := rest.Query[[2]uint64](cmd.Context(), c, fmt.Sprintf(`SELECT _partition, count(*) FROM %s WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
-		sqlquote.Ident(table)))
+	rows, err := rest.Query[[2]uint64](cmd.Context(), c,
+		fmt.Sprintf(`SELECT _partition, count(*) FROM %s WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
+			sqlquote.Ident(table)))
 	if err != nil {
 		return nil, fmt.Errorf("could not count rows: %w", err)
 	}
@@ -117,7 +118,8 @@ func addStopped(cmd *cobra.Command, c *rest.Client, table string, d *ledger.Audi
 // higher count is therefore normal. A lower count is an error, unless hidesRows indicates that
 // queries do not return every stored row.
 func printVerification(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) error {
-	l := cli.NewListing("partition", "segments", "sealed_rows", "records", "rejected", "purged", "rolled_up", "gaps", "missing", "sealed_to", "counted_rows", "result")
+	l := cli.NewListing("partition", "segments", "sealed_rows", "records", "rejected", "purged", "rolled_up",
+		"gaps", "missing", "sealed_to", "counted_rows", "result")
 	bad := 0
 	var faults []string
 	for _, p := range parts {

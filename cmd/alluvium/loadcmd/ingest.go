@@ -90,7 +90,8 @@ func (o *ingestOptions) addFlags(cmd *cobra.Command) {
 	f.BoolVar(&o.again, "again", false, "load files even if they are already loaded")
 	f.BoolVar(&o.lenient, "lenient", false, "exit with status 0 even if rows, columns or files were skipped")
 	f.DurationVar(&o.retryTimeout, "retry-timeout", 10*time.Minute, "how long to retry while controllers or servers are unavailable or busy")
-	f.StringVar(&o.sql, "sql", "", "address of the broker to use when loading a bitemporal table, as a postgres:// URL or host:port (default: port 5433 on the controller's host)")
+	f.StringVar(&o.sql, "sql", "",
+		"address of the broker to use when loading a bitemporal table, as a postgres:// URL or host:port (default: port 5433 on the controller's host)")
 	f.StringVar(&o.message, "message", "", "commit message for bitemporal tables (default: the file names)")
 	cmd.MarkFlagRequired("table")
 }

@@ -55,7 +55,8 @@ func segmentVerify() *cobra.Command {
 					fmt.Fprintf(os.Stderr, "%s: %v\n", f, err)
 					continue
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "%s: ok, %s, %s, %d bytes, crc %08x\n", f, plural.Count(v.Docs, "document"), plural.Count(v.Columns, "column"), v.Bytes, v.CRC)
+				fmt.Fprintf(cmd.OutOrStdout(), "%s: ok, %s, %s, %d bytes, crc %08x\n",
+					f, plural.Count(v.Docs, "document"), plural.Count(v.Columns, "column"), v.Bytes, v.CRC)
 			}
 			if bad > 0 {
 				return &cli.ExitError{Code: 1}

@@ -134,7 +134,8 @@ func TestSegmentBuildCleansUpOnError(t *testing.T) {
 		t.Errorf("left behind: %v", left)
 	}
 	writeFile(t, filepath.Join(dir, "table.json"), salesConfig(`"rangeIndexColumns": ["nowhere"]`))
-	if _, err := segmentCommand(t, "build", "--out", dir, "--schema", schemaFile, "--table-config", filepath.Join(dir, "table.json"), good); err == nil || !strings.Contains(err.Error(), "nowhere") {
+	if _, err := segmentCommand(t, "build", "--out", dir, "--schema", schemaFile,
+		"--table-config", filepath.Join(dir, "table.json"), good); err == nil || !strings.Contains(err.Error(), "nowhere") {
 		t.Errorf("index of no column: %v", err)
 	}
 }

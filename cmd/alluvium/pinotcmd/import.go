@@ -93,7 +93,8 @@ You can pass Pinot's address as an argument instead of using --controller. In th
 	f := pinot.Flags()
 	f.StringVar(&into, "into", "", "address of an Alluvium controller (default: ALLUVIUM_CONTROLLER, or 127.0.0.1:9000)")
 	f.StringSliceVar(&im.only, "table", nil, "tables to import (default: all)")
-	f.StringVar(&im.start, "start", "smallest", "where to start ingestion: smallest, largest, a timestamp, pinot (Pinot's current offsets) or config (as in the table config)")
+	f.StringVar(&im.start, "start", "smallest",
+		"where to start ingestion: smallest, largest, a timestamp, pinot (Pinot's current offsets) or config (as in the table config)")
 	f.BoolVar(&im.segments, "segments", false, "copy the rows of Pinot's sealed segments and start ingestion at the offsets where those segments end")
 	f.StringVar(&im.tempDir, "temp-dir", "", "directory for temporary segment files (default: the system temporary directory)")
 	f.IntVar(&im.replication, "replication", 0, "number of replicas for each table (default: the same as in Pinot)")

@@ -29,7 +29,8 @@ func logicalNames(ctx context.Context, c *rest.Client) (names []string, err erro
 // that Alluvium has or would have after the import.
 func (t *tableImport) createLogical(ctx context.Context, existing []string) error {
 	var config, columns json.RawMessage
-	if err := cmp.Or(t.getFromPinot(ctx, "/logicalTables/"+url.PathEscape(t.name), &config), t.getFromPinot(ctx, "/schemas/"+url.PathEscape(t.name), &columns)); err != nil {
+	if err := cmp.Or(t.getFromPinot(ctx, "/logicalTables/"+url.PathEscape(t.name), &config),
+		t.getFromPinot(ctx, "/schemas/"+url.PathEscape(t.name), &columns)); err != nil {
 		return err
 	}
 	logical, warnings, err := pinotconf.ParsePinotLogicalTable(config)

@@ -138,7 +138,8 @@ func sealedBefore(segments []pinotSegment, at offsets) (out []pinotSegment, err 
 		case !s.streamed, !s.consuming && begun && s.end <= limit:
 			out = append(out, s)
 		case begun && s.start < limit:
-			return nil, fmt.Errorf("cannot copy Pinot's segments: Alluvium ingests partition %d from offset %d, which is in the middle of Pinot segment %s", s.partition, limit, s.name)
+			return nil, fmt.Errorf("cannot copy Pinot's segments: Alluvium ingests partition %d from offset %d, which is in the middle of Pinot segment %s",
+				s.partition, limit, s.name)
 		}
 	}
 	return out, nil
@@ -165,7 +166,8 @@ func (t *tableImport) planCopy(ctx context.Context, typ string, started offsets)
 	var rows, bytes int64
 	for _, s := range segments {
 		if started != nil && !s.streamed {
-			return nil, fmt.Errorf("cannot copy Pinot segment %s: it was merged or uploaded, so it may contain rows that Alluvium already ingested; drop the table in Alluvium and import it again", s.name)
+			return nil, fmt.Errorf("cannot copy Pinot segment %s: "+
+				"it was merged or uploaded, so it may contain rows that Alluvium already ingested; drop the table in Alluvium and import it again", s.name)
 		}
 		rows, bytes = rows+s.number("segment.total.docs"), bytes+s.number("segment.size.in.bytes")
 	}
@@ -215,7 +217,8 @@ func (t *tableImport) resumeType(ctx context.Context, typ string, streams []map[
 	if len(streams) > 0 {
 		start := fmt.Sprint(streams[0][startKey(streams[0])])
 		if begun = parseOffsets(start); begun == nil {
-			return fmt.Errorf("copying Pinot's segments would duplicate rows, because the table already exists in Alluvium and ingests from position %q; drop it in Alluvium and run this command again", start)
+			return fmt.Errorf("copying Pinot's segments would duplicate rows, "+
+				"because the table already exists in Alluvium and ingests from position %q; drop it in Alluvium and run this command again", start)
 		}
 	}
 	_, err := t.planCopy(ctx, typ, begun)

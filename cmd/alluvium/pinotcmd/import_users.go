@@ -30,7 +30,8 @@ func (u *pinotUser) allTables() bool {
 // canRead reports whether the user may query a table. Pinot's broker ignores Permissions.
 func (u *pinotUser) canRead(table string) bool {
 	named := func(name string) bool { raw, _ := schema.SplitTableName(name); return raw == table }
-	mayRead := u.Component == "BROKER" || len(u.Permissions) == 0 || slices.ContainsFunc(u.Permissions, func(p string) bool { return strings.EqualFold(p, "READ") })
+	mayRead := u.Component == "BROKER" || len(u.Permissions) == 0 ||
+		slices.ContainsFunc(u.Permissions, func(p string) bool { return strings.EqualFold(p, "READ") })
 	return mayRead && (u.allTables() || slices.ContainsFunc(u.Tables, named)) && !slices.ContainsFunc(u.ExcludeTables, named)
 }
 

@@ -90,7 +90,9 @@ func (t *tableImport) beforeWatermark(segments []pinotSegment) (out []pinotSegme
 		case s.millis("segment.start.time") >= t.suspended.watermark:
 			t.note("segment %s is not copied: it starts after the watermark, so its rows come from the REALTIME table", s.name)
 		case s.millis("segment.end.time") >= t.suspended.watermark && t.suspended.earlier:
-			return nil, fmt.Errorf("cannot copy segment %s: an earlier import split the table into OFFLINE and REALTIME data at a time within this segment; drop the table in Alluvium and import it again", s.name)
+			return nil, fmt.Errorf("cannot copy segment %s: "+
+				"an earlier import split the table into OFFLINE and REALTIME data at a time within this segment; "+
+				"drop the table in Alluvium and import it again", s.name)
 		default:
 			out = append(out, s)
 		}
@@ -101,7 +103,14 @@ func (t *tableImport) beforeWatermark(segments []pinotSegment) (out []pinotSegme
 // millis returns a time bound of the segment in Unix milliseconds. Older Pinot releases store it in
 // the unit of the time column.
 func (s *pinotSegment) millis(key string) int64 {
-	units := map[string]time.Duration{"DAYS": 24 * time.Hour, "HOURS": time.Hour, "MINUTES": time.Minute, "SECONDS": time.Second, "MICROSECONDS": time.Microsecond, "NANOSECONDS": 1}
+	units := map[string]time.Duration{
+		"DAYS":         24 * time.Hour,
+		"HOURS":        time.Hour,
+		"MINUTES":      time.Minute,
+		"SECONDS":      time.Second,
+		"MICROSECONDS": time.Microsecond,
+		"NANOSECONDS":  1,
+	}
 	if unit, ok := units[s.meta["segment.time.unit"]]; ok {
 		return (time.Duration(s.number(key)) * unit).Milliseconds()
 	}

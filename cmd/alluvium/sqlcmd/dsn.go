@@ -21,7 +21,8 @@ func (f *sqlFlags) dsn(args []string) (string, error) {
 	}
 	u, err := url.Parse(dsn)
 	if err != nil || u.Scheme == "" {
-		return "", errors.New("the server address must be host:port or a URL such as postgres://host:5433/alluvium when you use --tls-ca, --client-cert, --token or --oidc-issuer")
+		return "", errors.New("the server address must be host:port or a URL such as postgres://host:5433/alluvium when you use --tls-ca, " +
+			"--client-cert, --token or --oidc-issuer")
 	}
 	q := u.Query()
 	for name, value := range map[string]string{"sslmode": "verify-full", "sslrootcert": f.creds.CA, "sslcert": f.creds.Cert, "sslkey": f.creds.Key} {

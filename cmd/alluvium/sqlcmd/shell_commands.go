@@ -190,7 +190,9 @@ func listQuery(name, arg string) (string, bool) {
 		return `select n.nspname as "Schema", c.relname as "Name",
 			case c.relkind when 'r' then 'table' when 'v' then 'view' when 'm' then 'materialized view' when 'i' then 'index' else c.relkind::text end as "Type"
 			from pg_catalog.pg_class c join pg_catalog.pg_namespace n on n.oid = c.relnamespace
-			where c.relkind in (` + kinds + `) and n.nspname not in ('pg_catalog', 'information_schema', 'system') and lower(c.relname) ` + like + ` order by 1, 2`
+			where c.relkind in (` + kinds +
+			`) and n.nspname not in ('pg_catalog', 'information_schema', 'system') and lower(c.relname) ` +
+			like + ` order by 1, 2`
 	}
 	switch name {
 	case "d":

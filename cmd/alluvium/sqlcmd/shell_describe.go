@@ -13,7 +13,8 @@ func (s *shell) describe(ctx context.Context, arg string) error {
 	schema, table, qualified := strings.Cut(arg, ".")
 	where := "lower(c.relname) = lower(" + sqlquote.Literal(strings.Trim(arg, `"`)) + ") and pg_catalog.pg_table_is_visible(c.oid)"
 	if qualified {
-		where = "n.nspname = " + sqlquote.Literal(strings.Trim(schema, `"`)) + " and lower(c.relname) = lower(" + sqlquote.Literal(strings.Trim(table, `"`)) + ")"
+		where = "n.nspname = " + sqlquote.Literal(strings.Trim(schema, `"`)) + " and lower(c.relname) = lower(" +
+			sqlquote.Literal(strings.Trim(table, `"`)) + ")"
 	}
 	found, err := s.queryCatalog(ctx, `select c.oid::text, n.nspname || '.' || c.relname, c.relkind::text from pg_catalog.pg_class c
 		join pg_catalog.pg_namespace n on n.oid = c.relnamespace where `+where)

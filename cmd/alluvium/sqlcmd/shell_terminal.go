@@ -91,7 +91,10 @@ var keywords = strings.Fields(`select from where group by having order limit off
 	cross union intersect except with recursive values case when then else end and or not in exists between like ilike is null true false
 	count sum avg min max cast extract interval explain analyze set show begin commit rollback create table insert into delete update copy`)
 
-var commands = []string{`\chart`, `\conninfo`, `\copy`, `\d`, `\df`, `\di`, `\dn`, `\dt`, `\du`, `\dv`, `\format`, `\g`, `\i`, `\l`, `\q`, `\timing`, `\watch`, `\x`, `\?`}
+var commands = []string{
+	`\chart`, `\conninfo`, `\copy`, `\d`, `\df`, `\di`, `\dn`, `\dt`, `\du`, `\dv`, `\format`, `\g`,
+	`\i`, `\l`, `\q`, `\timing`, `\watch`, `\x`, `\?`,
+}
 
 // complete returns the completions of the word before the cursor.
 func (s *shell) complete(ctx context.Context, line string, pos int) (head string, list []string, tail string) {

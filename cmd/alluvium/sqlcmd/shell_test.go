@@ -128,7 +128,8 @@ func TestBareWords(t *testing.T) {
 		t.Helper()
 		var o, e bytes.Buffer
 		got, err := (&shell{out: &o, err: &e}).handleBareWord(line, within)
-		if got != done || err != wantErr || !strings.Contains(o.String(), out) || !strings.Contains(e.String(), errOut) || out == "" && o.Len() > 0 || errOut == "" && e.Len() > 0 {
+		if got != done || err != wantErr || !strings.Contains(o.String(), out) || !strings.Contains(e.String(), errOut) ||
+			out == "" && o.Len() > 0 || errOut == "" && e.Len() > 0 {
 			t.Errorf("%q: %v, %v\n%s%s", line, got, err, &o, &e)
 		}
 	}

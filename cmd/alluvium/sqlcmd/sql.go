@@ -47,7 +47,8 @@ The exit status is 1 if a statement fails.`,
 	fs.IntVar(&f.port, "port", 5433, "PostgreSQL port of the broker")
 	fs.StringVar(&f.user, "user", "admin", "user name")
 	fs.StringVar(&f.database, "database", "alluvium", "database name")
-	settings.SecretVar(fs, &f.password, "password", "password to log in with (default: read from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE, or a prompt)")
+	settings.SecretVar(fs, &f.password, "password",
+		"password to log in with (default: read from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE, or a prompt)")
 	f.creds = cli.AddCredentialFlags(fs)
 	fs.StringVar(&f.device.Issuer, "oidc-issuer", "", "issuer URL of an OpenID Connect provider; log in by confirming a device code in a browser")
 	fs.StringVar(&f.device.ClientID, "oidc-client-id", "alluvium", "OpenID Connect client ID")

@@ -20,7 +20,11 @@ func TestDSN(t *testing.T) {
 		{want: "postgres://ann:x@h:1/db?application_name=alluvium+sql"},
 		{args: []string{"postgres://bob@other/d"}, want: "postgres://bob:x@other/d"},
 		{creds: &rest.Credentials{CA: "ca.crt"}, want: "postgres://ann:x@h:1/db?application_name=alluvium%20sql&sslmode=verify-full&sslrootcert=ca.crt"},
-		{args: []string{"postgres://other/d"}, creds: &rest.Credentials{Token: "t"}, want: "postgres://" + url.UserPassword(auth.TokenUser, "t").String() + "@other/d?sslmode=verify-full"},
+		{
+			args:  []string{"postgres://other/d"},
+			creds: &rest.Credentials{Token: "t"},
+			want:  "postgres://" + url.UserPassword(auth.TokenUser, "t").String() + "@other/d?sslmode=verify-full",
+		},
 	} {
 		f := &sqlFlags{host: "h", port: 1, user: "ann", password: "x", database: "db", creds: cmp.Or(c.creds, &rest.Credentials{})}
 		if got, err := f.dsn(c.args); err != nil || got != c.want {

@@ -60,7 +60,8 @@ func (v *verifier) readHead(ctx context.Context, key string) (*attestation.Head,
 		err = signed.Open(v.Keys, head)
 	}
 	if err == nil && attestation.HeadKey(head.Cluster, head.Commit) != key {
-		err = fmt.Errorf("%w: the signature file has the wrong name: it contains the signature for commit %d of cluster %s", attestation.ErrBadSignature, head.Commit, head.Cluster)
+		err = fmt.Errorf("%w: the signature file has the wrong name: it contains the signature for commit %d of cluster %s",
+			attestation.ErrBadSignature, head.Commit, head.Cluster)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", key, err)

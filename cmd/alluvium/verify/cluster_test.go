@@ -58,9 +58,19 @@ func startCluster(t *testing.T) *cluster {
 	keyFile, public := newKey(t)
 	c := &cluster{t: t, deep: t.TempDir(), publicKey: public, keyFile: keyFile}
 	c.node = must(node.StartStandalone(context.Background(), node.Config{
-		DataDir: t.TempDir(), DeepStore: "file://" + c.deep, SigningKey: "file:" + keyFile, AdminPassword: password,
-		ControllerAddr: anyPort, ControllerGRPCAddr: anyPort, RaftAddr: anyPort, BrokerAddr: anyPort, PGAddr: anyPort, ServerAddr: anyPort, ServerHTTPAddr: anyPort,
-		DrainTime: 5 * time.Second, Logger: slog.New(slog.DiscardHandler),
+		DataDir:            t.TempDir(),
+		DeepStore:          "file://" + c.deep,
+		SigningKey:         "file:" + keyFile,
+		AdminPassword:      password,
+		ControllerAddr:     anyPort,
+		ControllerGRPCAddr: anyPort,
+		RaftAddr:           anyPort,
+		BrokerAddr:         anyPort,
+		PGAddr:             anyPort,
+		ServerAddr:         anyPort,
+		ServerHTTPAddr:     anyPort,
+		DrainTime:          5 * time.Second,
+		Logger:             slog.New(slog.DiscardHandler),
 	}))
 	t.Cleanup(c.node.Close)
 	cfg := must(pgconn.ParseConfig(fmt.Sprintf("postgres://admin:%s@%s/alluvium?sslmode=disable", password, c.node.Addr("pg-addr"))))

@@ -94,7 +94,9 @@ func (f *forger) write(archived int) {
 		run.Object = "run"
 		check(os.WriteFile(filepath.Join(f.dir, run.Object), data, 0o600))
 		at := slices.IndexFunc(records, func(r *pb.SnapshotRecord) bool { return r.GetEntity().GetCommit() != nil })
-		records = slices.Replace(records, at, at+archived, &pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: run}}}})
+		records = slices.Replace(records, at, at+archived, &pb.SnapshotRecord{
+			Body: &pb.SnapshotRecord_Entity{Entity: &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: run}}},
+		})
 	}
 	var snapshot bytes.Buffer
 	must(must(state.FromRecords(slices.Values(records))).WriteTo(&snapshot))
@@ -316,7 +318,8 @@ func writeHistory(c *cluster, buckets int) {
 		return fmt.Sprintf("PUT INTO %s (id, price, note, day) SELECT i, i * %d.5, nullif(i %% 3, 0), DATE '2024-01-01' + i * 20 %% 70 FROM generate_series(1, 18) i", table, n)
 	}
 	with := fmt.Sprintf(" WITH (buckets = %d)", buckets)
-	c.run("CREATE TABLE a (id int, price float8, note text" + versioned + with + "\nCREATE TABLE b (id int, price float8, note text" + versioned + " PARTITION BY (month(day))" + with)
+	c.run("CREATE TABLE a (id int, price float8, note text" + versioned + with +
+		"\nCREATE TABLE b (id int, price float8, note text" + versioned + " PARTITION BY (month(day))" + with)
 	for n := range 9 {
 		c.run(put("a", n) + "\n" + put("a", n+10) + ";" + put("b", n))
 		c.run(fmt.Sprintf(`CREATE OR REPLACE FUNCTION f%[1]d(x float8) RETURNS float8 LANGUAGE sql AS 'SELECT x + 1%[2]d'

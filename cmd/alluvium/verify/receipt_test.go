@@ -29,7 +29,8 @@ func TestReceipts(t *testing.T) {
 		c.run("CREATE TABLE " + name + " (id int" + versioned + "\nPUT INTO " + name + " VALUES (1, '2024-01-01'), (2, '2024-01-01')")
 	}
 	c.run(`
-		CREATE TABLE px (id int, price numeric, f float8, r real, ok bool, note text, tags text[], span interval, doc jsonb, at timestamptz` + versioned + ` WITH (buckets = 4)
+		CREATE TABLE px (id int, price numeric, f float8, r real, ok bool, note text, tags text[], span interval, doc jsonb, at timestamptz` +
+		versioned + ` WITH (buckets = 4)
 		PUT INTO px SELECT i, i * 1.50, i / 7.0, i, i % 2 = 0, nullif(i % 3, 0) || 'é', ARRAY['a', NULL, ''], '1 mon -2 days 3 s', '{"a": [1]}', '2024-01-01 10:00Z', '2024-01-01' FROM generate_series(1, 5000) i`)
 	c.seal("px")
 	c.run(`
@@ -133,7 +134,9 @@ func TestReceiptForStreamedTable(t *testing.T) {
 	defer out.Close()
 	check(out.ProduceSync(t.Context(), kgo.StringRecord("invalid"), kgo.StringRecord(`{"id": 0, "meta": {"note": "a"}, "day": "2024-01-01"}`)).FirstErr())
 	c := startCluster(t)
-	c.run("CREATE TABLE px (id int, note text" + versioned + " WITH (buckets = 2, stream = kafka, stream.topic = 'px', stream.start = 'smallest', paths = 'note = $.meta.note', stream.brokers = '" + kafka.ListenAddrs()[0] + "')")
+	c.run("CREATE TABLE px (id int, note text" + versioned +
+		" WITH (buckets = 2, stream = kafka, stream.topic = 'px', stream.start = 'smallest', paths = 'note = $.meta.note', stream.brokers = '" +
+		kafka.ListenAddrs()[0] + "')")
 	testutil.Eventually(t, func() error {
 		if got, err := c.query("SELECT note FROM px"); got != "a" {
 			return errors.Join(err, fmt.Errorf("got %q", got))
@@ -195,7 +198,8 @@ func TestReceiptForCapturedChanges(t *testing.T) {
 	}
 	c := startCluster(t)
 	c.run("CREATE TABLE notes (id int PRIMARY KEY, body text, s timestamptz GENERATED ALWAYS AS ROW START, e timestamptz GENERATED ALWAYS AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)) " +
-		"WITH SYSTEM VERSIONING WITH (stream = kafka, stream.topic = 'notes', stream.start = 'smallest', stream.decoder = debezium, stream.brokers = '" + kafka.ListenAddrs()[0] + "')")
+		"WITH SYSTEM VERSIONING WITH (stream = kafka, stream.topic = 'notes', stream.start = 'smallest', stream.decoder = debezium, stream.brokers = '" +
+		kafka.ListenAddrs()[0] + "')")
 	testutil.Eventually(t, func() error {
 		if got, err := c.query("SELECT body, isfinite(e) FROM HISTORY(notes) WHERE s = asserted_at ORDER BY 1"); got != "a t b t c t d f" {
 			return errors.Join(err, fmt.Errorf("got %q", got))

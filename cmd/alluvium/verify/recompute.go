@@ -97,9 +97,19 @@ func (v *verifier) recompute(ctx context.Context) (*attestation.SignedReceipt, e
 	const anyPort = "127.0.0.1:0"
 	keyFile := filepath.Join(v.dir, "key.pem")
 	cfg := node.Config{
-		DataDir: filepath.Join(v.dir, "data"), DeepStore: "file://" + filepath.ToSlash(v.localStore()), SigningKey: "file:" + keyFile,
-		ControllerAddr: anyPort, ControllerGRPCAddr: anyPort, RaftAddr: anyPort, BrokerAddr: anyPort, PGAddr: anyPort, ServerAddr: anyPort, ServerHTTPAddr: anyPort,
-		Secret: rand.Text(), AdminPassword: rand.Text(), Logger: slog.New(slog.DiscardHandler),
+		DataDir:            filepath.Join(v.dir, "data"),
+		DeepStore:          "file://" + filepath.ToSlash(v.localStore()),
+		SigningKey:         "file:" + keyFile,
+		ControllerAddr:     anyPort,
+		ControllerGRPCAddr: anyPort,
+		RaftAddr:           anyPort,
+		BrokerAddr:         anyPort,
+		PGAddr:             anyPort,
+		ServerAddr:         anyPort,
+		ServerHTTPAddr:     anyPort,
+		Secret:             rand.Text(),
+		AdminPassword:      rand.Text(),
+		Logger:             slog.New(slog.DiscardHandler),
 	}
 	if _, err := generateKey(keyFile); err != nil {
 		return nil, err

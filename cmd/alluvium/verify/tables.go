@@ -87,7 +87,11 @@ func (t *tableCheck) checkBucketCount() error {
 		// Blame the commit that last defined the table. If there is none, report the range of all
 		// commits.
 		commit := t.definedBy[t.table.Id]
-		return &ForgeryError{First: cmp.Or(commit, 1), Last: cmp.Or(commit, t.report.Commits), Reason: fmt.Sprintf("the bucket count of table %q differs from what the commit recorded", t.table.Name)}
+		return &ForgeryError{
+			First:  cmp.Or(commit, 1),
+			Last:   cmp.Or(commit, t.report.Commits),
+			Reason: fmt.Sprintf("the bucket count of table %q differs from what the commit recorded", t.table.Name),
+		}
 	}
 	for number, tc := range t.ownCommits {
 		if b := schema.BucketOfSeq(tc.FirstSeq); b >= def.Buckets() {

@@ -13,14 +13,41 @@ import (
 func (h *Handlers) sessionRoutes() []httpapi.Route {
 	const path = "/v1/session"
 	return []httpapi.Route{
-		{Method: "GET", Path: path, Summary: "Get the current user", Out: sessionInfo{}, Handle: func(r *http.Request) (any, error) { return sessionOf(r), nil }},
-		{Method: "POST", Path: path, Summary: "Log in with basic authentication and receive a session cookie", Out: sessionInfo{}, ReadOnly: true, Raw: h.login},
+		{
+			Method:  "GET",
+			Path:    path,
+			Summary: "Get the current user",
+			Out:     sessionInfo{},
+			Handle:  func(r *http.Request) (any, error) { return sessionOf(r), nil },
+		},
+		{
+			Method:   "POST",
+			Path:     path,
+			Summary:  "Log in with basic authentication and receive a session cookie",
+			Out:      sessionInfo{},
+			ReadOnly: true,
+			Raw:      h.login,
+		},
 		{Method: "DELETE", Path: path, Summary: "Log out and clear the session cookie", Out: sessionInfo{}, Public: true, Raw: h.logout},
 		{Method: "GET", Path: "/v1/login", Summary: "List the login methods available to browsers", Out: loginMethods{}, Public: true, Handle: h.loginMethods},
-		{Method: "GET", Path: "/v1/login/oidc", Summary: "Redirect a browser to the identity provider", Public: true, Redirects: true, Raw: loginStep(h.Gate.RedirectToIssuer),
-			Params: [][2]string{{"next", "console page to return to"}}},
-		{Method: "GET", Path: auth.CallbackPath, Summary: "Handle the callback from the identity provider", Public: true, Redirects: true, Raw: loginStep(h.Gate.HandleOIDCCallback),
-			Params: [][2]string{{"code", "authorization code from the provider"}, {"state", "state value that was sent to the provider"}}},
+		{
+			Method:    "GET",
+			Path:      "/v1/login/oidc",
+			Summary:   "Redirect a browser to the identity provider",
+			Public:    true,
+			Redirects: true,
+			Raw:       loginStep(h.Gate.RedirectToIssuer),
+			Params:    [][2]string{{"next", "console page to return to"}},
+		},
+		{
+			Method:    "GET",
+			Path:      auth.CallbackPath,
+			Summary:   "Handle the callback from the identity provider",
+			Public:    true,
+			Redirects: true,
+			Raw:       loginStep(h.Gate.HandleOIDCCallback),
+			Params:    [][2]string{{"code", "authorization code from the provider"}, {"state", "state value that was sent to the provider"}},
+		},
 	}
 }
 

@@ -28,10 +28,29 @@ func (h *Handlers) userRoutes() []httpapi.Route {
 	component := [2]string{"component", "accepted for Pinot compatibility; users apply to all components"}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/users", Summary: "List users and their roles", Out: userList{}, Handle: h.listUsers},
-		{Method: "POST", Path: "/users", Summary: "Create a user with a username, password and role. The role is ADMIN or USER. USER gives read access, which you can limit to a list of tables", In: userDoc{}, Out: rest.Change{}, Handle: h.postUser},
+		{
+			Method: "POST",
+			Path:   "/users",
+			Summary: "Create a user with a username, password and role. The role is ADMIN or USER. " +
+				"USER gives read access, which you can limit to a list of tables",
+			In:     userDoc{},
+			Out:    rest.Change{},
+			Handle: h.postUser,
+		},
 		{Method: "GET", Path: one, Summary: "Get a user's role", Params: [][2]string{component}, Out: map[string]userResponse{}, Handle: h.getUser},
-		{Method: "PUT", Path: one, Summary: "Change a user's password or role; users can always change their own password", SelfService: true,
-			Params: [][2]string{component, {"passwordChanged", "accepted for Pinot compatibility; a supplied password is always applied"}}, In: userDoc{}, Out: rest.Change{}, Handle: h.putUser},
+		{
+			Method:      "PUT",
+			Path:        one,
+			Summary:     "Change a user's password or role; users can always change their own password",
+			SelfService: true,
+			Params: [][2]string{
+				component,
+				{"passwordChanged", "accepted for Pinot compatibility; a supplied password is always applied"},
+			},
+			In:     userDoc{},
+			Out:    rest.Change{},
+			Handle: h.putUser,
+		},
 		{Method: "DELETE", Path: one, Summary: "Delete a user", Params: [][2]string{component}, Out: rest.Change{}, Handle: h.removeUser},
 	}
 }
@@ -62,7 +81,8 @@ func readUser(r *http.Request) (*userDoc, error) {
 	keys := map[string]json.RawMessage{}
 	u := &userDoc{}
 	if json.Unmarshal(b, &keys) != nil || json.Unmarshal(b, u) != nil {
-		return nil, apierr.Invalid("request body must be JSON with string fields (username, password, role, component) and string array fields (tables, permissions)")
+		return nil, apierr.Invalid("request body must be JSON with string fields (username, password, role, " +
+			"component) and string array fields (tables, permissions)")
 	}
 	known := []string{"username", "password", "component", "role", "tables", "excludeTables", "permissions", "usernameWithComponent"}
 	for _, k := range slices.Sorted(maps.Keys(keys)) {

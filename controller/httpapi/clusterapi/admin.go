@@ -23,26 +23,76 @@ import (
 func (h *Handlers) adminRoutes() []httpapi.Route {
 	access := [][2]string{{"tableName", "table name; does not affect the result"}, {"accessType", "READ (default), CREATE, UPDATE or DELETE"},
 		{"endpointUrl", "accepted for Pinot compatibility; does not affect the result"}}
-	task := [][2]string{{"taskname", "one of /periodictask/names"}, {"tableName", "accepted for Pinot compatibility; all tables are processed"}, {"type", "accepted for Pinot compatibility"}}
+	task := [][2]string{
+		{"taskname", "one of /periodictask/names"},
+		{"tableName", "accepted for Pinot compatibility; all tables are processed"},
+		{"type", "accepted for Pinot compatibility"},
+	}
 	return []httpapi.Route{
-		{Method: "GET", Path: "/pinot-controller/admin", Summary: "Liveness check; returns GOOD", Text: true, Public: true, Raw: plainText(func() string { return "GOOD" })},
-		{Method: "GET", Path: "/uptime", Summary: "Get the uptime of this controller in seconds", Text: true, Raw: plainText(func() string { return fmt.Sprint(int64(time.Since(h.Started).Seconds())) })},
-		{Method: "GET", Path: "/start-time", Summary: "Get the start time of this controller", Text: true, Raw: plainText(func() string { return h.Started.UTC().Format(time.RFC3339Nano) })},
+		{
+			Method:  "GET",
+			Path:    "/pinot-controller/admin",
+			Summary: "Liveness check; returns GOOD",
+			Text:    true,
+			Public:  true,
+			Raw:     plainText(func() string { return "GOOD" }),
+		},
+		{
+			Method:  "GET",
+			Path:    "/uptime",
+			Summary: "Get the uptime of this controller in seconds",
+			Text:    true,
+			Raw:     plainText(func() string { return fmt.Sprint(int64(time.Since(h.Started).Seconds())) }),
+		},
+		{
+			Method:  "GET",
+			Path:    "/start-time",
+			Summary: "Get the start time of this controller",
+			Text:    true,
+			Raw:     plainText(func() string { return h.Started.UTC().Format(time.RFC3339Nano) }),
+		},
 		{Method: "GET", Path: "/appconfigs", Summary: "Get the host, build and configuration of this controller", Out: appConfigs{}, Handle: h.appConfigs},
 		{Method: "GET", Path: "/auth/info", Summary: "Get the authentication method", Out: authInfo{}, Public: true, Handle: h.authInfo},
 		{Method: "GET", Path: "/auth/verify", Summary: "Check whether the caller has a permission", Out: false, Params: access, Handle: h.verifyAccess},
 		{Method: "GET", Path: "/auth/verify/v2", Summary: "Check whether the caller has a permission", Out: false, Params: access, Handle: h.verifyAccess},
-		{Method: "GET", Path: "/loggers", Summary: "List the loggers of this process", Out: []string{}, Handle: func(*http.Request) (any, error) { return []string{rootLogger}, nil }},
+		{
+			Method:  "GET",
+			Path:    "/loggers",
+			Summary: "List the loggers of this process",
+			Out:     []string{},
+			Handle:  func(*http.Request) (any, error) { return []string{rootLogger}, nil },
+		},
 		{Method: "GET", Path: "/loggers/{logger}", Summary: "Get the level of a logger", Out: loggerInfo{}, Handle: h.getLogger},
 		{Method: "PUT", Path: "/loggers/{logger}", Summary: "Set the level of a logger in this process", Out: loggerInfo{},
 			Params: [][2]string{{"level", "DEBUG, INFO, WARN or ERROR"}}, Handle: h.putLogger},
 		{Method: "GET", Path: "/periodictask/names", Summary: "List the leader's periodic tasks", Out: []string{}, Handle: func(*http.Request) (any, error) {
 			return slices.Sorted(maps.Keys(h.PeriodicTasks())), nil
 		}},
-		{Method: "GET", Path: "/periodictask/run", Summary: "Run a periodic task now (administrators only)", Out: taskRun{}, Params: task, Handle: h.runPeriodic},
+		{
+			Method:  "GET",
+			Path:    "/periodictask/run",
+			Summary: "Run a periodic task now (administrators only)",
+			Out:     taskRun{},
+			Params:  task,
+			Handle:  h.runPeriodic,
+		},
 		{Method: "POST", Path: "/periodictask/run", Summary: "Run a periodic task now", Out: taskRun{}, Params: task, Handle: h.runPeriodic},
-		{Method: "POST", Path: "/query/tableNames", Summary: "List the tables that a statement reads", In: sqlRequest{}, Out: []string{}, ReadOnly: true, Handle: h.queryTables},
-		{Method: "GET", Path: "/databases", Summary: "List databases", Out: []string{}, Handle: func(*http.Request) (any, error) { return []string{"default"}, nil }},
+		{
+			Method:   "POST",
+			Path:     "/query/tableNames",
+			Summary:  "List the tables that a statement reads",
+			In:       sqlRequest{},
+			Out:      []string{},
+			ReadOnly: true,
+			Handle:   h.queryTables,
+		},
+		{
+			Method:  "GET",
+			Path:    "/databases",
+			Summary: "List databases",
+			Out:     []string{},
+			Handle:  func(*http.Request) (any, error) { return []string{"default"}, nil },
+		},
 	}
 }
 

@@ -19,8 +19,15 @@ func (h *Handlers) auditRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/audit", Summary: "Get the audit log status: policy, first and last entry, and external destinations",
 			Needs: access.Audit, Out: auditStatus{}, Handle: h.getAudit},
-		{Method: "GET", Path: httpapi.AuditEntriesPath, Summary: "Read a page of the audit log, with one hash-chained entry per line. The response is empty if there are no more entries",
-			Params: [][2]string{{"from", "number of the first entry; default: the oldest retained entry"}}, Needs: access.Audit, Records: true, Raw: h.getAuditEntries},
+		{
+			Method:  "GET",
+			Path:    httpapi.AuditEntriesPath,
+			Summary: "Read a page of the audit log, with one hash-chained entry per line. The response is empty if there are no more entries",
+			Params:  [][2]string{{"from", "number of the first entry; default: the oldest retained entry"}},
+			Needs:   access.Audit,
+			Records: true,
+			Raw:     h.getAuditEntries,
+		},
 	}
 }
 

@@ -29,7 +29,13 @@ func (h *Handlers) clusterRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/sql", Summary: "Run a query on a broker",
 			Params: [][2]string{{"sql", "SQL statement"}, {"queryOptions", "key=value;…"}}, Out: json.RawMessage{}, Raw: h.SQL.Serve},
 		{Method: "POST", Path: "/sql", Summary: "Run a query on a broker", In: sqlRequest{}, Out: json.RawMessage{}, ReadOnly: true, Raw: h.SQL.Serve},
-		{Method: "GET", Path: "/openapi.json", Summary: "Get this OpenAPI description", Out: json.RawMessage{}, Handle: func(*http.Request) (any, error) { return nil, nil }},
+		{
+			Method:  "GET",
+			Path:    "/openapi.json",
+			Summary: "Get this OpenAPI description",
+			Out:     json.RawMessage{},
+			Handle:  func(*http.Request) (any, error) { return nil, nil },
+		},
 	}
 }
 

@@ -10,10 +10,28 @@ import (
 
 func (h *Handlers) controllerRoutes() []httpapi.Route {
 	return []httpapi.Route{
-		{Method: "GET", Path: "/v1/controllers", Out: rest.ControllerList{}, Summary: "List controllers and their status: leader, voter, catching up or waiting to be added", Handle: h.getControllers},
-		{Method: "POST", Path: "/v1/controllers/{id}", Out: rest.ControllerList{}, Summary: "Add a controller that is waiting to join. It becomes a voting member and can optionally replace another controller",
-			Params: [][2]string{{"replaces", "controller to remove once the new one is a voter"}}, Handle: h.postController},
-		{Method: "DELETE", Path: "/v1/controllers/{id}", Out: rest.ControllerList{}, Summary: "Remove a controller; rejected if the remaining controllers would have no quorum", Handle: h.deleteController},
+		{
+			Method:  "GET",
+			Path:    "/v1/controllers",
+			Out:     rest.ControllerList{},
+			Summary: "List controllers and their status: leader, voter, catching up or waiting to be added",
+			Handle:  h.getControllers,
+		},
+		{
+			Method:  "POST",
+			Path:    "/v1/controllers/{id}",
+			Out:     rest.ControllerList{},
+			Summary: "Add a controller that is waiting to join. It becomes a voting member and can optionally replace another controller",
+			Params:  [][2]string{{"replaces", "controller to remove once the new one is a voter"}},
+			Handle:  h.postController,
+		},
+		{
+			Method:  "DELETE",
+			Path:    "/v1/controllers/{id}",
+			Out:     rest.ControllerList{},
+			Summary: "Remove a controller; rejected if the remaining controllers would have no quorum",
+			Handle:  h.deleteController,
+		},
 		{Method: "POST", Path: "/v1/state/export", Summary: "Export the cluster state as JSON Lines", Records: true,
 			Params: [][2]string{{"secrets", "if true, include stream secrets and password verifiers"}}, Raw: h.exportState},
 	}
@@ -56,7 +74,15 @@ func (h *Handlers) controllerList(r *http.Request, ask *pb.ControllersRequest) (
 	}
 	out := rest.ControllerList{Status: res.Status, Controllers: []rest.ControllerInfo{}, Warnings: append([]string{}, res.Warnings...)}
 	for _, m := range res.Controllers {
-		out.Controllers = append(out.Controllers, rest.ControllerInfo{ID: m.Id, State: m.State, Alive: m.Alive, Index: m.Index, Raft: m.RaftAddr, HTTP: m.HttpAddr, Build: m.Build})
+		out.Controllers = append(out.Controllers, rest.ControllerInfo{
+			ID:    m.Id,
+			State: m.State,
+			Alive: m.Alive,
+			Index: m.Index,
+			Raft:  m.RaftAddr,
+			HTTP:  m.HttpAddr,
+			Build: m.Build,
+		})
 	}
 	return out, nil
 }

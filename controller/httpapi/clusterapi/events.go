@@ -15,8 +15,14 @@ import (
 )
 
 func (h *Handlers) eventRoutes() []httpapi.Route {
-	return []httpapi.Route{{Method: "GET", Path: "/v1/events", Summary: "List cluster events and who initiated them, newest first", Out: EventList{}, Handle: h.listEvents,
-		Params: [][2]string{{"table", "filter by table"}, {"limit", "maximum number of results; default 100"}}}}
+	return []httpapi.Route{{
+		Method:  "GET",
+		Path:    "/v1/events",
+		Summary: "List cluster events and who initiated them, newest first",
+		Out:     EventList{},
+		Handle:  h.listEvents,
+		Params:  [][2]string{{"table", "filter by table"}, {"limit", "maximum number of results; default 100"}},
+	}}
 }
 
 // eventInfo is a cluster event. Events are derived from the state and not stored.
@@ -89,7 +95,12 @@ func tableEvents(st *state.State, tab *pb.Table) []eventInfo {
 	}
 	for l := range st.TableLoads(tab.Id) {
 		if l.Status == pb.LoadStatus_LOAD_COMMITTED && l.Job == 0 {
-			out = append(out, eventInfo{Time: l.FinishedMicros / 1000, Kind: "load", Subject: tab.Name, Text: fmt.Sprintf("%d %s loaded", l.Rows, plural.Form(l.Rows, "row was", "rows were"))})
+			out = append(out, eventInfo{
+				Time:    l.FinishedMicros / 1000,
+				Kind:    "load",
+				Subject: tab.Name,
+				Text:    fmt.Sprintf("%d %s loaded", l.Rows, plural.Form(l.Rows, "row was", "rows were")),
+			})
 		}
 	}
 	return out

@@ -14,16 +14,33 @@ import (
 // and databases.
 func (h *Handlers) compatRoutes() []httpapi.Route {
 	return []httpapi.Route{
-		{Method: "GET", Path: "/leader/tables", Summary: "Get the lead controller of each table; one controller leads all tables", Out: tableLeaders{}, Handle: func(*http.Request) (any, error) {
-			return h.leaderOf(lookup.TypedNames(h.Cluster.State())...), nil
-		}},
+		{
+			Method:  "GET",
+			Path:    "/leader/tables",
+			Summary: "Get the lead controller of each table; one controller leads all tables",
+			Out:     tableLeaders{},
+			Handle: func(*http.Request) (any, error) {
+				return h.leaderOf(lookup.TypedNames(h.Cluster.State())...), nil
+			},
+		},
 		{Method: "GET", Path: "/leader/tables/{table}", Summary: "Get the lead controller of a table", Out: tableLeaders{},
 			Handle: h.Resolve.ForTable(func(_ *http.Request, tab *pb.Table) (any, error) { return h.leaderOf(lookup.TypedName(tab)), nil })},
-		{Method: "GET", Path: "/invalidconfigs", Summary: "List invalid controller settings. The list is always empty, because a controller with invalid settings does not start", Out: map[string]string{},
-			Handle: func(*http.Request) (any, error) { return map[string]string{}, nil }},
+		{
+			Method:  "GET",
+			Path:    "/invalidconfigs",
+			Summary: "List invalid controller settings. The list is always empty, because a controller with invalid settings does not start",
+			Out:     map[string]string{},
+			Handle:  func(*http.Request) (any, error) { return map[string]string{}, nil },
+		},
 		{Method: "GET", Path: "/timeseries/languages", Summary: "List time series query languages; always empty", Out: []string{}, Handle: noNames},
-		{Method: "DELETE", Path: "/databases/{database}", Summary: "Delete all tables with their schemas", Params: [][2]string{{"dryRun", "set to false to apply the change; default true"}},
-			Out: droppedTables{}, Handle: h.dropDatabase},
+		{
+			Method:  "DELETE",
+			Path:    "/databases/{database}",
+			Summary: "Delete all tables with their schemas",
+			Params:  [][2]string{{"dryRun", "set to false to apply the change; default true"}},
+			Out:     droppedTables{},
+			Handle:  h.dropDatabase,
+		},
 	}
 }
 

@@ -14,11 +14,46 @@ import (
 
 func (h *Handlers) queryRoutes() []httpapi.Route {
 	return []httpapi.Route{
-		{Method: "GET", Path: "/queries", Summary: "List running queries, keyed by broker and query ID", Out: map[string]map[string]string{}, Handle: h.runningQueries},
-		{Method: "DELETE", Path: "/query/{broker}/{query}", Summary: "Cancel a query; users can always cancel their own queries", SelfService: true, Out: cancelled{}, Handle: h.cancelQuery},
-		{Method: "DELETE", Path: "/clientQuery/{broker}/{query}", Summary: "Cancel a query by its client query id (option clientQueryId)", SelfService: true, Out: cancelled{}, Handle: h.cancelQuery},
-		{Method: "DELETE", Path: "/clientQuery/{query}", Summary: "Cancel a query by its client query id, on any broker", SelfService: true, Out: cancelled{}, Handle: h.cancelAnywhere},
-		{Method: "POST", Path: "/validateMultiStageQuery", Summary: "Validate statements without running them", ReadOnly: true, In: statements{}, Out: []validation{}, Handle: h.validateQueries},
+		{
+			Method:  "GET",
+			Path:    "/queries",
+			Summary: "List running queries, keyed by broker and query ID",
+			Out:     map[string]map[string]string{},
+			Handle:  h.runningQueries,
+		},
+		{
+			Method:      "DELETE",
+			Path:        "/query/{broker}/{query}",
+			Summary:     "Cancel a query; users can always cancel their own queries",
+			SelfService: true,
+			Out:         cancelled{},
+			Handle:      h.cancelQuery,
+		},
+		{
+			Method:      "DELETE",
+			Path:        "/clientQuery/{broker}/{query}",
+			Summary:     "Cancel a query by its client query id (option clientQueryId)",
+			SelfService: true,
+			Out:         cancelled{},
+			Handle:      h.cancelQuery,
+		},
+		{
+			Method:      "DELETE",
+			Path:        "/clientQuery/{query}",
+			Summary:     "Cancel a query by its client query id, on any broker",
+			SelfService: true,
+			Out:         cancelled{},
+			Handle:      h.cancelAnywhere,
+		},
+		{
+			Method:   "POST",
+			Path:     "/validateMultiStageQuery",
+			Summary:  "Validate statements without running them",
+			ReadOnly: true,
+			In:       statements{},
+			Out:      []validation{},
+			Handle:   h.validateQueries,
+		},
 	}
 }
 

@@ -141,7 +141,8 @@ func (h *Handlers) failedJobs(st *state.State) (out []problemInfo) {
 			if clusterstate.JobQuotesValues(j.Kind) {
 				reason = "see GET /v1/jobs/" + j.Id
 			}
-			out = append(out, problemInfo{"job", j.Id, j.Kind + " of " + j.Subject + " failed: " + reason, "Fix the reported cause and run the job again.", false})
+			out = append(out, problemInfo{"job", j.Id, j.Kind + " of " + j.Subject + " failed: " + reason,
+				"Fix the reported cause and run the job again.", false})
 		}
 	}
 	return out
@@ -150,12 +151,30 @@ func (h *Handlers) failedJobs(st *state.State) (out []problemInfo) {
 // summaryRoutes returns the routes whose responses stay small in large clusters.
 func (h *Handlers) summaryRoutes() []httpapi.Route {
 	return []httpapi.Route{
-		{Method: "GET", Path: "/v1/status", Summary: "Get a cluster summary: instance status, data size and problems", Out: ClusterStatus{}, Handle: h.getStatus},
+		{
+			Method:  "GET",
+			Path:    "/v1/status",
+			Summary: "Get a cluster summary: instance status, data size and problems",
+			Out:     ClusterStatus{},
+			Handle:  h.getStatus,
+		},
 		{Method: "GET", Path: "/v1/tables", Summary: "List tables with their size and problems, one page at a time", Out: TablePage{}, Handle: h.tablePage,
-			Params: [][2]string{{"name", "filter by exact table name"}, {"search", "filter by words in the name"}, {"problem", "if true, list only tables with a problem"},
-				{"sort", "sort key: name (default), type, rows, bytes, segments or lag; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default 100"}}},
+			Params: [][2]string{
+				{"name", "filter by exact table name"},
+				{"search", "filter by words in the name"},
+				{"problem", "if true, list only tables with a problem"},
+				{"sort", "sort key: name (default), type, rows, bytes, segments or lag; prefix with - for descending order"},
+				{"offset", "number of results to skip"},
+				{"limit", "maximum number of results; default 100"},
+			}},
 		{Method: "GET", Path: "/v1/instances", Summary: "List all instances with their state, health and load", Out: instanceInfos{}, Handle: h.instanceInfos},
-		{Method: "GET", Path: "/v1/overview", Summary: "Get an overview of the cluster: its instances, tenants, tables and summary counts", Out: rest.Overview{}, Handle: h.overview},
+		{
+			Method:  "GET",
+			Path:    "/v1/overview",
+			Summary: "Get an overview of the cluster: its instances, tenants, tables and summary counts",
+			Out:     rest.Overview{},
+			Handle:  h.overview,
+		},
 	}
 }
 
@@ -210,7 +229,13 @@ func (h *Handlers) tablePage(r *http.Request) (any, error) {
 }
 
 func (h *Handlers) activityRoutes() []httpapi.Route {
-	return []httpapi.Route{{Method: "GET", Path: "/v1/activity", Summary: "Get cluster activity for the last hour, or since the current leader was elected if that is more recent", Out: activityList{}, Handle: h.getActivity}}
+	return []httpapi.Route{{
+		Method:  "GET",
+		Path:    "/v1/activity",
+		Summary: "Get cluster activity for the last hour, or since the current leader was elected if that is more recent",
+		Out:     activityList{},
+		Handle:  h.getActivity,
+	}}
 }
 
 type activityList struct {

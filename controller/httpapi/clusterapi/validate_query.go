@@ -28,7 +28,8 @@ type validation struct {
 // errorNames maps the error codes that query planning can return to their names in Pinot.
 var errorNames = map[int]string{
 	100: "JSON_PARSING", 150: "SQL_PARSING", 180: "ACCESS_DENIED", 190: "TABLE_DOES_NOT_EXIST", 191: "TABLE_IS_DISABLED", 200: "QUERY_EXECUTION",
-	245: "SERVER_RESOURCE_LIMIT_EXCEEDED", 410: "BROKER_RESOURCE_MISSING", 429: "TOO_MANY_REQUESTS", 450: "INTERNAL", 700: "QUERY_VALIDATION", 710: "UNKNOWN_COLUMN", 720: "QUERY_PLANNING",
+	245: "SERVER_RESOURCE_LIMIT_EXCEEDED", 410: "BROKER_RESOURCE_MISSING", 429: "TOO_MANY_REQUESTS",
+	450: "INTERNAL", 700: "QUERY_VALIDATION", 710: "UNKNOWN_COLUMN", 720: "QUERY_PLANNING",
 }
 
 // validateQueries has a broker plan each statement, without running it.

@@ -43,19 +43,56 @@ func (h *handlers) dashboardRoutes() []httpapi.Route {
 		{Method: "GET", Path: one, Summary: "Get a dashboard", Out: dashboardResponse{}, Handle: h.getDashboard},
 		{Method: "PUT", Path: one, Summary: "Create a dashboard, or update one that you own", SelfService: true, Params: version,
 			In: dashboard.Dashboard{}, Out: dashboardResponse{}, Handle: h.putDashboard},
-		{Method: "DELETE", Path: one, Summary: "Delete a dashboard that you own", SelfService: true, Out: rest.Change{}, Handle: h.deleteDoc(kindDashboard, "dashboard")},
-		{Method: "POST", Path: one + "/panels/{panel}", Summary: "Run the query of a dashboard panel with the given filter values. Panels are numbered from 0. The response is the same as for POST /sql, and the Accept header selects its format",
-			ReadOnly: true, In: dashboard.Selection{}, Records: true, Raw: h.runPanel},
+		{
+			Method:      "DELETE",
+			Path:        one,
+			Summary:     "Delete a dashboard that you own",
+			SelfService: true,
+			Out:         rest.Change{},
+			Handle:      h.deleteDoc(kindDashboard, "dashboard"),
+		},
+		{
+			Method: "POST",
+			Path:   one + "/panels/{panel}",
+			Summary: "Run the query of a dashboard panel with the given filter values. Panels are numbered from 0. " +
+				"The response is the same as for POST /sql, and the Accept header selects its format",
+			ReadOnly: true,
+			In:       dashboard.Selection{},
+			Records:  true,
+			Raw:      h.runPanel,
+		},
 		{Method: "POST", Path: one + "/links", Summary: "Create an expiring link that gives read-only access to a dashboard without a login", SelfService: true,
 			In: linkRequest{}, Out: DashboardLink{}, Handle: h.linkDashboard},
 		{Method: "GET", Path: "/v1/shared/{token}", Summary: "Get a shared dashboard", Public: true, Out: sharedDashboard{}, Handle: h.getShared},
-		{Method: "POST", Path: "/v1/shared/{token}/panels/{panel}", Summary: "Run a panel's query on a shared dashboard", Public: true, In: dashboard.Selection{}, Records: true, Raw: h.runShared},
+		{
+			Method:  "POST",
+			Path:    "/v1/shared/{token}/panels/{panel}",
+			Summary: "Run a panel's query on a shared dashboard",
+			Public:  true,
+			In:      dashboard.Selection{},
+			Records: true,
+			Raw:     h.runShared,
+		},
 		{Method: "GET", Path: queries, Summary: "List saved queries", Out: queryList{}, Handle: h.listQueries},
 		{Method: "PUT", Path: queries + "/{name}", Summary: "Save a query, or update one that you own", SelfService: true, Params: version,
 			In: dashboard.Panel{}, Out: savedQuery{}, Handle: h.putQuery},
-		{Method: "DELETE", Path: queries + "/{name}", Summary: "Delete a saved query that you own", SelfService: true, Out: rest.Change{}, Handle: h.deleteDoc(kindQuery, "name")},
-		{Method: "POST", Path: "/v1/tokens", Summary: "Create a short-lived token for a service or an embedded dashboard. The token cannot have more privileges than the caller", SelfService: true,
-			In: tokenRequest{}, Out: createdToken{}, Handle: h.createToken},
+		{
+			Method:      "DELETE",
+			Path:        queries + "/{name}",
+			Summary:     "Delete a saved query that you own",
+			SelfService: true,
+			Out:         rest.Change{},
+			Handle:      h.deleteDoc(kindQuery, "name"),
+		},
+		{
+			Method:      "POST",
+			Path:        "/v1/tokens",
+			Summary:     "Create a short-lived token for a service or an embedded dashboard. The token cannot have more privileges than the caller",
+			SelfService: true,
+			In:          tokenRequest{},
+			Out:         createdToken{},
+			Handle:      h.createToken,
+		},
 	}
 }
 
@@ -136,7 +173,9 @@ func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor
 	put := &pb.PutObject{Object: next}
 	switch {
 	case old != nil && !h.mayChange(r, old):
-		return nil, api.Errorf(http.StatusForbidden, "cannot overwrite %s %q because it belongs to %s: save it under another name", kind, old.Name, h.visibleOwner(r, old))
+		return nil, api.Errorf(http.StatusForbidden,
+			"cannot overwrite %s %q because it belongs to %s: save it under another name",
+			kind, old.Name, h.visibleOwner(r, old))
 	case old != nil:
 		next.Id, next.Owner, next.CreatedMicros = old.Id, old.Owner, old.CreatedMicros
 		put.ExpectedVersion = old.Version

@@ -56,7 +56,11 @@ func (h *handlers) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *d
 	if !h.isReadOnly(d.Panels[n].SQL) {
 		return apierr.Invalid("dashboard queries must be read-only")
 	}
-	r.Body = io.NopCloser(bytes.NewReader(jsondoc.Encode(map[string]any{"sql": text, "parameters": values, "queryOptions": map[string]string{"dialect": "postgres"}})))
+	r.Body = io.NopCloser(bytes.NewReader(jsondoc.Encode(map[string]any{
+		"sql":          text,
+		"parameters":   values,
+		"queryOptions": map[string]string{"dialect": "postgres"},
+	})))
 	r.URL.RawQuery = ""
 	r.Header.Set("Content-Type", "application/json")
 	// Have the broker enforce read-only access, because a query can write indirectly through views
@@ -117,7 +121,8 @@ func (h *handlers) linkDashboard(r *http.Request) (any, error) {
 	case auth.PrincipalOf(r.Context()).Token:
 		return nil, api.Errorf(http.StatusForbidden, "cannot create a link when authenticated with a token, because the link could outlive the token")
 	case (!known || auth.LoginOf(r.Context()).Method == auth.ByEmergency) && !h.Authz.IsOpen():
-		return nil, apierr.Invalid("cannot create a dashboard link with an external or emergency login: log in as a user defined in the cluster, or create a token for the dashboard")
+		return nil, apierr.Invalid("cannot create a dashboard link with an external or emergency login: " +
+			"log in as a user defined in the cluster, or create a token for the dashboard")
 	}
 	until := h.Now().Add(time.Duration(req.Hours) * time.Hour).Truncate(time.Second).UTC()
 	token := h.grants().token(grant{user: user, what: grantOf(o, d), until: until})

@@ -16,15 +16,50 @@ import (
 func (h *Handlers) consumerRoutes() []httpapi.Route {
 	const one = "/tables/{table}"
 	return []httpapi.Route{
-		{Method: "GET", Path: one + "/consumerWatermarks", Summary: "Get the offset at which each partition would resume if its unsealed rows were lost", Out: watermarks{}, Handle: h.consumerWatermarks},
-		{Method: "GET", Path: one + "/pauselessDebugInfo", Summary: "List the segments that have errors on each server. Also list segments that are complete but not yet committed", Out: unfinished{}, Handle: h.unfinishedSegments},
-		{Method: "DELETE", Path: one + "/{instance}/ingestionMetrics", Summary: "No-op: a partition's metrics are removed automatically when its consumer is removed", Out: rest.Change{},
+		{
+			Method:  "GET",
+			Path:    one + "/consumerWatermarks",
+			Summary: "Get the offset at which each partition would resume if its unsealed rows were lost",
+			Out:     watermarks{},
+			Handle:  h.consumerWatermarks,
+		},
+		{
+			Method:  "GET",
+			Path:    one + "/pauselessDebugInfo",
+			Summary: "List the segments that have errors on each server. Also list segments that are complete but not yet committed",
+			Out:     unfinished{},
+			Handle:  h.unfinishedSegments,
+		},
+		{
+			Method:  "DELETE",
+			Path:    one + "/{instance}/ingestionMetrics",
+			Summary: "No-op: a partition's metrics are removed automatically when its consumer is removed",
+			Out:     rest.Change{},
 			Handle: h.Resolve.ForTable(func(_ *http.Request, tab *pb.Table) (any, error) {
 				return httpapi.Changed("Partition metrics are removed with their consumers; nothing to remove for "+lookup.TypedName(tab), nil), nil
-			})},
-		{Method: "GET", Path: "/v1/tables/{table}/consuming", Summary: "List consuming partitions with their offsets, lag and freshness", Out: consumingList{}, Handle: h.Resolve.ForTable(h.v1Consuming)},
-		{Method: "GET", Path: "/v1/tables/{table}/audit", Summary: "Get the ranges of stream offsets that the table has ingested from each partition", Out: ledger.AuditDoc{}, Handle: h.Resolve.ForTable(h.v1Audit)},
-		{Method: "GET", Path: "/v1/gaps", Summary: "List the ranges of records that were lost or skipped, for example because they expired from the stream", Out: gapList{}, Handle: h.v1Gaps},
+			}),
+		},
+		{
+			Method:  "GET",
+			Path:    "/v1/tables/{table}/consuming",
+			Summary: "List consuming partitions with their offsets, lag and freshness",
+			Out:     consumingList{},
+			Handle:  h.Resolve.ForTable(h.v1Consuming),
+		},
+		{
+			Method:  "GET",
+			Path:    "/v1/tables/{table}/audit",
+			Summary: "Get the ranges of stream offsets that the table has ingested from each partition",
+			Out:     ledger.AuditDoc{},
+			Handle:  h.Resolve.ForTable(h.v1Audit),
+		},
+		{
+			Method:  "GET",
+			Path:    "/v1/gaps",
+			Summary: "List the ranges of records that were lost or skipped, for example because they expired from the stream",
+			Out:     gapList{},
+			Handle:  h.v1Gaps,
+		},
 	}
 }
 

@@ -39,15 +39,42 @@ func (h *Handlers) consumptionRoutes() []httpapi.Route {
 			Params: [][2]string{from, parts}, Handle: h.resumeConsumption},
 		{Method: "POST", Path: one + "/pauseTopicConsumption", Summary: "Pause ingestion from the table's topic; same as pauseConsumption", Out: pauseStatus{},
 			Params: [][2]string{topics, comment}, Handle: h.ofTopic(h.pauseConsumption)},
-		{Method: "POST", Path: one + "/resumeTopicConsumption", Summary: "Resume ingestion from the table's topic; same as resumeConsumption", Out: pauseStatus{},
-			Params: [][2]string{topics, from}, Handle: h.ofTopic(h.resumeConsumption)},
-		{Method: "GET", Path: one + "/pauseStatus", Summary: "Get the pause status of a table and its consuming segments", Out: pauseStatus{}, Handle: h.getPauseStatus},
+		{
+			Method:  "POST",
+			Path:    one + "/resumeTopicConsumption",
+			Summary: "Resume ingestion from the table's topic; same as resumeConsumption",
+			Out:     pauseStatus{},
+			Params:  [][2]string{topics, from},
+			Handle:  h.ofTopic(h.resumeConsumption),
+		},
+		{
+			Method:  "GET",
+			Path:    one + "/pauseStatus",
+			Summary: "Get the pause status of a table and its consuming segments",
+			Out:     pauseStatus{},
+			Handle:  h.getPauseStatus,
+		},
 		{Method: "POST", Path: one + "/forceCommit", Summary: "Seal consuming segments now", Out: forceCommit{}, Handle: h.forceCommit,
 			Params: [][2]string{parts, {"segments", "consuming segment names, as an alternative to partitions"},
 				{"batchSize", "accepted for Pinot compatibility; segments are always built one at a time"}}},
-		{Method: "GET", Path: "/tables/forceCommitStatus/{jobId}", Literal: true, Summary: "Get the progress of a forceCommit", Out: commitStatus{}, Handle: h.forceCommitStatus},
-		{Method: "POST", Path: "/v1" + one + "/offsets", Summary: "Change the stream offsets of a table's partitions. Moving forward skips records. Moving back ingests records again and replaces the existing rows",
-			In: moveRequest{}, Out: rest.MovePlan{}, Params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, Handle: h.postOffsets},
+		{
+			Method:  "GET",
+			Path:    "/tables/forceCommitStatus/{jobId}",
+			Literal: true,
+			Summary: "Get the progress of a forceCommit",
+			Out:     commitStatus{},
+			Handle:  h.forceCommitStatus,
+		},
+		{
+			Method: "POST",
+			Path:   "/v1" + one + "/offsets",
+			Summary: "Change the stream offsets of a table's partitions. Moving forward skips records. " +
+				"Moving back ingests records again and replaces the existing rows",
+			In:     moveRequest{},
+			Out:    rest.MovePlan{},
+			Params: [][2]string{{"dryRun", "if true, show the plan without applying it"}},
+			Handle: h.postOffsets,
+		},
 	}
 }
 

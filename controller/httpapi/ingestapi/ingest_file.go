@@ -28,15 +28,31 @@ func (h *Handlers) ingestRoutes() []httpapi.Route {
 	common := [][2]string{{"tableNameWithType", "an OFFLINE table"},
 		{"batchConfigMapStr", `JSON such as {"inputFormat":"csv","recordReader.prop.delimiter":"|"}`}}
 	return []httpapi.Route{
-		{Method: "POST", Path: "/ingestFromFile", Summary: "Load a file, sent as a single form part, into an OFFLINE table", Params: common, File: true, Out: rest.Change{}, Handle: h.ingestFromFile},
-		{Method: "POST", Path: "/ingestFromURI", Summary: "Load a file from S3 into an OFFLINE table", Params: append(common, [2]string{"sourceURIStr", "s3://bucket/key"}), Out: rest.Change{}, Handle: h.ingestFromURI},
+		{
+			Method:  "POST",
+			Path:    "/ingestFromFile",
+			Summary: "Load a file, sent as a single form part, into an OFFLINE table",
+			Params:  common,
+			File:    true,
+			Out:     rest.Change{},
+			Handle:  h.ingestFromFile,
+		},
+		{
+			Method:  "POST",
+			Path:    "/ingestFromURI",
+			Summary: "Load a file from S3 into an OFFLINE table",
+			Params:  append(common, [2]string{"sourceURIStr", "s3://bucket/key"}),
+			Out:     rest.Change{},
+			Handle:  h.ingestFromURI,
+		},
 	}
 }
 
 // fileLoadOf parses the target table and the load options from a request.
 func (h *Handlers) fileLoadOf(r *http.Request) (*pb.Table, *loads.FileLoad, error) {
 	if h.Loads.BuildFile == nil {
-		return nil, nil, api.Errorf(http.StatusUnprocessableEntity, "file ingestion is not configured on this controller: load the file with the alluvium ingest command")
+		return nil, nil, api.Errorf(http.StatusUnprocessableEntity,
+			"file ingestion is not configured on this controller: load the file with the alluvium ingest command")
 	}
 	q := r.URL.Query()
 	tab, err := lookup.OfflineTable(h.Cluster.State(), q.Get("tableNameWithType"))
@@ -124,5 +140,6 @@ func (h *Handlers) ingest(r *http.Request, tab *pb.Table, load *loads.FileLoad, 
 			unused[i] = strings.ReplaceAll(text, load.Path, "the file")
 		}
 	}
-	return httpapi.Changed(fmt.Sprintf("Successfully ingested %d rows into table: %s as segments: %s", l.Rows, lookup.TypedName(tab), apierr.FirstOf(names, 5)), unused), nil
+	return httpapi.Changed(fmt.Sprintf("Successfully ingested %d rows into table: %s as segments: %s",
+		l.Rows, lookup.TypedName(tab), apierr.FirstOf(names, 5)), unused), nil
 }

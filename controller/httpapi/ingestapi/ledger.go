@@ -35,7 +35,11 @@ func (h *Handlers) v1Audit(_ *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ledger.AuditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Model().Versioned() || st.Counterpart(tab) != nil}, nil
+	return ledger.AuditDoc{
+		Table:      tab.Name,
+		Partitions: append([]ledger.Partition{}, parts...),
+		HidesRows:  def.Model().Versioned() || st.Counterpart(tab) != nil,
+	}, nil
 }
 
 type gapInfo struct {

@@ -25,10 +25,30 @@ func (h *Handlers) loadRoutes() []httpapi.Route {
 	const table = "/v1/tables/{table}"
 	const loads, one = table + "/loads", table + "/loads/{load}"
 	return []httpapi.Route{
-		{Method: "GET", Path: table + "/definition", Summary: "Get a table definition with its versions and column ids", Out: json.RawMessage{}, Handle: h.tableDefinition},
+		{
+			Method:  "GET",
+			Path:    table + "/definition",
+			Summary: "Get a table definition with its versions and column ids",
+			Out:     json.RawMessage{},
+			Handle:  h.tableDefinition,
+		},
 		{Method: "GET", Path: loads, Summary: "List the batch loads of a table", Out: loadList{}, Handle: h.Resolve.ForTable(h.listLoads)},
-		{Method: "POST", Path: loads, Summary: "Start a batch load, or return the existing load that has the same idempotency key", In: rest.BeginRequest{}, Out: rest.LoadInfo{}, Handle: h.Resolve.ForTable(h.postLoad)},
-		{Method: "POST", Path: table + "/loadedFiles", Summary: "Check which files have already been loaded into a table", In: fileList{}, Out: rest.KnownFiles{}, Handle: h.loadedFiles},
+		{
+			Method:  "POST",
+			Path:    loads,
+			Summary: "Start a batch load, or return the existing load that has the same idempotency key",
+			In:      rest.BeginRequest{},
+			Out:     rest.LoadInfo{},
+			Handle:  h.Resolve.ForTable(h.postLoad),
+		},
+		{
+			Method:  "POST",
+			Path:    table + "/loadedFiles",
+			Summary: "Check which files have already been loaded into a table",
+			In:      fileList{},
+			Out:     rest.KnownFiles{},
+			Handle:  h.loadedFiles,
+		},
 		{Method: "GET", Path: one, Summary: "Get a batch load and its segments", Out: rest.LoadInfo{}, Handle: h.getLoad},
 		{Method: "PUT", Path: one + "/segments/{segment}", Summary: "Stage a segment: servers load it, but it is not yet visible to queries", File: true,
 			Params: [][2]string{{"crc", "CRC32C of the file in hexadecimal, checked on arrival"}}, Out: rest.StagedSegment{}, Handle: h.putStaged},

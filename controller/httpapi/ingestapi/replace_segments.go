@@ -24,13 +24,45 @@ func (h *Handlers) replaceRoutes() []httpapi.Route {
 	entry := [2]string{"segmentLineageEntryId", "id returned by startReplaceSegments"}
 	typ := [2]string{"type", "must be OFFLINE"}
 	return []httpapi.Route{
-		{Method: "GET", Path: segments + "/lineage", Summary: "Get the segment lineage of a table", Params: [][2]string{{"type", "realtime or offline"}}, Out: lineage{}, Handle: h.Resolve.ForTable(h.lineage)},
-		{Method: "POST", Path: segments + "/startReplaceSegments", Summary: "Start a segment replacement; upload the new segments with POST /segments",
-			Params: [][2]string{typ, {"forceCleanup", "if true, abort open replacements of the same segments"}}, In: replaceRequest{}, Out: ReplaceEntry{}, Handle: h.Resolve.ForTable(h.startReplace)},
-		{Method: "POST", Path: segments + "/endReplaceSegments", Summary: "Complete a segment replacement atomically",
-			Params: [][2]string{typ, entry, {"cleanup", "accepted for Pinot compatibility; replaced segments are retained for alluvium.snapshot.retention"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.endReplace)},
-		{Method: "POST", Path: segments + "/revertReplaceSegments", Summary: "Revert a segment replacement. This is possible only while the old segments are still retained",
-			Params: [][2]string{typ, entry, {"forceRevert", "accepted for Pinot compatibility; an open replacement can always be reverted"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.revertReplace)},
+		{
+			Method:  "GET",
+			Path:    segments + "/lineage",
+			Summary: "Get the segment lineage of a table",
+			Params:  [][2]string{{"type", "realtime or offline"}},
+			Out:     lineage{},
+			Handle:  h.Resolve.ForTable(h.lineage),
+		},
+		{
+			Method:  "POST",
+			Path:    segments + "/startReplaceSegments",
+			Summary: "Start a segment replacement; upload the new segments with POST /segments",
+			Params:  [][2]string{typ, {"forceCleanup", "if true, abort open replacements of the same segments"}},
+			In:      replaceRequest{},
+			Out:     ReplaceEntry{},
+			Handle:  h.Resolve.ForTable(h.startReplace),
+		},
+		{
+			Method:  "POST",
+			Path:    segments + "/endReplaceSegments",
+			Summary: "Complete a segment replacement atomically",
+			Params: [][2]string{
+				typ,
+				entry,
+				{"cleanup", "accepted for Pinot compatibility; replaced segments are retained for alluvium.snapshot.retention"},
+			},
+			Out:    rest.Change{},
+			Handle: h.Resolve.ForTable(h.endReplace),
+		},
+		{
+			Method:  "POST",
+			Path:    segments + "/revertReplaceSegments",
+			Summary: "Revert a segment replacement. This is possible only while the old segments are still retained",
+			Params: [][2]string{
+				typ, entry, {"forceRevert", "accepted for Pinot compatibility; an open replacement can always be reverted"},
+			},
+			Out:    rest.Change{},
+			Handle: h.Resolve.ForTable(h.revertReplace),
+		},
 	}
 }
 
@@ -69,7 +101,13 @@ func (h *Handlers) startReplace(r *http.Request, tab *pb.Table) (any, error) {
 			return nil, err
 		}
 	}
-	l, err := h.Loads.Begin(r.Context(), &pb.BeginLoad{TableId: tab.Id, Key: "replace-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Replaces: req.From, Announced: req.To})
+	l, err := h.Loads.Begin(r.Context(), &pb.BeginLoad{
+		TableId:   tab.Id,
+		Key:       "replace-" + proposer.NewKey(),
+		Mode:      pb.LoadMode_LOAD_REPLACE_SEGMENTS,
+		Replaces:  req.From,
+		Announced: req.To,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +122,8 @@ func (h *Handlers) startReplace(r *http.Request, tab *pb.Table) (any, error) {
 func (h *Handlers) abortReplacements(r *http.Request, tab *pb.Table, req *replaceRequest) error {
 	for l := range h.Cluster.State().TableLoads(tab.Id) {
 		common := func(name string) bool { return slices.Contains(req.From, name) || slices.Contains(req.To, name) }
-		if l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS || l.Status != pb.LoadStatus_LOAD_OPEN || !slices.ContainsFunc(slices.Concat(l.Replaces, l.Announced), common) {
+		if l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS || l.Status != pb.LoadStatus_LOAD_OPEN ||
+			!slices.ContainsFunc(slices.Concat(l.Replaces, l.Announced), common) {
 			continue
 		}
 		if _, err := h.Loads.Abort(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: "superseded by another replacement of the same segments"}); err != nil {
@@ -129,7 +168,9 @@ func (h *Handlers) revertReplace(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: l.Id, Reason: "reverted by " + httpapi.Requester(r)}}})
+	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_RevertLoad{
+		RevertLoad: &pb.RevertLoad{Load: l.Id, Reason: "reverted by " + httpapi.Requester(r)},
+	}})
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +208,8 @@ func (h *Handlers) lineage(_ *http.Request, tab *pb.Table) (any, error) {
 			switch {
 			case seg.Load == l.Id && !slices.Contains(e.To, seg.Name):
 				e.To = append(e.To, seg.Name)
-			case !clusterstate.Visible(seg) && seg.RetiredMicros != 0 && seg.RetiredMicros == l.FinishedMicros && !slices.Contains(e.From, seg.Name) && seg.Load != l.Id:
+			case !clusterstate.Visible(seg) && seg.RetiredMicros != 0 && seg.RetiredMicros == l.FinishedMicros &&
+				!slices.Contains(e.From, seg.Name) && seg.Load != l.Id:
 				e.From = append(e.From, seg.Name)
 			}
 		}

@@ -25,14 +25,23 @@ import (
 
 func (h *Handlers) fileRoutes() []httpapi.Route {
 	where := [][2]string{{"tableName", "table name; default: the table named in the file"}, {"tableType", "must be OFFLINE"},
-		{"allowRefresh", "if false, reject a segment that already exists; default true"}, {"enableParallelPushProtection", "accepted for Pinot compatibility; always enabled"}}
-	const summary = "Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table. Send the segment as the request body or as a single form part, or give its location in the DOWNLOAD_URI header"
+		{"allowRefresh", "if false, reject a segment that already exists; default true"},
+		{"enableParallelPushProtection", "accepted for Pinot compatibility; always enabled"}}
+	const summary = "Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table. " +
+		"Send the segment as the request body or as a single form part, or give its location in the DOWNLOAD_URI header"
 	return []httpapi.Route{
 		{Method: "GET", Path: "/segments/{table}/{segment}", Summary: "Download a segment file", Download: true, Raw: h.getSegmentFile},
 		{Method: "POST", Path: "/segments", Summary: summary, Params: where, File: true, Out: rest.Change{}, Handle: h.postSegmentFile},
 		{Method: "POST", Path: "/v2/segments", Summary: summary, Params: where, File: true, Out: rest.Change{}, Handle: h.postSegmentFile},
-		{Method: "POST", Path: "/segments/batchUpload", Summary: "Accept a batch of segment metadata in Pinot's push format, and add the listed segments one at a time",
-			Params: where, File: true, Out: rest.Change{}, Handle: h.postSegmentList},
+		{
+			Method:  "POST",
+			Path:    "/segments/batchUpload",
+			Summary: "Accept a batch of segment metadata in Pinot's push format, and add the listed segments one at a time",
+			Params:  where,
+			File:    true,
+			Out:     rest.Change{},
+			Handle:  h.postSegmentList,
+		},
 	}
 }
 

@@ -136,7 +136,8 @@ func (h *Handlers) drainObstacles(ctx context.Context, id string) []string {
 			continue
 		}
 		if p := cluster.PlanTable(rules, assign.Scope{From: id, Consuming: true}, h.Now().UnixMicro()); p.Stuck > 0 {
-			out = append(out, fmt.Sprintf("%s of table %q cannot be moved: no other server with tag %s is available", plural.Count(p.Stuck, "segment"), lookup.TypedName(tab), rules.Classes[0].Tag))
+			out = append(out, fmt.Sprintf("%s of table %q cannot be moved: no other server with tag %s is available",
+				plural.Count(p.Stuck, "segment"), lookup.TypedName(tab), rules.Classes[0].Tag))
 		}
 	}
 	return out
@@ -148,7 +149,8 @@ func (h *Handlers) undrainInstance(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if j := h.drainOf(in.Id); j != nil {
-		if _, err := h.Jobs.SetStatus(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "the instance was re-enabled"); err != nil && !errors.Is(err, api.ErrConflict) {
+		if _, err := h.Jobs.SetStatus(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED,
+			"the instance was re-enabled"); err != nil && !errors.Is(err, api.ErrConflict) {
 			return nil, err
 		}
 	}

@@ -24,15 +24,56 @@ func (h *Handlers) partitionRoutes() []httpapi.Route {
 	const one = "/tables/{table}"
 	class := [][2]string{{"type", "CONSUMING, COMPLETED, OFFLINE or the name of a tier"}}
 	return []httpapi.Route{
-		{Method: "GET", Path: one + "/instancePartitions", Summary: "List servers by partition and replica group", Params: class, Out: map[string]pinotParts{}, Handle: h.getParts},
-		{Method: "PUT", Path: one + "/instancePartitions", Summary: "Assign servers to replica groups manually", Params: class, Body: true, Out: map[string]pinotParts{}, Handle: h.putParts},
-		{Method: "DELETE", Path: one + "/instancePartitions", Summary: "Return to automatic assignment of servers", Params: class, Out: rest.Change{}, Handle: h.deleteParts},
+		{
+			Method:  "GET",
+			Path:    one + "/instancePartitions",
+			Summary: "List servers by partition and replica group",
+			Params:  class,
+			Out:     map[string]pinotParts{},
+			Handle:  h.getParts,
+		},
+		{
+			Method:  "PUT",
+			Path:    one + "/instancePartitions",
+			Summary: "Assign servers to replica groups manually",
+			Params:  class,
+			Body:    true,
+			Out:     map[string]pinotParts{},
+			Handle:  h.putParts,
+		},
+		{
+			Method:  "DELETE",
+			Path:    one + "/instancePartitions",
+			Summary: "Return to automatic assignment of servers",
+			Params:  class,
+			Out:     rest.Change{},
+			Handle:  h.deleteParts,
+		},
 		{Method: "POST", Path: one + "/assignInstances", Summary: "Assign servers according to the table config",
 			Params: append(class, [2]string{"dryRun", "if true, do not apply the changes"}), Out: map[string]pinotParts{}, Handle: h.assignInstances},
-		{Method: "POST", Path: one + "/replaceInstance", Summary: "Replace one server with another",
-			Params: append(class, [2]string{"oldInstanceId", "server to replace"}, [2]string{"newInstanceId", "replacement server"}), Out: map[string]pinotParts{}, Handle: h.replaceInstance},
-		{Method: "GET", Path: "/segments/{table}/tiers", Summary: "Get the target tier of each segment of a table", Out: segmentTiers{}, Handle: h.Resolve.ForTable(h.segmentTiers)},
-		{Method: "GET", Path: "/segments/{table}/{segment}/tiers", Summary: "Get the target tier of a segment", Out: segmentTiers{}, Handle: h.Resolve.ForTable(h.segmentTiers)},
+		{
+			Method:  "POST",
+			Path:    one + "/replaceInstance",
+			Summary: "Replace one server with another",
+			Params: append(class, [2]string{"oldInstanceId", "server to replace"},
+				[2]string{"newInstanceId", "replacement server"}),
+			Out:    map[string]pinotParts{},
+			Handle: h.replaceInstance,
+		},
+		{
+			Method:  "GET",
+			Path:    "/segments/{table}/tiers",
+			Summary: "Get the target tier of each segment of a table",
+			Out:     segmentTiers{},
+			Handle:  h.Resolve.ForTable(h.segmentTiers),
+		},
+		{
+			Method:  "GET",
+			Path:    "/segments/{table}/{segment}/tiers",
+			Summary: "Get the target tier of a segment",
+			Out:     segmentTiers{},
+			Handle:  h.Resolve.ForTable(h.segmentTiers),
+		},
 	}
 }
 
@@ -151,7 +192,8 @@ func (h *Handlers) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instance
 		p.Partitions, p.ReplicaGroups = max(p.Partitions, uint32(i)+1), max(p.ReplicaGroups, uint32(j)+1)
 	}
 	if int(p.Partitions*p.ReplicaGroups) != len(doc.Parts) || len(doc.Parts) == 0 {
-		return nil, apierr.Invalid("partitionToInstancesMap has %d entries, but needs one for each combination of %d partitions and %d replica groups", len(doc.Parts), p.Partitions, p.ReplicaGroups)
+		return nil, apierr.Invalid("partitionToInstancesMap has %d entries, but needs one for each combination of %d partitions and %d replica groups",
+			len(doc.Parts), p.Partitions, p.ReplicaGroups)
 	}
 	group := map[string]int{}
 	for i := range len(doc.Parts) {
@@ -290,8 +332,23 @@ func (h *Handlers) tenantPartsRoutes() []httpapi.Route {
 	const path = "/tenants/{tenant}/instancePartitions"
 	class := [][2]string{{"instancePartitionType", "OFFLINE, CONSUMING, COMPLETED or the name of a tier; default: the first that a table has"}}
 	return []httpapi.Route{
-		{Method: "GET", Path: path, Summary: "List servers by partition and replica group. All tables of the tenant must have the same server assignment", Params: class, Out: pinotParts{}, Handle: h.getTenantParts},
-		{Method: "PUT", Path: path, Summary: "Assign servers to replica groups for all tables of a tenant", Params: class, In: pinotParts{}, Out: pinotParts{}, Handle: h.putTenantParts},
+		{
+			Method:  "GET",
+			Path:    path,
+			Summary: "List servers by partition and replica group. All tables of the tenant must have the same server assignment",
+			Params:  class,
+			Out:     pinotParts{},
+			Handle:  h.getTenantParts,
+		},
+		{
+			Method:  "PUT",
+			Path:    path,
+			Summary: "Assign servers to replica groups for all tables of a tenant",
+			Params:  class,
+			In:      pinotParts{},
+			Out:     pinotParts{},
+			Handle:  h.putTenantParts,
+		},
 	}
 }
 
@@ -339,7 +396,8 @@ func (h *Handlers) getTenantParts(r *http.Request) (any, error) {
 		at := &classes[i]
 		one := h.pinotPartsOf(at.tab, &at.class, at.class.Parts())
 		if i > 0 && !maps.EqualFunc(one.Parts, out.Parts, slices.Equal) {
-			return nil, apierr.Conflict("tables %s and %s have different instance partitions: use GET /tables/{table}/instancePartitions", lookup.TypedName(classes[0].tab), lookup.TypedName(at.tab))
+			return nil, apierr.Conflict("tables %s and %s have different instance partitions: use GET /tables/{table}/instancePartitions",
+				lookup.TypedName(classes[0].tab), lookup.TypedName(at.tab))
 		}
 		out = one
 	}

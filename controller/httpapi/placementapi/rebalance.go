@@ -30,11 +30,38 @@ func (h *Handlers) rebalanceRoutes() []httpapi.Route {
 		{"externalViewStabilizationTimeoutInMs", "how long to wait for a new replica to start serving"},
 	}
 	return []httpapi.Route{
-		{Method: "POST", Path: one, Summary: "Rebalance the segments of a table across its servers", Params: params, Out: pinotRebalance{}, Handle: h.Resolve.ForTable(h.postRebalance)},
-		{Method: "DELETE", Path: one, Summary: "Cancel the rebalance of a table", Params: params[:1], Out: []string{}, Handle: h.Resolve.ForTable(h.cancelRebalance)},
+		{
+			Method:  "POST",
+			Path:    one,
+			Summary: "Rebalance the segments of a table across its servers",
+			Params:  params,
+			Out:     pinotRebalance{},
+			Handle:  h.Resolve.ForTable(h.postRebalance),
+		},
+		{
+			Method:  "DELETE",
+			Path:    one,
+			Summary: "Cancel the rebalance of a table",
+			Params:  params[:1],
+			Out:     []string{},
+			Handle:  h.Resolve.ForTable(h.cancelRebalance),
+		},
 		{Method: "GET", Path: "/rebalanceStatus/{job}", Summary: "Get the progress of a rebalance", Out: map[string]any{}, Handle: h.rebalanceStatus},
-		{Method: "GET", Path: "/table/{table}/jobs", Summary: "List the jobs of a table, keyed by job ID", Params: params[:1], Out: map[string]pinotJob{}, Handle: h.Resolve.ForTable(h.tableJobs)},
-		{Method: "GET", Path: "/v1/tables/{table}/rebalance", Summary: "Preview a rebalance and run its pre-checks", Out: rest.Preview{}, Handle: h.Resolve.ForTable(h.previewRebalance)},
+		{
+			Method:  "GET",
+			Path:    "/table/{table}/jobs",
+			Summary: "List the jobs of a table, keyed by job ID",
+			Params:  params[:1],
+			Out:     map[string]pinotJob{},
+			Handle:  h.Resolve.ForTable(h.tableJobs),
+		},
+		{
+			Method:  "GET",
+			Path:    "/v1/tables/{table}/rebalance",
+			Summary: "Preview a rebalance and run its pre-checks",
+			Out:     rest.Preview{},
+			Handle:  h.Resolve.ForTable(h.previewRebalance),
+		},
 	}
 }
 
@@ -57,7 +84,12 @@ func (h *Handlers) previewOf(ctx context.Context, tab *pb.Table, keepConsuming b
 	}
 	for i := range p.Moves {
 		m := &p.Moves[i]
-		out.Moves = append(out.Moves, rest.MoveInfo{Segment: m.Segment.Name, From: append([]string{}, m.Segment.Replicas...), To: m.To, Bytes: m.Bytes * int64(len(m.Added))})
+		out.Moves = append(out.Moves, rest.MoveInfo{
+			Segment: m.Segment.Name,
+			From:    append([]string{}, m.Segment.Replicas...),
+			To:      m.To,
+			Bytes:   m.Bytes * int64(len(m.Added)),
+		})
 		for _, id := range m.Added {
 			receives[id].Receives++
 			receives[id].Bytes += m.Bytes
@@ -204,7 +236,8 @@ func (h *Handlers) cancelRebalance(r *http.Request, tab *pb.Table) (any, error) 
 	ids := []string{}
 	for j := range h.Cluster.State().Jobs() {
 		if j.Kind == balance.KindRebalance && j.TableId == tab.Id && state.JobOpen(j) {
-			if _, err := h.Jobs.SetStatus(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+cmp.Or(httpapi.Requester(r), "an operator")); err != nil {
+			if _, err := h.Jobs.SetStatus(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED,
+				"cancelled by "+cmp.Or(httpapi.Requester(r), "an operator")); err != nil {
 				return nil, err
 			}
 			ids = append(ids, j.Id)

@@ -15,8 +15,14 @@ import (
 )
 
 func (h *Handlers) registerRoutes() []httpapi.Route {
-	return []httpapi.Route{{Method: "POST", Path: "/instances", Summary: "Register an instance before it starts. The registered tags and pool override the instance's startup flags",
-		In: announced{}, Out: rest.Change{}, Handle: h.registerInstance}}
+	return []httpapi.Route{{
+		Method:  "POST",
+		Path:    "/instances",
+		Summary: "Register an instance before it starts. The registered tags and pool override the instance's startup flags",
+		In:      announced{},
+		Out:     rest.Change{},
+		Handle:  h.registerInstance,
+	}}
 }
 
 // announced is Pinot's request to register an instance before it starts.

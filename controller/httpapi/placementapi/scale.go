@@ -13,8 +13,12 @@ import (
 
 func (h *Handlers) scaleRoutes() []httpapi.Route {
 	return []httpapi.Route{{
-		Method: "GET", Path: "/v1/scale", Summary: "Get the recommended number of instances for each component type and tenant, with the reason",
-		Params: [][2]string{{"role", "filter by role: broker, server or minion"}, {"tenant", "filter by tenant"}}, Out: placement.ScaleAdvice{}, Handle: h.getScale,
+		Method:  "GET",
+		Path:    "/v1/scale",
+		Summary: "Get the recommended number of instances for each component type and tenant, with the reason",
+		Params:  [][2]string{{"role", "filter by role: broker, server or minion"}, {"tenant", "filter by tenant"}},
+		Out:     placement.ScaleAdvice{},
+		Handle:  h.getScale,
 	}}
 }
 

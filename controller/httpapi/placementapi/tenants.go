@@ -30,13 +30,43 @@ func (h *Handlers) tenantRoutes() []httpapi.Route {
 		{Method: "POST", Path: "/tenants", Summary: "Create a tenant from untagged instances", Body: true, Out: rest.Change{}, Handle: h.postTenant},
 		{Method: "PUT", Path: "/tenants", Summary: "Resize a tenant", Body: true, Out: rest.Change{}, Handle: h.postTenant},
 		{Method: "GET", Path: one, Summary: "List the instances of a tenant", Params: role, Out: tenantMembers{}, Handle: h.tenantInstances},
-		{Method: "GET", Path: one + "/metadata", Summary: "List the instances of a tenant by type", Params: role, Out: map[string]any{}, Handle: h.tenantMetadata},
+		{
+			Method:  "GET",
+			Path:    one + "/metadata",
+			Summary: "List the instances of a tenant by type",
+			Params:  role,
+			Out:     map[string]any{},
+			Handle:  h.tenantMetadata,
+		},
 		{Method: "GET", Path: one + "/tables", Summary: "List the tables of a tenant", Params: role, Out: httpapi.TableList{}, Handle: h.tenantTables},
-		{Method: "DELETE", Path: one, Summary: "Delete a tenant by untagging its instances. The request is rejected if a table uses the tenant", Params: role, Out: rest.Change{}, Handle: h.deleteTenant},
-		{Method: "POST", Path: one + "/rebalance", Summary: "Rebalance all tables of a tenant",
-			Params: [][2]string{{"degreeOfParallelism", "number of tables to rebalance concurrently; default 1"}, {"dryRun", "if true, only report what would move"}}, Out: map[string]any{}, Handle: h.rebalanceTenant},
+		{
+			Method:  "DELETE",
+			Path:    one,
+			Summary: "Delete a tenant by untagging its instances. The request is rejected if a table uses the tenant",
+			Params:  role,
+			Out:     rest.Change{},
+			Handle:  h.deleteTenant,
+		},
+		{
+			Method:  "POST",
+			Path:    one + "/rebalance",
+			Summary: "Rebalance all tables of a tenant",
+			Params: [][2]string{
+				{"degreeOfParallelism", "number of tables to rebalance concurrently; default 1"},
+				{"dryRun", "if true, only report what would move"},
+			},
+			Out:    map[string]any{},
+			Handle: h.rebalanceTenant,
+		},
 		{Method: "GET", Path: one + "/rebalanceJobs", Summary: "List the rebalances of a tenant", Out: []rest.JobInfo{}, Handle: h.tenantJobs},
-		{Method: "GET", Path: "/tenants/rebalanceStatus/{job}", Literal: true, Summary: "Get the progress of a tenant rebalance", Out: map[string]any{}, Handle: h.tenantRebalanceStatus},
+		{
+			Method:  "GET",
+			Path:    "/tenants/rebalanceStatus/{job}",
+			Literal: true,
+			Summary: "Get the progress of a tenant rebalance",
+			Out:     map[string]any{},
+			Handle:  h.tenantRebalanceStatus,
+		},
 		{Method: "DELETE", Path: "/tenants/rebalance/{job}", Summary: "Cancel the rebalance of a tenant", Out: rest.Change{}, Handle: h.cancelTenantRebalance},
 	}
 }
@@ -69,7 +99,8 @@ func (h *Handlers) tenantInstances(r *http.Request) (any, error) {
 	}
 	out := tenantMembers{Name: name, Servers: []string{}, Brokers: []string{}}
 	if kind := strings.ToLower(r.URL.Query().Get("type")); kind != "broker" {
-		out.Servers = lookup.InstancesWithTag(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline), assign.ServerTag(name, schema.Realtime))
+		out.Servers = lookup.InstancesWithTag(h.Cluster.State(), pb.Role_ROLE_SERVER,
+			assign.ServerTag(name, schema.Offline), assign.ServerTag(name, schema.Realtime))
 	}
 	if kind := strings.ToLower(r.URL.Query().Get("type")); kind != "server" {
 		out.Brokers = lookup.InstancesWithTag(h.Cluster.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name))
@@ -111,7 +142,8 @@ func (h *Handlers) deleteTenant(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("parameter type must be server or broker, not %q", kind)
 	}
 	if used := lookup.TablesOfTenant(h.Cluster.State(), name, kind); len(used) > 0 {
-		return nil, apierr.Conflict("tenant %q has %s, including %s: move them to another tenant first", name, plural.Count(len(used), "table"), lookup.TypedName(used[0]))
+		return nil, apierr.Conflict("tenant %q has %s, including %s: move them to another tenant first",
+			name, plural.Count(len(used), "table"), lookup.TypedName(used[0]))
 	}
 	role := map[string]pb.Role{"server": pb.Role_ROLE_SERVER, "broker": pb.Role_ROLE_BROKER}[kind]
 	var tunes []*pb.InstanceUpdate

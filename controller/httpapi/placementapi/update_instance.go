@@ -22,21 +22,68 @@ import (
 
 func (h *Handlers) updateInstanceRoutes() []httpapi.Route {
 	const one = "/instances/{instance}"
-	tags := [][2]string{{"tags", "comma-separated tags; an empty value removes all tags"}, {"updateBrokerResource", "accepted for Pinot compatibility; tag changes take effect on brokers immediately"}}
+	tags := [][2]string{
+		{"tags", "comma-separated tags; an empty value removes all tags"},
+		{"updateBrokerResource", "accepted for Pinot compatibility; tag changes take effect on brokers immediately"},
+	}
 	return []httpapi.Route{
 		{Method: "PUT", Path: one + "/updateTags", Summary: "Change the tags of an instance", Params: tags, Out: rest.Change{}, Handle: h.updateTags},
 		{Method: "PUT", Path: one, Summary: "Change the tags and pool of an instance", Body: true, Out: rest.Change{}, Handle: h.putInstanceConfig},
-		{Method: "PUT", Path: one + "/state", Summary: "Enable (ENABLE), drain (DISABLE) or remove (DROP) an instance", Params: [][2]string{{"state", "ENABLE, DISABLE or DROP"}}, Out: rest.Change{}, Handle: h.putInstanceState},
-		{Method: "POST", Path: one + "/state", Summary: "Enable, drain or remove an instance; the request body specifies the new state", Body: true, Out: rest.Change{}, Handle: h.putInstanceState},
-		{Method: "POST", Path: one + "/updateBrokerResource", Summary: "No-op: tag changes take effect on brokers immediately", Out: rest.Change{}, Handle: h.brokerResource},
-		{Method: "POST", Path: "/tables/{table}/rebuildBrokerResourceFromHelixTags", Summary: "No-op: tag changes take effect on brokers immediately", Out: rest.Change{}, Handle: h.brokerResource},
+		{
+			Method:  "PUT",
+			Path:    one + "/state",
+			Summary: "Enable (ENABLE), drain (DISABLE) or remove (DROP) an instance",
+			Params:  [][2]string{{"state", "ENABLE, DISABLE or DROP"}},
+			Out:     rest.Change{},
+			Handle:  h.putInstanceState,
+		},
+		{
+			Method:  "POST",
+			Path:    one + "/state",
+			Summary: "Enable, drain or remove an instance; the request body specifies the new state",
+			Body:    true,
+			Out:     rest.Change{},
+			Handle:  h.putInstanceState,
+		},
+		{
+			Method:  "POST",
+			Path:    one + "/updateBrokerResource",
+			Summary: "No-op: tag changes take effect on brokers immediately",
+			Out:     rest.Change{},
+			Handle:  h.brokerResource,
+		},
+		{
+			Method:  "POST",
+			Path:    "/tables/{table}/rebuildBrokerResourceFromHelixTags",
+			Summary: "No-op: tag changes take effect on brokers immediately",
+			Out:     rest.Change{},
+			Handle:  h.brokerResource,
+		},
 		{Method: "POST", Path: "/instances/updateTags/validate", Summary: "Check which tables would have too few servers after a tag change", ReadOnly: true,
 			In: []tagUpdate{}, Out: []dropCheck{}, Handle: h.validateTags},
 		{Method: "GET", Path: "/instances/dropInstance/validate", Summary: "Check whether instances can be safely removed",
 			Params: [][2]string{{"instanceNames", "instance id; can be repeated"}}, Out: []dropCheck{}, Handle: h.validateDrop},
-		{Method: "GET", Path: "/v1/instances/{instance}/drain", Summary: "Preview draining a server. Shows what would move, and what would be lost if you removed the server without draining it", Out: DrainPreview{}, Handle: h.previewDrain},
-		{Method: "POST", Path: "/v1/instances/{instance}/drain", Summary: "Drain a server: move all its segments away and assign no new ones", Out: rest.JobInfo{}, Handle: h.drainInstance},
-		{Method: "DELETE", Path: "/v1/instances/{instance}/drain", Summary: "Return a drained server to service", Out: rest.Change{}, Handle: h.undrainInstance},
+		{
+			Method:  "GET",
+			Path:    "/v1/instances/{instance}/drain",
+			Summary: "Preview draining a server. Shows what would move, and what would be lost if you removed the server without draining it",
+			Out:     DrainPreview{},
+			Handle:  h.previewDrain,
+		},
+		{
+			Method:  "POST",
+			Path:    "/v1/instances/{instance}/drain",
+			Summary: "Drain a server: move all its segments away and assign no new ones",
+			Out:     rest.JobInfo{},
+			Handle:  h.drainInstance,
+		},
+		{
+			Method:  "DELETE",
+			Path:    "/v1/instances/{instance}/drain",
+			Summary: "Return a drained server to service",
+			Out:     rest.Change{},
+			Handle:  h.undrainInstance,
+		},
 	}
 }
 
@@ -187,9 +234,13 @@ func (h *Handlers) removeInstance(r *http.Request) (any, error) {
 		if err := h.updateInstances(r.Context(), &pb.InstanceUpdate{Id: in.Id, Removed: &yes}); err != nil {
 			return nil, err
 		}
-		return httpapi.Changed("Successfully dropped instance "+in.Id, []string{"the instance is still running: it receives no new work and is removed when it stops"}), nil
+		return httpapi.Changed("Successfully dropped instance "+in.Id,
+			[]string{"the instance is still running: it receives no new work and is removed when it stops"}), nil
 	}
-	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: in.Id}}})
+	_, err = h.Cluster.Propose(r.Context(), &pb.Command{
+		Key:  proposer.NewKey(),
+		Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: in.Id}},
+	})
 	if err != nil {
 		return nil, err
 	}

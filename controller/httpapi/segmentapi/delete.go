@@ -24,7 +24,8 @@ import (
 func (h *Handlers) abandonWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
 	p := h.Cluster.State().Partition(tab.Id, s.Partition)
 	if p.GetStop().GetSegment() != s.Name {
-		return nil, apierr.Conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: remove permanently failed servers from the cluster first", s.Name)
+		return nil, apierr.Conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: "+
+			"remove permanently failed servers from the cluster first", s.Name)
 	}
 	cmd := &pb.ResumePartitions{TableId: tab.Id, Partitions: []uint32{p.Id}, From: pinotconf.ResumeLast}
 	if _, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}}); err != nil {

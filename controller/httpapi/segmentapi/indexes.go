@@ -21,10 +21,37 @@ import (
 func (h *Handlers) indexRoutes() []httpapi.Route {
 	columns := [][2]string{{"type", "realtime or offline"}, {"columns", "comma-separated columns for which to return the cardinality; * for all"}}
 	return []httpapi.Route{
-		{Method: "GET", Path: "/tables/{table}/metadata", Summary: "Get the row count, segment count and size of a table", Params: columns, Out: TableMetadata{}, Handle: h.Resolve.ForTable(h.tableMetadata)},
-		{Method: "GET", Path: "/tables/{table}/aggregateMetadata", Summary: "Get the row count, segment count and size of a table", Params: columns, Out: TableMetadata{}, Handle: h.Resolve.ForTable(h.tableMetadata)},
-		{Method: "GET", Path: "/tables/{table}/indexes", Summary: "For each column and index type, count the sealed segments that have the index", Params: columns[:1], Out: indexCounts{}, Handle: h.Resolve.ForTable(h.indexCounts)},
-		{Method: "GET", Path: "/schemas/fieldSpec", Summary: "List the supported column data types", Out: fieldSpecs{}, Handle: func(*http.Request) (any, error) { return knownFieldSpecs(), nil }},
+		{
+			Method:  "GET",
+			Path:    "/tables/{table}/metadata",
+			Summary: "Get the row count, segment count and size of a table",
+			Params:  columns,
+			Out:     TableMetadata{},
+			Handle:  h.Resolve.ForTable(h.tableMetadata),
+		},
+		{
+			Method:  "GET",
+			Path:    "/tables/{table}/aggregateMetadata",
+			Summary: "Get the row count, segment count and size of a table",
+			Params:  columns,
+			Out:     TableMetadata{},
+			Handle:  h.Resolve.ForTable(h.tableMetadata),
+		},
+		{
+			Method:  "GET",
+			Path:    "/tables/{table}/indexes",
+			Summary: "For each column and index type, count the sealed segments that have the index",
+			Params:  columns[:1],
+			Out:     indexCounts{},
+			Handle:  h.Resolve.ForTable(h.indexCounts),
+		},
+		{
+			Method:  "GET",
+			Path:    "/schemas/fieldSpec",
+			Summary: "List the supported column data types",
+			Out:     fieldSpecs{},
+			Handle:  func(*http.Request) (any, error) { return knownFieldSpecs(), nil },
+		},
 	}
 }
 

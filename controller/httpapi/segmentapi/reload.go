@@ -28,11 +28,38 @@ func (h *Handlers) reloadRoutes() []httpapi.Route {
 		{"forceDownload", "accepted for Pinot compatibility; files are downloaded again when their checksums do not match"},
 	}
 	return []httpapi.Route{
-		{Method: "POST", Path: segments + "/reload", Summary: "Start a job that completes when all segments have the configured indexes", Params: params, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.reloadTable)},
-		{Method: "POST", Path: segments + "/{segment}/reload", Summary: "Start a job that completes when a segment has the configured indexes", Params: params, Out: rest.Change{}, Handle: h.reloadSegment},
-		{Method: "GET", Path: "/segments/segmentReloadStatus/{jobId}", Literal: true, Summary: "Get the progress of a reload", Out: ReloadState{}, Handle: h.reloadStatus},
-		{Method: "GET", Path: segments + "/needReload", Summary: "Check whether servers are still building the configured indexes",
-			Params: [][2]string{{"type", "realtime or offline"}, {"verbose", "if true, break the response down by server"}}, Out: reloadNeed{}, Handle: h.Resolve.ForTable(h.needReload)},
+		{
+			Method:  "POST",
+			Path:    segments + "/reload",
+			Summary: "Start a job that completes when all segments have the configured indexes",
+			Params:  params,
+			Out:     rest.Change{},
+			Handle:  h.Resolve.ForTable(h.reloadTable),
+		},
+		{
+			Method:  "POST",
+			Path:    segments + "/{segment}/reload",
+			Summary: "Start a job that completes when a segment has the configured indexes",
+			Params:  params,
+			Out:     rest.Change{},
+			Handle:  h.reloadSegment,
+		},
+		{
+			Method:  "GET",
+			Path:    "/segments/segmentReloadStatus/{jobId}",
+			Literal: true,
+			Summary: "Get the progress of a reload",
+			Out:     ReloadState{},
+			Handle:  h.reloadStatus,
+		},
+		{
+			Method:  "GET",
+			Path:    segments + "/needReload",
+			Summary: "Check whether servers are still building the configured indexes",
+			Params:  [][2]string{{"type", "realtime or offline"}, {"verbose", "if true, break the response down by server"}},
+			Out:     reloadNeed{},
+			Handle:  h.Resolve.ForTable(h.needReload),
+		},
 	}
 }
 
@@ -171,7 +198,8 @@ func (h *Handlers) reloadSegment(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return httpapi.Changed(fmt.Sprintf("Submitted reload job id: %s, sent %d reload messages. Job meta ZK storage status: SUCCESS", job, len(p.servers)), warnings), nil
+	return httpapi.Changed(fmt.Sprintf("Submitted reload job id: %s, sent %d reload messages. Job meta ZK storage status: SUCCESS",
+		job, len(p.servers)), warnings), nil
 }
 
 // ReloadState is Pinot's reload status plus error messages.

@@ -22,17 +22,57 @@ func (h *Handlers) repairRoutes() []httpapi.Route {
 	const segments = "/segments/{table}"
 	target := [2]string{"targetInstance", "server to target; default: all"}
 	return []httpapi.Route{
-		{Method: "GET", Path: segments + "/isStale", Summary: "List, by server, the segments whose files do not match the current table config", Out: map[string]staleSegments{}, Handle: h.Resolve.ForTable(h.staleSegments)},
-		{Method: "POST", Path: segments + "/reset", Summary: "Reset a table's segments: verify and refetch files, reopen streams and clear retry backoff",
-			Params: [][2]string{target, {"errorSegmentsOnly", "if true, reset only replicas that report an error"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.resetSegments)},
-		{Method: "POST", Path: segments + "/{segment}/reset", Summary: "Reset the replicas of a segment", Params: [][2]string{target}, Out: rest.Change{}, Handle: h.resetSegment},
+		{
+			Method:  "GET",
+			Path:    segments + "/isStale",
+			Summary: "List, by server, the segments whose files do not match the current table config",
+			Out:     map[string]staleSegments{},
+			Handle:  h.Resolve.ForTable(h.staleSegments),
+		},
+		{
+			Method:  "POST",
+			Path:    segments + "/reset",
+			Summary: "Reset a table's segments: verify and refetch files, reopen streams and clear retry backoff",
+			Params:  [][2]string{target, {"errorSegmentsOnly", "if true, reset only replicas that report an error"}},
+			Out:     rest.Change{},
+			Handle:  h.Resolve.ForTable(h.resetSegments),
+		},
+		{
+			Method:  "POST",
+			Path:    segments + "/{segment}/reset",
+			Summary: "Reset the replicas of a segment",
+			Params:  [][2]string{target},
+			Out:     rest.Change{},
+			Handle:  h.resetSegment,
+		},
 		{Method: "POST", Path: segments + "/uploadFromServerToDeepstore", Summary: "Retry uploading segments that are missing from the deep store",
 			Params: [][2]string{{"segmentNames", "segment name; can be repeated"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.uploadMissing)},
-		{Method: "GET", Path: segments + "/invalidPartitionMetadata", Summary: "List segments whose rows belong to more than one partition, as defined for a column in segmentPartitionConfig",
-			Params: [][2]string{{"partitionColumn", "column name; default: all"}}, Out: map[string]string{}, Handle: h.Resolve.ForTable(h.mixedPartitions)},
-		{Method: "POST", Path: segments + "/updateZKTimeInterval", Summary: "No-op: a segment's time range always matches its rows", Out: rest.Change{}, Handle: h.Resolve.ForTable(updateTimeIntervals)},
-		{Method: "DELETE", Path: "/deleteSegmentsFromSequenceNum/{table}", Summary: "Re-ingest partitions from the start of a segment, replacing the existing rows",
-			Params: [][2]string{{"segments", "first segment to re-ingest in a partition; can be repeated"}, {"dryRun", "set to false to apply the change; default true"}}, Out: rewound{}, Handle: h.rewindTo},
+		{
+			Method:  "GET",
+			Path:    segments + "/invalidPartitionMetadata",
+			Summary: "List segments whose rows belong to more than one partition, as defined for a column in segmentPartitionConfig",
+			Params:  [][2]string{{"partitionColumn", "column name; default: all"}},
+			Out:     map[string]string{},
+			Handle:  h.Resolve.ForTable(h.mixedPartitions),
+		},
+		{
+			Method:  "POST",
+			Path:    segments + "/updateZKTimeInterval",
+			Summary: "No-op: a segment's time range always matches its rows",
+			Out:     rest.Change{},
+			Handle:  h.Resolve.ForTable(updateTimeIntervals),
+		},
+		{
+			Method:  "DELETE",
+			Path:    "/deleteSegmentsFromSequenceNum/{table}",
+			Summary: "Re-ingest partitions from the start of a segment, replacing the existing rows",
+			Params: [][2]string{
+				{"segments", "first segment to re-ingest in a partition; can be repeated"},
+				{"dryRun", "set to false to apply the change; default true"},
+			},
+			Out:    rewound{},
+			Handle: h.rewindTo,
+		},
 	}
 }
 
@@ -239,7 +279,12 @@ func (h *Handlers) rewindTo(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := rewound{Table: lookup.TypedName(tab), DryRun: dryRun, Partitions: map[string]rewoundPartition{}, Message: "There are no records after these offsets."}
+	out := rewound{
+		Table:      lookup.TypedName(tab),
+		DryRun:     dryRun,
+		Partitions: map[string]rewoundPartition{},
+		Message:    "There are no records after these offsets.",
+	}
 	switch {
 	case dryRun:
 		out.Message = "Dry run: nothing was changed. The segments would remain until their records were re-ingested."

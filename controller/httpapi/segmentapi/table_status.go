@@ -21,24 +21,113 @@ import (
 func (h *Handlers) statusRoutes() []httpapi.Route {
 	const table, segments = "/tables/{table}", "/segments/{table}"
 	typ := [][2]string{{"type", "realtime or offline"}}
-	span := [][2]string{{"startTimestamp", "start time in epoch milliseconds, inclusive; default: unbounded"}, {"endTimestamp", "end time in epoch milliseconds, exclusive; default: unbounded"},
-		{"excludeOverlapping", "if true, exclude segments that are only partly in the range"}}
+	span := [][2]string{
+		{"startTimestamp", "start time in epoch milliseconds, inclusive; default: unbounded"},
+		{"endTimestamp", "end time in epoch milliseconds, exclusive; default: unbounded"},
+		{"excludeOverlapping", "if true, exclude segments that are only partly in the range"},
+	}
 	return []httpapi.Route{
-		{Method: "GET", Path: table + "/status", Summary: "Get the ingestion status of a table", Params: typ, Out: tableStatus{}, Handle: h.Resolve.ForTable(h.tableStatus)},
-		{Method: "GET", Path: table + "/stats", Summary: "Get the creation time of a table", Params: typ, Out: tableStats{}, Handle: h.Resolve.ForTable(h.tableStats)},
-		{Method: "GET", Path: table + "/segmentsStatus", Summary: "List segments with their status, which shows whether all, some or none of their replicas are serving queries", Params: typ,
-			Out: []segmentStatus{}, Handle: h.Resolve.ForTable(h.segmentsStatus)},
-		{Method: "GET", Path: "/debug/tables/{table}", Summary: "List the errors of a table by segment and server", Out: []tableDebug{},
-			Params: [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists only errors; 1 lists everything"}}, Handle: h.Resolve.ForTable(h.debugTable)},
-		{Method: "GET", Path: "/debug/segments/{table}/{segment}", Summary: "Get the status of a segment on each server", Out: []serverState{}, Handle: h.debugSegment},
-		{Method: "GET", Path: segments + "/metadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.Resolve.ForTable(h.allSegmentMetadata)},
-		{Method: "GET", Path: segments + "/zkmetadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.Resolve.ForTable(h.allSegmentMetadata)},
-		{Method: "GET", Path: segments + "/select", Summary: "List the segments with rows in a time range", Params: span, Out: []map[string][]string{}, Handle: h.selectSegments},
-		{Method: "DELETE", Path: segments + "/choose", Summary: "Delete the sealed segments that are entirely within a time range", Params: span, Out: rest.Change{}, Handle: h.deleteByTime},
-		{Method: "GET", Path: segments + "/crc", Summary: "Get the checksums of the sealed segments of a table", Out: map[string]string{}, Handle: h.Resolve.ForTable(h.segmentChecksums)},
-		{Method: "POST", Path: segments + "/delete", Summary: "Delete sealed segments", In: []string{}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.deleteSegments)},
-		{Method: "DELETE", Path: segments, Summary: "Delete all sealed segments of a table", Params: typ, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.deleteAllSegments)},
-		{Method: "GET", Path: table + "/badLLCSegmentsPerPartition", Summary: "List segments that no server is serving, by partition", Out: map[string][]string{}, Handle: h.unservedByPartition},
+		{
+			Method:  "GET",
+			Path:    table + "/status",
+			Summary: "Get the ingestion status of a table",
+			Params:  typ,
+			Out:     tableStatus{},
+			Handle:  h.Resolve.ForTable(h.tableStatus),
+		},
+		{
+			Method:  "GET",
+			Path:    table + "/stats",
+			Summary: "Get the creation time of a table",
+			Params:  typ,
+			Out:     tableStats{},
+			Handle:  h.Resolve.ForTable(h.tableStats),
+		},
+		{
+			Method:  "GET",
+			Path:    table + "/segmentsStatus",
+			Summary: "List segments with their status, which shows whether all, some or none of their replicas are serving queries",
+			Params:  typ,
+			Out:     []segmentStatus{},
+			Handle:  h.Resolve.ForTable(h.segmentsStatus),
+		},
+		{
+			Method:  "GET",
+			Path:    "/debug/tables/{table}",
+			Summary: "List the errors of a table by segment and server",
+			Out:     []tableDebug{},
+			Params:  [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists only errors; 1 lists everything"}},
+			Handle:  h.Resolve.ForTable(h.debugTable),
+		},
+		{
+			Method:  "GET",
+			Path:    "/debug/segments/{table}/{segment}",
+			Summary: "Get the status of a segment on each server",
+			Out:     []serverState{},
+			Handle:  h.debugSegment,
+		},
+		{
+			Method:  "GET",
+			Path:    segments + "/metadata",
+			Summary: "Get the metadata of all segments of a table",
+			Params:  typ,
+			Out:     map[string]map[string]string{},
+			Handle:  h.Resolve.ForTable(h.allSegmentMetadata),
+		},
+		{
+			Method:  "GET",
+			Path:    segments + "/zkmetadata",
+			Summary: "Get the metadata of all segments of a table",
+			Params:  typ,
+			Out:     map[string]map[string]string{},
+			Handle:  h.Resolve.ForTable(h.allSegmentMetadata),
+		},
+		{
+			Method:  "GET",
+			Path:    segments + "/select",
+			Summary: "List the segments with rows in a time range",
+			Params:  span,
+			Out:     []map[string][]string{},
+			Handle:  h.selectSegments,
+		},
+		{
+			Method:  "DELETE",
+			Path:    segments + "/choose",
+			Summary: "Delete the sealed segments that are entirely within a time range",
+			Params:  span,
+			Out:     rest.Change{},
+			Handle:  h.deleteByTime,
+		},
+		{
+			Method:  "GET",
+			Path:    segments + "/crc",
+			Summary: "Get the checksums of the sealed segments of a table",
+			Out:     map[string]string{},
+			Handle:  h.Resolve.ForTable(h.segmentChecksums),
+		},
+		{
+			Method:  "POST",
+			Path:    segments + "/delete",
+			Summary: "Delete sealed segments",
+			In:      []string{},
+			Out:     rest.Change{},
+			Handle:  h.Resolve.ForTable(h.deleteSegments),
+		},
+		{
+			Method:  "DELETE",
+			Path:    segments,
+			Summary: "Delete all sealed segments of a table",
+			Params:  typ,
+			Out:     rest.Change{},
+			Handle:  h.Resolve.ForTable(h.deleteAllSegments),
+		},
+		{
+			Method:  "GET",
+			Path:    table + "/badLLCSegmentsPerPartition",
+			Summary: "List segments that no server is serving, by partition",
+			Out:     map[string][]string{},
+			Handle:  h.unservedByPartition,
+		},
 	}
 }
 
@@ -167,8 +256,15 @@ func (h *Handlers) debugTable(r *http.Request, tab *pb.Table) (any, error) {
 	observed := h.Liveness.Observe(r.Context())
 	reported := members.ReportsBySegment(observed)
 	info := h.Reporter.TableInfo(tab, reported)
-	out := tableDebug{Table: lookup.TypedName(tab), Segments: info.Segments, Bytes: info.Bytes, Brokers: len(h.Resolve.BrokersOf(r, clusterstate.BrokerTenant(tab))),
-		Ingestion: ingestionOf(cmp.Or(h.Reporter.IngestionProblem(h.Cluster.State(), tab, status.StreamErrorsOf(observed)), status.Unserved(h.Cluster.State(), tab, observed))), Details: []segmentDebug{}}
+	out := tableDebug{
+		Table:    lookup.TypedName(tab),
+		Segments: info.Segments,
+		Bytes:    info.Bytes,
+		Brokers:  len(h.Resolve.BrokersOf(r, clusterstate.BrokerTenant(tab))),
+		Ingestion: ingestionOf(cmp.Or(h.Reporter.IngestionProblem(h.Cluster.State(), tab, status.StreamErrorsOf(observed)),
+			status.Unserved(h.Cluster.State(), tab, observed))),
+		Details: []segmentDebug{},
+	}
 	servers := map[string]bool{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if !clusterstate.Visible(s) {

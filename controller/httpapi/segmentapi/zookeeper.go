@@ -23,23 +23,58 @@ import (
 func (h *Handlers) zkRoutes() []httpapi.Route {
 	path := [][2]string{{"path", "such as /" + httpapi.ClusterName + "/IDEALSTATES/events_REALTIME"}}
 	return []httpapi.Route{
-		{Method: "GET", Path: "/zk/get", Summary: "Get the data that Pinot would store at a ZooKeeper path", Params: path, Out: zkRecord{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.read(), nil })},
-		{Method: "GET", Path: "/zk/ls", Summary: "List the children of an emulated ZooKeeper path", Params: path, Out: []string{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.names(), nil })},
-		{Method: "GET", Path: "/zk/getChildren", Summary: "Get the data of each child of an emulated ZooKeeper path", Params: path, Out: []zkRecord{}, Handle: h.atPath(func(n *zkNode) (any, error) {
-			out := []zkRecord{}
-			for _, child := range n.children {
-				out = append(out, child.read())
-			}
-			return out, nil
-		})},
-		{Method: "GET", Path: "/zk/stat", Summary: "Get the data size and child count of an emulated ZooKeeper path", Params: path, Out: zkStat{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.stat(), nil })},
-		{Method: "GET", Path: "/zk/lsl", Summary: "List the children of an emulated ZooKeeper path with their sizes", Params: path, Out: map[string]zkStat{}, Handle: h.atPath(func(n *zkNode) (any, error) {
-			out := map[string]zkStat{}
-			for name, child := range n.children {
-				out[name] = child.stat()
-			}
-			return out, nil
-		})},
+		{
+			Method:  "GET",
+			Path:    "/zk/get",
+			Summary: "Get the data that Pinot would store at a ZooKeeper path",
+			Params:  path,
+			Out:     zkRecord{},
+			Handle:  h.atPath(func(n *zkNode) (any, error) { return n.read(), nil }),
+		},
+		{
+			Method:  "GET",
+			Path:    "/zk/ls",
+			Summary: "List the children of an emulated ZooKeeper path",
+			Params:  path,
+			Out:     []string{},
+			Handle:  h.atPath(func(n *zkNode) (any, error) { return n.names(), nil }),
+		},
+		{
+			Method:  "GET",
+			Path:    "/zk/getChildren",
+			Summary: "Get the data of each child of an emulated ZooKeeper path",
+			Params:  path,
+			Out:     []zkRecord{},
+			Handle: h.atPath(func(n *zkNode) (any, error) {
+				out := []zkRecord{}
+				for _, child := range n.children {
+					out = append(out, child.read())
+				}
+				return out, nil
+			}),
+		},
+		{
+			Method:  "GET",
+			Path:    "/zk/stat",
+			Summary: "Get the data size and child count of an emulated ZooKeeper path",
+			Params:  path,
+			Out:     zkStat{},
+			Handle:  h.atPath(func(n *zkNode) (any, error) { return n.stat(), nil }),
+		},
+		{
+			Method:  "GET",
+			Path:    "/zk/lsl",
+			Summary: "List the children of an emulated ZooKeeper path with their sizes",
+			Params:  path,
+			Out:     map[string]zkStat{},
+			Handle: h.atPath(func(n *zkNode) (any, error) {
+				out := map[string]zkStat{}
+				for name, child := range n.children {
+					out[name] = child.stat()
+				}
+				return out, nil
+			}),
+		},
 	}
 }
 
@@ -137,7 +172,9 @@ func zkDir(below map[string]*zkNode) *zkNode {
 func (h *Handlers) zkCluster(r *http.Request) *zkNode {
 	return zkDir(map[string]*zkNode{
 		"CONFIGS": zkDir(map[string]*zkNode{
-			"CLUSTER":     zkDir(map[string]*zkNode{httpapi.ClusterName: {record: func(out *zkRecord) { maps.Copy(out.Simple, maps.Collect(h.Cluster.State().Settings())) }}}),
+			"CLUSTER": zkDir(map[string]*zkNode{httpapi.ClusterName: {record: func(out *zkRecord) {
+				maps.Copy(out.Simple, maps.Collect(h.Cluster.State().Settings()))
+			}}}),
 			"PARTICIPANT": h.zkInstances(nil),
 		}),
 		"EXTERNALVIEW":  h.zkTables(func(tab *pb.Table) *zkNode { return zkStates(h.externalStates(r, tab)) }),

@@ -103,7 +103,10 @@ func (d *documentSet) add(doc rest.ApplyDocument) error {
 	}
 	d.any.schemas = true
 	errs := []error{addUnique(d.schemas, name, part(head.Schema))}
-	for typ, config := range map[schema.TableType]json.RawMessage{schema.Realtime: jsondoc.NonNull(head.Realtime), schema.Offline: jsondoc.NonNull(head.Offline)} {
+	for typ, config := range map[schema.TableType]json.RawMessage{
+		schema.Realtime: jsondoc.NonNull(head.Realtime),
+		schema.Offline:  jsondoc.NonNull(head.Offline),
+	} {
 		if config != nil {
 			errs = append(errs, addUnique(d.tables, name+"_"+string(typ), part(config)))
 		}
@@ -229,16 +232,31 @@ func (p *applyPlan) table(r *http.Request, name string, docs *documentSet) {
 		if i+1 < len(there) {
 			o.Other = there[i+1].Definition
 		}
-		p.redefine(r.Context(), rest.AppliedObject{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings}, t.doc, t.tab, t.Definition, o, i > 0)
+		p.redefine(r.Context(), rest.AppliedObject{
+			Kind:     "table",
+			Name:     t.TypedName(),
+			Source:   t.doc.Source,
+			Warnings: t.Warnings,
+		},
+			t.doc, t.tab, t.Definition, o, i > 0)
 	}
 	for _, t := range fresh {
-		p.add(rest.AppliedObject{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings, Action: applyCreate}, tables.CreateCommand(t.Definition, true))
+		p.add(rest.AppliedObject{
+			Kind:     "table",
+			Name:     t.TypedName(),
+			Source:   t.doc.Source,
+			Warnings: t.Warnings,
+			Action:   applyCreate,
+		}, tables.CreateCommand(t.Definition, true))
 	}
 }
 
 // redefine plans a change to an existing table. done means that the command for the other table of
 // a hybrid pair already covers it.
-func (p *applyPlan) redefine(ctx context.Context, object rest.AppliedObject, doc rest.ApplyDocument, tab *pb.Table, d *tables.Definition, o tables.ChangeOptions, done bool) {
+func (p *applyPlan) redefine(
+	ctx context.Context, object rest.AppliedObject, doc rest.ApplyDocument, tab *pb.Table,
+	d *tables.Definition, o tables.ChangeOptions, done bool,
+) {
 	cmd, err := p.h.Tables.PlanChange(ctx, tab, d, o)
 	if err == nil {
 		object.Differences, err = diffDefinition(&pb.TableVersion{SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, d.SchemaJSON, d.ConfigJSON)
@@ -287,7 +305,12 @@ func (p *applyPlan) schema(r *http.Request, name string, doc rest.ApplyDocument)
 		}
 	}
 	p.add(object, &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
-		Schema: &pb.Schema{Name: name, Json: doc.Document}, Columns: lookup.ColumnNames(d.Schema), Create: old == nil, ExpectedVersion: old.GetVersion(), Keys: tables.KeysOf(d.Schema, nil)}}})
+		Schema:          &pb.Schema{Name: name, Json: doc.Document},
+		Columns:         lookup.ColumnNames(d.Schema),
+		Create:          old == nil,
+		ExpectedVersion: old.GetVersion(),
+		Keys:            tables.KeysOf(d.Schema, nil),
+	}}})
 }
 
 // tenants plans to tag additional instances for each tenant that has fewer than requested. Tenants
@@ -363,7 +386,12 @@ func (p *applyPlan) prune(d *documentSet) error {
 				drop.Type = tab.Type
 			}
 			info := p.h.Reporter.TableInfo(tab, nil)
-			p.add(rest.AppliedObject{Kind: "table", Name: lookup.TypedName(tab), Action: applyDelete, Note: fmt.Sprintf("with %s, %s", plural.Count(info.Segments, "segment"), plural.Count(info.Rows, "sealed row"))},
+			p.add(rest.AppliedObject{
+				Kind:   "table",
+				Name:   lookup.TypedName(tab),
+				Action: applyDelete,
+				Note:   fmt.Sprintf("with %s, %s", plural.Count(info.Segments, "segment"), plural.Count(info.Rows, "sealed row")),
+			},
 				&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: drop}})
 		}
 	}
@@ -381,7 +409,12 @@ func (p *applyPlan) prune(d *documentSet) error {
 	if d.any.settings {
 		for name, value := range st.Settings() {
 			if _, kept := d.settings[name]; !kept && !clusterstate.InternalSetting(name) {
-				p.add(rest.AppliedObject{Kind: "setting", Name: name, Action: applyDelete, Differences: []rest.Difference{{Path: name, From: jsondoc.Encode(value)}}},
+				p.add(rest.AppliedObject{
+					Kind:        "setting",
+					Name:        name,
+					Action:      applyDelete,
+					Differences: []rest.Difference{{Path: name, From: jsondoc.Encode(value)}},
+				},
 					&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Deleted: true}}})
 			}
 		}

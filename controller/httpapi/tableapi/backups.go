@@ -29,13 +29,33 @@ func (h *Handlers) backupRoutes() []httpapi.Route {
 	const one = "/v1/backups/{backup}"
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/backups", Summary: "List table backups", Out: backupList{}, Handle: h.listBackups},
-		{Method: "POST", Path: "/v1/tables/{table}/backup", Summary: "Back up a table", In: rest.BackupRequest{}, Out: rest.BackupInfo{}, Handle: h.Resolve.ForTable(h.postBackup)},
+		{
+			Method:  "POST",
+			Path:    "/v1/tables/{table}/backup",
+			Summary: "Back up a table",
+			In:      rest.BackupRequest{},
+			Out:     rest.BackupInfo{},
+			Handle:  h.Resolve.ForTable(h.postBackup),
+		},
 		{Method: "DELETE", Path: one, Summary: "Delete a backup and its files, except files that are still in use", Out: rest.Change{}, Handle: h.deleteBackup},
-		{Method: "POST", Path: one + "/restore", Summary: "Restore a backup to a new table", In: rest.RestoreRequest{}, Out: rest.CopyInfo{}, Handle: h.restoreBackup},
+		{
+			Method:  "POST",
+			Path:    one + "/restore",
+			Summary: "Restore a backup to a new table",
+			In:      rest.RestoreRequest{},
+			Out:     rest.CopyInfo{},
+			Handle:  h.restoreBackup,
+		},
 		{Method: "POST", Path: "/v1/tables/{table}/clone", Summary: "Clone a table's current rows; the clone does not consume the stream",
 			In: rest.CloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("clone", false))},
-		{Method: "POST", Path: "/v1/tables/{table}/branch", Summary: "Create a branch: a clone of the table's current rows that continues to consume the stream",
-			In: rest.CloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("branch", true))},
+		{
+			Method:  "POST",
+			Path:    "/v1/tables/{table}/branch",
+			Summary: "Create a branch: a clone of the table's current rows that continues to consume the stream",
+			In:      rest.CloneRequest{},
+			Out:     rest.CopyInfo{},
+			Handle:  h.Resolve.ForTable(h.cloneHandler("branch", true)),
+		},
 	}
 }
 
@@ -84,7 +104,8 @@ func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 	name := cmp.Or(req.Name, notInBackupName.ReplaceAllString(tab.Name, "_")+"-"+h.Now().UTC().Format("20060102T150405Z"))
 	switch {
 	case notInBackupName.MatchString(name) || strings.HasPrefix(name, ".") || len(name) > maxBackupName:
-		return nil, apierr.Invalid("invalid backup name %q: use up to %d letters, digits, underscores, hyphens and periods, not starting with a period", name, maxBackupName)
+		return nil, apierr.Invalid("invalid backup name %q: use up to %d letters, digits, underscores, hyphens and periods, not starting with a period",
+			name, maxBackupName)
 	case h.Cluster.State().Backup(name) != nil:
 		return nil, apierr.Conflict("backup %q already exists", name)
 	}
@@ -170,7 +191,12 @@ func (h *Handlers) cloneHandler(kind string, consume bool) func(*http.Request, *
 		if err != nil {
 			return nil, err
 		}
-		return h.copyTable(r, m, rest.RestoreRequest{Name: req.Name, TableConfig: req.TableConfig, Paused: !consume, WaitSeconds: req.WaitSeconds}, "a "+kind+" of "+tab.Name)
+		return h.copyTable(r, m, rest.RestoreRequest{
+			Name:        req.Name,
+			TableConfig: req.TableConfig,
+			Paused:      !consume,
+			WaitSeconds: req.WaitSeconds,
+		}, "a "+kind+" of "+tab.Name)
 	}
 }
 
@@ -197,7 +223,14 @@ func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req rest.RestoreRe
 		return nil, err
 	}
 	files, rows, size := recovery.ManifestFiles(m)
-	out := rest.CopyInfo{Table: list[0].TypedName(), Segments: len(files), Rows: rows, Bytes: size, Paused: req.Paused && list[0].Config.Source().HasStream(), Warnings: []string{}}
+	out := rest.CopyInfo{
+		Table:    list[0].TypedName(),
+		Segments: len(files),
+		Rows:     rows,
+		Bytes:    size,
+		Paused:   req.Paused && list[0].Config.Source().HasStream(),
+		Warnings: []string{},
+	}
 	if len(list) > 1 {
 		out.Table = req.Name
 	}

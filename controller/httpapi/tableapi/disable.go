@@ -18,11 +18,38 @@ func (h *Handlers) disableRoutes() []httpapi.Route {
 	role := [2]string{"type", "server or broker; default: both"}
 	why := [2]string{"comment", "reason, shown in the error for rejected queries"}
 	return []httpapi.Route{
-		{Method: "GET", Path: table, Summary: "Check whether a table is enabled", Params: [][2]string{typ}, Out: tableState{}, Handle: h.Resolve.ForTable(h.tableState)},
-		{Method: "PUT", Path: table, Summary: "Enable or disable a table; a disabled table does not ingest or serve queries", Params: [][2]string{typ, state, why},
-			Out: rest.Change{}, Handle: h.Resolve.ForTable(h.putTableState)},
-		{Method: "POST", Path: tenant, Summary: "Enable or disable all tables of a tenant", Params: [][2]string{role, state, why}, Out: rest.Change{}, Handle: h.putTenantState},
-		{Method: "POST", Path: tenant + "/metadata", Summary: "Enable or disable all tables of a tenant", Params: [][2]string{role, state, why}, Out: rest.Change{}, Handle: h.putTenantState},
+		{
+			Method:  "GET",
+			Path:    table,
+			Summary: "Check whether a table is enabled",
+			Params:  [][2]string{typ},
+			Out:     tableState{},
+			Handle:  h.Resolve.ForTable(h.tableState),
+		},
+		{
+			Method:  "PUT",
+			Path:    table,
+			Summary: "Enable or disable a table; a disabled table does not ingest or serve queries",
+			Params:  [][2]string{typ, state, why},
+			Out:     rest.Change{},
+			Handle:  h.Resolve.ForTable(h.putTableState),
+		},
+		{
+			Method:  "POST",
+			Path:    tenant,
+			Summary: "Enable or disable all tables of a tenant",
+			Params:  [][2]string{role, state, why},
+			Out:     rest.Change{},
+			Handle:  h.putTenantState,
+		},
+		{
+			Method:  "POST",
+			Path:    tenant + "/metadata",
+			Summary: "Enable or disable all tables of a tenant",
+			Params:  [][2]string{role, state, why},
+			Out:     rest.Change{},
+			Handle:  h.putTenantState,
+		},
 	}
 }
 

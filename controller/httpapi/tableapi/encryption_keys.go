@@ -25,8 +25,15 @@ func (h *Handlers) keyRoutes() []httpapi.Route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/keys", Summary: "List table encryption keys and their status", Out: keyList{}, Handle: h.getKeys},
-		{Method: "POST", Path: "/v1/keys/check", Summary: "Check now whether the encryption keys are accessible. Tables are locked if their key is unavailable, and unlocked if it is available again", Needs: access.Keys,
-			Out: keyList{}, Handle: h.postKeyCheck},
+		{
+			Method: "POST",
+			Path:   "/v1/keys/check",
+			Summary: "Check now whether the encryption keys are accessible. " +
+				"Tables are locked if their key is unavailable, and unlocked if it is available again",
+			Needs:  access.Keys,
+			Out:    keyList{},
+			Handle: h.postKeyCheck,
+		},
 		{Method: "PUT", Path: "/v1/tables/{table}/key", Summary: "Change a table's encryption key and start re-encrypting its segments", Params: typ,
 			Needs: access.Keys, In: tables.KeyChange{}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.putTableKey)},
 	}
@@ -76,8 +83,15 @@ func (h *Handlers) getKeys(r *http.Request) (any, error) {
 	for id, t := range tables {
 		tab := st.Table(id)
 		for _, u := range t.Uses {
-			uses[u.Key] = append(uses[u.Key], keyTableInfo{Table: lookup.TypedName(tab), Current: u.Current, Locked: tab.Disabled.GetCode() == clusterstate.TableLocked,
-				Segments: u.Segments, Bytes: u.Bytes, Retired: u.Retired, Task: open[id]})
+			uses[u.Key] = append(uses[u.Key], keyTableInfo{
+				Table:    lookup.TypedName(tab),
+				Current:  u.Current,
+				Locked:   tab.Disabled.GetCode() == clusterstate.TableLocked,
+				Segments: u.Segments,
+				Bytes:    u.Bytes,
+				Retired:  u.Retired,
+				Task:     open[id],
+			})
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(uses)) {

@@ -19,7 +19,14 @@ func (h *Handlers) logicalRoutes() []httpapi.Route {
 	doc := schema.LogicalTable{}
 	return []httpapi.Route{
 		{Method: "GET", Path: all, Summary: "List logical tables", Out: []string{}, Handle: h.listLogical},
-		{Method: "POST", Path: all, Summary: "Create a logical table that combines several physical tables. It uses the schema that has the same name as the logical table", In: doc, Out: rest.Change{}, Handle: h.postLogical},
+		{
+			Method:  "POST",
+			Path:    all,
+			Summary: "Create a logical table that combines several physical tables. It uses the schema that has the same name as the logical table",
+			In:      doc,
+			Out:     rest.Change{},
+			Handle:  h.postLogical,
+		},
 		{Method: "GET", Path: one, Summary: "Get the config of a logical table", Out: doc, Handle: h.getLogical},
 		{Method: "PUT", Path: one, Summary: "Atomically change the physical tables of a logical table", In: doc, Out: rest.Change{}, Handle: h.putLogical},
 		{Method: "DELETE", Path: one, Summary: "Delete a logical table, keeping its physical tables and schema", Out: rest.Change{}, Handle: h.deleteLogical},
@@ -102,7 +109,10 @@ func (h *Handlers) deleteLogical(r *http.Request) (any, error) {
 		err = h.Tables.CheckLogicalOwner(r.Context(), t)
 	}
 	if err == nil {
-		_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: t.Object.Id}}})
+		_, err = h.Cluster.Propose(r.Context(), &pb.Command{
+			Key:  proposer.NewKey(),
+			Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: t.Object.Id}},
+		})
 	}
 	if err != nil {
 		return nil, err

@@ -19,11 +19,27 @@ func (h *Handlers) schemaRoutes() []httpapi.Route {
 	force := [2]string{"force", "if true, allow dropping columns from a live table"}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/schemas", Summary: "List schemas", Out: []string{}, Handle: h.listSchemas},
-		{Method: "POST", Path: "/schemas", Summary: "Create or update a schema", Body: true,
-			Params: [][2]string{{"override", "if false, reject the request if the schema exists; default true"}, force}, In: schemaDoc{}, Out: rest.Change{}, Handle: h.postSchema},
+		{
+			Method:  "POST",
+			Path:    "/schemas",
+			Summary: "Create or update a schema",
+			Body:    true,
+			Params:  [][2]string{{"override", "if false, reject the request if the schema exists; default true"}, force},
+			In:      schemaDoc{},
+			Out:     rest.Change{},
+			Handle:  h.postSchema,
+		},
 		{Method: "POST", Path: "/schemas/validate", Summary: "Validate a schema", ReadOnly: true, In: schemaDoc{}, Out: schemaDoc{}, Handle: h.validateSchema},
 		{Method: "GET", Path: one, Summary: "Get a schema as it was submitted", Out: schemaDoc{}, Handle: h.getSchema},
-		{Method: "PUT", Path: one, Summary: "Update a schema. You can add, widen and drop columns even while a table uses the schema", Params: [][2]string{force}, In: schemaDoc{}, Out: rest.Change{}, Handle: h.replaceSchema},
+		{
+			Method:  "PUT",
+			Path:    one,
+			Summary: "Update a schema. You can add, widen and drop columns even while a table uses the schema",
+			Params:  [][2]string{force},
+			In:      schemaDoc{},
+			Out:     rest.Change{},
+			Handle:  h.replaceSchema,
+		},
 		{Method: "DELETE", Path: one, Summary: "Delete a schema that no table uses", Out: rest.Change{}, Handle: h.removeSchema},
 		{Method: "GET", Path: "/schemas/info", Summary: "List schemas with their column counts", Out: schemasInfo{}, Handle: h.schemasInfo},
 	}

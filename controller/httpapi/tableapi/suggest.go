@@ -44,10 +44,27 @@ func (h *Handlers) suggestRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "POST", Path: "/v1/tables/{table}/preview", Summary: "Run a JSON record through the table's decoder, transforms and filter without storing it",
 			ReadOnly: true, Needs: access.Monitor, In: recordToPreview{}, Out: recordPreview{}, Handle: h.previewRecord},
-		{Method: "POST", Path: "/v1/suggest", Summary: "Suggest a schema, time column and indexes based on a file, or on the beginning of a file", File: true, Out: Suggestion{}, Handle: h.suggest,
-			Params: [][2]string{{"table", "name of the table"}, {"file", "file name; the extension determines the format (.json, .csv, .parquet or .avro), and text files can be compressed, as in .csv.gz"},
-				{"uri", "s3:// URI of a file or directory, instead of an uploaded file"}}},
-		{Method: "POST", Path: "/v1/suggest/stream", Summary: "Suggest a table definition from the first records of a stream", In: streamToSuggest{}, Out: Suggestion{}, Handle: h.suggestStream},
+		{
+			Method:  "POST",
+			Path:    "/v1/suggest",
+			Summary: "Suggest a schema, time column and indexes based on a file, or on the beginning of a file",
+			File:    true,
+			Out:     Suggestion{},
+			Handle:  h.suggest,
+			Params: [][2]string{
+				{"table", "name of the table"},
+				{"file", "file name; the extension determines the format (.json, .csv, .parquet or .avro), and text files can be compressed, as in .csv.gz"},
+				{"uri", "s3:// URI of a file or directory, instead of an uploaded file"},
+			},
+		},
+		{
+			Method:  "POST",
+			Path:    "/v1/suggest/stream",
+			Summary: "Suggest a table definition from the first records of a stream",
+			In:      streamToSuggest{},
+			Out:     Suggestion{},
+			Handle:  h.suggestStream,
+		},
 	}
 }
 
@@ -94,7 +111,8 @@ func (h *Handlers) suggestStream(r *http.Request) (any, error) {
 	case res.Error != "":
 		return nil, apierr.Invalid("%s", res.Error)
 	case len(res.Sample) == 0:
-		return nil, apierr.Invalid("%s", strings.Join(append(res.Warnings, "the stream returned no records: produce some records, or send a sample file to POST /v1/suggest"), "; "))
+		return nil, apierr.Invalid("%s", strings.Join(append(res.Warnings,
+			"the stream returned no records: produce some records, or send a sample file to POST /v1/suggest"), "; "))
 	}
 	lines, notes, err := JoinStreamSample(res.Sample)
 	if err != nil {
@@ -185,7 +203,8 @@ func (h *Handlers) spoolSample(name string, from io.Reader) (path string, done f
 	case n == 0:
 		return "", nil, apierr.Invalid("the file is empty")
 	case n > maxSampleBytes:
-		return "", nil, api.Errorf(http.StatusRequestEntityTooLarge, "the sample file is too large: send at most the first %d MB of the file", maxSampleBytes>>20)
+		return "", nil, api.Errorf(http.StatusRequestEntityTooLarge,
+			"the sample file is too large: send at most the first %d MB of the file", maxSampleBytes>>20)
 	}
 	return path, func() { os.RemoveAll(dir) }, nil
 }

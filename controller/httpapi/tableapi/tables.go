@@ -27,18 +27,64 @@ func (h *Handlers) tableRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/tables", Summary: "List tables", Params: typ, Out: httpapi.TableList{}, Handle: h.listTables},
 		{Method: "POST", Path: "/tables", Summary: "Create a table from an existing schema", Body: true, Out: rest.Change{}, Handle: h.postTable},
 		{Method: "POST", Path: "/tables/validate", Summary: "Validate a table config", Body: true, Out: tableConfigs{}, Handle: h.validateTable},
-		{Method: "GET", Path: one, Summary: "Get the config of a table, keyed by table type (OFFLINE or REALTIME)", Params: typ, Out: tableConfigs{}, Handle: h.getTable},
-		{Method: "PUT", Path: one, Summary: "Update a live table's indexes, stream settings, retention or replication", Body: true, Out: rest.Change{}, Handle: h.putTable},
+		{
+			Method:  "GET",
+			Path:    one,
+			Summary: "Get the config of a table, keyed by table type (OFFLINE or REALTIME)",
+			Params:  typ,
+			Out:     tableConfigs{},
+			Handle:  h.getTable,
+		},
+		{
+			Method:  "PUT",
+			Path:    one,
+			Summary: "Update a live table's indexes, stream settings, retention or replication",
+			Body:    true,
+			Out:     rest.Change{},
+			Handle:  h.putTable,
+		},
 		{Method: "DELETE", Path: one, Summary: "Delete a table with its segments", Params: typ, Out: rest.Change{}, Handle: h.removeTable},
 		{Method: "GET", Path: one + "/schema", Summary: "Get the schema of a table, using Pinot types", Out: schemaDoc{}, Handle: h.tableSchema},
 		{Method: "GET", Path: "/tableConfigs", Summary: "List tables", Out: []string{}, Handle: h.listTableConfigs},
-		{Method: "POST", Path: "/tableConfigs", Summary: "Create a schema and its table together", In: combined{}, Out: rest.Change{}, Handle: h.postTableConfigs},
-		{Method: "POST", Path: "/tableConfigs/validate", Summary: "Validate a schema and its table config", In: combined{}, Out: checkedTable{}, Handle: h.validateTableConfigs},
+		{
+			Method:  "POST",
+			Path:    "/tableConfigs",
+			Summary: "Create a schema and its table together",
+			In:      combined{},
+			Out:     rest.Change{},
+			Handle:  h.postTableConfigs,
+		},
+		{
+			Method:  "POST",
+			Path:    "/tableConfigs/validate",
+			Summary: "Validate a schema and its table config",
+			In:      combined{},
+			Out:     checkedTable{},
+			Handle:  h.validateTableConfigs,
+		},
 		{Method: "GET", Path: config, Summary: "Get the schema and config of a table", Out: combined{}, Handle: h.Resolve.ForTable(h.getTableConfigs)},
-		{Method: "PUT", Path: config, Summary: "Atomically update the schema and config of a live table", In: combined{}, Out: versionDiff{}, Handle: h.putTableConfigs,
-			Params: [][2]string{{"dryRun", "if true, show the differences without applying them"}, {"force", "if true, allow dropping columns from the table"}}},
+		{
+			Method:  "PUT",
+			Path:    config,
+			Summary: "Atomically update the schema and config of a live table",
+			In:      combined{},
+			Out:     versionDiff{},
+			Handle:  h.putTableConfigs,
+			Params: [][2]string{
+				{"dryRun", "if true, show the differences without applying them"},
+				{"force", "if true, allow dropping columns from the table"},
+			},
+		},
 		{Method: "DELETE", Path: config, Summary: "Delete a table and its schema", Out: rest.Change{}, Handle: h.Resolve.ForTable(h.removeTableConfigs)},
-		{Method: "POST", Path: "/tableConfigs/tune", Summary: "Validate a schema and table config and return them unchanged; tuners are not supported", In: combined{}, Out: combined{}, ReadOnly: true, Handle: h.tuneTableConfigs},
+		{
+			Method:   "POST",
+			Path:     "/tableConfigs/tune",
+			Summary:  "Validate a schema and table config and return them unchanged; tuners are not supported",
+			In:       combined{},
+			Out:      combined{},
+			ReadOnly: true,
+			Handle:   h.tuneTableConfigs,
+		},
 	}
 }
 
@@ -177,7 +223,8 @@ func (h *Handlers) combinedOf(r *http.Request) ([]*tables.Definition, error) {
 	}
 	var doc combined
 	if err := json.Unmarshal(b, &doc); err != nil {
-		return nil, apierr.Invalid("request body must be a JSON object with the fields tableName, schema and at least one table config (realtime, offline): %s", jsontext.Explain(err))
+		return nil, apierr.Invalid("request body must be a JSON object with the fields tableName, schema and at least one table config (realtime, offline): %s",
+			jsontext.Explain(err))
 	}
 	switch {
 	case jsondoc.NonNull(doc.Realtime) == nil && jsondoc.NonNull(doc.Offline) == nil:
@@ -244,7 +291,9 @@ func (h *Handlers) putTableConfigs(r *http.Request) (any, error) {
 	o := tables.ChangeOptions{AllowDrop: force, Description: "schema and config"}
 	if len(list) > 1 {
 		if o.Other = list[1]; len(existing) == 1 {
-			return nil, apierr.Conflict("cannot update both a REALTIME and an OFFLINE config: table %q is not a hybrid table; create the missing table with POST /tables", lookup.TypedName(existing[0]))
+			return nil, apierr.Conflict("cannot update both a REALTIME and an OFFLINE config: table %q is not a hybrid table; "+
+				"create the missing table with POST /tables",
+				lookup.TypedName(existing[0]))
 		}
 	}
 	return h.changeTable(r, tables.MatchingTable(existing, list[0]), list[0], o)

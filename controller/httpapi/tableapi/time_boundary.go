@@ -18,9 +18,21 @@ func (h *Handlers) boundaryRoutes() []httpapi.Route {
 	const path = "/tables/{table}/timeBoundary"
 	return []httpapi.Route{
 		{Method: "GET", Path: path, Summary: "Get the time boundary of a hybrid table", Out: boundaryInfo{}, Handle: h.Resolve.ForTable(h.getBoundary)},
-		{Method: "POST", Path: path, Summary: "Set the time boundary of a hybrid table to the timestamp of the newest row in its OFFLINE table", Out: rest.Change{}, Handle: h.postBoundary,
-			Params: [][2]string{{"time", "an earlier boundary: a date, a timestamp, or a number in the time column's unit"}}},
-		{Method: "DELETE", Path: path, Summary: "Reset the time boundary of a hybrid table so that the boundary advances automatically as files are loaded", Out: rest.Change{}, Handle: h.deleteBoundary},
+		{
+			Method:  "POST",
+			Path:    path,
+			Summary: "Set the time boundary of a hybrid table to the timestamp of the newest row in its OFFLINE table",
+			Out:     rest.Change{},
+			Handle:  h.postBoundary,
+			Params:  [][2]string{{"time", "an earlier boundary: a date, a timestamp, or a number in the time column's unit"}},
+		},
+		{
+			Method:  "DELETE",
+			Path:    path,
+			Summary: "Reset the time boundary of a hybrid table so that the boundary advances automatically as files are loaded",
+			Out:     rest.Change{},
+			Handle:  h.deleteBoundary,
+		},
 	}
 }
 

@@ -21,14 +21,38 @@ func (h *Handlers) versionRoutes() []httpapi.Route {
 	const table = "/v1/tables/{table}"
 	dryRun := [2]string{"dryRun", "if true, show the differences without applying them"}
 	return []httpapi.Route{
-		{Method: "GET", Path: table + "/versions", Summary: "List the versions of a table definition, with author and time", Out: versionList{}, Handle: h.Resolve.ForTable(h.tableVersions)},
-		{Method: "GET", Path: table + "/versions/{version}", Summary: "Get a version of a table definition", Out: versionDoc{}, Handle: h.Resolve.ForTable(h.tableVersion)},
+		{
+			Method:  "GET",
+			Path:    table + "/versions",
+			Summary: "List the versions of a table definition, with author and time",
+			Out:     versionList{},
+			Handle:  h.Resolve.ForTable(h.tableVersions),
+		},
+		{
+			Method:  "GET",
+			Path:    table + "/versions/{version}",
+			Summary: "Get a version of a table definition",
+			Out:     versionDoc{},
+			Handle:  h.Resolve.ForTable(h.tableVersion),
+		},
 		{Method: "GET", Path: table + "/diff", Summary: "Compare two versions of a table definition", Out: versionDiff{}, Handle: h.diffVersions,
 			Params: [][2]string{{"from", "version number; default: the previous version"}, {"to", "version number; default: the current version"}}},
-		{Method: "POST", Path: table + "/rollback", Summary: "Roll a table back to an earlier definition", Out: versionDiff{}, Handle: h.Resolve.ForTable(h.rollback),
-			Params: [][2]string{{"version", "version to roll back to; default: the previous version"}, dryRun}},
-		{Method: "POST", Path: table + "/columns/{column}/rename", Summary: "Rename a column of a live table, and update the references to the column in the table config", Out: versionDiff{}, Handle: h.Resolve.ForTable(h.renameColumn),
-			Params: [][2]string{{"to", "new column name; the field name in source records does not change"}, dryRun}},
+		{
+			Method:  "POST",
+			Path:    table + "/rollback",
+			Summary: "Roll a table back to an earlier definition",
+			Out:     versionDiff{},
+			Handle:  h.Resolve.ForTable(h.rollback),
+			Params:  [][2]string{{"version", "version to roll back to; default: the previous version"}, dryRun},
+		},
+		{
+			Method:  "POST",
+			Path:    table + "/columns/{column}/rename",
+			Summary: "Rename a column of a live table, and update the references to the column in the table config",
+			Out:     versionDiff{},
+			Handle:  h.Resolve.ForTable(h.renameColumn),
+			Params:  [][2]string{{"to", "new column name; the field name in source records does not change"}, dryRun},
+		},
 	}
 }
 
@@ -176,7 +200,11 @@ func (h *Handlers) rollback(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return h.changeTable(r, tab, d, tables.ChangeOptions{AllowDrop: true, RestoreSchemaVersion: v.SchemaVersion, Description: fmt.Sprintf("rollback to version %d", v.Version)})
+	return h.changeTable(r, tab, d, tables.ChangeOptions{
+		AllowDrop:            true,
+		RestoreSchemaVersion: v.SchemaVersion,
+		Description:          fmt.Sprintf("rollback to version %d", v.Version),
+	})
 }
 
 func (h *Handlers) renameColumn(r *http.Request, tab *pb.Table) (any, error) {

@@ -22,9 +22,30 @@ func (h *Handlers) jobRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/jobs", Summary: "List long-running jobs and their status, newest first", Params: filter, Out: jobList{}, Handle: h.listJobs},
 		{Method: "GET", Path: one, Summary: "Get a job and its progress", Out: rest.JobInfo{}, Handle: h.getJob},
-		{Method: "POST", Path: one + "/pause", Summary: "Pause a job after its current step", Params: reason, Out: rest.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_PAUSED)},
-		{Method: "POST", Path: one + "/resume", Summary: "Resume a paused job", Params: reason, Out: rest.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_RUNNING)},
-		{Method: "POST", Path: one + "/cancel", Summary: "Cancel a job", Params: reason, Out: rest.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_CANCELLED)},
+		{
+			Method:  "POST",
+			Path:    one + "/pause",
+			Summary: "Pause a job after its current step",
+			Params:  reason,
+			Out:     rest.JobInfo{},
+			Handle:  h.setJobStatus(pb.JobStatus_JOB_PAUSED),
+		},
+		{
+			Method:  "POST",
+			Path:    one + "/resume",
+			Summary: "Resume a paused job",
+			Params:  reason,
+			Out:     rest.JobInfo{},
+			Handle:  h.setJobStatus(pb.JobStatus_JOB_RUNNING),
+		},
+		{
+			Method:  "POST",
+			Path:    one + "/cancel",
+			Summary: "Cancel a job",
+			Params:  reason,
+			Out:     rest.JobInfo{},
+			Handle:  h.setJobStatus(pb.JobStatus_JOB_CANCELLED),
+		},
 	}
 }
 

@@ -22,7 +22,9 @@ func (h *Handlers) stopTasks(r *http.Request) (any, error) {
 		return nil, err
 	}
 	kind := r.PathValue("taskType")
-	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.TaskSwitch(kind), Value: "off"}}}); err != nil {
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{
+		PutSetting: &pb.PutSetting{Key: settings.TaskSwitch(kind), Value: "off"},
+	}}); err != nil {
 		return nil, err
 	}
 	if err := h.Jobs.SetStatusAll(r.Context(), jobs, pb.JobStatus_JOB_PAUSED, "the task type was stopped"); err != nil {
@@ -37,7 +39,9 @@ func (h *Handlers) resumeTasks(r *http.Request) (any, error) {
 		return nil, err
 	}
 	kind := r.PathValue("taskType")
-	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.TaskSwitch(kind), Deleted: true}}}); err != nil {
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{
+		PutSetting: &pb.PutSetting{Key: settings.TaskSwitch(kind), Deleted: true},
+	}}); err != nil {
 		return nil, err
 	}
 	if err := h.Jobs.SetStatusAll(r.Context(), jobs, pb.JobStatus_JOB_RUNNING, ""); err != nil {
@@ -147,7 +151,9 @@ func (h *Handlers) putWatermark(r *http.Request) (any, error) {
 	}
 	tab := h.Cluster.State().Counterpart(offline)
 	if until, moved := tasks.MovedUntil(tab); moved && until != mark.Watermark*1000 {
-		return nil, apierr.Conflict("cannot change the watermark: rows of %s up to time %d have already been moved to the OFFLINE table, so a change would duplicate or lose rows", lookup.TypedName(tab), until/1000)
+		return nil, apierr.Conflict("cannot change the watermark: "+
+			"rows of %s up to time %d have already been moved to the OFFLINE table, so a change would duplicate or lose rows",
+			lookup.TypedName(tab), until/1000)
 	}
 	set := &pb.TaskWatermark{TableId: tab.GetId(), Type: schema.TaskRealtimeToOffline, Value: fmt.Sprintf(`{"watermarkMs":%d}`, mark.Watermark)}
 	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{SetTaskWatermark: set}}); err != nil {

@@ -30,43 +30,185 @@ func (h *Handlers) pinotTaskRoutes() []httpapi.Route {
 	verbosity := [][2]string{{"verbosity", "if above 0, include all subtasks, not only running and failed ones"}}
 	names := [][2]string{{"subtaskNames", "comma-separated subtask names"}}
 	return []httpapi.Route{
-		{Method: "GET", Path: "/tasks/tasktypes", Summary: "List background task types", Out: []string{}, Handle: func(*http.Request) (any, error) { return h.taskTypes(), nil }},
-		{Method: "GET", Path: "/tasks/summary", Summary: "Count running and waiting subtasks by tenant and type", Params: [][2]string{{"tenant", "filter by tenant"}}, Out: taskSummary{}, Handle: h.taskSummary},
+		{
+			Method:  "GET",
+			Path:    "/tasks/tasktypes",
+			Summary: "List background task types",
+			Out:     []string{},
+			Handle:  func(*http.Request) (any, error) { return h.taskTypes(), nil },
+		},
+		{
+			Method:  "GET",
+			Path:    "/tasks/summary",
+			Summary: "Count running and waiting subtasks by tenant and type",
+			Params:  [][2]string{{"tenant", "filter by tenant"}},
+			Out:     taskSummary{},
+			Handle:  h.taskSummary,
+		},
 		{Method: "GET", Path: kind + "/state", Summary: "Get the queue state of a task type: IN_PROGRESS or STOPPED", Out: "", Handle: h.taskTypeState},
 		{Method: "GET", Path: kind + "/tasks", Summary: "List the tasks of the given type", Out: []string{}, Handle: h.tasksOfType},
 		{Method: "GET", Path: kind + "/tasks/count", Summary: "Count the tasks of the given type", Out: 0, Handle: h.countTasks},
 		{Method: "GET", Path: kind + "/taskstates", Summary: "Get the state of each task of the given type", Out: map[string]string{}, Handle: h.taskStates},
-		{Method: "GET", Path: kind + "/taskcounts", Summary: "For each task of the given type, count its subtasks by state", Out: map[string]taskCount{}, Handle: h.taskCounts},
-		{Method: "GET", Path: kind + "/debug", Summary: "List the tasks of the given type with their subtasks", Params: verbosity, Out: map[string]taskDebug{}, Handle: h.tasksDebug},
-		{Method: "GET", Path: byTable + "/state", Summary: "Get the states of a table's tasks of the given type", Out: map[string]string{}, Handle: h.taskStates},
-		{Method: "GET", Path: byTable + "/debug", Summary: "List a table's tasks of the given type, with their subtasks", Params: verbosity, Out: map[string]taskDebug{}, Handle: h.tasksDebug},
-		{Method: "GET", Path: byTable + "/metadata", Summary: "Get a table's watermark (progress marker) for the given task type", Out: taskNode{}, Handle: h.taskMetadata},
-		{Method: "PUT", Path: byTable + "/metadata", Summary: "Set the time (watermark) from which RealtimeToOfflineSegmentsTask starts moving rows. The task assumes that rows older than the watermark are already in the OFFLINE table",
-			In: tasks.MoveWatermark{}, Out: rest.Change{}, Handle: h.putWatermark},
-		{Method: "DELETE", Path: byTable + "/metadata", Summary: "Reset a table's watermark (progress marker) for the given task type", Out: rest.Change{}, Handle: h.deleteTaskMetadata},
-		{Method: "GET", Path: "/tasks/generator/{table}/{taskType}/debug", Summary: "Get the results of recent task generation runs", Out: []taskGenerator{}, Handle: h.taskGeneration},
+		{
+			Method:  "GET",
+			Path:    kind + "/taskcounts",
+			Summary: "For each task of the given type, count its subtasks by state",
+			Out:     map[string]taskCount{},
+			Handle:  h.taskCounts,
+		},
+		{
+			Method:  "GET",
+			Path:    kind + "/debug",
+			Summary: "List the tasks of the given type with their subtasks",
+			Params:  verbosity,
+			Out:     map[string]taskDebug{},
+			Handle:  h.tasksDebug,
+		},
+		{
+			Method:  "GET",
+			Path:    byTable + "/state",
+			Summary: "Get the states of a table's tasks of the given type",
+			Out:     map[string]string{},
+			Handle:  h.taskStates,
+		},
+		{
+			Method:  "GET",
+			Path:    byTable + "/debug",
+			Summary: "List a table's tasks of the given type, with their subtasks",
+			Params:  verbosity,
+			Out:     map[string]taskDebug{},
+			Handle:  h.tasksDebug,
+		},
+		{
+			Method:  "GET",
+			Path:    byTable + "/metadata",
+			Summary: "Get a table's watermark (progress marker) for the given task type",
+			Out:     taskNode{},
+			Handle:  h.taskMetadata,
+		},
+		{
+			Method: "PUT",
+			Path:   byTable + "/metadata",
+			Summary: "Set the time (watermark) from which RealtimeToOfflineSegmentsTask starts moving rows. " +
+				"The task assumes that rows older than the watermark are already in the OFFLINE table",
+			In:     tasks.MoveWatermark{},
+			Out:    rest.Change{},
+			Handle: h.putWatermark,
+		},
+		{
+			Method:  "DELETE",
+			Path:    byTable + "/metadata",
+			Summary: "Reset a table's watermark (progress marker) for the given task type",
+			Out:     rest.Change{},
+			Handle:  h.deleteTaskMetadata,
+		},
+		{
+			Method:  "GET",
+			Path:    "/tasks/generator/{table}/{taskType}/debug",
+			Summary: "Get the results of recent task generation runs",
+			Out:     []taskGenerator{},
+			Handle:  h.taskGeneration,
+		},
 		{Method: "GET", Path: task + "/debug", Summary: "Get a task with its subtasks", Params: verbosity, Out: taskDebug{}, Handle: h.taskDebug},
 		{Method: "GET", Path: task + "/state", Summary: "Get the state of a task", Out: "", Handle: h.taskState},
 		{Method: "GET", Path: task + "/config", Summary: "Get the configs of a task's subtasks", Out: []pinotTaskConfig{}, Handle: h.taskConfigs},
-		{Method: "GET", Path: task + "/runtime/config", Summary: "Get the settings that a task was created with", Out: map[string]string{}, Handle: h.taskRuntime},
+		{
+			Method:  "GET",
+			Path:    task + "/runtime/config",
+			Summary: "Get the settings that a task was created with",
+			Out:     map[string]string{},
+			Handle:  h.taskRuntime,
+		},
 		{Method: "GET", Path: sub + "/state", Summary: "Get the state of each subtask", Out: map[string]string{}, Handle: h.subtaskStates},
-		{Method: "GET", Path: sub + "/config", Summary: "Get the configs of selected subtasks", Params: names, Out: map[string]pinotTaskConfig{}, Handle: h.subtaskConfigs},
-		{Method: "GET", Path: sub + "/progress", Summary: "Get the last reported progress of selected subtasks", Params: names, Out: map[string]string{}, Handle: h.subtaskProgress},
-		{Method: "GET", Path: "/tasks/subtask/workers/progress", Summary: "Get the last reported subtask progress of each worker",
-			Params: [][2]string{{"minionWorkerIds", "comma-separated list to filter by"}, {"subTaskState", "only IN_PROGRESS is supported"}}, Out: map[string]map[string]string{}, Handle: h.workerProgress},
+		{
+			Method:  "GET",
+			Path:    sub + "/config",
+			Summary: "Get the configs of selected subtasks",
+			Params:  names,
+			Out:     map[string]pinotTaskConfig{},
+			Handle:  h.subtaskConfigs,
+		},
+		{
+			Method:  "GET",
+			Path:    sub + "/progress",
+			Summary: "Get the last reported progress of selected subtasks",
+			Params:  names,
+			Out:     map[string]string{},
+			Handle:  h.subtaskProgress,
+		},
+		{
+			Method:  "GET",
+			Path:    "/tasks/subtask/workers/progress",
+			Summary: "Get the last reported subtask progress of each worker",
+			Params: [][2]string{
+				{"minionWorkerIds", "comma-separated list to filter by"},
+				{"subTaskState", "only IN_PROGRESS is supported"},
+			},
+			Out:    map[string]map[string]string{},
+			Handle: h.workerProgress,
+		},
 		{Method: "GET", Path: "/tasks/scheduler/information", Summary: "List task schedules", Out: schedulerInfo{}, Handle: h.schedulerInfo},
-		{Method: "GET", Path: "/tasks/scheduler/jobKeys", Summary: "List the tables and task types that have a schedule", Out: []jobKey{}, Handle: h.schedulerKeys},
-		{Method: "GET", Path: "/tasks/scheduler/jobDetails", Summary: "Get the schedule of a task type for a table", Params: [][2]string{{"tableName", "table name with the _OFFLINE or _REALTIME suffix"}, {"taskType", "task type, such as MergeRollupTask"}}, Out: scheduledJob{}, Handle: h.schedulerDetails},
-		{Method: "POST", Path: "/tasks/schedule", Summary: "Generate and start tasks now", Params: [][2]string{{"taskType", "filter by task type"}, {"tableName", "filter by table"}}, Out: map[string]string{}, Handle: h.scheduleTasks},
-		{Method: "POST", Path: "/tasks/execute", Summary: "Start a task with custom settings", In: adhocTask{}, Out: map[string]string{}, Handle: h.executeTask},
+		{
+			Method:  "GET",
+			Path:    "/tasks/scheduler/jobKeys",
+			Summary: "List the tables and task types that have a schedule",
+			Out:     []jobKey{},
+			Handle:  h.schedulerKeys,
+		},
+		{
+			Method:  "GET",
+			Path:    "/tasks/scheduler/jobDetails",
+			Summary: "Get the schedule of a task type for a table",
+			Params: [][2]string{
+				{"tableName", "table name with the _OFFLINE or _REALTIME suffix"},
+				{"taskType", "task type, such as MergeRollupTask"},
+			},
+			Out:    scheduledJob{},
+			Handle: h.schedulerDetails,
+		},
+		{
+			Method:  "POST",
+			Path:    "/tasks/schedule",
+			Summary: "Generate and start tasks now",
+			Params:  [][2]string{{"taskType", "filter by task type"}, {"tableName", "filter by table"}},
+			Out:     map[string]string{},
+			Handle:  h.scheduleTasks,
+		},
+		{
+			Method:  "POST",
+			Path:    "/tasks/execute",
+			Summary: "Start a task with custom settings",
+			In:      adhocTask{},
+			Out:     map[string]string{},
+			Handle:  h.executeTask,
+		},
 		{Method: "PUT", Path: kind + "/cleanup", Summary: "Delete the finished tasks of the given type", Out: rest.Change{}, Handle: h.cleanUpTasks},
-		{Method: "PUT", Path: kind + "/stop", Summary: "Pause all tasks of the given type and stop scheduling new ones", Out: rest.Change{}, Handle: h.stopTasks},
+		{
+			Method:  "PUT",
+			Path:    kind + "/stop",
+			Summary: "Pause all tasks of the given type and stop scheduling new ones",
+			Out:     rest.Change{},
+			Handle:  h.stopTasks,
+		},
 		{Method: "PUT", Path: kind + "/resume", Summary: "Resume the tasks of the given type", Out: rest.Change{}, Handle: h.resumeTasks},
 		{Method: "DELETE", Path: kind, Summary: "Cancel and delete all tasks of the given type", Out: rest.Change{}, Handle: h.deleteTasks},
 		{Method: "DELETE", Path: task, Summary: "Cancel and delete a task", Out: rest.Change{}, Handle: h.deleteTask},
-		{Method: "DELETE", Path: "/tasks/lock/forceRelease", Summary: "Release the lock that a task of the given type holds on a table. This cancels the task",
-			Params: [][2]string{{"tableNameWithType", "table name"}, {"taskType", "task type, such as MergeRollupTask"}}, Out: rest.Change{}, Handle: h.releaseTaskLock},
-		{Method: "GET", Path: "/minions/status", Summary: "List minions and their load", Params: [][2]string{{"status", "ONLINE, OFFLINE or DRAINED"}, {"limit", "maximum number of results"}}, Out: minionsStatus{}, Handle: h.minionsStatus},
+		{
+			Method:  "DELETE",
+			Path:    "/tasks/lock/forceRelease",
+			Summary: "Release the lock that a task of the given type holds on a table. This cancels the task",
+			Params:  [][2]string{{"tableNameWithType", "table name"}, {"taskType", "task type, such as MergeRollupTask"}},
+			Out:     rest.Change{},
+			Handle:  h.releaseTaskLock,
+		},
+		{
+			Method:  "GET",
+			Path:    "/minions/status",
+			Summary: "List minions and their load",
+			Params:  [][2]string{{"status", "ONLINE, OFFLINE or DRAINED"}, {"limit", "maximum number of results"}},
+			Out:     minionsStatus{},
+			Handle:  h.minionsStatus,
+		},
 	}
 }
 
@@ -290,8 +432,15 @@ func (h *Handlers) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
 			if !h.seesJobValues(r, job) {
 				info = ""
 			}
-			out.Subtasks = append(out.Subtasks, subtaskDebug{ID: subtaskName(job, i), State: state, Started: pinotTime(s.Started), Finished: pinotTime(s.Finished),
-				Worker: s.Worker, Info: info, Config: h.configOf(r, job, &plan.Subtasks[i])})
+			out.Subtasks = append(out.Subtasks, subtaskDebug{
+				ID:       subtaskName(job, i),
+				State:    state,
+				Started:  pinotTime(s.Started),
+				Finished: pinotTime(s.Finished),
+				Worker:   s.Worker,
+				Info:     info,
+				Config:   h.configOf(r, job, &plan.Subtasks[i]),
+			})
 		}
 	}
 	out.Executing = pinotTime(first)
@@ -546,7 +695,9 @@ func (h *Handlers) deleteTaskMetadata(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{SetTaskWatermark: &pb.TaskWatermark{TableId: tab.Id, Type: kind}}}); err != nil {
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{
+		SetTaskWatermark: &pb.TaskWatermark{TableId: tab.Id, Type: kind},
+	}}); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed(fmt.Sprintf("Successfully deleted metadata for task type: %s from table: %s", kind, lookup.TypedName(tab)), nil), nil

@@ -19,10 +19,37 @@ import (
 
 func (h *Handlers) taskRoutes() []httpapi.Route {
 	return append([]httpapi.Route{
-		{Method: "POST", Path: "/v1/tasks", Summary: "Start a background task, or preview it with dryRun", In: taskRequest{}, Out: taskPlan{}, Handle: h.postTask},
-		{Method: "POST", Path: "/v1/tables/{table}/purge", Summary: "Permanently delete the rows that match a predicate, removing them from all files", In: purgeRequest{}, Out: rest.PurgeResponse{}, Handle: h.postPurge},
-		{Method: "POST", Path: "/v1/wipe", Summary: "Remove leftover copies of purged rows from files shared by several tables. These are the block files that hold SQL writes, the controller log, and the log's archive", Out: rest.JobInfo{}, Handle: h.postWipe},
-		{Method: "GET", Path: "/v1/jobs/{job}/subtasks", Summary: "List the subtasks of a background task and their workers", Out: taskPlan{}, Handle: h.listSubtasks},
+		{
+			Method:  "POST",
+			Path:    "/v1/tasks",
+			Summary: "Start a background task, or preview it with dryRun",
+			In:      taskRequest{},
+			Out:     taskPlan{},
+			Handle:  h.postTask,
+		},
+		{
+			Method:  "POST",
+			Path:    "/v1/tables/{table}/purge",
+			Summary: "Permanently delete the rows that match a predicate, removing them from all files",
+			In:      purgeRequest{},
+			Out:     rest.PurgeResponse{},
+			Handle:  h.postPurge,
+		},
+		{
+			Method: "POST",
+			Path:   "/v1/wipe",
+			Summary: "Remove leftover copies of purged rows from files shared by several tables. " +
+				"These are the block files that hold SQL writes, the controller log, and the log's archive",
+			Out:    rest.JobInfo{},
+			Handle: h.postWipe,
+		},
+		{
+			Method:  "GET",
+			Path:    "/v1/jobs/{job}/subtasks",
+			Summary: "List the subtasks of a background task and their workers",
+			Out:     taskPlan{},
+			Handle:  h.listSubtasks,
+		},
 	}, h.pinotTaskRoutes()...)
 }
 
@@ -54,7 +81,13 @@ type subtaskInfo struct {
 func describeSubtasks(subtasks []tasks.Subtask) []subtaskInfo {
 	out := make([]subtaskInfo, 0, len(subtasks))
 	for _, s := range subtasks {
-		out = append(out, subtaskInfo{Replaces: append([]string{}, s.Replaces...), Reads: append([]string{}, s.Reads...), Rows: s.Rows, Bytes: s.Bytes, Settings: s.Settings})
+		out = append(out, subtaskInfo{
+			Replaces: append([]string{}, s.Replaces...),
+			Reads:    append([]string{}, s.Reads...),
+			Rows:     s.Rows,
+			Bytes:    s.Bytes,
+			Settings: s.Settings,
+		})
 	}
 	return out
 }

@@ -58,7 +58,8 @@ func writePayload(b *bytes.Buffer, body any) error {
 			b.WriteByte(',')
 		}
 		key, _ := json.Marshal(r.PartitionKey) // cannot fail for a string
-		fmt.Fprintf(b, `{"ApproximateArrivalTimestamp":%.3f,"PartitionKey":%s,"SequenceNumber":%q,"Data":"`, r.ApproximateArrivalTimestamp, key, r.SequenceNumber)
+		fmt.Fprintf(b, `{"ApproximateArrivalTimestamp":%.3f,"PartitionKey":%s,"SequenceNumber":%q,"Data":"`,
+			r.ApproximateArrivalTimestamp, key, r.SequenceNumber)
 		n := base64.StdEncoding.EncodedLen(len(r.Data))
 		b.Grow(n)
 		data := b.AvailableBuffer()[:n]

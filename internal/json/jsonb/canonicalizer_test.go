@@ -31,7 +31,8 @@ func randomText(rng *rand.Rand, depth int) string {
 		}
 		return `"` + strings.Join(parts, "") + `"`
 	}
-	return pick("true", "false", "null", "0", "-0", "-0.00", "0.0", "1.0", "-0.010", "1e2", "1.50E-3", pick("1e+99999", "1e-99999"), "-17", strings.Repeat("9", 50))
+	return pick("true", "false", "null", "0", "-0", "-0.00", "0.0", "1.0", "-0.010", "1e2",
+		"1.50E-3", pick("1e+99999", "1e-99999"), "-17", strings.Repeat("9", 50))
 }
 
 func TestCanonicalMatchesDecodedTree(t *testing.T) {

@@ -51,7 +51,12 @@ func (s *rawKLL) Merge(encoded []byte) error {
 		// and is ignored.
 		s.minK = min(s.minK, in.MinK)
 	}
-	s.absorb(&kllSketch{n: in.N, least: accum.OrderFloat(in.Least), greatest: accum.OrderFloat(in.Greatest), levels: mapLevels(in.Levels, accum.OrderFloat)}, s.k)
+	s.absorb(&kllSketch{
+		n:        in.N,
+		least:    accum.OrderFloat(in.Least),
+		greatest: accum.OrderFloat(in.Greatest),
+		levels:   mapLevels(in.Levels, accum.OrderFloat),
+	}, s.k)
 	return nil
 }
 
@@ -75,7 +80,14 @@ func (s *rawKLL) Append(dst []byte) []byte {
 	if s.n > 0 {
 		slices.Sort(s.levels[0])
 	}
-	out := raw.KLL{K: s.k, MinK: s.minK, N: s.n, Least: accum.FloatOfOrder(s.least), Greatest: accum.FloatOfOrder(s.greatest), Levels: mapLevels(s.levels, accum.FloatOfOrder)}
+	out := raw.KLL{
+		K:        s.k,
+		MinK:     s.minK,
+		N:        s.n,
+		Least:    accum.FloatOfOrder(s.least),
+		Greatest: accum.FloatOfOrder(s.greatest),
+		Levels:   mapLevels(s.levels, accum.FloatOfOrder),
+	}
 	return out.Append(dst)
 }
 

@@ -74,7 +74,8 @@ func TestMatchesOfGrowingDictionaries(t *testing.T) {
 		for k, e := range conditions {
 			neg := (n+k)%2 == 0
 			x := scan.NewExpr(negated(e, neg))
-			want, wantNulls, ok1 := textPlan(plain, id, view).matchDict((&fn.Context{Context: context.Background()}), textPlan(plain, id, view).Cols[0], 0, e, neg, x)
+			want, wantNulls, ok1 := textPlan(plain, id, view).matchDict((&fn.Context{Context: context.Background()}),
+				textPlan(plain, id, view).Cols[0], 0, e, neg, x)
 			flt := textPlan(cached, id, view)
 			got, nulls, ok2 := flt.matchDict((&fn.Context{Context: context.Background()}), flt.Cols[0], 0, e, neg, x)
 			if !ok1 || !ok2 || nulls != wantNulls || got.size != want.size || got.n != want.n || fmt.Sprint(got.bitmap()) != fmt.Sprint(want.bitmap()) {

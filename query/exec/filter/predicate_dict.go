@@ -52,7 +52,9 @@ func (flt *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr
 // evalNewValues evaluates a predicate on the dictionary values that the cached result in known does
 // not cover yet, and returns the combined result. seen is the number of values evaluated. ok is
 // false if that number would exceed limit or the evaluation fails.
-func (flt *Filter) evalNewValues(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr, known *matches, limit float64) (m matches, seen int, ok bool) {
+func (flt *Filter) evalNewValues(
+	ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr, known *matches, limit float64,
+) (m matches, seen int, ok bool) {
 	from := int(known.set.size)
 	set, inverse, seen, ok := flt.matchPattern(ctx, c, i, e, from, limit)
 	switch {

@@ -48,7 +48,10 @@ func TestMonotonicRangesAgreeWithEvaluation(t *testing.T) {
 			f = call([]string{"+", "-"}[r.IntN(2)], f, &plan.Const{Value: column.Value{Type: schema.Interval, Iv: shift}})
 		}
 		unit := text([]string{"hour", "day", "week", "month", "year", "decade", "century", "millennium"}[r.IntN(8)])
-		f = []plan.Expr{f, &plan.Cast{Arg: f, Typ: schema.Date}, call("date_trunc", unit, f), call("extract", unit, f), call("date_part", text("epoch"), f)}[r.IntN(5)]
+		f = []plan.Expr{
+			f, &plan.Cast{Arg: f, Typ: schema.Date}, call("date_trunc", unit, f), call("extract", unit, f),
+			call("date_part", text("epoch"), f),
+		}[r.IntN(5)]
 		op, k, neg := []string{"=", "<>", "<", "<=", ">", ">="}[r.IntN(6)], &plan.Const{Value: evaluate(f).Value(0)}, r.IntN(2) == 0
 		e := []plan.Expr{call(op, f, k), call(op, k, f)}[r.IntN(2)]
 		// Omit the first value, from which the constant was computed, so that the constant can be

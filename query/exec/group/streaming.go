@@ -42,7 +42,8 @@ func (inp *input) sorted(i int) bool {
 		if flt.None {
 			continue
 		}
-		if ep := flt.Exprs[i]; ep.Mode != scan.ModeColumn || flt.Stored != nil || flt.Cols[ep.Col].Source == nil || flt.Cols[ep.Col].Cast || !flt.Cols[ep.Col].Meta.Sorted {
+		if ep := flt.Exprs[i]; ep.Mode != scan.ModeColumn || flt.Stored != nil || flt.Cols[ep.Col].Source == nil ||
+			flt.Cols[ep.Col].Cast || !flt.Cols[ep.Col].Meta.Sorted {
 			return false
 		}
 	}

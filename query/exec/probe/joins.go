@@ -44,7 +44,8 @@ func Check(l *plan.Leaf) error {
 		case !sameKinds(j):
 			return sqlerr.New(sqlerr.InternalError, "leaf join %d has mismatched key types", i+1)
 		case j.NullAware && (j.Kind != plan.JoinAnti || len(j.Keys) != 1 || j.Residual != nil):
-			return sqlerr.New(sqlerr.InternalError, "leaf join %d is invalid: a null-aware join must be an anti join with one key and no residual predicate", i+1)
+			return sqlerr.New(sqlerr.InternalError,
+				"leaf join %d is invalid: a null-aware join must be an anti join with one key and no residual predicate", i+1)
 		}
 	}
 	for i := range l.Cols {

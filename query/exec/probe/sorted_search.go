@@ -20,7 +20,8 @@ const docsPerSearch = 1000
 // It returns nil if inapplicable or there are too many keys.
 func (st *step) sortedFilter(seg *scan.Segment, k int) (*scan.RuntimeFilter, error) {
 	at := st.ownColumn(seg, k)
-	if at < 0 || !st.needsMatch() || seg.Cols[at].IsDict() || seg.Cols[at].Cast || !seg.Cols[at].Meta.Sorted || st.Table.Distinct() > int(seg.Docs)/docsPerSearch {
+	if at < 0 || !st.needsMatch() || seg.Cols[at].IsDict() || seg.Cols[at].Cast || !seg.Cols[at].Meta.Sorted ||
+		st.Table.Distinct() > int(seg.Docs)/docsPerSearch {
 		return nil, nil
 	}
 	if kind := seg.Cols[at].Type.Kind(); kind != schema.KindInt32 && kind != schema.KindInt64 {

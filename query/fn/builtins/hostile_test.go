@@ -75,7 +75,10 @@ var noValidCall = []string{
 }
 
 // polymorphicTypes are substituted for pseudo types.
-var polymorphicTypes = []schema.Type{schema.Text, schema.Bytea, schema.Int32, schema.Float64, schema.Numeric, schema.JSONB, schema.Timestamp, schema.Int32.AsList()}
+var polymorphicTypes = []schema.Type{
+	schema.Text, schema.Bytea, schema.Int32, schema.Float64, schema.Numeric, schema.JSONB,
+	schema.Timestamp, schema.Int32.AsList(),
+}
 
 // hostileTarget is an overload with concrete argument types and the arguments of a valid call.
 type hostileTarget struct {

@@ -236,7 +236,9 @@ func BenchmarkPinotEquivalents(b *testing.B) {
 	run("trunc", fn.Pinot, "datetrunc", text("hour"), millis)
 	run("trunc", fn.Postgres, "date_trunc", text("hour"), times)
 	run("bucket", fn.Pinot, "datetimeconvertlong", millis, text("1:MILLISECONDS:EPOCH"), text("1:MILLISECONDS:EPOCH"), text("15:MINUTES"))
-	run("bucket", fn.Postgres, "date_bin", column.NewConst(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 15 * pgtime.MicrosPerMinute}}, n), times, number(schema.Timestamp, 0))
+	run("bucket", fn.Postgres, "date_bin",
+		column.NewConst(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 15 * pgtime.MicrosPerMinute}}, n),
+		times, number(schema.Timestamp, 0))
 	run("year", fn.Pinot, "year", millis)
 	run("year", fn.Postgres, "date_part", text("year"), times)
 	run("add", fn.Pinot, "dateadd", text("month"), number(schema.Int64, 1), millis)

@@ -51,7 +51,8 @@ func registerPinotBool(r *fn.Registry) {
 		list := r.Base[op]
 		for _, o := range list {
 			if len(o.Args) == 2 && o.Args[0] == schema.Bool && o.Args[1] == schema.Bool {
-				list = append(slices.Clone(list), fn.Overload{Args: []schema.Type{schema.Bool, schema.Int32}, Func: o.Func}, fn.Overload{Args: []schema.Type{schema.Int32, schema.Bool}, Func: o.Func})
+				list = append(slices.Clone(list), fn.Overload{Args: []schema.Type{schema.Bool, schema.Int32}, Func: o.Func},
+					fn.Overload{Args: []schema.Type{schema.Int32, schema.Bool}, Func: o.Func})
 				break
 			}
 		}

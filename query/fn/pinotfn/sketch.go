@@ -16,8 +16,10 @@ import (
 // BYTES, or as the Base64 string that a raw aggregation returns.
 func registerPinotSketches(r *fn.Registry) {
 	registerSketchBuilder(r, "tohll", "log2m", sketch.MinLog2m, sketch.DefaultLog2m, sketch.MaxLog2m, func(n int) sketch.Sketch { return sketch.NewHLL(n) })
-	registerSketchBuilder(r, "toull", "p", sketch.MinULLPrecision, sketch.DefaultULLPrecision, sketch.MaxULLPrecision, func(n int) sketch.Sketch { return sketch.NewULL(n) })
-	registerSketchBuilder(r, "tocpcsketch", "lgK", sketch.MinLgK, sketch.DefaultLgK, sketch.MaxLgK, func(n int) sketch.Sketch { return unmergedCPC{sketch.NewCPC(n)} })
+	registerSketchBuilder(r, "toull", "p", sketch.MinULLPrecision, sketch.DefaultULLPrecision, sketch.MaxULLPrecision,
+		func(n int) sketch.Sketch { return sketch.NewULL(n) })
+	registerSketchBuilder(r, "tocpcsketch", "lgK", sketch.MinLgK, sketch.DefaultLgK, sketch.MaxLgK,
+		func(n int) sketch.Sketch { return unmergedCPC{sketch.NewCPC(n)} })
 	// nominalEntries is validated but ignored, because it does not affect the sketch of a single
 	// value.
 	registerSketchBuilder(r, "tothetasketch", "nominalEntries", 1, 1, math.MaxInt32, func(int) sketch.Sketch { return sketch.NewTheta(sketch.DefaultEntries) })
@@ -38,7 +40,8 @@ func registerPinotSketches(r *fn.Registry) {
 	})
 	registerThetaFunctions(r)
 	registerTupleFunctions(r)
-	r.PinotRow("cpcsketchunion(any,any...) bytea null", combineSketches(func() *sketch.CPC { return sketch.NewCPC(sketch.DefaultLgK) }, (*sketch.CPC).Merge, putSketch))
+	r.PinotRow("cpcsketchunion(any,any...) bytea null",
+		combineSketches(func() *sketch.CPC { return sketch.NewCPC(sketch.DefaultLgK) }, (*sketch.CPC).Merge, putSketch))
 	r.PinotRow("getcpcsketchestimate(any) int8 null", ofEncoded(sketch.EstimateCPC, (*fn.Call).PutInt64))
 	r.PinotRow("cpcsketchtostring(any) text null", ofEncoded(sketch.DescribeCPC, (*fn.Call).PutBytes))
 }

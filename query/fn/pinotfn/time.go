@@ -397,7 +397,14 @@ func fieldOfMillis(f pgtime.Field, loc *time.Location) func(int64) int64 {
 }
 
 // monthsOfUnit holds the length in months of each variable-length unit.
-var monthsOfUnit = map[pgtime.Field]int64{pgtime.FieldMonth: 1, pgtime.FieldQuarter: 3, pgtime.FieldYear: 12, pgtime.FieldDecade: 120, pgtime.FieldCentury: 1200, pgtime.FieldMillennium: 12000}
+var monthsOfUnit = map[pgtime.Field]int64{
+	pgtime.FieldMonth:      1,
+	pgtime.FieldQuarter:    3,
+	pgtime.FieldYear:       12,
+	pgtime.FieldDecade:     120,
+	pgtime.FieldCentury:    1200,
+	pgtime.FieldMillennium: 12000,
+}
 
 // calendarStep is the length of a unit: in months or in milliseconds.
 type calendarStep struct{ months, millis int64 }

@@ -94,7 +94,11 @@ func registerAdministration(r *fn.Registry) {
 		return c.PutStr(strings.Join(names, ", "))
 	})
 	r.Row("pg_size_bytes(text) int8", func(c *fn.Call, i int) error { return putSizeBytes(c, c.Str(0, i)) })
-	for _, name := range []string{"pg_index_has_property(regclass,text)", "pg_index_column_has_property(regclass,int4,text)", "pg_indexam_has_property(oid,text)"} {
+	for _, name := range []string{
+		"pg_index_has_property(regclass,text)",
+		"pg_index_column_has_property(regclass,int4,text)",
+		"pg_indexam_has_property(oid,text)",
+	} {
 		r.Row(name+" bool stable", null)
 	}
 	registerACL(r)
@@ -134,29 +138,30 @@ func registerACL(r *fn.Registry) {
 
 // registerIdentify registers the functions that name objects of the catalog.
 func registerIdentify(r *fn.Registry) {
-	r.Set("pg_identify_object(oid,oid,int4) setof (type text, schema text, name text, identity text) session", func(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
-		kind, namespace, name, identity := column.New(schema.Text, 1), column.New(schema.Text, 1), column.New(schema.Text, 1), column.New(schema.Text, 1)
-		b := &column.Batch{N: 1, Cols: []*column.Vector{kind, namespace, name, identity}}
-		full, ok := "", false
-		if !fn.AnyNull(args) && ctx.Session != nil {
-			full, ok = ctx.Session.RegclassName(uint32(args[1].I))
-		}
-		if !ok {
-			for _, v := range b.Cols {
-				v.AppendNull()
+	r.Set("pg_identify_object(oid,oid,int4) setof (type text, schema text, name text, identity text) session",
+		func(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
+			kind, namespace, name, identity := column.New(schema.Text, 1), column.New(schema.Text, 1), column.New(schema.Text, 1), column.New(schema.Text, 1)
+			b := &column.Batch{N: 1, Cols: []*column.Vector{kind, namespace, name, identity}}
+			full, ok := "", false
+			if !fn.AnyNull(args) && ctx.Session != nil {
+				full, ok = ctx.Session.RegclassName(uint32(args[1].I))
 			}
+			if !ok {
+				for _, v := range b.Cols {
+					v.AppendNull()
+				}
+				return b, nil
+			}
+			schemaName, table, qualified := strings.Cut(full, ".")
+			if !qualified {
+				schemaName, table = "public", full
+			}
+			kind.AppendString("table")
+			namespace.AppendString(schemaName)
+			name.AppendString(table)
+			identity.AppendString(schemaName + "." + table)
 			return b, nil
-		}
-		schemaName, table, qualified := strings.Cut(full, ".")
-		if !qualified {
-			schemaName, table = "public", full
-		}
-		kind.AppendString("table")
-		namespace.AppendString(schemaName)
-		name.AppendString(table)
-		identity.AppendString(schemaName + "." + table)
-		return b, nil
-	})
+		})
 	r.Row("current_query() text session", func(c *fn.Call, i int) error { return c.PutNull() })
 }
 

@@ -88,7 +88,13 @@ func truncIntervalRow(c *fn.Call, i int) error {
 		return badUnit(name, schema.Interval)
 	}
 	iv := c.Interval(1, i)
-	months := map[pgtime.Field]int32{pgtime.FieldQuarter: 3, pgtime.FieldYear: 12, pgtime.FieldDecade: 120, pgtime.FieldCentury: 1200, pgtime.FieldMillennium: 12000}
+	months := map[pgtime.Field]int32{
+		pgtime.FieldQuarter:    3,
+		pgtime.FieldYear:       12,
+		pgtime.FieldDecade:     120,
+		pgtime.FieldCentury:    1200,
+		pgtime.FieldMillennium: 12000,
+	}
 	switch {
 	case f < pgtime.FieldDay:
 		iv.Micros -= iv.Micros % pgtime.TruncSizes[f]

@@ -119,7 +119,8 @@ func atZone(c *fn.Call, i int, shift func(*time.Location, int64) int64) error {
 func atOffset(c *fn.Call, i int, sign int64) error {
 	iv, ts := c.Interval(0, i), c.Int64(1, i)
 	if iv.Months != 0 || iv.Days != 0 {
-		return sqlerr.New(sqlerr.InvalidParameter, "interval time zone %q must not include months or days", string(textio.AppendInterval(nil, pgtype.IntervalPostgres, iv)))
+		return sqlerr.New(sqlerr.InvalidParameter, "interval time zone %q must not include months or days",
+			string(textio.AppendInterval(nil, pgtype.IntervalPostgres, iv)))
 	}
 	if pgtime.Finite(ts) {
 		ts += sign * iv.Micros

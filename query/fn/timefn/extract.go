@@ -123,7 +123,8 @@ func fieldReader(t schema.Type) fieldFunc {
 			return x, scale, 0, nil
 		case schema.TypeInterval:
 			iv := c.Interval(1, i)
-			if days := 30.4375*float64(iv.Months) + float64(iv.Days) + float64(iv.Micros/pgtime.MicrosPerDay); f == pgtime.FieldEpoch && math.Abs(days) > maxEpochDays {
+			if days := 30.4375*float64(iv.Months) + float64(iv.Days) +
+				float64(iv.Micros/pgtime.MicrosPerDay); f == pgtime.FieldEpoch && math.Abs(days) > maxEpochDays {
 				return 0, 0, 0, sqlerr.Unsupported("extracting the epoch of an interval longer than 290,000 years")
 			}
 			x, scale := intervalField(f, iv)

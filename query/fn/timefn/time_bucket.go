@@ -18,7 +18,11 @@ const GapBucket = "time_bucket_gapfill"
 func registerTimeBucket(r *fn.Registry) {
 	for _, t := range []schema.Type{schema.Timestamp, schema.TimestampTZ, schema.Date, schema.Int32, schema.Int64} {
 		name, width := map[schema.TypeID]string{
-			schema.TypeTimestamp: "timestamp", schema.TypeTimestampTZ: "timestamptz", schema.TypeDate: "date", schema.TypeInt32: "int4", schema.TypeInt64: "int8",
+			schema.TypeTimestamp:   "timestamp",
+			schema.TypeTimestampTZ: "timestamptz",
+			schema.TypeDate:        "date",
+			schema.TypeInt32:       "int4",
+			schema.TypeInt64:       "int8",
 		}[t.ID], "interval"
 		if t.IsInteger() {
 			width = name

@@ -47,7 +47,10 @@ func TestCyclicFields(t *testing.T) {
 			}
 		}
 	}
-	if scaledField([]*column.Vector{column.NewConst(column.TextValue("hour"), 1), fntest.Ints(schema.Timestamp, pgtime.TimestampInfinity)}, 1, &column.Vector{}) {
+	if scaledField([]*column.Vector{
+		column.NewConst(column.TextValue("hour"), 1),
+		fntest.Ints(schema.Timestamp, pgtime.TimestampInfinity),
+	}, 1, &column.Vector{}) {
 		t.Error("an infinite time has an hour")
 	}
 }

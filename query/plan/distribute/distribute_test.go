@@ -61,7 +61,8 @@ func TestDistributeByCost(t *testing.T) {
 			}
 		})
 		if g != gathers || r != exchanges {
-			t.Errorf("%s: %d gathers of %d exchanges, want %d of %d:\n%s", text, g, r, gathers, exchanges, strings.Join(planprint.Explain(root, planprint.ExplainOptions{}), "\n"))
+			t.Errorf("%s: %d gathers of %d exchanges, want %d of %d:\n%s",
+				text, g, r, gathers, exchanges, strings.Join(planprint.Explain(root, planprint.ExplainOptions{}), "\n"))
 		}
 	}
 	f("select n_name, count(*) from nation group by 1", 0, 0)

@@ -131,7 +131,17 @@ func (s *joinSplitter) joined(l *plan.Leaf) (plan.Node, []int) {
 // outputs the columns that the rest of l reads. The second result maps their indexes in l.Cols to
 // output positions.
 func firstJoins(l *plan.Leaf, keep int) (*plan.Leaf, []int) {
-	out := &plan.Leaf{Table: l.Table, Offline: l.Offline, TableOID: l.TableOID, AsOf: l.AsOf, Temporal: l.Temporal, Sample: l.Sample, Filter: l.Filter, Joins: slices.Clone(l.Joins[:keep]), Limit: -1}
+	out := &plan.Leaf{
+		Table:    l.Table,
+		Offline:  l.Offline,
+		TableOID: l.TableOID,
+		AsOf:     l.AsOf,
+		Temporal: l.Temporal,
+		Sample:   l.Sample,
+		Filter:   l.Filter,
+		Joins:    slices.Clone(l.Joins[:keep]),
+		Limit:    -1,
+	}
 	read, place, at := columnsReadFrom(l, keep), make([]int, len(l.Cols)), make([]int, len(l.Cols))
 	for i, c := range l.Cols {
 		if int(c.Join) > keep {

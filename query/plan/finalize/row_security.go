@@ -50,7 +50,11 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 		}
 	}
 	if len(leaky) > 0 && len(safe) > 0 {
-		behind := &plan.Case{Whens: []plan.When{{Cond: plan.Conjoin(slices.Clone(safe)), Then: plan.Conjoin(leaky)}}, Else: plan.BoolConst(false), Typ: schema.Bool}
+		behind := &plan.Case{
+			Whens: []plan.When{{Cond: plan.Conjoin(slices.Clone(safe)), Then: plan.Conjoin(leaky)}},
+			Else:  plan.BoolConst(false),
+			Typ:   schema.Bool,
+		}
 		leaky = []plan.Expr{behind}
 	}
 	l.Filter = plan.Conjoin(slices.Concat(safe, leaky, last))

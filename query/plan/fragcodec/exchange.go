@@ -149,7 +149,9 @@ func (d *decoder) inputs(f *plan.Fragment) {
 			for range d.length(1) {
 				s.Types = append(s.Types, d.typ())
 			}
-			if d.err == nil && (f.Leaf == nil || s.Join >= len(f.Leaf.Joins) || slices.ContainsFunc(f.Leaf.Joins[s.Join].BuildKeys, func(k int) bool { return k >= len(s.Types) })) {
+			if d.err == nil &&
+				(f.Leaf == nil || s.Join >= len(f.Leaf.Joins) ||
+					slices.ContainsFunc(f.Leaf.Joins[s.Join].BuildKeys, func(k int) bool { return k >= len(s.Types) })) {
 				d.fail("invalid input for join %d", s.Join)
 			}
 			f.Inputs.BuildSides = append(f.Inputs.BuildSides, s)

@@ -22,14 +22,22 @@ func stagesOf(root plan.Node) (out []*plan.Fragment) {
 		id++
 		f := &plan.Fragment{Stage: &plan.Stage{ID: "stage " + strconv.Itoa(id), Root: n}}
 		if by != nil {
-			f.Send = &plan.Send{Port: by.Port, Keys: by.Keys, To: []plan.Receiver{{Instance: "server", Stage: "stage 1"}, {Instance: "other", Stage: "stage 2"}}}
+			f.Send = &plan.Send{
+				Port: by.Port,
+				Keys: by.Keys,
+				To:   []plan.Receiver{{Instance: "server", Stage: "stage 1"}, {Instance: "other", Stage: "stage 2"}},
+			}
 			f.Send.Split = &plan.Split{Bounds: []int64{-5, 1 << 40}, Owners: []int{1, 0, 1}}
 		}
 		out = append(out, f)
 		for _, p := range plan.Ports(n) {
 			f.Stage.Senders = append(f.Stage.Senders, 2)
 			if l, ok := p.Input.(*plan.Leaf); ok {
-				out = append(out, &plan.Fragment{Leaf: l, Segments: []string{"s"}, Send: &plan.Send{Port: p.Port, Keys: p.Keys, To: []plan.Receiver{{Instance: "server", Stage: "stage 1"}}}})
+				out = append(out, &plan.Fragment{
+					Leaf:     l,
+					Segments: []string{"s"},
+					Send:     &plan.Send{Port: p.Port, Keys: p.Keys, To: []plan.Receiver{{Instance: "server", Stage: "stage 1"}}},
+				})
 			} else {
 				add(p.Input, p)
 			}
@@ -84,7 +92,8 @@ func TestStagesRoundTrip(t *testing.T) {
 	for _, text := range exchangedSQL {
 		stages := stagesOf(plantest.Distributed(t, text, true))
 		if len(stages) < 2 {
-			t.Errorf("%s: nothing is exchanged:\n%s", text, strings.Join(planprint.Explain(plantest.Distributed(t, text, true), planprint.ExplainOptions{}), "\n"))
+			t.Errorf("%s: nothing is exchanged:\n%s",
+				text, strings.Join(planprint.Explain(plantest.Distributed(t, text, true), planprint.ExplainOptions{}), "\n"))
 		}
 		for _, f := range stages {
 			raw, err := Encode(f)
@@ -127,7 +136,9 @@ func TestStagesRoundTrip(t *testing.T) {
 func sideFragments(t *testing.T) []*plan.Fragment {
 	t.Helper()
 	c, s := plantest.TPCH()
-	q, err := plantest.PrepareSQL(t, "select sum(l_quantity) from orders join lineitem on l_orderkey = o_orderkey where o_totalprice > 5", plan.Options{Catalog: c, Statistics: s})
+	q, err := plantest.PrepareSQL(t,
+		"select sum(l_quantity) from orders join lineitem on l_orderkey = o_orderkey where o_totalprice > 5",
+		plan.Options{Catalog: c, Statistics: s})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +147,13 @@ func sideFragments(t *testing.T) []*plan.Fragment {
 	to := []plan.Receiver{{Instance: "server", Stage: "q.0"}, {Instance: "other", Stage: "q.1"}}
 	return []*plan.Fragment{
 		{Leaf: leaf, Segments: []string{"s"}, Inputs: &plan.Inputs{ID: "q.0", BuildSides: []plan.Input{{Senders: 2, Types: []schema.Type{from.Out[0].Type}}}}},
-		{Leaf: from, Segments: []string{"s"}, Send: &plan.Send{To: to, Filters: []*plan.RangeFilter{nil, {In: []plan.Interval{{Min: -5, Max: 7}, {Min: 9, Max: 1 << 40}}}}}},
+		{
+			Leaf:     from,
+			Segments: []string{"s"},
+			Send: &plan.Send{To: to, Filters: []*plan.RangeFilter{
+				nil, {In: []plan.Interval{{Min: -5, Max: 7}, {Min: 9, Max: 1 << 40}}},
+			}},
+		},
 	}
 }
 

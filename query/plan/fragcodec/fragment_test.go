@@ -98,7 +98,8 @@ func TestFragmentRoundTrip(t *testing.T) {
 				t.Errorf("%s: got pushdown %q, want %q", text, got, want)
 			}
 		}
-		if got, want := planprint.Explain(g.Leaf, planprint.ExplainOptions{}), planprint.Explain(onServer(f.Leaf), planprint.ExplainOptions{}); !equalLines(got, want) {
+		if got, want := planprint.Explain(g.Leaf, planprint.ExplainOptions{}),
+			planprint.Explain(onServer(f.Leaf), planprint.ExplainOptions{}); !equalLines(got, want) {
 			t.Errorf("%s: decoded %q, want %q", text, got, want)
 		}
 		if len(g.Leaf.Joins) != len(f.Leaf.Joins) || strings.Contains(text, "join") && len(g.Leaf.Joins) == 0 {
@@ -215,7 +216,11 @@ func TestTemporalLeaf(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return &plan.Call{Fn: f, Args: []plan.Expr{&plan.ColRef{Index: col, Typ: schema.Int32}, &plan.Const{Value: column.IntValue(schema.Int32, n)}}, Typ: schema.Bool}
+		return &plan.Call{
+			Fn:   f,
+			Args: []plan.Expr{&plan.ColRef{Index: col, Typ: schema.Int32}, &plan.Const{Value: column.IntValue(schema.Int32, n)}},
+			Typ:  schema.Bool,
+		}
 	}
 	leaf := &plan.Leaf{
 		Table: table, Limit: -1, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int32}, {ID: 2, Name: "v", Type: schema.Int32}},

@@ -14,7 +14,8 @@ func LeafSafe(e plan.Expr, d fn.Dialect) bool {
 	switch e := e.(type) {
 	case *plan.ColRef, *logical.ColumnVar, *plan.Const, *plan.Param:
 		return true
-	case *plan.OuterRef, *plan.Let, *plan.Variable, *plan.Subquery, *logical.SubqueryExpr, *logical.AggExpr, *logical.OuterAgg, *logical.WindowExpr, *logical.RecordExpr, *logical.GroupingExpr, *logical.GroupRef, logical.SetNumber:
+	case *plan.OuterRef, *plan.Let, *plan.Variable, *plan.Subquery, *logical.SubqueryExpr, *logical.AggExpr, *logical.OuterAgg,
+		*logical.WindowExpr, *logical.RecordExpr, *logical.GroupingExpr, *logical.GroupRef, logical.SetNumber:
 		return false
 	case *plan.Call:
 		if FoldsAtBind(e) {

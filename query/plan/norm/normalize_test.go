@@ -27,7 +27,8 @@ func TestNormalFormsMeanTheSame(t *testing.T) {
 			if want.Null != got.Null || !want.Null && want.I != got.I {
 				t.Fatalf("%s\nbecame %s\nrow %v: %v, was %v", plan.ExprString(e), plan.ExprString(n), row, got, want)
 			}
-			if plantest.IsTrue(plantest.Truth(t, only, row)) != plantest.IsTrue(want) || plantest.IsTrue(plantest.Truth(t, again, row)) != plantest.IsTrue(want) {
+			if plantest.IsTrue(plantest.Truth(t, only, row)) != plantest.IsTrue(want) ||
+				plantest.IsTrue(plantest.Truth(t, again, row)) != plantest.IsTrue(want) {
 				t.Fatalf("%s\nas a condition became %s, again %s", plan.ExprString(e), plan.ExprString(only), plan.ExprString(again))
 			}
 		}

@@ -116,7 +116,15 @@ func (p *planner) aggregate(n plan.Node, l *layout, b *logical.SelectBody) (plan
 	}
 	if p.rules.Enabled(optrule.PartialAggregation) {
 		if partial := p.inLeaves(n, func(l *plan.Leaf) *plan.Leaf { return p.leafAggregate(l, groups, calls, out) }); partial != nil {
-			return &plan.MergeAgg{Input: partial, Groups: len(groups), Aggs: plan.PartialAggs(partial, calls), GroupingSets: b.GroupingSets, NumberSets: number, Pushdown: plan.AllGroups(), Out: out}, after, nil
+			return &plan.MergeAgg{
+				Input:        partial,
+				Groups:       len(groups),
+				Aggs:         plan.PartialAggs(partial, calls),
+				GroupingSets: b.GroupingSets,
+				NumberSets:   number,
+				Pushdown:     plan.AllGroups(),
+				Out:          out,
+			}, after, nil
 		}
 	}
 	return &plan.Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.GroupingSets, NumberSets: number, Out: out}, after, nil

@@ -194,7 +194,10 @@ func (j *joiner) add(n plan.Node, l *layout, i int, have logical.RelSet, first b
 }
 
 // join builds a Join and splits its predicates into keys and a residual.
-func (p *planner) join(kind plan.JoinKind, ln plan.Node, ll *layout, lrels logical.RelSet, rn plan.Node, rl *layout, rrels logical.RelSet, conds []plan.Expr) (*plan.Join, *layout, error) {
+func (p *planner) join(
+	kind plan.JoinKind, ln plan.Node, ll *layout, lrels logical.RelSet, rn plan.Node, rl *layout,
+	rrels logical.RelSet, conds []plan.Expr,
+) (*plan.Join, *layout, error) {
 	both := newLayout(slices.Concat(ll.exprs, rl.exprs), ll.outer)
 	// The right input of a lateral join is planned like a subquery, one nesting level below the
 	// join. The join itself evaluates the right keys, so their outer references must be resolved
@@ -333,7 +336,8 @@ func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outer
 // right lists.
 func (p *planner) selectsUnmatched(cond plan.Expr, j *plan.Join, right *layout) bool {
 	test, ok := cond.(*plan.IsNull)
-	if !ok || test.Negated || j.Kind != plan.JoinLeft || !p.rules.Enabled(optrule.LeftToAntiJoin) || logical.HasVolatile(j.Residual) || hasSubquery(j.Residual) {
+	if !ok || test.Negated || j.Kind != plan.JoinLeft || !p.rules.Enabled(optrule.LeftToAntiJoin) ||
+		logical.HasVolatile(j.Residual) || hasSubquery(j.Residual) {
 		return false
 	}
 	col := right.find(test.Arg)

@@ -24,7 +24,8 @@ func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
 	if p.rules.Enabled(optrule.DistinctSemiKeys) {
 		p.distinctKeys(j)
 	}
-	if !p.rules.Enabled(optrule.LeafJoin) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) || !leafSupportsJoin(j) || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) {
+	if !p.rules.Enabled(optrule.LeafJoin) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) ||
+		!leafSupportsJoin(j) || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) {
 		return p.chooseSides(j), l
 	}
 	leaves := p.probeLeaves(j.Left)

@@ -48,7 +48,17 @@ func relationLayout(r *logical.Relation, outer *outerLink) *layout {
 // scanTable builds a leaf over the referenced columns, and pushes down the predicates that servers
 // can evaluate. Columns that only those predicates use are not returned.
 func (p *planner) scanTable(r *logical.Relation, where []plan.Expr, outer *outerLink) (plan.Node, *layout, error) {
-	leaf := &plan.Leaf{Table: r.Table.Table, Offline: r.Table.Offline, TableOID: r.Table.OID, AsOf: r.AsOf, Sample: r.Sample, Limit: -1, Temporal: r.Temporal.Clone(), HasPolicy: r.HasPolicy, Rules: p.rules}
+	leaf := &plan.Leaf{
+		Table:     r.Table.Table,
+		Offline:   r.Table.Offline,
+		TableOID:  r.Table.OID,
+		AsOf:      r.AsOf,
+		Sample:    r.Sample,
+		Limit:     -1,
+		Temporal:  r.Temporal.Clone(),
+		HasPolicy: r.HasPolicy,
+		Rules:     p.rules,
+	}
 	if err := p.lowerTimes(leaf.Temporal, outer); err != nil {
 		return nil, nil, err
 	}
@@ -177,7 +187,9 @@ func (p *planner) canPrecompute(c plan.Expr) bool {
 		if !ok {
 			return x
 		}
-		found, constant = true, constant && (s.Fetched || p.rules.Enabled(optrule.PrecomputeSubquery) && s.Arg == nil && logical.IsClosed(s.Query) && !logical.IsVolatile(s.Query))
+		found, constant = true, constant &&
+			(s.Fetched || p.rules.Enabled(optrule.PrecomputeSubquery) && s.Arg == nil &&
+				logical.IsClosed(s.Query) && !logical.IsVolatile(s.Query))
 		return &plan.Const{Value: column.NullValue(s.Typ)}
 	})
 	return found && constant && norm.LeafSafe(e, p.dialect)

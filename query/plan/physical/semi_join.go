@@ -50,7 +50,9 @@ func (j *joiner) pushSemiJoins(parts []subplan) error {
 			return err
 		}
 		i := j.semiJoinItem(s)
-		if i < 0 || s.Kind == plan.JoinAnti || j.p.est.Cardinality(s.node).Rows > j.p.est.Cardinality(parts[i].node).Rows*earlySemiRatio || j.matchesMostRows(s, parts, i) {
+		if i < 0 || s.Kind == plan.JoinAnti ||
+			j.p.est.Cardinality(s.node).Rows > j.p.est.Cardinality(parts[i].node).Rows*earlySemiRatio ||
+			j.matchesMostRows(s, parts, i) {
 			late = append(late, s)
 			continue
 		}

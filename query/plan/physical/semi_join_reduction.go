@@ -382,6 +382,7 @@ func sameKeys(a, b *plan.Leaf) bool {
 	return a.Table == b.Table && a.Offline == b.Offline && a.AsOf == b.AsOf && a.Temporal == b.Temporal && a.HasPolicy == b.HasPolicy &&
 		slices.Equal(a.Cols, b.Cols) && plan.SameExpr(a.Filter, b.Filter) && plan.SameExpr(a.After, b.After) && plan.EqualLists(a.Output, b.Output) &&
 		slices.EqualFunc(a.Joins, b.Joins, func(x, y plan.LeafJoin) bool {
-			return x.Kind == y.Kind && x.Build == y.Build && slices.Equal(x.BuildKeys, y.BuildKeys) && plan.EqualLists(x.Keys, y.Keys) && plan.SameExpr(x.Residual, y.Residual) && x.NullAware == y.NullAware
+			return x.Kind == y.Kind && x.Build == y.Build && slices.Equal(x.BuildKeys, y.BuildKeys) &&
+				plan.EqualLists(x.Keys, y.Keys) && plan.SameExpr(x.Residual, y.Residual) && x.NullAware == y.NullAware
 		})
 }

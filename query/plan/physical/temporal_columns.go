@@ -96,7 +96,8 @@ func (p *planner) periodColumn(t *schema.Table, f *schema.Field) (plan.Expr, err
 	x := t.Temporal()
 	bound, err := p.bindOverTable(&tree, t, value, sql.Column(f.Name), sql.Column(x.ValidTo), sql.Op(sql.Column(x.ValidTo), "<", sql.String("infinity")))
 	if sqlerr.Code(err) == sqlerr.UndefinedFunction {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "user-defined functions are not supported in generated column %s because it depends on valid time", f.Name)
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported,
+			"user-defined functions are not supported in generated column %s because it depends on valid time", f.Name)
 	} else if err != nil {
 		return nil, err
 	}

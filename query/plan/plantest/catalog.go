@@ -125,7 +125,8 @@ func NewCatalog() *Catalog {
 	c.rels["pg_catalog.pg_attrdef"] = virtualTable(2604, "pg_catalog", "pg_attrdef", "oid oid", "adrelid oid", "adnum smallint", "adbin text")
 	c.rels["pg_catalog.pg_collation"] = virtualTable(3456, "pg_catalog", "pg_collation", "oid oid", "collname name", "collnamespace oid")
 	c.rels["pg_catalog.pg_am"] = virtualTable(2601, "pg_catalog", "pg_am", "oid oid", "amname name")
-	c.rels["pg_catalog.pg_description"] = virtualTable(2609, "pg_catalog", "pg_description", "objoid oid", "classoid oid", "objsubid integer", "description text")
+	c.rels["pg_catalog.pg_description"] = virtualTable(2609, "pg_catalog", "pg_description", "objoid oid",
+		"classoid oid", "objsubid integer", "description text")
 	c.rels["pg_catalog.pg_proc"] = virtualTable(1255, "pg_catalog", "pg_proc", "oid oid", "proname name", "pronamespace oid", "prorettype oid", "prosrc text")
 	c.rels["pg_catalog.pg_enum"] = virtualTable(3501, "pg_catalog", "pg_enum", "oid oid", "enumtypid oid", "enumsortorder real", "enumlabel name")
 	c.rels["pg_catalog.pg_range"] = virtualTable(3541, "pg_catalog", "pg_range", "rngtypid oid", "rngsubtype oid")

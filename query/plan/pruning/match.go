@@ -55,7 +55,12 @@ func StatsRanges(s *segment.Stats) RangeFunc {
 func MetadataRanges(s *segment.Metadata) RangeFunc {
 	return func(c *plan.LeafCol) Range {
 		if c.Pseudo == segment.SeqColumnName && s.Streamed { // a consuming segment has no upper bound
-			return Range{Type: schema.Int64, HasRange: true, Min: column.IntValue(schema.Int64, int64(s.FirstSeq)), Max: column.IntValue(schema.Int64, math.MaxInt64)}
+			return Range{
+				Type:     schema.Int64,
+				HasRange: true,
+				Min:      column.IntValue(schema.Int64, int64(s.FirstSeq)),
+				Max:      column.IntValue(schema.Int64, math.MaxInt64),
+			}
 		}
 		if c.ID == 0 {
 			return Unbounded

@@ -83,7 +83,10 @@ func (j *subJoins) wrapSubquery(s *logical.SubqueryExpr) {
 func filterOf(rel *logical.Relation, where []plan.Expr) *logical.Query {
 	c := rel.Cols[0]
 	return &logical.Query{
-		Body: &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: rel}}, Where: where}, Targets: []logical.Target{{Name: c.Name, Expr: rel.Ref(0, -1)}}},
+		Body: &logical.SelectBody{
+			From:    &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: rel}}, Where: where},
+			Targets: []logical.Target{{Name: c.Name, Expr: rel.Ref(0, -1)}},
+		},
 		Cols: []logical.OutputColumn{{Name: c.Name, Typ: c.Typ}},
 	}
 }
@@ -168,7 +171,11 @@ func (x *extremes) condition(rel *logical.Relation, first int) plan.Expr {
 func (x *extremes) overAllRows(c *correlation) plan.Expr {
 	var parts []plan.Expr
 	for _, a := range x.aggs {
-		b := &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}, Grouped: true, Targets: []logical.Target{{Name: logical.ExprName(a), Expr: a}}}
+		b := &logical.SelectBody{
+			From:    &logical.FromGroup{Items: c.items, Where: c.own},
+			Grouped: true,
+			Targets: []logical.Target{{Name: logical.ExprName(a), Expr: a}},
+		}
 		q := &logical.Query{Body: b, Cols: []logical.OutputColumn{{Name: logical.ExprName(a), Typ: a.Type()}}}
 		args := []plan.Expr{x.cmp.Args[0], x.cmp.Args[1]}
 		args[x.in] = &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: a.Type()}

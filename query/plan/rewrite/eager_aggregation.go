@@ -22,7 +22,8 @@ func (u *unnester) aggregateBeforeLeftJoin(b *logical.SelectBody) {
 		return
 	}
 	j, ok := b.From.Items[0].(*logical.JoinItem)
-	if !ok || j.Kind != plan.JoinLeft || !j.Plain() || slices.ContainsFunc(j.On, logical.HasVolatile) || len(logical.DependsOn(j.Right, logical.RelsOf(j.Left))) > 0 {
+	if !ok || j.Kind != plan.JoinLeft || !j.Plain() || slices.ContainsFunc(j.On, logical.HasVolatile) ||
+		len(logical.DependsOn(j.Right, logical.RelsOf(j.Left))) > 0 {
 		return
 	}
 	c := correlation{inside: logical.RelsOf(j.Right), items: []logical.FromItem{j.Right}}
@@ -47,7 +48,15 @@ func (u *unnester) aggregateBeforeLeftJoin(b *logical.SelectBody) {
 		return
 	}
 	rel, on := u.preAggregate(b, &c, parts)
-	b.From = &logical.FromGroup{Items: []logical.FromItem{&logical.JoinItem{Kind: plan.JoinLeft, Left: j.Left, Right: &logical.RelItem{Rel: rel}, On: on}}, Where: b.From.Where}
+	b.From = &logical.FromGroup{
+		Items: []logical.FromItem{&logical.JoinItem{
+			Kind:  plan.JoinLeft,
+			Left:  j.Left,
+			Right: &logical.RelItem{Rel: rel},
+			On:    on,
+		}},
+		Where: b.From.Where,
+	}
 }
 
 // preAggregate computes the partial aggregates in a derived table grouped by the join keys, and
@@ -168,7 +177,8 @@ func (u *unnester) decomposeAggregates(b *logical.SelectBody, right logical.RelS
 			name = "sum"
 		}
 		if s.Distinct || a.Call.Filter != nil || len(a.Call.OrderBy) > 0 || len(a.Call.Args) != 1 || s.FloatSum() ||
-			!slices.Contains([]string{"count", "sum", "min", "max"}, s.Name) || !right.Covers(a) || !hasColumns(a) || logical.HasSubquery(a) || logical.HasVolatile(a) {
+			!slices.Contains([]string{"count", "sum", "min", "max"}, s.Name) || !right.Covers(a) ||
+			!hasColumns(a) || logical.HasSubquery(a) || logical.HasVolatile(a) {
 			return nil, false
 		}
 		if _, err := aggregateOf(name, &plan.Const{Value: column.NullValue(a.Typ)}, -1, u.dialect); err != nil {

@@ -27,9 +27,10 @@ func TestEagerKeyAggregation(t *testing.T) {
 	const from = " FROM customer, orders, lineitem, nation WHERE c_custkey = o_custkey AND l_orderkey = o_orderkey AND c_nationkey = n_nationkey"
 	const by = " GROUP BY c_custkey, c_name, c_phone, n_name"
 	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity), count(l_tax)"+from+" AND o_totalprice > 5"+by+" ORDER BY 5 LIMIT 20", true)
-	f("SELECT c_name, c_phone, n_name, sum(l_quantity)"+from+" GROUP BY c_name, c_phone, n_name", false)            // the join key is not a group key
-	f("SELECT c_custkey, c_name, c_phone, n_name, avg(l_quantity)"+from+by, false)                                  // avg is not decomposed
-	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity + c_acctbal)"+from+by, false)                      // the sum reads both sides of the join
-	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity)"+from+" AND c_mktsegment = 'BUILDING'"+by, false) // the filter on customer would discard most pre-aggregated groups
-	f("SELECT c_custkey, c_name, count(l_tax)"+from+" GROUP BY c_custkey, c_name", false)                           // too few string keys
+	f("SELECT c_name, c_phone, n_name, sum(l_quantity)"+from+" GROUP BY c_name, c_phone, n_name", false) // the join key is not a group key
+	f("SELECT c_custkey, c_name, c_phone, n_name, avg(l_quantity)"+from+by, false)                       // avg is not decomposed
+	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity + c_acctbal)"+from+by, false)           // the sum reads both sides of the join
+	// The filter on customer would discard most pre-aggregated groups.
+	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity)"+from+" AND c_mktsegment = 'BUILDING'"+by, false)
+	f("SELECT c_custkey, c_name, count(l_tax)"+from+" GROUP BY c_custkey, c_name", false) // too few string keys
 }

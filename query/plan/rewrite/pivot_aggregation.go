@@ -152,7 +152,8 @@ func (p *pivot) merge(a *logical.AggExpr) plan.Expr {
 	if spec.Name == "count" {
 		merger.name = "sum"
 	}
-	if !slices.Contains([]string{"sum", "min", "max"}, merger.name) || spec.Distinct || spec.FloatSum() || len(a.Call.OrderBy) > 0 || len(a.Call.Args) > 1 || !a.Typ.IsNumeric() {
+	if !slices.Contains([]string{"sum", "min", "max"}, merger.name) || spec.Distinct || spec.FloatSum() ||
+		len(a.Call.OrderBy) > 0 || len(a.Call.Args) > 1 || !a.Typ.IsNumeric() {
 		p.failed = true
 		return a
 	}

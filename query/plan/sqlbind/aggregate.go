@@ -302,7 +302,8 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s requires as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
 	}
 	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, sqltree.HasColumnRef) {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "column references are not supported as direct arguments of %s when the query uses grouping sets", name).At(int(f.Location))
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported,
+			"column references are not supported as direct arguments of %s when the query uses grouping sets", name).At(int(f.Location))
 	}
 	return x.expr(hypotheticalAggregate(f, name))
 }
@@ -312,7 +313,9 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error
 func constantAtBind(e plan.Expr) bool {
 	return !plan.Contains(e, func(x plan.Expr) bool {
 		switch x.(type) {
-		case *logical.ColumnVar, *plan.ColRef, *plan.OuterRef, *logical.AggExpr, *logical.OuterAgg, *logical.WindowExpr, *logical.SubqueryExpr, *plan.Subquery, *logical.RecordExpr, *logical.GroupingExpr, *logical.GroupRef, logical.SetNumber:
+		case *logical.ColumnVar, *plan.ColRef, *plan.OuterRef, *logical.AggExpr, *logical.OuterAgg, *logical.WindowExpr,
+			*logical.SubqueryExpr, *plan.Subquery, *logical.RecordExpr, *logical.GroupingExpr,
+			*logical.GroupRef, logical.SetNumber:
 			return true
 		}
 		return logical.Immovable(x)

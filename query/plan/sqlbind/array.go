@@ -90,7 +90,8 @@ func (x *exprBinder) subscript(e plan.Expr, s *pg.A_Indices, loc int) (plan.Expr
 		// A subscript that may be an integer can select either an array element or an object
 		// member. Use #>, which handles both.
 		text, literal := typecheck.LiteralText(key)
-		if _, err := strconv.Atoi(text); literal && err == nil || !literal && (plan.IsText(key.Type()) || key.Type() == schema.Int32 || key.Type() == schema.Int16) {
+		if _, err := strconv.Atoi(text); literal && err == nil ||
+			!literal && (plan.IsText(key.Type()) || key.Type() == schema.Int32 || key.Type() == schema.Int16) {
 			path, err := x.Coerce(key, schema.Text, true, loc)
 			if err != nil {
 				return nil, err

@@ -118,7 +118,9 @@ func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result,
 		return nil, err
 	}
 	if len(b.timePredicates) > 0 {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "column references in FOR SYSTEM_TIME are not supported outside a JOIN").At(stmt.Offset).WithHint("Put the temporal table on the right side of a JOIN, with the rest of the condition in ON.")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported,
+			"column references in FOR SYSTEM_TIME are not supported outside a JOIN").At(stmt.Offset).
+			WithHint("Put the temporal table on the right side of a JOIN, with the rest of the condition in ON.")
 	}
 	if b.asOf != "" && !b.readsSnapshot {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "AS OF SNAPSHOT requires a statement that reads a table").At(stmt.Offset)

@@ -35,7 +35,8 @@ func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scope) error {
 	loc := int(c.Location)
 	sel := c.Ctequery.GetSelectStmt()
 	if sel == nil {
-		return sqlerr.Unsupported("a data-modifying statement in this WITH clause").At(loc).WithHint("Data-modifying statements are allowed only in the WITH clause of a top-level statement.")
+		return sqlerr.Unsupported("a data-modifying statement in this WITH clause").At(loc).
+			WithHint("Data-modifying statements are allowed only in the WITH clause of a top-level statement.")
 	}
 	if c.SearchClause != nil || c.CycleClause != nil {
 		return sqlerr.Unsupported("a SEARCH or CYCLE clause").At(loc)

@@ -129,7 +129,11 @@ func (d *diffBuilder) states() []*pg.Node {
 		// Select the state from the changed row versions in the CTE "h". There, _sys_from is NULL
 		// for a version that existed at the start of the DIFF range, and _sys_to is NULL for a
 		// version that exists at its end.
-		return sql.Select{Columns: append(d.key("", d.values...), columns("", "_from_", "_to_")...), From: fromCTE("h"), Where: []*pg.Node{sql.IsNull(sql.Column(bound))}}.Node()
+		return sql.Select{
+			Columns: append(d.key("", d.values...), columns("", "_from_", "_to_")...),
+			From:    fromCTE("h"),
+			Where:   []*pg.Node{sql.IsNull(sql.Column(bound))},
+		}.Node()
 	}
 	from, to := sql.TimePoint{Kind: d.args.FromKind, Node: d.parse(d.args.From)}, sql.TimePoint{Kind: d.args.ToKind, Node: d.parse(d.args.To)}
 	// In a TimeChanges clause, Current signals that the table's old and new state will be derived
@@ -188,7 +192,10 @@ func (d *diffBuilder) runs() []*pg.Node {
 	outputs := append(d.key(""), sql.As(sql.Call("min", sql.Column("_from_")), "valid_from"), sql.As(sql.Call("max", sql.Column("_to_")), "valid_to"), change)
 	outputs = append(append(outputs, columns("", d.pairs...)...), sql.As(changed, "changed_columns"))
 	return []*pg.Node{
-		hiddenCTE("g", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(sql.Case(sql.And(continues...), sql.Int(0), sql.Int(1)), "_begins_")}, From: fromCTE("d")}.Node()),
+		hiddenCTE("g", sql.Select{
+			Columns: []*pg.Node{sql.Star(), sql.As(sql.Case(sql.And(continues...), sql.Int(0), sql.Int(1)), "_begins_")},
+			From:    fromCTE("d"),
+		}.Node()),
 		hiddenCTE("n", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(d.window("sum", "_begins_"), "_run_")}, From: fromCTE("g")}.Node()),
 		hiddenCTE("r", sql.Select{Columns: outputs, From: fromCTE("n"), GroupBy: append(d.key("", "_run_", "change"), columns("", d.pairs...)...)}.Node()),
 	}
@@ -198,11 +205,15 @@ func (d *diffBuilder) runs() []*pg.Node {
 // versions that overlap the period, and "m" has the commits that added or superseded those
 // versions.
 func (d *diffBuilder) commits() []*pg.Node {
-	overlaps := d.sameKey("h", "r", sql.Op(sql.Column("h", "_from_"), "<", sql.Column("r", "valid_to")), sql.Op(sql.Column("r", "valid_from"), "<", sql.Column("h", "_to_")))
+	overlaps := d.sameKey("h", "r", sql.Op(sql.Column("h", "_from_"), "<", sql.Column("r", "valid_to")),
+		sql.Op(sql.Column("r", "valid_from"), "<", sql.Column("h", "_to_")))
 	added := sql.Select{Columns: append(d.key("", "valid_from"), sql.As(sql.Column("_sys_from"), "_commit_")), From: fromCTE("j")}
 	superseded := sql.Select{Columns: d.key("", "valid_from", "_sys_to"), From: fromCTE("j")}
 	return []*pg.Node{
-		hiddenCTE("j", sql.Select{Columns: append(d.key("r", "valid_from"), columns("h", "_sys_from", "_sys_to")...), From: sql.Join(fromCTE("r")[0], cteRef("h"), overlaps)}.Node()),
+		hiddenCTE("j", sql.Select{
+			Columns: append(d.key("r", "valid_from"), columns("h", "_sys_from", "_sys_to")...),
+			From:    sql.Join(fromCTE("r")[0], cteRef("h"), overlaps),
+		}.Node()),
 		hiddenCTE("m", sql.Select{
 			Columns: append(d.key("", "valid_from"), sql.As(sql.DistinctSorted(sql.Call("array_agg", sql.Column("_commit_"))), "commits")),
 			From:    []*pg.Node{sql.Subquery(sql.Union(true, added, superseded), "u")},

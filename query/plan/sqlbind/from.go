@@ -47,10 +47,12 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (logical.FromItem, []*scope
 	if r.Schemaname == "" && r != b.stmt.Target {
 		if c := sc.LookupCTE(r.Relname); c != nil {
 			if b.stmt.SnapshotOf(r) != "" {
-				return nil, nil, sqlerr.Unsupported("AS OF SNAPSHOT on a common table expression").At(loc).WithHint("Put the clause after the table names inside the expression, or at the end of the statement.")
+				return nil, nil, sqlerr.Unsupported("AS OF SNAPSHOT on a common table expression").At(loc).
+					WithHint("Put the clause after the table names inside the expression, or at the end of the statement.")
 			}
 			if t := b.stmt.TimesOf(r); t != nil {
-				return nil, nil, sqlerr.Unsupported("FOR SYSTEM_TIME or FOR VALID_TIME on a common table expression").At(t.At).WithHint("Put the clause after the table names inside the expression.")
+				return nil, nil, sqlerr.Unsupported("FOR SYSTEM_TIME or FOR VALID_TIME on a common table expression").At(t.At).
+					WithHint("Put the clause after the table names inside the expression.")
 			}
 			return b.cteItem(c, r)
 		}
@@ -70,7 +72,13 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (logical.FromItem, []*scope
 	}
 	found, err := b.opt.Catalog.Relation(b.Ctx, schemaName, id.Name, id.Quoted)
 	if err == nil {
-		found, err = b.resolveAtTag(r, system, plan.RelationRef{Schema: schemaName, Name: id.Name, Quoted: id.Quoted, Current: found, Nested: len(b.definitions) > 0})
+		found, err = b.resolveAtTag(r, system, plan.RelationRef{
+			Schema:  schemaName,
+			Name:    id.Name,
+			Quoted:  id.Quoted,
+			Current: found,
+			Nested:  len(b.definitions) > 0,
+		})
 	}
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)

@@ -37,7 +37,8 @@ func (sb *selectBinder) gapFill() error {
 	}
 	if b.Gaps == nil {
 		if len(sb.fills) > 0 {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "%s requires either an OVER clause or %s in GROUP BY", sb.fills[0].name, timefn.GapBucket).At(sb.fills[0].loc)
+			return sqlerr.New(sqlerr.FeatureNotSupported, "%s requires either an OVER clause or %s in GROUP BY",
+				sb.fills[0].name, timefn.GapBucket).At(sb.fills[0].loc)
 		}
 		return sb.rejectGapBucket()
 	}

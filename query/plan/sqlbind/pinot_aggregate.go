@@ -289,7 +289,10 @@ func pinotEmptyResult(name string, distinct bool, t schema.Type) (v column.Value
 		v.I, v.F = math.MaxInt64, math.Inf(1)
 	case slices.Contains([]string{"distinctavg", "skewness", "kurtosis", "percentiletdigest"}, name) || name == "avg" && distinct:
 		v.F = math.NaN()
-	case slices.Contains([]string{"max", "avg", "mode", "percentile", "percentileest", "stddev_pop", "stddev_samp", "var_pop", "var_samp", "covar_pop", "covar_samp"}, name):
+	case slices.Contains([]string{
+		"max", "avg", "mode", "percentile", "percentileest", "stddev_pop", "stddev_samp", "var_pop",
+		"var_samp", "covar_pop", "covar_samp",
+	}, name):
 		v.I, v.F = math.MinInt64, math.Inf(-1)
 	default:
 		return v, false

@@ -49,7 +49,8 @@ func FilterMVFunc(name string, list schema.Type) (*fn.Func, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(b.Params) > 0 || !norm.LeafSafe(cond, fn.Pinot) || plan.Contains(cond, func(e plan.Expr) bool { c, ok := e.(*plan.Call); return ok && c.Fn.Volatility != fn.Immutable }) {
+	if len(b.Params) > 0 || !norm.LeafSafe(cond, fn.Pinot) ||
+		plan.Contains(cond, func(e plan.Expr) bool { c, ok := e.(*plan.Call); return ok && c.Fn.Volatility != fn.Immutable }) {
 		return nil, sqlerr.Unsupported("this filterMv predicate").WithHint("Use only the array element, constants and immutable functions.")
 	}
 	return elementFilterFunc(name, list, cond), nil

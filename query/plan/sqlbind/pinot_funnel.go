@@ -24,7 +24,9 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (plan.Expr, error
 		n = int(f.Args[2].GetAConst().GetIval().GetIval())
 	}
 	if n < 1 || n > min(pinotfn.MaxFunnelSteps, len(f.Args)-3) {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "%s requires a timestamp, a window, the number of steps (1 to %d) and a predicate for each step", name, pinotfn.MaxFunnelSteps).At(int(f.Location))
+		return nil, sqlerr.New(sqlerr.InvalidParameter,
+			"%s requires a timestamp, a window, the number of steps (1 to %d) and a predicate for each step",
+			name, pinotfn.MaxFunnelSteps).At(int(f.Location))
 	}
 	defer x.setRepeats(x.repeats)
 	// Each step predicate is bound twice: as an argument and in the aggregate's filter.
@@ -43,7 +45,8 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (plan.Expr, error
 	for _, m := range modes {
 		text := m.GetAConst().GetSval()
 		if text == nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "the arguments of %s after the %d step predicates must be string constants that name funnel modes", name, n).At(sql.NodeLoc(m))
+			return nil, sqlerr.New(sqlerr.InvalidParameter,
+				"the arguments of %s after the %d step predicates must be string constants that name funnel modes", name, n).At(sql.NodeLoc(m))
 		}
 		all = all || strings.Contains(strings.ToUpper(text.Sval), "KEEP_ALL")
 	}
@@ -62,7 +65,8 @@ func withFields(event *pg.FuncCall, args []*pg.Node) (*pg.FuncCall, []*pg.Node, 
 		n = int(args[0].GetAConst().GetIval().Ival)
 	}
 	if n < 0 || n >= len(args) {
-		return nil, nil, sqlerr.New(sqlerr.InvalidParameter, "funnelEventsFunctionEval requires a field count after the step predicates, followed by that many fields").At(int(event.Location))
+		return nil, nil, sqlerr.New(sqlerr.InvalidParameter,
+			"funnelEventsFunctionEval requires a field count after the step predicates, followed by that many fields").At(int(event.Location))
 	}
 	if n > 0 {
 		event = sqltree.ScalarCall("funnelfields", event.Location, append([]*pg.Node{sqltree.CallNode(event)}, args[1:1+n]...)...)
@@ -81,7 +85,8 @@ func (x *exprBinder) funnelCount(f *pg.FuncCall) (plan.Expr, error) {
 	delete(parts, "settings")
 	steps, by := parts["steps"], parts["correlateby"]
 	if len(parts) != 2 || len(steps) == 0 || len(steps) > pinotfn.MaxFunnelSteps || len(by) != 1 {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "funnelCount requires STEPS(predicates) and CORRELATE_BY(column), optionally followed by SETTINGS(…)").At(int(f.Location))
+		return nil, sqlerr.New(sqlerr.InvalidParameter,
+			"funnelCount requires STEPS(predicates) and CORRELATE_BY(column), optionally followed by SETTINGS(…)").At(int(f.Location))
 	}
 	defer x.setRepeats(x.repeats)
 	if err := x.multiplyRepeats(len(steps), int(f.Location)); err != nil {

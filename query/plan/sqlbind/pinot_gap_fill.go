@@ -23,7 +23,8 @@ func (x *exprBinder) pinotGapFill(f *pg.FuncCall) (plan.Expr, error) {
 	case x.sel.body.PinotGaps != nil:
 		return nil, sqlerr.Unsupported("more than one GAPFILL").At(loc)
 	case len(f.Args) < 6:
-		return nil, sqlerr.New(sqlerr.UndefinedFunction, "GAPFILL requires a time expression, a time format, a start, an end, a granularity and TIMESERIESON").At(loc)
+		return nil, sqlerr.New(sqlerr.UndefinedFunction,
+			"GAPFILL requires a time expression, a time format, a start, an end, a granularity and TIMESERIESON").At(loc)
 	}
 	time, err := x.expr(f.Args[0])
 	if err != nil {

@@ -48,7 +48,8 @@ func (sb *selectBinder) groupByElements() error {
 		keys = append(keys, sb.body.Targets[i].Expr)
 	}
 	for _, k := range keys {
-		if t := k.Type(); t.List && t.More == 0 && (sb.SingleStage() || slices.ContainsFunc(sb.multiValues, func(l plan.Expr) bool { return plan.SameExpr(l, k) })) {
+		if t := k.Type(); t.List && t.More == 0 &&
+			(sb.SingleStage() || slices.ContainsFunc(sb.multiValues, func(l plan.Expr) bool { return plan.SameExpr(l, k) })) {
 			sb.elements = append(sb.elements, k)
 		}
 	}
@@ -56,7 +57,8 @@ func (sb *selectBinder) groupByElements() error {
 	case sb.elements == nil:
 		return nil
 	case sb.body.GroupingSets != nil || sb.setFuncs.hasCalls || sb.body.PinotGaps != nil || sb.body.AggOwner != nil:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "grouping by a multi-value column is not supported in a query that uses grouping sets, GAPFILL or set-returning functions")
+		return sqlerr.New(sqlerr.FeatureNotSupported,
+			"grouping by a multi-value column is not supported in a query that uses grouping sets, GAPFILL or set-returning functions")
 	}
 	sb.body.Targets, sb.cols, sb.nodes, sb.body.GroupBy, sb.groups = nil, nil, nil, nil, logical.ExprIndex{}
 	if err := sb.targets(); err != nil {

@@ -89,7 +89,8 @@ func (x *exprBinder) thetaSet(n *pg.Node, sketches []plan.Expr) (plan.Expr, erro
 	}
 	name := thetaOperations[cmp.Or(sqltree.NameParts(n.GetFuncCall().GetFuncname())...)]
 	if name == "" {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "a theta sketch set expression can only use $0 to $%d, SET_UNION, SET_INTERSECT and SET_DIFF", len(sketches)-1)
+		return nil, sqlerr.New(sqlerr.InvalidParameter,
+			"a theta sketch set expression can only use $0 to $%d, SET_UNION, SET_INTERSECT and SET_DIFF", len(sketches)-1)
 	}
 	var args []plan.Expr
 	for _, a := range n.GetFuncCall().Args {

@@ -219,7 +219,9 @@ func checkDeterministic(e plan.Expr) (err error) {
 		f := c.Fn
 		clock := len(c.Args) == 0 || f.Name == "ago" || f.Name == "agomv" || f.Name == "age" && len(c.Args) == 1
 		if f.Volatility == fn.Volatile || f.NeedsSession || f.Volatility == fn.Stable && clock {
-			err = sqlerr.New("42P17", "cannot use %s() because its result can differ between replicas or when a record is replayed; use %srecordTimestamp for the time of a record", f.Name, schema.MetaPrefix)
+			err = sqlerr.New("42P17",
+				"cannot use %s() because its result can differ between replicas or when a record is replayed; use %srecordTimestamp for the time of a record",
+				f.Name, schema.MetaPrefix)
 		}
 		return true
 	})

@@ -227,8 +227,10 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 	// wrote them. An error raised by such a filter could leak a row that the table's policies hide.
 	// The filters must therefore be leakproof, unless the policies are certain to run first, in the
 	// scan (see rls.Analysis.PlainPolicy).
-	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.leaks.PlainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
-		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the access token's row filter is too complex for table %s", rel.Table.Qualifier()).
+	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) &&
+		!b.leaks.PlainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege,
+			"permission denied: the access token's row filter is too complex for table %s", rel.Table.Qualifier()).
 			WithDetail("On a table with row-level security policies, the filter can only compare columns with constants.")
 	}
 	return plan.FoldLogic(append(all, own...), false), nil

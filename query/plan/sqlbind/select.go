@@ -87,7 +87,9 @@ func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*logical.Query, er
 	sb.sc.Owner = sb
 	sb.findSharedKeys(s.GroupClause)
 	for _, step := range []func() error{
-		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct, sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.placeSetFunctions, sb.expandGrouping, sb.checkGrouping, sb.groupRefs,
+		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct,
+		sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.placeSetFunctions, sb.expandGrouping,
+		sb.checkGrouping, sb.groupRefs,
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -171,7 +173,8 @@ func (sb *selectBinder) headerName(rt *pg.ResTarget, e plan.Expr) string {
 	if plan.IsElement(e) {
 		e = e.(*plan.Call).Args[0]
 	}
-	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Cols[v.Col].Pseudo == "" && rt.Val.GetColumnRef() != nil && sb.source().VirtualName(rt.Val.GetColumnRef()) == "" {
+	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Cols[v.Col].Pseudo == "" && rt.Val.GetColumnRef() != nil &&
+		sb.source().VirtualName(rt.Val.GetColumnRef()) == "" {
 		// Use the declared spelling only if it equals the written name, ignoring case. The alias of
 		// a join or a function may have given the column a different name.
 		written, _ := sb.source().FigureName(rt.Val)

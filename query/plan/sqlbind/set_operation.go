@@ -47,7 +47,8 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scope) (*logical.Query, erro
 			return nil, typecheck.ErrorAt(pgtype.ErrMixedDimensions(), sqltree.TargetLoc(s.Rarg, i))
 		}
 		if !ok {
-			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "%s types %s and %s cannot be matched", name, typecheck.PlainType(l[i].Typ), typecheck.PlainType(r[i].Typ)).
+			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "%s types %s and %s cannot be matched",
+				name, typecheck.PlainType(l[i].Typ), typecheck.PlainType(r[i].Typ)).
 				At(sqltree.TargetLoc(s.Rarg, i))
 		}
 		types[i] = t

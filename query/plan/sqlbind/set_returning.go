@@ -46,7 +46,8 @@ func (s *setFunctions) place(aggregated bool) error {
 	grouped := aggregated || s.body.Grouped
 	calls := s.innermostSets()
 	if n := len(calls) + len(s.rels); n > 1 && len(s.rels) > 0 || grouped && len(s.rels) > 0 {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "this set-returning function is not supported in a select list that has aggregates or other set-returning functions")
+		return sqlerr.New(sqlerr.FeatureNotSupported,
+			"this set-returning function is not supported in a select list that has aggregates or other set-returning functions")
 	}
 	if len(s.body.DistinctOn) > 0 && len(calls)+len(s.rels) > 0 && !s.sortsBySet() {
 		// If no sort key uses the set-returning functions, PostgreSQL evaluates them after DISTINCT

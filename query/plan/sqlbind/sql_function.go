@@ -62,7 +62,8 @@ func (x *exprBinder) functionArgs(list []*plan.Function, f *pg.FuncCall) (*plan.
 			return nil, nil, err
 		}
 		if logical.HasVolatile(args[i]) {
-			return nil, nil, sqlerr.New(sqlerr.FeatureNotSupported, "a volatile argument is not supported here because the SQL function would evaluate it more than once").At(loc)
+			return nil, nil, sqlerr.New(sqlerr.FeatureNotSupported,
+				"a volatile argument is not supported here because the SQL function would evaluate it more than once").At(loc)
 		}
 	}
 	return fun, args, nil
@@ -164,7 +165,8 @@ func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall) (*lo
 		}
 	}
 	if len(types) != len(q.VisibleCols()) {
-		return nil, sqlerr.New(codeInvalidFunction, "the body of function %s returns %d columns, but its return type declares %d", f.Name, len(q.VisibleCols()), len(types))
+		return nil, sqlerr.New(codeInvalidFunction, "the body of function %s returns %d columns, but its return type declares %d",
+			f.Name, len(q.VisibleCols()), len(types))
 	}
 	if err := x.CastColumns(q, types, -1); err != nil {
 		return nil, err

@@ -37,7 +37,11 @@ func (x *exprBinder) comparedRows(r *logical.RecordExpr, name string, q *logical
 		return nil, err
 	}
 	rel := logical.NewQueryRelation("", q)
-	c := &comparedRows{body: &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: rel}}}}, r: r, row: &logical.RecordExpr{}}
+	c := &comparedRows{
+		body: &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: rel}}}},
+		r:    r,
+		row:  &logical.RecordExpr{},
+	}
 	for i := range r.Fields {
 		c.row.Fields = append(c.row.Fields, rel.Ref(i, loc))
 	}
@@ -259,7 +263,15 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, direct boo
 	if s.SubLinkType == pg.SubLinkType_ALL_SUBLINK {
 		kind = plan.SubqueryAll
 	}
-	return &logical.SubqueryExpr{Kind: kind, Query: q, Arg: arg, Op: &logical.OpInfo{Fn: f, Right: castTo[1]}, Typ: schema.Bool, Syntax: x.source().ComparableSyntax(s), Scope: x.sc}, nil
+	return &logical.SubqueryExpr{
+		Kind:   kind,
+		Query:  q,
+		Arg:    arg,
+		Op:     &logical.OpInfo{Fn: f, Right: castTo[1]},
+		Typ:    schema.Bool,
+		Syntax: x.source().ComparableSyntax(s),
+		Scope:  x.sc,
+	}, nil
 }
 
 // withCTE wraps e in the scalar subquery (WITH c AS (…) SELECT e), so that e can read the CTE c. It

@@ -33,7 +33,9 @@ func (b *binder) systemClause(r *pg.RangeVar, sc *scope) (*plan.TimeClause, erro
 
 // withTimes binds a relation under the FOR SYSTEM_TIME and FOR VALID_TIME clauses after its name.
 // system is the result of systemClause, and sc holds the left side of the enclosing join.
-func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, system *plan.TimeClause, sc *scope, bind func() (*logical.Relation, error)) (*logical.Relation, error) {
+func (b *binder) withTimes(
+	found *plan.Relation, r *pg.RangeVar, system *plan.TimeClause, sc *scope, bind func() (*logical.Relation, error),
+) (*logical.Relation, error) {
 	own := b.stmt.TimesOf(r)
 	if own == nil {
 		return bind()
@@ -112,7 +114,12 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc 
 		loc := sql.NodeLoc(p.from.Node)
 		e, err := x.expr(p.from.Node)
 		if err == nil {
-			want := map[sql.PointKind]schema.Type{sql.PointTime: typ, sql.PointPending: typ, sql.PointVersion: schema.Int64, sql.PointTag: schema.Text}[p.from.Kind]
+			want := map[sql.PointKind]schema.Type{
+				sql.PointTime:    typ,
+				sql.PointPending: typ,
+				sql.PointVersion: schema.Int64,
+				sql.PointTag:     schema.Text,
+			}[p.from.Kind]
 			if want == schema.Unknown {
 				// The type of the valid-time column is not known here. Keep an untyped literal as
 				// text, to be parsed later for each table that the clause applies to.

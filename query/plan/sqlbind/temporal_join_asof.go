@@ -69,7 +69,9 @@ func addAsofBounds(tc *typecheck.Checker, item *logical.JoinItem, by plan.Inequa
 
 // isValidFrom reports whether a column is the start of a temporal table's valid time.
 func isValidFrom(r *logical.Relation, col int) bool {
-	return r.Temporal != nil && (r.Cols[col].Pseudo == "_valid_from" || r.Cols[col].Source >= 0 && r.Table.Table.Schema.Fields[r.Cols[col].Source].Name == r.Table.Table.Temporal().ValidFrom)
+	return r.Temporal != nil &&
+		(r.Cols[col].Pseudo == "_valid_from" ||
+			r.Cols[col].Source >= 0 && r.Table.Table.Schema.Fields[r.Cols[col].Source].Name == r.Table.Table.Temporal().ValidFrom)
 }
 
 // bindsWholeKey reports whether the predicates equate every key column of a temporal table with an
@@ -78,7 +80,9 @@ func bindsWholeKey(r *logical.Relation, conds []plan.Expr) bool {
 	for _, name := range r.Table.Table.Temporal().Key {
 		if !slices.ContainsFunc(conds, func(c plan.Expr) bool {
 			x, ok := c.(*plan.Call)
-			return ok && x.Fn.Name == "=" && (isKeyColumn(r, x.Args[0], name) && !referencedIn(r, x.Args[1]) || isKeyColumn(r, x.Args[1], name) && !referencedIn(r, x.Args[0]))
+			return ok && x.Fn.Name == "=" &&
+				(isKeyColumn(r, x.Args[0], name) && !referencedIn(r, x.Args[1]) ||
+					isKeyColumn(r, x.Args[1], name) && !referencedIn(r, x.Args[0]))
 		}) {
 			return false
 		}

@@ -193,7 +193,12 @@ func (src Source) pinotCaseName(c *pg.CaseExpr) string {
 	for _, n := range c.Args {
 		cond := n.GetCaseWhen().GetExpr()
 		if c.Arg != nil {
-			cond = &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: []*pg.Node{StringNode("=")}, Lexpr: c.Arg, Rexpr: cond}}}
+			cond = &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{
+				Kind:  pg.A_Expr_Kind_AEXPR_OP,
+				Name:  []*pg.Node{StringNode("=")},
+				Lexpr: c.Arg,
+				Rexpr: cond,
+			}}}
 		}
 		args = append(args, cond, n.GetCaseWhen().GetResult())
 	}

@@ -55,7 +55,8 @@ func TestRenameInDocuments(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if check := s.Checks[0].Expression; check != "x > 1 AND b < 2" || s.Fields[1].Computed != "x * 2" || len(ReferencedFields(s, check)) != 2 || ReferencesColumn("a", check) {
+	if check := s.Checks[0].Expression; check != "x > 1 AND b < 2" || s.Fields[1].Computed != "x * 2" ||
+		len(ReferencedFields(s, check)) != 2 || ReferencesColumn("a", check) {
 		t.Errorf("schema after renaming: %s", doc)
 	}
 }

@@ -19,7 +19,9 @@ import (
 // least two. The items and left resolve to a common type, as in PostgreSQL, where real IN (0.1,
 // 0.2) compares reals but real = 0.1 compares doubles. It returns the remaining items and the
 // comparison, if any.
-func (tc *Checker) InArray(left plan.Expr, list []plan.Expr, nodes []*pg.Node, negated bool) (rest []plan.Expr, restNodes []*pg.Node, parts []plan.Expr, err error) {
+func (tc *Checker) InArray(
+	left plan.Expr, list []plan.Expr, nodes []*pg.Node, negated bool,
+) (rest []plan.Expr, restNodes []*pg.Node, parts []plan.Expr, err error) {
 	values, types := []plan.Expr{}, []schema.Type{left.Type()}
 	var at []int
 	for i, e := range list {

@@ -216,7 +216,14 @@ func (tc *Checker) DistinctFrom(left, right plan.Expr, negated bool, loc int) (p
 		same = &plan.Not{Arg: cmp}
 	}
 	return &plan.Case{Typ: schema.Bool, Else: same, Whens: []plan.When{
-		{Cond: &plan.IsNull{Arg: l}, Then: &plan.Case{Typ: schema.Bool, Whens: []plan.When{{Cond: &plan.IsNull{Arg: r}, Then: differ(false)}}, Else: differ(true)}},
+		{
+			Cond: &plan.IsNull{Arg: l},
+			Then: &plan.Case{
+				Typ:   schema.Bool,
+				Whens: []plan.When{{Cond: &plan.IsNull{Arg: r}, Then: differ(false)}},
+				Else:  differ(true),
+			},
+		},
 		{Cond: &plan.IsNull{Arg: r}, Then: differ(true)},
 	}}, nil
 }

@@ -82,14 +82,17 @@ func (tc *Checker) WithTies(q *logical.Query) error {
 	case isSelect && len(body.Order) == 0, !isSelect && len(q.Order) == 0:
 		return sqlerr.New(sqlerr.SyntaxError, "WITH TIES cannot be specified without ORDER BY clause")
 	case !isSelect || body.Distinct || body.DistinctOn != nil || body.GroupingSets != nil:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "WITH TIES is not supported in a query that uses DISTINCT, grouping sets, VALUES or set operations").WithHint("Move the query into a subquery in FROM.")
+		return sqlerr.New(sqlerr.FeatureNotSupported,
+			"WITH TIES is not supported in a query that uses DISTINCT, grouping sets, VALUES or set operations").
+			WithHint("Move the query into a subquery in FROM.")
 	case q.Limit == nil:
 		return nil
 	case body.Qualify != nil || body.Clauses()&logical.ClauseSetFunction != 0 || slices.ContainsFunc(body.Order, sortsByWindow):
 		// WITH TIES must rank the final rows. The rank() call added below would be evaluated too
 		// early: before QUALIFY, before set-returning functions, and without the results of other
 		// window functions.
-		return sqlerr.New(sqlerr.FeatureNotSupported, "WITH TIES is not supported in a query that uses QUALIFY, has multiple set-returning functions or sorts by a window function").
+		return sqlerr.New(sqlerr.FeatureNotSupported,
+			"WITH TIES is not supported in a query that uses QUALIFY, has multiple set-returning functions or sorts by a window function").
 			WithHint("Move the query into a subquery in FROM.")
 	case logical.HasVolatile(q.Limit) || logical.HasVolatile(q.Offset):
 		return sqlerr.Unsupported("a volatile row count in FETCH FIRST … WITH TIES")
@@ -97,7 +100,10 @@ func (tc *Checker) WithTies(q *logical.Query) error {
 	last := q.Limit
 	if q.Offset != nil {
 		var err error
-		if last, err = tc.addRowCounts(last, logical.CoalesceOf([]plan.Expr{q.Offset, &plan.Const{Value: column.IntValue(schema.Int64, 0)}}, schema.Int64)); err != nil {
+		if last, err = tc.addRowCounts(last,
+			logical.CoalesceOf([]plan.Expr{
+				q.Offset, &plan.Const{Value: column.IntValue(schema.Int64, 0)},
+			}, schema.Int64)); err != nil {
 			return err
 		}
 	}

@@ -48,7 +48,9 @@ func isMillis(text string) bool {
 // PinotCast converts an expression as Pinot's CAST does.
 func (tc *Checker) PinotCast(e plan.Expr, to schema.Type, loc int) (plan.Expr, error) {
 	e = logical.AsValue(e)
-	if text, ok := LiteralText(e); ok && (to == schema.Int32 || to == schema.Int64 || to == schema.Bytea && !strings.HasPrefix(text, `\x`) || isInstant(to) && isMillis(text)) {
+	if text, ok := LiteralText(e); ok &&
+		(to == schema.Int32 || to == schema.Int64 || to == schema.Bytea && !strings.HasPrefix(text, `\x`) ||
+			isInstant(to) && isMillis(text)) {
 		e = &plan.Const{Value: column.TextValue(text)}
 	}
 	from := e.Type()
@@ -308,7 +310,8 @@ func (tc *Checker) PinotAggArgs(name string, args []plan.Expr, distinct bool, lo
 func (tc *Checker) PinotFunction(name string, args []plan.Expr, loc int) (plan.Expr, error) {
 	args = logical.AsValues(args)
 	switch short := fn.PinotName(name); {
-	case short == "extract" && len(args) == 2 && pinotfn.IsExtractField(plan.ConstText(args[0])) && (isNumber(args[1].Type()) || args[1].Type() == schema.Timestamp):
+	case short == "extract" && len(args) == 2 && pinotfn.IsExtractField(plan.ConstText(args[0])) &&
+		(isNumber(args[1].Type()) || args[1].Type() == schema.Timestamp):
 		name = "extractfield"
 	case (short == "regexplike" || short == "regexplikevar") && len(args) == 2:
 		if name = "regexp_like"; args[0].Type().List {

@@ -91,7 +91,8 @@ func (d *Directory) answer(op *ber.Packet) (out []*ber.Packet) {
 	switch op.Tag {
 	case ldap.ApplicationBindRequest:
 		code := ldap.LDAPResultInvalidCredentials
-		if password, _, _ := strings.Cut(op.Children[2].Data.String(), "\x00"); password == "" || slices.Contains(d.entries[op.Children[1].Data.String()]["userPassword"], password) {
+		if password, _, _ := strings.Cut(op.Children[2].Data.String(), "\x00"); password == "" ||
+			slices.Contains(d.entries[op.Children[1].Data.String()]["userPassword"], password) {
 			code = ldap.LDAPResultSuccess
 		}
 		return append(out, result(ldap.ApplicationBindResponse, code))

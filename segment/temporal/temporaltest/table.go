@@ -60,7 +60,8 @@ func NewTable(t testing.TB, conn Conn, name string, seed uint64, again func(erro
 	if len(options) > 0 {
 		tail += " WITH (" + strings.Join(options, ", ") + ")"
 	}
-	tab.execOnce(t, "SELECT to_regclass('"+name+"') IS NOT NULL", "CREATE TABLE "+name+" (k int, f text, event int, pad text, vf date, "+columns+") WITH SYSTEM VERSIONING"+tail)
+	tab.execOnce(t, "SELECT to_regclass('"+name+"') IS NOT NULL",
+		"CREATE TABLE "+name+" (k int, f text, event int, pad text, vf date, "+columns+") WITH SYSTEM VERSIONING"+tail)
 	return tab
 }
 
@@ -243,7 +244,8 @@ func (tab *Table) Check(t testing.TB, commit uint64) {
 	}{
 		{"", "", 0, Forever, all},
 		{" FOR VALID_TIME AS OF " + Day(day), "", day, day + 1, all},
-		{" FOR VALID_TIME AS OF " + Day(day), fmt.Sprintf(" WHERE k = %d AND f = %s", k, f), day, day + 1, func(x Interval) bool { return tab.Events[x.Event].Key == key }},
+		{" FOR VALID_TIME AS OF " + Day(day), fmt.Sprintf(" WHERE k = %d AND f = %s", k, f), day, day + 1,
+			func(x Interval) bool { return tab.Events[x.Event].Key == key }},
 		{"", fmt.Sprintf(" WHERE k = %d", k), 0, Forever, func(x Interval) bool { return tab.Events[x.Event].Key/2 == k }},
 		{" FOR VALID_TIME FROM " + Day(from) + " TO " + Day(to), "", from, to, all},
 		{" FOR VALID_TIME BETWEEN " + Day(from) + " AND " + Day(to), "", from, to + 1, all},
@@ -286,7 +288,8 @@ func (tab *Table) CheckAll(t testing.TB) {
 	tab.rectangles(t)
 	tab.checkView(t)
 	tab.checkSequencedLeftJoin(t)
-	if n := one[int64](t, tab, "SELECT count(*) FROM (SELECT committed_at AS at, lag(committed_at) OVER (ORDER BY commit) AS before FROM system.commits) c WHERE at <= before"); n > 0 {
+	if n := one[int64](t, tab,
+		"SELECT count(*) FROM (SELECT committed_at AS at, lag(committed_at) OVER (ORDER BY commit) AS before FROM system.commits) c WHERE at <= before"); n > 0 {
 		t.Errorf("%d commits are not later than the ones before them", n)
 	}
 	if t.Failed() {
@@ -334,7 +337,8 @@ func (tab *Table) diff(t testing.TB, a, b int) {
 		Old, New *int
 		Commits  []int64
 	}
-	sql := fmt.Sprintf("SELECT k, f, %s, old_event, new_event, commits FROM DIFF(%s, VERSION %d, VERSION %d)", daysOf("valid"), tab.Name, tab.Versions[a], tab.Versions[b])
+	sql := fmt.Sprintf("SELECT k, f, %s, old_event, new_event, commits FROM DIFF(%s, VERSION %d, VERSION %d)",
+		daysOf("valid"), tab.Name, tab.Versions[a], tab.Versions[b])
 	got := collect(t, tab, sql, pgx.RowToStructByPos[change])
 	event := func(e *int) int {
 		if e == nil {
@@ -415,7 +419,8 @@ func (tab *Table) sampledJoin(t testing.TB) {
 	}
 	join := [...]string{"JOIN", "SEQUENCED JOIN"}[tab.rng.IntN(2)]
 	sql := fmt.Sprintf("SELECT valid_time::date - DATE '1970-01-01', sum(a.event)::int, sum(b.event)::int FROM %[1]s a FOR SYSTEM_TIME AS OF VERSION %d FOR VALID_TIME FROM %s TO %s "+
-		"%s %[1]s b ON a.k = b.k AND a.f = b.f GROUP BY a.k, a.f, VALID_TIME EVERY '1 day' ORDER BY 1, a.k, a.f DESC", tab.Name, tab.Versions[commit], Day(0), Day(Days), join)
+		"%s %[1]s b ON a.k = b.k AND a.f = b.f GROUP BY a.k, a.f, VALID_TIME EVERY '1 day' ORDER BY 1, a.k, a.f DESC",
+		tab.Name, tab.Versions[commit], Day(0), Day(Days), join)
 	if got := collect(t, tab, sql, pgx.RowToStructByPos[pair]); !slices.Equal(got, want) {
 		t.Errorf("%s:\n got %v\nwant %v", sql, got, want)
 	}

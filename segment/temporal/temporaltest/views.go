@@ -39,7 +39,8 @@ func (tab *Table) checkView(t testing.TB) {
 	t.Helper()
 	view, least := tab.Name+"_figures", tab.rng.IntN(len(tab.Events)/2+1)
 	tab.execOnce(t, "SELECT to_regclass('"+view+"') IS NOT NULL", fmt.Sprintf(
-		"CREATE VIEW %s AS SELECT k, count(*) AS n, sum(event) FILTER (WHERE pad IS NOT NULL) AS total FROM %s WHERE event >= %d GROUP BY k", view, tab.Name, least))
+		"CREATE VIEW %s AS SELECT k, count(*) AS n, sum(event) FILTER (WHERE pad IS NOT NULL) AS total FROM %s WHERE event >= %d GROUP BY k",
+		view, tab.Name, least))
 	type version struct {
 		K, Rows, Sum int
 		Since, Until int64

@@ -40,7 +40,7 @@ func sampleResults() *runResults {
 }
 
 func TestPublish(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/benchmarks.md")
+	doc, err := os.ReadFile("../docs/benchmarks.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package reduce
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -151,7 +152,7 @@ func TestSortAndMergeRuns(t *testing.T) {
 		limit := int64(r.IntN(40) - 5)
 		all := Concat(parts)
 		if all == nil {
-			if mergeRuns(t, parts, keys, limit) != nil {
+			if mergeRuns(t, parts, keys, limit).N != 0 {
 				t.Fatal("empty input produced rows")
 			}
 			continue
@@ -202,5 +203,5 @@ func mergeRuns(t *testing.T, batches []*column.Batch, keys []SortKey, limit int6
 	if err != nil {
 		t.Fatal(err)
 	}
-	return merged
+	return cmp.Or(merged, &column.Batch{})
 }

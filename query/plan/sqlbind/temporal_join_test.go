@@ -8,7 +8,7 @@ import (
 )
 
 func TestTemporalJoins(t *testing.T) {
-	plantest.RunGolden(t, "testdata/joins.txt", func(text string) string {
+	plantest.RunGolden(t, "testdata/temporal/joins.txt", func(text string) string {
 		return plantest.Describe(t, text, plan.Options{Catalog: plantest.NewTemporalCatalog()})
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 func TestUsers(t *testing.T) { testutil.VirtualTime(t, testUsers) }
@@ -71,5 +72,13 @@ func testUsers(t *testing.T) {
 	f(ann, "PUT", "/users/max", `{"role":"USER"}`, 200, "updated")
 	for _, name := range []string{"eve", "max"} {
 		f(ann, "GET", "/v1/roles/"+name, "", 200, "alluvium_analyst")
+	}
+
+	// A restricted user is still restricted after a promotion and a demotion.
+	f(ann, "POST", "/users", `{"username":"kim","password":"pw-7","excludeTables":["secret"]}`, 200, "added")
+	f(ann, "PUT", "/users/kim", `{"role":"ADMIN"}`, 200, "updated")
+	f(ann, "PUT", "/users/kim", `{"role":"USER"}`, 200, "updated")
+	if access.MembershipOf(n.State().User("kim"), access.Analyst) != nil {
+		t.Error("a demotion granted access to all tables")
 	}
 }

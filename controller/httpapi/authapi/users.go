@@ -284,8 +284,9 @@ func (h *Handlers) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, sta
 			err = h.Cluster.ProposeBatch(r.Context(), cmds)
 		}
 	default:
-		if !u.Admin && (old == nil || old.Admin) {
-			// As in Pinot, a user without a list of tables may read all of them.
+		if old == nil {
+			// As in Pinot, a new user without a list of tables may read all of them. An
+			// administrator keeps this membership after a demotion, which itself grants nothing.
 			access.Join(u, &pb.Membership{Role: access.Analyst})
 		}
 		_, err = h.Cluster.Propose(r.Context(), access.PutRole(old, u))

@@ -79,7 +79,6 @@ type QueryRequest struct {
 	ProtocolVersion    uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	QueryId            string                 `protobuf:"bytes,2,opt,name=query_id,json=queryId,proto3" json:"query_id,omitempty"`
 	Fragment           []byte                 `protobuf:"bytes,3,opt,name=fragment,proto3" json:"fragment,omitempty"`
-	DeadlineMicros     int64                  `protobuf:"varint,4,opt,name=deadline_micros,json=deadlineMicros,proto3" json:"deadline_micros,omitempty"`             // wall time left for the fragment, in µs; 0 for no limit
 	PlanIndex          uint64                 `protobuf:"varint,5,opt,name=plan_index,json=planIndex,proto3" json:"plan_index,omitempty"`                            // state index that the broker planned with
 	ClusterId          string                 `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`                             // the broker's cluster ID; a restored cluster has a new ID
 	BuildSides         [][]byte               `protobuf:"bytes,7,rep,name=build_sides,json=buildSides,proto3" json:"build_sides,omitempty"`                          // broadcast build side of each join, as Arrow IPC
@@ -139,13 +138,6 @@ func (x *QueryRequest) GetFragment() []byte {
 		return x.Fragment
 	}
 	return nil
-}
-
-func (x *QueryRequest) GetDeadlineMicros() int64 {
-	if x != nil {
-		return x.DeadlineMicros
-	}
-	return 0
 }
 
 func (x *QueryRequest) GetPlanIndex() uint64 {
@@ -1771,12 +1763,11 @@ var File_pb_server_proto protoreflect.FileDescriptor
 
 const file_pb_server_proto_rawDesc = "" +
 	"\n" +
-	"\x0fpb/server.proto\x12\x13alluvium.cluster.v1\x1a\x10pb/cluster.proto\"\xbe\x03\n" +
+	"\x0fpb/server.proto\x12\x13alluvium.cluster.v1\x1a\x10pb/cluster.proto\"\x95\x03\n" +
 	"\fQueryRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x19\n" +
 	"\bquery_id\x18\x02 \x01(\tR\aqueryId\x12\x1a\n" +
-	"\bfragment\x18\x03 \x01(\fR\bfragment\x12'\n" +
-	"\x0fdeadline_micros\x18\x04 \x01(\x03R\x0edeadlineMicros\x12\x1d\n" +
+	"\bfragment\x18\x03 \x01(\fR\bfragment\x12\x1d\n" +
 	"\n" +
 	"plan_index\x18\x05 \x01(\x04R\tplanIndex\x12\x1d\n" +
 	"\n" +

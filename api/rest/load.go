@@ -194,7 +194,7 @@ func (l *LoadClient) Abort(ctx context.Context, table string, id uint64, why err
 }
 
 // LoadInfo is the state of a batch load. Status is OPEN, COMMITTED or ABORTED. Times are in Unix
-// milliseconds. Format is 0 if the controller predates that field.
+// milliseconds.
 type LoadInfo struct {
 	ID         uint64          `json:"id"`
 	Table      string          `json:"table"`

@@ -149,7 +149,7 @@ function move(table: string) {
 }
 
 function Moves(p: { plan: MovePlan }) {
-  const words = { skip: "Skipped", reread: "Replayed", again: "Replayed as new commits", none: "No change" };
+  const words = { skip: "Skipped", reread: "Replayed", recommit: "Replayed as new commits", none: "No change" };
   return (
     <Table
       label="moves"

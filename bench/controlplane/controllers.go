@@ -78,6 +78,9 @@ func Run(ctx context.Context, w io.Writer, o Options) (*Report, error) {
 	if err := raft.Seed(filepath.Join(dir, "0", "controller", "raft"), st, nil); err != nil {
 		return nil, err
 	}
+	if err := node.MarkDirectory(filepath.Join(dir, "0")); err != nil {
+		return nil, err
+	}
 	st = nil
 	runtime.GC()
 	fmt.Fprintf(w, "%d segments of %d columns, %d tables, %d servers created in %.1f s\n",

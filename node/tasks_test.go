@@ -18,13 +18,13 @@ import (
 const taskTimeout = 2 * testutil.Timeout
 
 // task starts a background task, waits until it has succeeded, and returns its number of subtasks.
-func (c *batchCluster) task(path, body string) (pieces int) {
+func (c *batchCluster) task(path, body string) (subtasks int) {
 	c.t.Helper()
 	var res struct {
 		Job *struct {
 			ID, Status, Error string
 		}
-		Pieces []json.RawMessage
+		Subtasks []json.RawMessage
 	}
 	c.do("POST", path, []byte(body), &res)
 	if res.Job == nil {
@@ -44,7 +44,7 @@ func (c *batchCluster) task(path, body string) (pieces int) {
 	if res.Job.Status != "DONE" {
 		c.t.Fatalf("%s %s is %s: %s", res.Job.ID, body, res.Job.Status, res.Job.Error)
 	}
-	return len(res.Pieces)
+	return len(res.Subtasks)
 }
 
 // orphans checks that an orphaned file, and no other, is found and deleted.
@@ -106,9 +106,9 @@ func TestTasksUnderQueries(t *testing.T) {
 		"tableIndexConfig":{"invertedIndexColumns":["city"],"rangeIndexColumns":["n"]}}`), nil)
 	const refresh = `{"type":"RefreshSegmentTask","table":"sales"%s}`
 	c.task("/v1/tasks", fmt.Sprintf(refresh, ""))
-	var again struct{ Pieces []json.RawMessage }
-	if c.do("POST", "/v1/tasks", fmt.Appendf(nil, refresh, `,"dryRun":true`), &again); len(again.Pieces) > 0 {
-		t.Errorf("rewritten segments are planned for another rewrite: %s", again.Pieces)
+	var again struct{ Subtasks []json.RawMessage }
+	if c.do("POST", "/v1/tasks", fmt.Appendf(nil, refresh, `,"dryRun":true`), &again); len(again.Subtasks) > 0 {
+		t.Errorf("rewritten segments are planned for another rewrite: %s", again.Subtasks)
 	}
 	c.eventually("SELECT sum(n)::bigint FROM sales", 720)
 	c.orphans()

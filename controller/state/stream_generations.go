@@ -1,7 +1,6 @@
 package state
 
 import (
-
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )

@@ -254,7 +254,7 @@ func TestOpenSessionsEnd(t *testing.T) {
 	f("maker dropped", token, drop, soon)
 	f("maker has another password", token, func(gf *gateFixture) { gf.setPassword("ann") }, soon)
 	f("emergency closed", (*gateFixture).emergency, func(gf *gateFixture) { os.Remove(gf.gate.providers().EmergencyFile) }, soon)
-	f("emergency opened anew", (*gateFixture).emergency, func(gf *gateFixture) { gf.emergency() }, soon)
+	f("emergency reopened", (*gateFixture).emergency, func(gf *gateFixture) { gf.emergency() }, soon)
 	f("out of the directory", eve, func(gf *gateFixture) { gf.change(func() { clear(gf.listed) }) }, ldapLookupInterval)
 	f("other groups", eve, func(gf *gateFixture) { gf.change(func() { gf.listed["ldap:eve"] = []string{"other"} }) }, ldapLookupInterval)
 	f("directory away", eve, func(gf *gateFixture) { gf.change(func() { gf.away = true }) }, 0)

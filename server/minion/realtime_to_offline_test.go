@@ -81,7 +81,7 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 	moved := run("a move", &pb.SubtaskAttempt{Load: 2, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.outputs},
 		moveSettings{From: "0", To: "48", Newest: 47, Rows: 100, RollUp: true, Round: round}, 24, 47)
 	run("a merge later", &pb.SubtaskAttempt{Load: 3, Kind: schema.TaskMerge, Replaces: moved}, struct{}{}, 24, 47)
-	run("written anew", &pb.SubtaskAttempt{Load: 4, Kind: schema.TaskRefresh, Replaces: moved}, struct{}{}, 24, 47)
+	run("rewritten", &pb.SubtaskAttempt{Load: 4, Kind: schema.TaskRefresh, Replaces: moved}, struct{}{}, 24, 47)
 	plain := run("a move as it is", &pb.SubtaskAttempt{Load: 5, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.outputs},
 		moveSettings{From: "0", To: "48", Newest: 47, Rows: 100}, 30, 40)
 	w := newWork(m, &pb.SubtaskAttempt{

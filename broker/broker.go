@@ -39,6 +39,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/broker/write"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -48,6 +49,7 @@ import (
 	"github.com/alluviumdb/alluvium/security/audit"
 	"github.com/alluviumdb/alluvium/security/auth"
 	"github.com/alluviumdb/alluvium/security/certs"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 // Database is the name of the cluster's only database.
@@ -59,6 +61,10 @@ type Config struct {
 	Controller api.Controller
 	// Servers provides access to the servers that execute query fragments.
 	Servers scatter.Servers
+	// OpenDeepStore opens the deep store at the location that the controllers report.
+	OpenDeepStore func(ctx context.Context, uri string) (objstore.Store, error)
+	// Keys encrypts the rows of tables that have their own key; nil if the cluster does not encrypt.
+	Keys *keyring.Ring
 	// DisableHedging turns off hedged requests to slow servers. It is for tests.
 	DisableHedging bool
 	// TLS configures the PostgreSQL listener; nil disables TLS. For RequireTLS and OnlyTLS, see
@@ -106,6 +112,7 @@ type Broker struct {
 	engine       *session.Engine
 	scatter      *scatter.Scatter
 	writer       *write.Writer
+	deepStore    deepStore
 	locks        *locks.Manager
 	pg           *pgwire.Server
 	peers        pgwire.Peers
@@ -156,7 +163,9 @@ func New(cfg Config) *Broker {
 	b.scatter.CloseTimeWith(b.closeTime)
 	src := &source{b: b, servers: cfg.Servers, observer: observer{status: cfg.Controller.Status,
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
-	b.writer = write.New(b.view, cfg.Controller, cfg.Servers, cfg.Logger)
+	b.deepStore.open = cfg.OpenDeepStore
+	b.writer = write.New(b.view, cfg.Controller, b.deepStore.get, cfg.Keys, cfg.Logger)
+	b.scatter.AwaitBlocksWith(b.writer.AwaitBlocks)
 	b.locks = locks.NewManager(locks.Config{Instance: cfg.Instance.Id, Propose: cfg.Controller.Propose, AwaitIndex: b.awaitIndex})
 	b.recorder = b.newRecorder()
 	b.limiter = &resource.QuotaLimiter{Brokers: func() int { return int(b.brokers.Load()) }, Now: time.Now}
@@ -300,6 +309,7 @@ func (b *Broker) Close() error {
 	b.cancel()
 	b.wg.Wait()
 	b.writer.Close()
+	b.deepStore.close()
 	b.scatter.Close()
 	return nil
 }

@@ -60,5 +60,6 @@ func (b *Broker) sendHeartbeat(registered *bool) error {
 	}
 	*registered = !res.UnknownInstance
 	b.brokers.Store(res.Brokers)
+	b.deepStore.setLocation(res.DeepStore)
 	return nil
 }

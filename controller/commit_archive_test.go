@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -43,7 +42,7 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 			Rows:          1,
 			SchemaVersion: tab.SchemaVersion,
 			Digest:        []byte{byte(i)},
-			StagedMicros:  time.Now().UnixMicro(),
+			Data:          []byte("rows"),
 		}}}
 		if _, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_CommitWrites{
 			CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}},

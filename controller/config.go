@@ -83,6 +83,8 @@ type Config struct {
 	// DeepStore stores loaded segments, backups and archives. If it is nil, loads are rejected. The
 	// caller closes it.
 	DeepStore objstore.Store
+	// DeepStoreURI is the location of DeepStore, with its options, which the leader tells the brokers.
+	DeepStoreURI string
 	// Signer signs the head of the hash chain over the commits of temporal tables, which makes
 	// their history tamper-evident. If it is nil, nothing is signed.
 	Signer attestation.Signer

@@ -41,7 +41,7 @@ func (c *Controller) wireServices() {
 	})
 	c.liveness = members.NewTracker(members.Config{
 		Cluster: c.cluster, Log: c.log, ID: cfg.ID, AdvertiseGRPC: cfg.AdvertiseGRPC, Lease: cfg.Lease,
-		ForgetAfter: cfg.ForgetAfter, Now: cfg.Now,
+		ForgetAfter: cfg.ForgetAfter, DeepStoreURI: cfg.DeepStoreURI, Now: cfg.Now,
 	})
 	c.members = &members.Voters{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, ID: cfg.ID,
@@ -103,7 +103,7 @@ func (c *Controller) wireServices() {
 	c.gc = &gc.Collector{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Boundaries: c.boundaries,
 		Archive: c.archive, Log: c.log, Ctx: c.ctx, ExpiredSegments: c.metrics.expired, ID: cfg.ID,
-		Lease: cfg.Lease, DeepStore: cfg.DeepStore, RetiredKeep: cfg.RetiredKeep,
+		Lease: cfg.Lease, DeepStore: cfg.DeepStore, Keys: cfg.Keys, RetiredKeep: cfg.RetiredKeep,
 		WholeCommits: cfg.WholeCommits, Now: cfg.Now,
 	}
 	c.subtasks = subtasks.New(subtasks.Config{

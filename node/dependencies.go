@@ -3,7 +3,9 @@ package node
 import (
 	"context"
 	"errors"
+	"net/url"
 	"path/filepath"
+	"strings"
 
 	"google.golang.org/grpc"
 
@@ -47,12 +49,45 @@ func (n *Node) references() *stream.References {
 	return r
 }
 
+// deepStoreURI returns the location of the deep store. Only a standalone process has a default,
+// because the processes of a cluster must share the store.
 func (n *Node) deepStoreURI() (string, error) {
-	if n.cfg.DeepStore != "" {
+	switch {
+	case n.cfg.DeepStore != "":
 		return n.cfg.DeepStore, nil
+	case !n.standalone:
+		return "", errors.New("--deep-store is required: specify the same s3://bucket/prefix or file:///dir for all controllers, servers and minions")
 	}
 	dir, err := filepath.Abs(filepath.Join(n.cfg.DataDir, "deep-store"))
 	return "file://" + filepath.ToSlash(dir), err
+}
+
+// advertisedDeepStore returns the location of the deep store for brokers. It includes the S3
+// endpoint, so that brokers need no flag of their own.
+func (n *Node) advertisedDeepStore() (string, error) {
+	uri, err := n.deepStoreURI()
+	if err != nil || n.cfg.S3Endpoint == "" || !strings.HasPrefix(uri, "s3:") {
+		return uri, err
+	}
+	u, err := url.Parse(uri)
+	if err != nil {
+		return "", err
+	}
+	if options := u.Query(); !options.Has("endpoint") {
+		options.Set("endpoint", n.cfg.S3Endpoint)
+		u.RawQuery = options.Encode()
+	}
+	return u.String(), nil
+}
+
+// openUploadStore opens the deep store for a broker, which only adds objects. The broker needs no
+// format check, because it uploads only to a store that the leader has marked.
+func (n *Node) openUploadStore(ctx context.Context, uri string) (objstore.Store, error) {
+	deep, err := objstore.Open(ctx, uri, n.s3Options())
+	if err != nil {
+		return nil, err
+	}
+	return crypt.Store(n.keys, n.cfg.Platform.wrapDeepStore(deep), false), nil
 }
 
 func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {

@@ -74,20 +74,28 @@ func (n *Node) startKeys(ctx context.Context) (err error) {
 		return err
 	}
 	if n.keys != nil {
-		watch, stop := context.WithCancel(context.Background())
-		var wg sync.WaitGroup
-		wg.Go(func() { n.keys.Watch(watch) })
-		n.onClose(func(context.Context) {
-			stop()
-			wg.Wait()
-			n.keys.Close()
-		})
+		n.watchKeys()
 		n.temp = crypt.Temporary(n.keys, vfs.OS, crypt.Appendable)
 		if err := n.awaitKey(ctx); err != nil {
 			return fmt.Errorf("--cluster-key: %w", err)
 		}
 	}
 	return markEncrypted(n.cfg.DataDir, n.keys)
+}
+
+// watchKeys monitors the keys in use until the node closes.
+func (n *Node) watchKeys() {
+	if n.keys == nil {
+		return
+	}
+	watch, stop := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() { n.keys.Watch(watch) })
+	n.onClose(func(context.Context) {
+		stop()
+		wg.Wait()
+		n.keys.Close()
+	})
 }
 
 // keyRetryInterval is how often a starting process retries an unavailable cluster key.

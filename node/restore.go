@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/security/crypt"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 const maxDryRunRetries = 2
@@ -38,20 +39,20 @@ func Import(ctx context.Context, cfg Config, r io.Reader, dry bool) (*recovery.R
 }
 
 // OpenDeepStore opens cfg.DeepStore with its encryption keys, for a command that only reads it.
-func OpenDeepStore(ctx context.Context, cfg Config) (_ objstore.Store, closeStore func(), _ error) {
+func OpenDeepStore(ctx context.Context, cfg Config) (_ objstore.Store, _ *keyring.Ring, closeStore func(), _ error) {
 	if _, err := cfg.checkDeepStore(ctx, cfg.DeepStore); err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	keys, err := cfg.openKeyring()
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	deep, err := objstore.Open(ctx, cfg.DeepStore, objstore.Options{S3Endpoint: cfg.S3Endpoint, ReadOnly: true})
 	if err != nil {
 		keys.Close()
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
-	return crypt.Store(keys, deep, cfg.Encryption.AcceptClear), func() {
+	return crypt.Store(keys, deep, cfg.Encryption.AcceptClear), keys, func() {
 		deep.Close()
 		keys.Close()
 	}, nil

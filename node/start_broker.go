@@ -17,14 +17,14 @@ import (
 func StartBroker(_ context.Context, cfg Config) (*Node, error) {
 	n := newNode(cfg)
 	var err error
-	// A broker does not need to fetch the cluster key, because none of its files outlives the
-	// process.
+	// A broker does not wait for the cluster key, because only large writes need it.
 	if n.keys, err = cfg.openKeyring(); err != nil {
 		return nil, err
 	}
 	if err := n.initSecurity(); err != nil {
 		return nil, err
 	}
+	n.watchKeys()
 	client, err := n.dialControllers()
 	if err != nil {
 		return n.finishStart(nil, err)
@@ -68,6 +68,8 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 		Instance:            inst,
 		Controller:          ctl,
 		Servers:             servers,
+		OpenDeepStore:       n.openUploadStore,
+		Keys:                n.keys,
 		Signer:              signer,
 		TLS:                 conf,
 		RequireTLS:          n.cfg.RequireTLS,

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/loads"
-	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -54,16 +52,18 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	if err != nil {
 		return nil, err
 	}
-	deep, err := n.controllerDeepStore(ctx)
+	deep, err := n.openDeepStore(ctx)
+	if err != nil {
+		return nil, err
+	}
+	n.onClose(func(context.Context) { deep.Close() })
+	deepURI, err := n.advertisedDeepStore()
 	if err != nil {
 		return nil, err
 	}
 	signer, err := n.openSigner()
 	if err != nil {
 		return nil, err
-	}
-	if signer != nil && deep == nil {
-		return nil, errors.New("--signing-key requires --deep-store, where the signatures are stored")
 	}
 	peers, others, err := parsePeers(n.cfg.Peers)
 	if err != nil {
@@ -83,7 +83,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		HTTPListener: httpL, GRPCListener: grpcL, RaftListener: n.tls.Roles(raftL), Dial: n.dialer(),
 		AdvertiseHTTP: n.advertise(httpL), AdvertiseGRPC: n.advertise(grpcL), AdvertiseRaft: raftAddr,
 		Keys: n.keys, KeyCheck: n.cfg.Encryption.CheckEvery, TempFS: n.temp,
-		DeepStore: deep, Signer: signer, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers,
+		DeepStore: deep, DeepStoreURI: deepURI, Signer: signer, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers,
 		Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword,
 		Demo: n.cfg.Demo, Version: obs.BuildVersion(),
 		PreviewRecord: transform.Preview,
@@ -111,21 +111,6 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		pb.RegisterBuildInputsServer(g, n.buildClient)
 	}, grpc.ChainUnaryInterceptor(rejectOtherClusters(n.clusterID)))
 	return c, nil
-}
-
-// controllerDeepStore opens the deep store for staged segments. It returns nil for a dedicated
-// controller without a configured deep store, because servers could not read its local default
-// directory.
-func (n *Node) controllerDeepStore(ctx context.Context) (objstore.Store, error) {
-	if n.cfg.DeepStore == "" && !n.standalone {
-		return nil, nil
-	}
-	deep, err := n.openDeepStore(ctx)
-	if err != nil {
-		return nil, err
-	}
-	n.onClose(func(context.Context) { deep.Close() })
-	return deep, nil
 }
 
 // parsePeers parses entries of the form id=raftAddress=grpcAddress. It returns the Raft addresses

@@ -58,7 +58,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	n.reportUsage(meter, ctl.Propose)
 	s, err := server.New(server.Config{
 		Instance: inst, DataDir: filepath.Join(n.cfg.DataDir, "server"), Controller: ctl, DeepStore: deep, Dial: n.dialer(),
-		FS: n.cfg.Platform.ServerFS, OpenSource: n.sourceOpener(), LeaveStream: n.references().Deregister, Standalone: n.standalone,
+		FS: n.cfg.Platform.ServerFS, OpenSource: n.sourceOpener(), LeaveStream: n.references().Deregister,
 		StreamUsage: stream.Usage, ScrubInterval: n.cfg.ScrubInterval, ScrubBytes: n.cfg.ScrubBytes,
 		BlockMemoryBytes: n.cfg.BlockMemoryBytes, BlockDiskBytes: n.cfg.BlockDiskBytes,
 		Keys: n.keys, DecryptedBytes: n.cfg.Encryption.DecryptedBytes,

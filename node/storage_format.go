@@ -23,7 +23,7 @@ const (
 	formatFile = "FORMAT"
 	// storageFormat is the content of formatFile. It is never encrypted. Increment the number when
 	// stored data changes in a way that makes existing data unreadable.
-	storageFormat = "alluvium storage format 1"
+	storageFormat = "alluvium storage format 2"
 	// maxMarkerBytes limits how much of an unknown marker is read and quoted.
 	maxMarkerBytes = 64
 )
@@ -32,7 +32,7 @@ const (
 // exist before the first start.
 var (
 	dataSubdirs       = []string{"controller", "server", "minion"}
-	deepStorePrefixes = []string{"state/", "segments/", "loads/", "writes/", "commits/", "heads/", "audit/", "backups/", "sources/"}
+	deepStorePrefixes = []string{"state/", "segments/", "loads/", "writes/", "clusters/", "commits/", "heads/", "audit/", "backups/", "sources/"}
 )
 
 // errStorageFormat marks the refusal of a data directory or deep store.

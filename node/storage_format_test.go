@@ -76,7 +76,7 @@ func TestOtherStorageFormatIsRefusedUnchanged(t *testing.T) {
 			return err
 		},
 		"verify": func(cfg Config) error {
-			_, _, err := OpenDeepStore(t.Context(), cfg)
+			_, _, _, err := OpenDeepStore(t.Context(), cfg)
 			return err
 		},
 	}

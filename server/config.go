@@ -30,13 +30,11 @@ import (
 type Config struct {
 	// Instance describes this server to the cluster.
 	Instance *pb.Instance
-	// DataDir holds all local files: segments, journals, write blocks and caches.
+	// DataDir holds all local files: segments, journals and caches.
 	DataDir    string
 	FS         vfs.FS // nil means the operating system's file system
 	Controller api.Controller
 	DeepStore  objstore.Store
-	// Standalone is true if the controller runs in this process, and so has the same deep store.
-	Standalone bool
 	OpenSource streams.OpenSource
 	// LeaveStream deregisters the consumer of the stream left, which a table no longer reads,
 	// unless one of the streams in others shares that consumer. It may be nil.

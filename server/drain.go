@@ -41,9 +41,6 @@ func (s *Server) Drain(ctx context.Context) {
 	s.env.RequestReconcile()
 	s.handOver(ctx)
 	s.consumers.CancelConsumers()
-	if err := s.archiveBlocks(ctx); err != nil {
-		s.env.Log.Warn("could not upload committed rows to the deep store before shutting down", "err", err)
-	}
 	for (s.fragments.Running() > 0 || s.hasSoleCopies()) && retry.Sleep(ctx, 20*time.Millisecond) {
 	}
 }
@@ -80,29 +77,4 @@ func (s *Server) hasSoleCopies() bool {
 		}
 	}
 	return false
-}
-
-const (
-	// finalArchiveTimeout limits how long shutdown spends uploading committed write blocks (batches
-	// of transactionally written rows) to the deep store.
-	finalArchiveTimeout = 10 * time.Second
-	// feederStopTimeout limits how long shutdown waits for feeders, which ingest streams through
-	// transactions, to stop committing.
-	feederStopTimeout  = 3 * time.Second
-	feederPollInterval = 20 * time.Millisecond
-)
-
-// archiveBlocks uploads to the deep store the committed write blocks (batches of transactionally
-// written rows) that the leader controller has not archived yet. It has its own timeout, because
-// running queries may have used up the drain timeout.
-func (s *Server) archiveBlocks(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalArchiveTimeout)
-	defer cancel()
-	// Wait for feeders, which ingest streams through transactions, because they keep committing
-	// blocks until they notice the drain. The wait is limited so that a stuck feeder, for example
-	// on an unreachable stream, cannot use up the time for the upload.
-	deadline := time.Now().Add(feederStopTimeout)
-	for s.feeds.Sessions.Load() > 0 && time.Now().Before(deadline) && retry.Sleep(ctx, feederPollInterval) {
-	}
-	return s.writes.Archive(ctx, s.cfg.Standalone)
 }

@@ -300,9 +300,9 @@ func TestOmittedValuesInRemoteBuckets(t *testing.T) {
 	})
 }
 
-// While the only replica of a bucket is unavailable, stream ingestion waits on all servers and
-// loses no records. Each server still reports the records that it rejects.
-func TestFeedersWaitForUnreplicatedBucket(t *testing.T) {
+// While the only replica of a bucket is unavailable, stream ingestion loses no records.
+// Each server still reports the records that it rejects.
+func TestFeedersSurviveUnreplicatedBucket(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := newSharedFeed(t, feedPartitions, "WITH SYSTEM VERSIONING WITH (replication = 1")
 		f.stop(f.servers[2])

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/http"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -19,7 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/exchange"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
-	"github.com/alluviumdb/alluvium/server/blocks"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
@@ -58,12 +56,15 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 	for _, b := range r.UncommittedBlocks {
 		f.UncommittedBlocks = append(f.UncommittedBlocks, plan.UncommittedBlock{
 			ID:            b.Id,
-			Servers:       b.Servers,
-			CRC:           b.Crc,
 			Bucket:        schema.Bucket(b.Bucket),
 			SchemaVersion: b.SchemaVersion,
 			Schema:        b.Schema,
+			Bytes:         b.Bytes,
 			Data:          b.Data,
+			Object:        b.Location.GetObject(),
+			Offset:        b.Location.GetOffset(),
+			StoredBytes:   b.Location.GetBytes(),
+			CRC:           b.Location.GetCrc(),
 		})
 	}
 	st, err := g.s.Execute(out.Context(), r.QueryId, f, sendBatches(out))
@@ -154,22 +155,6 @@ func (g grpcServer) SystemTable(ctx context.Context, r *pb.SystemTableRequest) (
 	return &pb.SystemTableResponse{Batch: raw}, nil
 }
 
-// StageBlock implements pb.ServerServer.
-func (g grpcServer) StageBlock(ctx context.Context, r *pb.StageBlockRequest) (*pb.StageBlockResponse, error) {
-	if err := checkVersion(r.ProtocolVersion); err != nil {
-		return nil, err
-	}
-	return &pb.StageBlockResponse{}, api.ToStatus(g.s.StageBlock(ctx, r.Block, r.Data))
-}
-
-// StageBlocks implements pb.ServerServer.
-func (g grpcServer) StageBlocks(_ context.Context, r *pb.StageBlocksRequest) (*pb.StageBlockResponse, error) {
-	if err := checkVersion(r.ProtocolVersion); err != nil {
-		return nil, err
-	}
-	return &pb.StageBlockResponse{}, api.ToStatus(g.s.writes.Stage(r.Blocks...))
-}
-
 // ExchangeFeederStatus implements pb.ServerServer.
 func (g grpcServer) ExchangeFeederStatus(_ context.Context, r *pb.FeederStatusRequest) (*pb.FeederStatus, error) {
 	if err := checkVersion(r.ProtocolVersion); err != nil {
@@ -193,27 +178,6 @@ func (g grpcServer) ReadBucket(r *pb.ReadBucketRequest, out grpc.ServerStreaming
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
 	return api.ToStatus(g.s.feeds.ReadBucket(out.Context(), f.Leaf, schema.Bucket(r.Bucket), r.Commit, sendBatches(out)))
-}
-
-// DropBlocks implements pb.ServerServer.
-func (g grpcServer) DropBlocks(ctx context.Context, r *pb.DropBlocksRequest) (*pb.DropBlocksResponse, error) {
-	return &pb.DropBlocksResponse{}, api.ToStatus(g.s.DropBlocks(ctx, r.Ids))
-}
-
-// FetchBlock implements pb.ServerServer.
-func (g grpcServer) FetchBlock(_ context.Context, r *pb.FetchBlockRequest) (*pb.FetchBlockResponse, error) {
-	if err := checkVersion(r.ProtocolVersion); err != nil {
-		return nil, err
-	}
-	data, err := g.s.writes.Blocks.Get(r.Id)
-	switch {
-	case errors.Is(err, blocks.ErrNotFound):
-		return nil, api.ToStatus(api.Errorf(http.StatusNotFound, "could not read block %s: %v", r.Id, err))
-	case err != nil:
-		// Do not report "not found": the read failed, but the block may still exist.
-		return nil, api.ToStatus(api.Errorf(http.StatusInternalServerError, "could not read block %s: %v", r.Id, err))
-	}
-	return &pb.FetchBlockResponse{Data: data}, nil
 }
 
 // Exchange implements pb.ServerServer.

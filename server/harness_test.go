@@ -235,6 +235,13 @@ func (f *flakyStore) Get(ctx context.Context, key string) (io.ReadCloser, error)
 	return f.Store.Get(ctx, key)
 }
 
+func (f *flakyStore) GetRange(ctx context.Context, key string, off int64, p []byte) error {
+	if f.failReads.Load() {
+		return errors.New("deep store is away")
+	}
+	return f.Store.GetRange(ctx, key, off, p)
+}
+
 func (f *flakyStore) Delete(ctx context.Context, key string) error {
 	if f.failDeletes.Load() {
 		return errors.New("deep store keeps what it has")
@@ -281,7 +288,8 @@ func newController(t testing.TB, partitions int, options ...func(*cluster, *cont
 		ls[i] = memnet.Listen()
 		t.Cleanup(func() { ls[i].Close() })
 	}
-	store, err := objstore.Open(context.Background(), "file://"+filepath.Join(c.dir, "deep"), objstore.Options{})
+	uri := "file://" + filepath.Join(c.dir, "deep")
+	store, err := objstore.Open(context.Background(), uri, objstore.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +297,7 @@ func newController(t testing.TB, partitions int, options ...func(*cluster, *cont
 	cfg := controller.Config{ID: "Controller_test_1", HTTPListener: ls[0], GRPCListener: ls[1], RaftListener: ls[2],
 		// WholeCommits is low so that most tests of temporal history also read commits whose full
 		// records have left the cluster state.
-		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8}
+		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8, DeepStore: store, DeepStoreURI: uri}
 	for _, set := range options {
 		set(c, &cfg)
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -12,10 +11,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
-	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
 // createSQLTable creates a table that is written with SQL.
@@ -35,8 +32,18 @@ func (c *cluster) makeReplicated(name string, replicas int) {
 	}
 }
 
-// TestLostWrites wipes the only replica of committed rows. Queries fail until an operator abandons
-// those rows. Small writes survive, because they are stored inline in the controller's log.
+// deleteBlockObjects deletes the written rows from the deep store, as a careless operator might.
+func (c *cluster) deleteBlockObjects() {
+	c.t.Helper()
+	for _, key := range c.blockObjects() {
+		if err := c.deep.Delete(c.t.Context(), key); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// TestLostWrites deletes committed rows from the deep store and wipes their only replica. Queries fail
+// until an operator abandons those rows.
 func TestLostWrites(t *testing.T) { testutil.VirtualTime(t, testLostWrites) }
 
 func testLostWrites(t *testing.T) {
@@ -75,6 +82,7 @@ func testLostWrites(t *testing.T) {
 	}
 	w.mu.Lock()
 	c.srv.Close()
+	c.deleteBlockObjects()
 	c.fs = vfs.NewMem()
 	c.start()
 	w.mu.Unlock()
@@ -100,27 +108,6 @@ func testLostWrites(t *testing.T) {
 	c.restart()
 	w.mu.Unlock()
 	has(3)
-}
-
-// A committed block of rows counts as lost if the server that stored it was removed from the
-// cluster, but not if that server is only unreachable.
-func TestUnreachableBlockIsNotLost(t *testing.T) {
-	testutil.VirtualTime(t, testUnreachableBlockIsNotLost)
-}
-
-func testUnreachableBlockIsNotLost(t *testing.T) {
-	c := newController(t, 1)
-	c.start()
-	away := &pb.Instance{Id: "Server_away", Role: pb.Role_ROLE_SERVER, Host: "away", Port: 1, GrpcAddr: "127.0.0.1:1"}
-	if _, err := c.ctl.Propose(t.Context(), &pb.Command{Key: "away", Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: away}}}); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the other server is known", func() bool { return c.srv.View().State().Instances[away.Id] != nil })
-	for server, lost := range map[string]bool{away.Id: false, "Server_removed": true, c.id: true} {
-		if _, err := c.srv.writes.Block(t.Context(), "a block", []string{c.id, server}, 0); err == nil || errors.Is(err, writelog.ErrBlockLost) != lost {
-			t.Errorf("a block of %s: %v", server, err)
-		}
-	}
 }
 
 // A lagging replica can miss a write entirely: by the time its view catches up, the segment is in
@@ -159,25 +146,12 @@ func TestViewThatSkipsBlocksReportsNoLoss(t *testing.T) {
 	})
 }
 
-// gatedListing is a deep store whose listings wait while the gate is held.
-type gatedListing struct {
-	objstore.Store
-	gate gate
-}
-
-func (l *gatedListing) List(ctx context.Context, prefix string, f func(objstore.Info) error) error {
-	l.gate.RLock()
-	defer l.gate.RUnlock()
-	return l.Store.List(ctx, prefix, f)
-}
-
-// A table is dropped while a server with a stale cluster state searches for the table's committed
-// row blocks. The server must not report the rows as lost.
+// A table is dropped while a server with a stale cluster state reads the table's committed
+// blocks, which the leader deletes. The server must not report the rows as lost.
 func TestStaleViewReportsNoLoss(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newController(t, 1)
-		store := &gatedListing{Store: c.deep.Store}
-		c.fs, c.deep.Store = vfs.NewMem(), store
+		c.fs = vfs.NewMem()
 		c.start()
 		c.createSQLTable("one")
 		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
@@ -188,12 +162,13 @@ func TestStaleViewReportsNoLoss(t *testing.T) {
 
 		var logged strings.Builder
 		c.fs, c.tune = vfs.NewMem(), logErrorsTo(&logged)
-		resumeListing := store.gate.hold(t)
+		resumeReads := c.deep.slow.hold(t)
 		c.start()
 		time.Sleep(2 * time.Second)
 		resumeView := c.link.lag.hold(t)
 		c.call("DELETE", "/tables/one", nil)
-		resumeListing()
+		c.deleteBlockObjects()
+		resumeReads()
 		time.Sleep(5 * time.Second)
 		resumeView()
 		time.Sleep(5 * time.Second)
@@ -230,6 +205,7 @@ func testLostWritesInBuckets(t *testing.T) {
 	exec("PUT INTO spread SELECT g, md5(g::text), '2024-01-01' FROM generate_series(1, 12000) g")
 	w.mu.Lock()
 	c.srv.Close()
+	c.deleteBlockObjects()
 	c.fs = vfs.NewMem()
 	c.start()
 	w.mu.Unlock()

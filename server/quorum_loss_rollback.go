@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/server/consume"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -81,29 +80,11 @@ func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 		return err
 	}
 	j.Close()
-	lost := int64(live.Rows()) - int64(seg.Rows)
-	if lost > 0 {
+	if lost := int64(live.Rows()) - int64(seg.Rows); lost > 0 {
 		s.env.Log.Warn("rows that were committed after the recovery point are lost", "table", t.Name, "segment", seg.Name, "rows", lost)
-	}
-	switch {
-	case !s.writes.HasBlocks(t, seg):
-		if lost <= 0 {
-			return nil
-		}
-		// Keep the journal, because it may be the only copy of the rows before the recovery point.
-		// The rebuild ignores the later rows, so record their loss with an empty file.
-		if err := s.env.FS.MkdirAll(s.discardedDir()); err != nil {
-			return err
-		}
-		return vfs.WriteFile(s.env.FS, filepath.Join(s.discardedDir(), lostRowsName(seg, lost)), nil)
-	case lost > 0:
-		return s.discard(dir, lostRowsName(seg, lost))
+		return s.discard(dir, fmt.Sprintf("%s.%d-rows-lost", seg.Name, lost))
 	}
 	return s.env.RemoveJournal(seg.TableId, seg.Name)
-}
-
-func lostRowsName(seg *pb.Segment, rows int64) string {
-	return fmt.Sprintf("%s.%d-rows-lost", seg.Name, rows)
 }
 
 // forEachTableFile calls f for each entry of the per-table directories in root.

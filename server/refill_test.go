@@ -30,8 +30,7 @@ type replicatedWrites struct {
 	running sync.Map // maps instance id to *Server
 }
 
-// rowsPerCopy is large enough that the rows are staged as a block instead of being inlined in the
-// commit.
+// rowsPerCopy is large enough that the rows are uploaded instead of being inlined in the commit.
 const rowsPerCopy = 10_001
 
 func newReplicatedWrites(t *testing.T, servers int) *replicatedWrites {
@@ -122,14 +121,15 @@ func TestReadyOnlyAfterRegistration(t *testing.T) {
 	})
 }
 
-// A rolling update that gives each server an empty disk loses no rows if it waits for readiness.
+// A server with an empty disk counts as a replica only once it has read the committed rows.
 func TestReadyOnlyAfterRefill(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		w := newReplicatedWrites(t, 2)
 		first, second := w.servers[0], w.servers[1]
 		w.stop(first)
-		mustRemove(t, first.data)
 		w.stop(second)
+		mustRemove(t, first.data)
+		first.deep.failReads.Store(true)
 		w.start(first)
 		for range 100 {
 			if time.Sleep(100 * time.Millisecond); first.isReady() {
@@ -139,19 +139,12 @@ func TestReadyOnlyAfterRefill(t *testing.T) {
 		if slices.Contains(w.segment().Serving, first.id) {
 			t.Error("the server counts as a replica without the committed rows")
 		}
-		w.start(second)
-		eventually(t, "the first server is ready", first.isReady)
-		w.stop(second)
-		mustRemove(t, second.data)
-		w.start(second)
-		eventually(t, "the second server is ready", second.isReady)
-		w.stop(first)
+		first.deep.failReads.Store(false)
+		eventually(t, "the server is ready", first.isReady)
 		w.checkCount(rowsPerCopy)
 	})
 }
 
-// A new replica copies committed rows from any current replica, not only from the servers that
-// originally received the write.
 func TestRefillAfterBothReplicasWereReplaced(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	testutil.VirtualTime(t, func(t *testing.T) {
@@ -175,13 +168,11 @@ func TestRefillAfterBothReplicasWereReplaced(t *testing.T) {
 
 func TestWriteWhileAReplicaIsStopped(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		w := newReplicatedWrites(t, 3)
+		w := newReplicatedWrites(t, 2)
 		replicas := w.replicas()
 		w.stop(replicas[0])
 		w.copyRows()
 		w.checkCount(2 * rowsPerCopy)
-		// The write must have been copied to a second server, even though only one replica was
-		// running.
 		w.stop(replicas[1])
 		w.start(replicas[0])
 		eventually(t, "the restarted replica is ready", replicas[0].isReady)

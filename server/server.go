@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -118,8 +119,8 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.peers = peer.NewPool(env, api.DialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))
 	s.keys = pkindex.NewSet(env, s.segments, func(segs []segment.Segment, cause error) { s.sealed.QuarantineCorrupt(segs, cause) })
-	s.writes = writelog.NewStore(env, s.peers)
-	s.feeds = feed.New(env, s.peers, s.writes, cfg.DiscoveryInterval)
+	s.writes = writelog.NewStore(env, blockstore.NewReader(cfg.DeepStore, cfg.Keys))
+	s.feeds = feed.New(env, s.peers, cfg.Keys, cfg.DiscoveryInterval)
 	s.consumers = consume.New(env, s.segments, s.peers, s.keys, s.writes, s.feeds, consume.Config{
 		OpenSource: s.cfg.OpenSource, LeaveStream: cfg.LeaveStream, Scheduler: scheduler,
 		DiscoveryInterval: cfg.DiscoveryInterval, StuckAfter: cfg.StuckAfter,
@@ -157,9 +158,6 @@ func (s *Server) Start() error {
 	if err := s.bindCluster(); err != nil {
 		return err
 	}
-	if err := s.writes.Open(); err != nil {
-		return fmt.Errorf("could not open the local storage for SQL writes: %w", err)
-	}
 	s.sealed.Init()
 	if err := s.loadDirIdentity(); err != nil {
 		return err
@@ -171,8 +169,6 @@ func (s *Server) Start() error {
 	safego.Daemon(&s.env.WG, s.runReconcileLoop)
 	safego.Daemon(&s.env.WG, s.sealed.RunScrubLoop)
 	safego.Daemon(&s.env.WG, s.countSupersededRows)
-	safego.Daemon(&s.env.WG, s.writes.RunSweepLoop)
-	safego.Daemon(&s.env.WG, s.writes.RunInlineFlushLoop)
 	return nil
 }
 
@@ -190,7 +186,9 @@ func (s *Server) Close() error {
 	s.keys.Close()
 	s.temporals.Clear()
 	s.cache.Close()
-	return s.writes.Close()
+	s.feeds.Close()
+	s.writes.Close()
+	return nil
 }
 
 // Execute runs a fragment and passes its result batches to emit, which takes ownership of them. If
@@ -202,20 +200,9 @@ func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 // Cancel cancels the running fragments of a query and reports whether there were any.
 func (s *Server) Cancel(queryID string) bool { return s.fragments.Cancel(queryID) }
 
-// StageBlock durably stores a block of rows ahead of its commit.
-func (s *Server) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) error {
-	return s.writes.Stage(&pb.StageBlockRequest{Block: b, Data: data})
-}
-
 // StreamOffsets resolves positions in a table's stream for the controllers.
 func (s *Server) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
 	return s.consumers.StreamOffsets(ctx, r)
-}
-
-// DropBlocks discards staged blocks that will not be committed.
-func (s *Server) DropBlocks(_ context.Context, ids []string) error {
-	s.writes.Blocks.Drop(ids...)
-	return nil
 }
 
 // journalInterval is how often consuming rows are journaled, and so roughly how much a server

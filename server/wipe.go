@@ -7,12 +7,10 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
-	"github.com/alluviumdb/alluvium/server/instance"
-	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
 // wipe performs this server's part of a job that erases all traces of purged rows from disk: index
-// keys, write blocks and orphaned files. Only the reconcile loop calls it.
+// keys and orphaned files. Only the reconcile loop calls it.
 func (s *Server) wipe(st *clusterview.State) {
 	job := clusterstate.RunningWipeJob(maps.Values(st.Jobs))
 	if job == nil || job.Number <= s.wiped.Load() {
@@ -25,9 +23,6 @@ func (s *Server) wipe(st *clusterview.State) {
 	s.env.StartTask("wipe", func(context.Context) error {
 		if job.Number <= s.wiped.Load() {
 			return nil // an earlier wipe task completed the job after the check above
-		}
-		if err := s.writes.Wipe(st); err != nil {
-			return instance.StepFailed(metrics.StepDelete, err)
 		}
 		// Drop the caches of temporal tables, because their key dictionaries still contain the keys
 		// of purged rows and may have spilled to files.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -16,12 +17,13 @@ import (
 	"github.com/alluviumdb/alluvium/broker"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/scatter"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// writeFault is a fault injected while a statement stages a block or commits.
+// writeFault is a fault injected while a statement uploads a block or commits.
 type writeFault struct {
 	name string
 	// If after is set, the step is applied but its response is lost. kill kills and restarts the
@@ -101,16 +103,17 @@ func (*writeSteps) Ping(context.Context, *clusterview.State, string) error { ret
 func (w *writeSteps) Server(*clusterview.State, string) (scatter.Server, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return stepServer{w.c.srv, w}, nil
+	return w.c.srv, nil
 }
 
-type stepServer struct {
-	*Server
+// stepStore is the deep store of a broker whose uploads are steps.
+type stepStore struct {
+	objstore.Store
 	steps *writeSteps
 }
 
-func (s stepServer) StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) error {
-	return s.steps.step(func() error { return s.Server.StageBlock(ctx, b, data) })
+func (s stepStore) Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
+	return s.steps.step(func() error { return s.Store.Put(ctx, key, r, size, opts...) })
 }
 
 // TestWritesWithFaultsAtEveryStep injects each fault at each step of a write. Acknowledged rows
@@ -132,8 +135,8 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 		testutil.Eventually(t, func() error { return conn.QueryRow(context.Background(), sql, args...).Scan(&n) })
 		return n
 	}
-	// This many rows are too large to be stored inline in the commit, so they are first staged on
-	// the server as a block.
+	// This many rows are too large to be stored inline in the commit, so they are first uploaded
+	// to the deep store.
 	const copied = 10_001
 	kinds := []struct {
 		sql   string // the data for COPY is generated separately
@@ -190,16 +193,7 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 			}
 		}
 	}
-	// Small writes are stored inline in the cluster state. The server must eventually flush them to
-	// files, so that the state can drop them.
 	rows := count("SELECT (SELECT count(*) FROM one) + (SELECT count(*) FROM two)")
-	eventually(t, "rows in files", func() bool {
-		held := uint64(0)
-		for p := range c.ctl.State().TablePartitions(c.ctl.State().TableByName("one").Id) {
-			held += p.InlineBytes
-		}
-		return held == 0
-	})
 	w.mu.Lock()
 	c.kill()
 	err := c.tryStart()
@@ -230,7 +224,13 @@ func connectTo(t *testing.T, ctl api.Controller, servers scatter.Servers) *pgx.C
 	t.Helper()
 	l := memnet.Listen()
 	inst := &pb.Instance{Id: "Broker_test_1", Role: pb.Role_ROLE_BROKER, Host: "test", Port: 2, PgAddr: l.Addr().String()}
-	b := broker.New(broker.Config{Instance: inst, Controller: ctl, Servers: servers, Secret: testSecret, Logger: quiet()})
+	open := func(ctx context.Context, uri string) (objstore.Store, error) {
+		if w, ok := ctl.(*writeSteps); ok {
+			return stepStore{w.c.deep, w}, nil
+		}
+		return objstore.Open(ctx, uri, objstore.Options{})
+	}
+	b := broker.New(broker.Config{Instance: inst, Controller: ctl, Servers: servers, OpenDeepStore: open, Secret: testSecret, Logger: quiet()})
 	b.Start(l)
 	t.Cleanup(func() { b.Close() })
 	cfg, err := pgx.ParseConfig("postgres://admin:x@" + l.Addr().String() + "/alluvium?sslmode=disable")

@@ -2,8 +2,6 @@ package clusterstate
 
 import (
 	"iter"
-	"strconv"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 )
@@ -27,20 +25,4 @@ func RunningWipeJob(jobs iter.Seq[*pb.Job]) (newest *pb.Job) {
 		}
 	}
 	return newest
-}
-
-// BlockID returns the ID of the nth block of rows that the process named writer has written. The ID
-// embeds the table ID, because the file that stores a block does not otherwise record its table.
-func BlockID(writer string, n uint64, table uint32) string {
-	return writer + "-" + strconv.FormatUint(n, 36) + "#" + strconv.FormatUint(uint64(table), 10)
-}
-
-// TableOfBlock returns the table ID in a block ID, or 0 if the ID is malformed.
-func TableOfBlock(id string) uint32 {
-	_, text, _ := strings.Cut(id, "#")
-	table, err := strconv.ParseUint(text, 10, 32)
-	if err != nil {
-		return 0
-	}
-	return uint32(table)
 }

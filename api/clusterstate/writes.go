@@ -3,7 +3,6 @@ package clusterstate
 import (
 	"encoding/binary"
 	"strconv"
-	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -14,17 +13,8 @@ import (
 // this is the first. See schema.WritePartition.
 const WritePartition = schema.WritePartition
 
-// StagedWriteTTL is how long after its first write a transaction can still be committed. Servers keep
-// the transaction's staged (uncommitted) row blocks somewhat longer, so that a commit never refers
-// to a block that has been deleted.
-const StagedWriteTTL = 6 * time.Hour
-
-// BlockCopies is how many servers must persist each block of rows written through SQL or HTTP. A
-// table with fewer replicas needs only one copy per replica.
-const BlockCopies = 2
-
 // A small block of written rows is inlined in its Raft commit command (WriteBlock.data) instead of
-// being uploaded to servers first.
+// being uploaded to the deep store first.
 const (
 	// MaxInlineBlockBytes is the size up to which a block of written rows may be embedded in the
 	// Raft command.
@@ -34,6 +24,9 @@ const (
 	MaxInlineTableBytes = 4 << 20
 	MaxInlineTotalBytes = 64 << 20
 )
+
+// BlockID returns the ID of the nth block of rows of a writer, whose ID is random.
+func BlockID(writer string, n uint64) string { return writer + "-" + strconv.FormatUint(n, 36) }
 
 // UncommittedSegment returns the name of the pseudo-segment through which a transaction reads its
 // own uncommitted rows. block identifies the first block of these rows.

@@ -1067,156 +1067,6 @@ func (x *CopySegmentChunk) GetData() []byte {
 	return nil
 }
 
-// StageBlockRequest stores a block on a server. It is invisible until committed.
-type StageBlockRequest struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
-	Block           *WriteBlock            `protobuf:"bytes,2,opt,name=block,proto3" json:"block,omitempty"` // id, table, rows and checksum
-	Data            []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
-}
-
-func (x *StageBlockRequest) Reset() {
-	*x = StageBlockRequest{}
-	mi := &file_pb_server_proto_msgTypes[15]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *StageBlockRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*StageBlockRequest) ProtoMessage() {}
-
-func (x *StageBlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[15]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use StageBlockRequest.ProtoReflect.Descriptor instead.
-func (*StageBlockRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{15}
-}
-
-func (x *StageBlockRequest) GetProtocolVersion() uint32 {
-	if x != nil {
-		return x.ProtocolVersion
-	}
-	return 0
-}
-
-func (x *StageBlockRequest) GetBlock() *WriteBlock {
-	if x != nil {
-		return x.Block
-	}
-	return nil
-}
-
-func (x *StageBlockRequest) GetData() []byte {
-	if x != nil {
-		return x.Data
-	}
-	return nil
-}
-
-// StageBlocksRequest stores several blocks with one fsync.
-type StageBlocksRequest struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
-	Blocks          []*StageBlockRequest   `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
-}
-
-func (x *StageBlocksRequest) Reset() {
-	*x = StageBlocksRequest{}
-	mi := &file_pb_server_proto_msgTypes[16]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *StageBlocksRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*StageBlocksRequest) ProtoMessage() {}
-
-func (x *StageBlocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[16]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use StageBlocksRequest.ProtoReflect.Descriptor instead.
-func (*StageBlocksRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{16}
-}
-
-func (x *StageBlocksRequest) GetProtocolVersion() uint32 {
-	if x != nil {
-		return x.ProtocolVersion
-	}
-	return 0
-}
-
-func (x *StageBlocksRequest) GetBlocks() []*StageBlockRequest {
-	if x != nil {
-		return x.Blocks
-	}
-	return nil
-}
-
-type StageBlockResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *StageBlockResponse) Reset() {
-	*x = StageBlockResponse{}
-	mi := &file_pb_server_proto_msgTypes[17]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *StageBlockResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*StageBlockResponse) ProtoMessage() {}
-
-func (x *StageBlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[17]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use StageBlockResponse.ProtoReflect.Descriptor instead.
-func (*StageBlockResponse) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{17}
-}
-
 // FeederStatus is exchanged between the servers that ingest the stream of a multi-bucket table, so
 // that they can divide the stream partitions among themselves.
 type FeederStatus struct {
@@ -1237,7 +1087,7 @@ type FeederStatus struct {
 
 func (x *FeederStatus) Reset() {
 	*x = FeederStatus{}
-	mi := &file_pb_server_proto_msgTypes[18]
+	mi := &file_pb_server_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1099,7 @@ func (x *FeederStatus) String() string {
 func (*FeederStatus) ProtoMessage() {}
 
 func (x *FeederStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[18]
+	mi := &file_pb_server_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1112,7 @@ func (x *FeederStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeederStatus.ProtoReflect.Descriptor instead.
 func (*FeederStatus) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{18}
+	return file_pb_server_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FeederStatus) GetTableId() uint32 {
@@ -1338,7 +1188,7 @@ type FeederStatusRequest struct {
 
 func (x *FeederStatusRequest) Reset() {
 	*x = FeederStatusRequest{}
-	mi := &file_pb_server_proto_msgTypes[19]
+	mi := &file_pb_server_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1200,7 @@ func (x *FeederStatusRequest) String() string {
 func (*FeederStatusRequest) ProtoMessage() {}
 
 func (x *FeederStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[19]
+	mi := &file_pb_server_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1213,7 @@ func (x *FeederStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeederStatusRequest.ProtoReflect.Descriptor instead.
 func (*FeederStatusRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{19}
+	return file_pb_server_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FeederStatusRequest) GetProtocolVersion() uint32 {
@@ -1395,7 +1245,7 @@ type ReadBucketRequest struct {
 
 func (x *ReadBucketRequest) Reset() {
 	*x = ReadBucketRequest{}
-	mi := &file_pb_server_proto_msgTypes[20]
+	mi := &file_pb_server_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1257,7 @@ func (x *ReadBucketRequest) String() string {
 func (*ReadBucketRequest) ProtoMessage() {}
 
 func (x *ReadBucketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[20]
+	mi := &file_pb_server_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1270,7 @@ func (x *ReadBucketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadBucketRequest.ProtoReflect.Descriptor instead.
 func (*ReadBucketRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{20}
+	return file_pb_server_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReadBucketRequest) GetProtocolVersion() uint32 {
@@ -1458,184 +1308,6 @@ func (x *ReadBucketRequest) GetClusterId() string {
 	return ""
 }
 
-// DropBlocksRequest names staged blocks that are not going to be committed.
-type DropBlocksRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DropBlocksRequest) Reset() {
-	*x = DropBlocksRequest{}
-	mi := &file_pb_server_proto_msgTypes[21]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DropBlocksRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DropBlocksRequest) ProtoMessage() {}
-
-func (x *DropBlocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[21]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DropBlocksRequest.ProtoReflect.Descriptor instead.
-func (*DropBlocksRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{21}
-}
-
-func (x *DropBlocksRequest) GetIds() []string {
-	if x != nil {
-		return x.Ids
-	}
-	return nil
-}
-
-type DropBlocksResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DropBlocksResponse) Reset() {
-	*x = DropBlocksResponse{}
-	mi := &file_pb_server_proto_msgTypes[22]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DropBlocksResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DropBlocksResponse) ProtoMessage() {}
-
-func (x *DropBlocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[22]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DropBlocksResponse.ProtoReflect.Descriptor instead.
-func (*DropBlocksResponse) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{22}
-}
-
-// FetchBlockRequest asks another server for a block.
-type FetchBlockRequest struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
-	Id              string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
-}
-
-func (x *FetchBlockRequest) Reset() {
-	*x = FetchBlockRequest{}
-	mi := &file_pb_server_proto_msgTypes[23]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FetchBlockRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FetchBlockRequest) ProtoMessage() {}
-
-func (x *FetchBlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[23]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FetchBlockRequest.ProtoReflect.Descriptor instead.
-func (*FetchBlockRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{23}
-}
-
-func (x *FetchBlockRequest) GetProtocolVersion() uint32 {
-	if x != nil {
-		return x.ProtocolVersion
-	}
-	return 0
-}
-
-func (x *FetchBlockRequest) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-type FetchBlockResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FetchBlockResponse) Reset() {
-	*x = FetchBlockResponse{}
-	mi := &file_pb_server_proto_msgTypes[24]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FetchBlockResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FetchBlockResponse) ProtoMessage() {}
-
-func (x *FetchBlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[24]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FetchBlockResponse.ProtoReflect.Descriptor instead.
-func (*FetchBlockResponse) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{24}
-}
-
-func (x *FetchBlockResponse) GetData() []byte {
-	if x != nil {
-		return x.Data
-	}
-	return nil
-}
-
 // ExchangeChunk carries rows between servers. The first chunk identifies the receiving operator,
 // and the last has no rows.
 type ExchangeChunk struct {
@@ -1652,7 +1324,7 @@ type ExchangeChunk struct {
 
 func (x *ExchangeChunk) Reset() {
 	*x = ExchangeChunk{}
-	mi := &file_pb_server_proto_msgTypes[25]
+	mi := &file_pb_server_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1664,7 +1336,7 @@ func (x *ExchangeChunk) String() string {
 func (*ExchangeChunk) ProtoMessage() {}
 
 func (x *ExchangeChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[25]
+	mi := &file_pb_server_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1677,7 +1349,7 @@ func (x *ExchangeChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeChunk.ProtoReflect.Descriptor instead.
 func (*ExchangeChunk) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{25}
+	return file_pb_server_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExchangeChunk) GetProtocolVersion() uint32 {
@@ -1731,7 +1403,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_pb_server_proto_msgTypes[26]
+	mi := &file_pb_server_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1415,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[26]
+	mi := &file_pb_server_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1428,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{26}
+	return file_pb_server_proto_rawDescGZIP(), []int{19}
 }
 
 var File_pb_server_proto protoreflect.FileDescriptor
@@ -1844,15 +1516,7 @@ const file_pb_server_proto_rawDesc = "" +
 	"\fcheck_stream\x18\x06 \x01(\bR\vcheckStream\":\n" +
 	"\x10CopySegmentChunk\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\x89\x01\n" +
-	"\x11StageBlockRequest\x12)\n" +
-	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x125\n" +
-	"\x05block\x18\x02 \x01(\v2\x1f.alluvium.cluster.v1.WriteBlockR\x05block\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"\x7f\n" +
-	"\x12StageBlocksRequest\x12)\n" +
-	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12>\n" +
-	"\x06blocks\x18\x02 \x03(\v2&.alluvium.cluster.v1.StageBlockRequestR\x06blocks\"\x14\n" +
-	"\x12StageBlockResponse\"\xb1\x02\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\xb1\x02\n" +
 	"\fFeederStatus\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\x12 \n" +
@@ -1874,15 +1538,7 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x06bucket\x18\x03 \x01(\rR\x06bucket\x12\x16\n" +
 	"\x06commit\x18\x04 \x01(\x04R\x06commit\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x05 \x01(\tR\tclusterId\"%\n" +
-	"\x11DropBlocksRequest\x12\x10\n" +
-	"\x03ids\x18\x01 \x03(\tR\x03ids\"\x14\n" +
-	"\x12DropBlocksResponse\"N\n" +
-	"\x11FetchBlockRequest\x12)\n" +
-	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"(\n" +
-	"\x12FetchBlockResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\xa2\x01\n" +
+	"cluster_id\x18\x05 \x01(\tR\tclusterId\"\xa2\x01\n" +
 	"\rExchangeChunk\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\tR\x05stage\x12\x12\n" +
@@ -1894,18 +1550,11 @@ const file_pb_server_proto_rawDesc = "" +
 	"\fFeederHealth\x12\x0f\n" +
 	"\vFEEDER_IDLE\x10\x00\x12\x13\n" +
 	"\x0fFEEDER_IMPAIRED\x10\x01\x12\x12\n" +
-	"\x0eFEEDER_HEALTHY\x10\x022\xcb\t\n" +
-	"\x06Server\x12]\n" +
-	"\n" +
-	"StageBlock\x12&.alluvium.cluster.v1.StageBlockRequest\x1a'.alluvium.cluster.v1.StageBlockResponse\x12_\n" +
-	"\vStageBlocks\x12'.alluvium.cluster.v1.StageBlocksRequest\x1a'.alluvium.cluster.v1.StageBlockResponse\x12c\n" +
+	"\x0eFEEDER_HEALTHY\x10\x022\xcd\x06\n" +
+	"\x06Server\x12c\n" +
 	"\x14ExchangeFeederStatus\x12(.alluvium.cluster.v1.FeederStatusRequest\x1a!.alluvium.cluster.v1.FeederStatus\x12W\n" +
 	"\n" +
-	"ReadBucket\x12&.alluvium.cluster.v1.ReadBucketRequest\x1a\x1f.alluvium.cluster.v1.QueryChunk0\x01\x12]\n" +
-	"\n" +
-	"DropBlocks\x12&.alluvium.cluster.v1.DropBlocksRequest\x1a'.alluvium.cluster.v1.DropBlocksResponse\x12]\n" +
-	"\n" +
-	"FetchBlock\x12&.alluvium.cluster.v1.FetchBlockRequest\x1a'.alluvium.cluster.v1.FetchBlockResponse\x12f\n" +
+	"ReadBucket\x12&.alluvium.cluster.v1.ReadBucketRequest\x1a\x1f.alluvium.cluster.v1.QueryChunk0\x01\x12f\n" +
 	"\rStreamOffsets\x12).alluvium.cluster.v1.StreamOffsetsRequest\x1a*.alluvium.cluster.v1.StreamOffsetsResponse\x12`\n" +
 	"\vCheckStream\x12'.alluvium.cluster.v1.CheckStreamRequest\x1a(.alluvium.cluster.v1.CheckStreamResponse\x12O\n" +
 	"\aExecute\x12!.alluvium.cluster.v1.QueryRequest\x1a\x1f.alluvium.cluster.v1.QueryChunk0\x01\x12T\n" +
@@ -1927,7 +1576,7 @@ func file_pb_server_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_server_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pb_server_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_pb_server_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_pb_server_proto_goTypes = []any{
 	(FeederHealth)(0),             // 0: alluvium.cluster.v1.FeederHealth
 	(*QueryRequest)(nil),          // 1: alluvium.cluster.v1.QueryRequest
@@ -1945,62 +1594,45 @@ var file_pb_server_proto_goTypes = []any{
 	(*PartitionOffsets)(nil),      // 13: alluvium.cluster.v1.PartitionOffsets
 	(*CopySegmentRequest)(nil),    // 14: alluvium.cluster.v1.CopySegmentRequest
 	(*CopySegmentChunk)(nil),      // 15: alluvium.cluster.v1.CopySegmentChunk
-	(*StageBlockRequest)(nil),     // 16: alluvium.cluster.v1.StageBlockRequest
-	(*StageBlocksRequest)(nil),    // 17: alluvium.cluster.v1.StageBlocksRequest
-	(*StageBlockResponse)(nil),    // 18: alluvium.cluster.v1.StageBlockResponse
-	(*FeederStatus)(nil),          // 19: alluvium.cluster.v1.FeederStatus
-	(*FeederStatusRequest)(nil),   // 20: alluvium.cluster.v1.FeederStatusRequest
-	(*ReadBucketRequest)(nil),     // 21: alluvium.cluster.v1.ReadBucketRequest
-	(*DropBlocksRequest)(nil),     // 22: alluvium.cluster.v1.DropBlocksRequest
-	(*DropBlocksResponse)(nil),    // 23: alluvium.cluster.v1.DropBlocksResponse
-	(*FetchBlockRequest)(nil),     // 24: alluvium.cluster.v1.FetchBlockRequest
-	(*FetchBlockResponse)(nil),    // 25: alluvium.cluster.v1.FetchBlockResponse
-	(*ExchangeChunk)(nil),         // 26: alluvium.cluster.v1.ExchangeChunk
-	(*ExchangeReply)(nil),         // 27: alluvium.cluster.v1.ExchangeReply
-	(*WriteBlock)(nil),            // 28: alluvium.cluster.v1.WriteBlock
-	(*SegmentRows)(nil),           // 29: alluvium.cluster.v1.SegmentRows
+	(*FeederStatus)(nil),          // 16: alluvium.cluster.v1.FeederStatus
+	(*FeederStatusRequest)(nil),   // 17: alluvium.cluster.v1.FeederStatusRequest
+	(*ReadBucketRequest)(nil),     // 18: alluvium.cluster.v1.ReadBucketRequest
+	(*ExchangeChunk)(nil),         // 19: alluvium.cluster.v1.ExchangeChunk
+	(*ExchangeReply)(nil),         // 20: alluvium.cluster.v1.ExchangeReply
+	(*WriteBlock)(nil),            // 21: alluvium.cluster.v1.WriteBlock
+	(*SegmentRows)(nil),           // 22: alluvium.cluster.v1.SegmentRows
 }
 var file_pb_server_proto_depIdxs = []int32{
-	28, // 0: alluvium.cluster.v1.QueryRequest.uncommitted_blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	29, // 1: alluvium.cluster.v1.QueryRequest.uncommitted_deletes:type_name -> alluvium.cluster.v1.SegmentRows
+	21, // 0: alluvium.cluster.v1.QueryRequest.uncommitted_blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	22, // 1: alluvium.cluster.v1.QueryRequest.uncommitted_deletes:type_name -> alluvium.cluster.v1.SegmentRows
 	3,  // 2: alluvium.cluster.v1.QueryChunk.error:type_name -> alluvium.cluster.v1.QueryError
 	11, // 3: alluvium.cluster.v1.StreamOffsetsRequest.specs:type_name -> alluvium.cluster.v1.OffsetSpec
 	13, // 4: alluvium.cluster.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.cluster.v1.PartitionOffsets
-	28, // 5: alluvium.cluster.v1.StageBlockRequest.block:type_name -> alluvium.cluster.v1.WriteBlock
-	16, // 6: alluvium.cluster.v1.StageBlocksRequest.blocks:type_name -> alluvium.cluster.v1.StageBlockRequest
-	0,  // 7: alluvium.cluster.v1.FeederStatus.health:type_name -> alluvium.cluster.v1.FeederHealth
-	19, // 8: alluvium.cluster.v1.FeederStatusRequest.status:type_name -> alluvium.cluster.v1.FeederStatus
-	16, // 9: alluvium.cluster.v1.Server.StageBlock:input_type -> alluvium.cluster.v1.StageBlockRequest
-	17, // 10: alluvium.cluster.v1.Server.StageBlocks:input_type -> alluvium.cluster.v1.StageBlocksRequest
-	20, // 11: alluvium.cluster.v1.Server.ExchangeFeederStatus:input_type -> alluvium.cluster.v1.FeederStatusRequest
-	21, // 12: alluvium.cluster.v1.Server.ReadBucket:input_type -> alluvium.cluster.v1.ReadBucketRequest
-	22, // 13: alluvium.cluster.v1.Server.DropBlocks:input_type -> alluvium.cluster.v1.DropBlocksRequest
-	24, // 14: alluvium.cluster.v1.Server.FetchBlock:input_type -> alluvium.cluster.v1.FetchBlockRequest
-	10, // 15: alluvium.cluster.v1.Server.StreamOffsets:input_type -> alluvium.cluster.v1.StreamOffsetsRequest
-	8,  // 16: alluvium.cluster.v1.Server.CheckStream:input_type -> alluvium.cluster.v1.CheckStreamRequest
-	1,  // 17: alluvium.cluster.v1.Server.Execute:input_type -> alluvium.cluster.v1.QueryRequest
-	26, // 18: alluvium.cluster.v1.Server.Exchange:input_type -> alluvium.cluster.v1.ExchangeChunk
-	4,  // 19: alluvium.cluster.v1.Server.Cancel:input_type -> alluvium.cluster.v1.CancelRequest
-	6,  // 20: alluvium.cluster.v1.Server.SystemTable:input_type -> alluvium.cluster.v1.SystemTableRequest
-	14, // 21: alluvium.cluster.v1.Server.CopySegment:input_type -> alluvium.cluster.v1.CopySegmentRequest
-	18, // 22: alluvium.cluster.v1.Server.StageBlock:output_type -> alluvium.cluster.v1.StageBlockResponse
-	18, // 23: alluvium.cluster.v1.Server.StageBlocks:output_type -> alluvium.cluster.v1.StageBlockResponse
-	19, // 24: alluvium.cluster.v1.Server.ExchangeFeederStatus:output_type -> alluvium.cluster.v1.FeederStatus
-	2,  // 25: alluvium.cluster.v1.Server.ReadBucket:output_type -> alluvium.cluster.v1.QueryChunk
-	23, // 26: alluvium.cluster.v1.Server.DropBlocks:output_type -> alluvium.cluster.v1.DropBlocksResponse
-	25, // 27: alluvium.cluster.v1.Server.FetchBlock:output_type -> alluvium.cluster.v1.FetchBlockResponse
-	12, // 28: alluvium.cluster.v1.Server.StreamOffsets:output_type -> alluvium.cluster.v1.StreamOffsetsResponse
-	9,  // 29: alluvium.cluster.v1.Server.CheckStream:output_type -> alluvium.cluster.v1.CheckStreamResponse
-	2,  // 30: alluvium.cluster.v1.Server.Execute:output_type -> alluvium.cluster.v1.QueryChunk
-	27, // 31: alluvium.cluster.v1.Server.Exchange:output_type -> alluvium.cluster.v1.ExchangeReply
-	5,  // 32: alluvium.cluster.v1.Server.Cancel:output_type -> alluvium.cluster.v1.CancelResponse
-	7,  // 33: alluvium.cluster.v1.Server.SystemTable:output_type -> alluvium.cluster.v1.SystemTableResponse
-	15, // 34: alluvium.cluster.v1.Server.CopySegment:output_type -> alluvium.cluster.v1.CopySegmentChunk
-	22, // [22:35] is the sub-list for method output_type
-	9,  // [9:22] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	0,  // 5: alluvium.cluster.v1.FeederStatus.health:type_name -> alluvium.cluster.v1.FeederHealth
+	16, // 6: alluvium.cluster.v1.FeederStatusRequest.status:type_name -> alluvium.cluster.v1.FeederStatus
+	17, // 7: alluvium.cluster.v1.Server.ExchangeFeederStatus:input_type -> alluvium.cluster.v1.FeederStatusRequest
+	18, // 8: alluvium.cluster.v1.Server.ReadBucket:input_type -> alluvium.cluster.v1.ReadBucketRequest
+	10, // 9: alluvium.cluster.v1.Server.StreamOffsets:input_type -> alluvium.cluster.v1.StreamOffsetsRequest
+	8,  // 10: alluvium.cluster.v1.Server.CheckStream:input_type -> alluvium.cluster.v1.CheckStreamRequest
+	1,  // 11: alluvium.cluster.v1.Server.Execute:input_type -> alluvium.cluster.v1.QueryRequest
+	19, // 12: alluvium.cluster.v1.Server.Exchange:input_type -> alluvium.cluster.v1.ExchangeChunk
+	4,  // 13: alluvium.cluster.v1.Server.Cancel:input_type -> alluvium.cluster.v1.CancelRequest
+	6,  // 14: alluvium.cluster.v1.Server.SystemTable:input_type -> alluvium.cluster.v1.SystemTableRequest
+	14, // 15: alluvium.cluster.v1.Server.CopySegment:input_type -> alluvium.cluster.v1.CopySegmentRequest
+	16, // 16: alluvium.cluster.v1.Server.ExchangeFeederStatus:output_type -> alluvium.cluster.v1.FeederStatus
+	2,  // 17: alluvium.cluster.v1.Server.ReadBucket:output_type -> alluvium.cluster.v1.QueryChunk
+	12, // 18: alluvium.cluster.v1.Server.StreamOffsets:output_type -> alluvium.cluster.v1.StreamOffsetsResponse
+	9,  // 19: alluvium.cluster.v1.Server.CheckStream:output_type -> alluvium.cluster.v1.CheckStreamResponse
+	2,  // 20: alluvium.cluster.v1.Server.Execute:output_type -> alluvium.cluster.v1.QueryChunk
+	20, // 21: alluvium.cluster.v1.Server.Exchange:output_type -> alluvium.cluster.v1.ExchangeReply
+	5,  // 22: alluvium.cluster.v1.Server.Cancel:output_type -> alluvium.cluster.v1.CancelResponse
+	7,  // 23: alluvium.cluster.v1.Server.SystemTable:output_type -> alluvium.cluster.v1.SystemTableResponse
+	15, // 24: alluvium.cluster.v1.Server.CopySegment:output_type -> alluvium.cluster.v1.CopySegmentChunk
+	16, // [16:25] is the sub-list for method output_type
+	7,  // [7:16] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_pb_server_proto_init() }
@@ -2015,7 +1647,7 @@ func file_pb_server_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_server_proto_rawDesc), len(file_pb_server_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   27,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,12 +19,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Server_StageBlock_FullMethodName           = "/alluvium.cluster.v1.Server/StageBlock"
-	Server_StageBlocks_FullMethodName          = "/alluvium.cluster.v1.Server/StageBlocks"
 	Server_ExchangeFeederStatus_FullMethodName = "/alluvium.cluster.v1.Server/ExchangeFeederStatus"
 	Server_ReadBucket_FullMethodName           = "/alluvium.cluster.v1.Server/ReadBucket"
-	Server_DropBlocks_FullMethodName           = "/alluvium.cluster.v1.Server/DropBlocks"
-	Server_FetchBlock_FullMethodName           = "/alluvium.cluster.v1.Server/FetchBlock"
 	Server_StreamOffsets_FullMethodName        = "/alluvium.cluster.v1.Server/StreamOffsets"
 	Server_CheckStream_FullMethodName          = "/alluvium.cluster.v1.Server/CheckStream"
 	Server_Execute_FullMethodName              = "/alluvium.cluster.v1.Server/Execute"
@@ -38,12 +34,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type ServerClient interface {
-	StageBlock(ctx context.Context, in *StageBlockRequest, opts ...grpc.CallOption) (*StageBlockResponse, error)
-	StageBlocks(ctx context.Context, in *StageBlocksRequest, opts ...grpc.CallOption) (*StageBlockResponse, error)
 	ExchangeFeederStatus(ctx context.Context, in *FeederStatusRequest, opts ...grpc.CallOption) (*FeederStatus, error)
 	ReadBucket(ctx context.Context, in *ReadBucketRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryChunk], error)
-	DropBlocks(ctx context.Context, in *DropBlocksRequest, opts ...grpc.CallOption) (*DropBlocksResponse, error)
-	FetchBlock(ctx context.Context, in *FetchBlockRequest, opts ...grpc.CallOption) (*FetchBlockResponse, error)
 	StreamOffsets(ctx context.Context, in *StreamOffsetsRequest, opts ...grpc.CallOption) (*StreamOffsetsResponse, error)
 	CheckStream(ctx context.Context, in *CheckStreamRequest, opts ...grpc.CallOption) (*CheckStreamResponse, error)
 	Execute(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryChunk], error)
@@ -59,26 +51,6 @@ type serverClient struct {
 
 func NewServerClient(cc grpc.ClientConnInterface) ServerClient {
 	return &serverClient{cc}
-}
-
-func (c *serverClient) StageBlock(ctx context.Context, in *StageBlockRequest, opts ...grpc.CallOption) (*StageBlockResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(StageBlockResponse)
-	err := c.cc.Invoke(ctx, Server_StageBlock_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *serverClient) StageBlocks(ctx context.Context, in *StageBlocksRequest, opts ...grpc.CallOption) (*StageBlockResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(StageBlockResponse)
-	err := c.cc.Invoke(ctx, Server_StageBlocks_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 func (c *serverClient) ExchangeFeederStatus(ctx context.Context, in *FeederStatusRequest, opts ...grpc.CallOption) (*FeederStatus, error) {
@@ -109,26 +81,6 @@ func (c *serverClient) ReadBucket(ctx context.Context, in *ReadBucketRequest, op
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Server_ReadBucketClient = grpc.ServerStreamingClient[QueryChunk]
-
-func (c *serverClient) DropBlocks(ctx context.Context, in *DropBlocksRequest, opts ...grpc.CallOption) (*DropBlocksResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DropBlocksResponse)
-	err := c.cc.Invoke(ctx, Server_DropBlocks_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *serverClient) FetchBlock(ctx context.Context, in *FetchBlockRequest, opts ...grpc.CallOption) (*FetchBlockResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(FetchBlockResponse)
-	err := c.cc.Invoke(ctx, Server_FetchBlock_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
 
 func (c *serverClient) StreamOffsets(ctx context.Context, in *StreamOffsetsRequest, opts ...grpc.CallOption) (*StreamOffsetsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -225,12 +177,8 @@ type Server_CopySegmentClient = grpc.ServerStreamingClient[CopySegmentChunk]
 // All implementations must embed UnimplementedServerServer
 // for forward compatibility.
 type ServerServer interface {
-	StageBlock(context.Context, *StageBlockRequest) (*StageBlockResponse, error)
-	StageBlocks(context.Context, *StageBlocksRequest) (*StageBlockResponse, error)
 	ExchangeFeederStatus(context.Context, *FeederStatusRequest) (*FeederStatus, error)
 	ReadBucket(*ReadBucketRequest, grpc.ServerStreamingServer[QueryChunk]) error
-	DropBlocks(context.Context, *DropBlocksRequest) (*DropBlocksResponse, error)
-	FetchBlock(context.Context, *FetchBlockRequest) (*FetchBlockResponse, error)
 	StreamOffsets(context.Context, *StreamOffsetsRequest) (*StreamOffsetsResponse, error)
 	CheckStream(context.Context, *CheckStreamRequest) (*CheckStreamResponse, error)
 	Execute(*QueryRequest, grpc.ServerStreamingServer[QueryChunk]) error
@@ -248,23 +196,11 @@ type ServerServer interface {
 // pointer dereference when methods are called.
 type UnimplementedServerServer struct{}
 
-func (UnimplementedServerServer) StageBlock(context.Context, *StageBlockRequest) (*StageBlockResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method StageBlock not implemented")
-}
-func (UnimplementedServerServer) StageBlocks(context.Context, *StageBlocksRequest) (*StageBlockResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method StageBlocks not implemented")
-}
 func (UnimplementedServerServer) ExchangeFeederStatus(context.Context, *FeederStatusRequest) (*FeederStatus, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExchangeFeederStatus not implemented")
 }
 func (UnimplementedServerServer) ReadBucket(*ReadBucketRequest, grpc.ServerStreamingServer[QueryChunk]) error {
 	return status.Error(codes.Unimplemented, "method ReadBucket not implemented")
-}
-func (UnimplementedServerServer) DropBlocks(context.Context, *DropBlocksRequest) (*DropBlocksResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DropBlocks not implemented")
-}
-func (UnimplementedServerServer) FetchBlock(context.Context, *FetchBlockRequest) (*FetchBlockResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method FetchBlock not implemented")
 }
 func (UnimplementedServerServer) StreamOffsets(context.Context, *StreamOffsetsRequest) (*StreamOffsetsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method StreamOffsets not implemented")
@@ -308,42 +244,6 @@ func RegisterServerServer(s grpc.ServiceRegistrar, srv ServerServer) {
 	s.RegisterService(&Server_ServiceDesc, srv)
 }
 
-func _Server_StageBlock_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(StageBlockRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ServerServer).StageBlock(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Server_StageBlock_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ServerServer).StageBlock(ctx, req.(*StageBlockRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Server_StageBlocks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(StageBlocksRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ServerServer).StageBlocks(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Server_StageBlocks_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ServerServer).StageBlocks(ctx, req.(*StageBlocksRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _Server_ExchangeFeederStatus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(FeederStatusRequest)
 	if err := dec(in); err != nil {
@@ -372,42 +272,6 @@ func _Server_ReadBucket_Handler(srv interface{}, stream grpc.ServerStream) error
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Server_ReadBucketServer = grpc.ServerStreamingServer[QueryChunk]
-
-func _Server_DropBlocks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DropBlocksRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ServerServer).DropBlocks(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Server_DropBlocks_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ServerServer).DropBlocks(ctx, req.(*DropBlocksRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Server_FetchBlock_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(FetchBlockRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(ServerServer).FetchBlock(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Server_FetchBlock_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ServerServer).FetchBlock(ctx, req.(*FetchBlockRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
 
 func _Server_StreamOffsets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(StreamOffsetsRequest)
@@ -518,24 +382,8 @@ var Server_ServiceDesc = grpc.ServiceDesc{
 	HandlerType: (*ServerServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{
-			MethodName: "StageBlock",
-			Handler:    _Server_StageBlock_Handler,
-		},
-		{
-			MethodName: "StageBlocks",
-			Handler:    _Server_StageBlocks_Handler,
-		},
-		{
 			MethodName: "ExchangeFeederStatus",
 			Handler:    _Server_ExchangeFeederStatus_Handler,
-		},
-		{
-			MethodName: "DropBlocks",
-			Handler:    _Server_DropBlocks_Handler,
-		},
-		{
-			MethodName: "FetchBlock",
-			Handler:    _Server_FetchBlock_Handler,
 		},
 		{
 			MethodName: "StreamOffsets",

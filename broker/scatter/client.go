@@ -242,18 +242,6 @@ func decodeQueryError(e *pb.QueryError) error {
 	return err
 }
 
-// StageBlock implements Server.
-func (r *remote) StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) error {
-	_, err := r.c.StageBlock(ctx, &pb.StageBlockRequest{ProtocolVersion: api.ProtocolVersion, Block: b, Data: data})
-	return err
-}
-
-// DropBlocks implements Server.
-func (r *remote) DropBlocks(ctx context.Context, ids []string) error {
-	_, err := r.c.DropBlocks(ctx, &pb.DropBlocksRequest{Ids: ids})
-	return err
-}
-
 // Ping checks liveness with an empty Cancel request, which every release supports.
 func (d *Dialer) Ping(ctx context.Context, st *clusterview.State, instance string) error {
 	srv, err := d.Server(st, instance)

@@ -103,6 +103,9 @@ func (l *leafRun) scatter(ctx *fn.Context, st *clusterview.State) error {
 
 // route resolves the table version that the leaf reads, and assigns its segments to servers.
 func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
+	if err := l.awaitOwnBlocks(ctx); err != nil {
+		return nil, err
+	}
 	switch {
 	case l.positions:
 		return l.routeConsuming(st)

@@ -39,8 +39,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// Server executes query fragments and stores the blocks of rows that transactions write. It is
-// implemented by a gRPC client and, in a standalone process, directly by the server.
+// Server executes query fragments. It is implemented by a gRPC client and, in a standalone process,
+// directly by the server.
 type Server interface {
 	// Execute runs a fragment and calls emit serially for each batch, passing ownership. A server
 	// that lacks segments returns an error with a MissingSegments method before it emits anything.
@@ -48,10 +48,6 @@ type Server interface {
 	Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 	// SystemTable returns the server's rows of a system table.
 	SystemTable(ctx context.Context, name string) (*column.Batch, error)
-	// StageBlock stores a block of rows that a transaction has written.
-	StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) error
-	// DropBlocks discards staged blocks.
-	DropBlocks(ctx context.Context, ids []string) error
 }
 
 // Servers resolves instance IDs to Server clients.
@@ -64,17 +60,18 @@ type Servers interface {
 // Scatter executes the leaves (table scans) of query plans on the servers. It is safe for
 // concurrent use.
 type Scatter struct {
-	view       *clusterview.View
-	router     *routing.Router
-	servers    Servers
-	fleet      *peers.Fleet
-	snapshots  snapshotCache
-	quotas     quotas
-	sampler    columnSampler
-	meter      *metering.Meter
-	watermarks readWatermarks
-	gathers    atomic.Uint64 // counter that gives each exchange attempt a unique number
-	eager      bool
+	view        *clusterview.View
+	router      *routing.Router
+	servers     Servers
+	fleet       *peers.Fleet
+	snapshots   snapshotCache
+	quotas      quotas
+	sampler     columnSampler
+	meter       *metering.Meter
+	watermarks  readWatermarks
+	gathers     atomic.Uint64 // counter that gives each exchange attempt a unique number
+	eager       bool
+	awaitBlocks func(context.Context, []*pb.WriteBlock) error
 
 	closedTime closedTime
 }
@@ -97,6 +94,12 @@ func (s *Scatter) ShareQuotas(brokers func() int) { s.quotas.brokers = brokers }
 
 // SetMeter enables per-table query counts. It must be called before the first query.
 func (s *Scatter) SetMeter(m *metering.Meter) { s.meter = m }
+
+// AwaitBlocksWith sets the function that waits until servers can read a transaction's uncommitted
+// blocks. It must be called before the first query.
+func (s *Scatter) AwaitBlocksWith(await func(context.Context, []*pb.WriteBlock) error) {
+	s.awaitBlocks = await
+}
 
 // Eager disables the size thresholds of partition-wise aggregation, for tests. It must be called
 // before the first query.

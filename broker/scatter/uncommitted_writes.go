@@ -15,8 +15,8 @@ import (
 )
 
 // A transaction reads its uncommitted writes through an additional request, next to the requests
-// for the leaf's segments. Any server can execute that request, because servers fetch missing
-// blocks from each other.
+// for the leaf's segments. Any server can execute that request, because each block is sent with
+// the request or is in the deep store.
 
 // ownWrites returns the transaction's changes to the leaf's table. Explicit snapshots and reads of
 // past commits exclude them.
@@ -114,12 +114,15 @@ func ownBlocks(blocks []*pb.WriteBlock) (out []plan.UncommittedBlock) {
 	for _, b := range blocks {
 		out = append(out, plan.UncommittedBlock{
 			ID:            b.Id,
-			Servers:       b.Servers,
-			CRC:           b.Crc,
 			Bucket:        schema.Bucket(b.Bucket),
 			SchemaVersion: b.SchemaVersion,
 			Schema:        b.Schema,
+			Bytes:         b.Bytes,
 			Data:          b.Data,
+			Object:        b.Location.GetObject(),
+			Offset:        b.Location.GetOffset(),
+			StoredBytes:   b.Location.GetBytes(),
+			CRC:           b.Location.GetCrc(),
 		})
 	}
 	return out
@@ -139,13 +142,9 @@ func (l *leafRun) failoverOwnWrites(
 	return nil, st, outage(cause)
 }
 
-// ownServers returns the servers that should read a transaction's uncommitted blocks, in order of
-// preference: first the servers that store one of the blocks, then the replicas of the blocks'
-// buckets. Small blocks are not stored on any server and are sent with the fragment.
+// ownServers returns the servers that should read a transaction's uncommitted blocks: the replicas
+// of the blocks' buckets, which will need the blocks anyway.
 func (l *leafRun) ownServers(blocks []*pb.WriteBlock) (out []string) {
-	for _, b := range blocks {
-		out = append(out, b.Servers...)
-	}
 	t := l.r.s.view.State().Tables[l.leaf.Table.ID]
 	for _, b := range blocks {
 		out = merge(out, t.Bucket(schema.Bucket(b.Bucket)).Segment().GetReplicas())
@@ -153,16 +152,24 @@ func (l *leafRun) ownServers(blocks []*pb.WriteBlock) (out []string) {
 	return out
 }
 
+// awaitOwnBlocks waits for the upload of the uncommitted blocks that the leaf reads.
+func (l *leafRun) awaitOwnBlocks(ctx context.Context) error {
+	if blocks := l.ownWrites().Blocks; len(blocks) > 0 {
+		return l.r.s.awaitBlocks(ctx, blocks)
+	}
+	return nil
+}
+
 func uncommittedBlocks(f *plan.Fragment) (out []*pb.WriteBlock) {
 	for _, b := range f.UncommittedBlocks {
 		out = append(out, &pb.WriteBlock{
 			Id:            b.ID,
-			Servers:       b.Servers,
-			Crc:           b.CRC,
 			Bucket:        uint32(b.Bucket),
 			SchemaVersion: b.SchemaVersion,
 			Schema:        b.Schema,
+			Bytes:         b.Bytes,
 			Data:          b.Data,
+			Location:      &pb.BlockLocation{Object: b.Object, Offset: b.Offset, Bytes: b.StoredBytes, Crc: b.CRC},
 		})
 	}
 	return out

@@ -21,30 +21,33 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Writer stages rows on servers and commits them through the controllers. It is safe for concurrent
+// Writer stages rows in the deep store and commits them through the controllers. It is safe for concurrent
 // use. Its errors have the SQLSTATE for the client.
 type Writer interface {
 	CommitIndex
 	CommitLog
 	HistoryPruner
-	// Stage stores rows on servers, as one block for each hash bucket that receives rows. The rows
+	// Stage starts to upload rows, as one block for each hash bucket that receives rows. The rows
 	// are invisible until their block is committed. rows has the table's columns in schema order.
+	// The caller must release the blocks.
 	//
 	// To save a round trip, small blocks may instead keep their rows inline, to be sent with the
 	// commit. carry limits the total size of such blocks in bytes.
 	Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) ([]*pb.WriteBlock, error)
 	// Insert stages and commits rows, in a group commit with concurrent inserts.
 	Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error
-	// Publish commits commands atomically. When it returns, this broker sees them. After an error
-	// with the code TransactionUnknown, they may or may not have committed.
+	// Publish waits for the upload of the commands' blocks, and then commits the commands atomically.
+	// When it returns, this broker sees them. After an error with the code TransactionUnknown, they
+	// may or may not have committed.
 	Publish(ctx context.Context, cmds []*pb.Command) error
 	// Written returns how many rows committed writes have added to a table, according to this
 	// broker's cluster state.
 	Written(table uint32) uint64
 	// AppliedDDLIndex returns the log index up to which this broker has applied all DDL.
 	AppliedDDLIndex() uint64
-	// Discard asynchronously releases staged blocks that will not be committed.
-	Discard(blocks []*pb.WriteBlock)
+	// Release ends the lease on staged blocks. It is called once the blocks are no longer waiting for
+	// a commit, whatever its outcome.
+	Release(blocks []*pb.WriteBlock)
 }
 
 // CommitIndex is the part of Writer that tracks the latest commit to temporal tables.

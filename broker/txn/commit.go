@@ -88,15 +88,13 @@ func (tx *Txn) commit(ctx context.Context, s *WriteSet) error {
 		return nil
 	}
 	err := tx.sendCommitWithRebases(ctx, s)
-	switch {
-	case err == nil:
-		s.changes = nil
-	case sqlerr.Code(err) == sqlerr.TransactionUnknown:
-		// The commit may have succeeded, so its staged blocks must not be discarded.
-		s.changes = nil
-	default:
+	if err != nil && sqlerr.Code(err) != sqlerr.TransactionUnknown {
 		s.rollbackTo(0, tx.Writer)
+		return err
 	}
+	// The commit has or may have succeeded, so nothing must be undone.
+	releaseBlocks(s.changes, tx.Writer)
+	s.changes = nil
 	return err
 }
 

@@ -140,13 +140,15 @@ func (tx *Txn) InBlock() bool { return tx.Scope >= ScriptScope }
 
 // Apply adds changes to the open transaction, or commits them if there is none.
 func (tx *Txn) Apply(ctx context.Context, changes ...Change) error {
-	if err := tx.CheckWritable(); err != nil {
+	err := tx.CheckWritable()
+	if err == nil && tx.DefersCommit() {
+		err = tx.FlushWrites(ctx)
+	}
+	if err != nil {
+		releaseBlocks(changes, tx.Writer)
 		return err
 	}
 	if tx.DefersCommit() {
-		if err := tx.FlushWrites(ctx); err != nil {
-			return err
-		}
 		tx.Writes.add(tx.WriteIndex, changes...)
 		return nil
 	}

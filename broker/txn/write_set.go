@@ -56,12 +56,12 @@ type Change struct {
 type WriteSet struct{ changes []Change }
 
 // maxInlineBytes limits the size of the uncommitted rows that a transaction keeps on the broker
-// instead of staging them on servers. Every query that reads such rows must send them to the
+// instead of uploading them. Every query that reads such rows must send them to the
 // servers.
 const maxInlineBytes = 256 << 10
 
 // InlineBudget returns how many more bytes of rows the transaction may keep on the broker instead
-// of staging them on servers.
+// of uploading them.
 func (s *WriteSet) InlineBudget() int {
 	n := maxInlineBytes
 	for i := range s.changes {
@@ -199,20 +199,25 @@ func withoutSchema(b *pb.WriteBlock) *pb.WriteBlock {
 
 // rollbackTo undoes all changes after the first n, in reverse order.
 func (s *WriteSet) rollbackTo(n int, w Writer) {
-	var blocks []*pb.WriteBlock
 	for i := len(s.changes) - 1; i >= n; i-- {
-		c := &s.changes[i]
-		if c.Block != nil {
-			blocks = append(blocks, c.Block)
-		}
-		if c.Undo != nil {
-			c.Undo()
+		if undo := s.changes[i].Undo; undo != nil {
+			undo()
 		}
 	}
+	releaseBlocks(s.changes[n:], w)
 	clear(s.changes[n:])
 	s.changes = s.changes[:n]
+}
+
+func releaseBlocks(changes []Change, w Writer) {
+	var blocks []*pb.WriteBlock
+	for i := range changes {
+		if b := changes[i].Block; b != nil {
+			blocks = append(blocks, b)
+		}
+	}
 	if len(blocks) > 0 && w != nil {
-		w.Discard(blocks)
+		w.Release(blocks)
 	}
 }
 

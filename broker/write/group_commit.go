@@ -59,15 +59,25 @@ type part struct {
 // Insert implements txn.Writer.
 func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
 	if rows.N >= maxGroupedRows {
-		b, err := w.Stage(ctx, t, rows, clusterstate.MaxInlineBlockBytes)
-		if err != nil {
+		p := &part{table: t}
+		defer func() { w.Release(p.blocks) }()
+		if err := w.upload(ctx, p, rows); err != nil {
 			return err
 		}
-		return w.commitParts([]*part{{table: t, blocks: b}})
+		return w.commitParts([]*part{p})
 	}
 	g, p := w.groups.join(t, rows)
 	<-g.done
 	return p.err
+}
+
+// upload stages rows as the blocks of p, and waits until they can be committed. The caller must
+// release the blocks, even after an error.
+func (w *Writer) upload(ctx context.Context, p *part, rows *column.Batch) (err error) {
+	if p.blocks, err = w.Stage(ctx, p.table, rows, clusterstate.MaxInlineBlockBytes); err != nil {
+		return err
+	}
+	return w.AwaitBlocks(ctx, p.blocks)
 }
 
 // join adds an insert's rows to the pending group commit, and starts that commit if it is due. It
@@ -151,10 +161,7 @@ func (g *group) part(t *schema.Table) *part {
 func (w *Writer) run(g *group) {
 	defer close(g.done)
 	var wg sync.WaitGroup
-	stage := func(p *part) (err error) {
-		p.blocks, err = w.Stage(w.ctx, p.table, &p.rows, clusterstate.MaxInlineBlockBytes)
-		return err
-	}
+	stage := func(p *part) error { return w.upload(w.ctx, p, &p.rows) }
 	for _, p := range g.parts[1:] {
 		safego.Go(&wg, func() error { return stage(p) }, func(err error) { p.err = err })
 	}
@@ -162,6 +169,7 @@ func (w *Writer) run(g *group) {
 	wg.Wait()
 	staged := make([]*part, 0, len(g.parts))
 	for _, p := range g.parts {
+		defer w.Release(p.blocks)
 		if p.err == nil {
 			staged = append(staged, p)
 		}
@@ -189,9 +197,6 @@ func (w *Writer) commitParts(parts []*part) error {
 	err := w.commit(c)
 	for _, p := range parts {
 		p.err = err
-	}
-	if err != nil && len(parts) == 1 && sqlerr.Code(err) != sqlerr.TransactionUnknown {
-		w.Discard(parts[0].blocks)
 	}
 	return err
 }

@@ -1,10 +1,9 @@
-// Package write is the broker's write path. It implements txn.Writer: it stores the rows of SQL
-// statements on servers and commits them through the controllers.
+// Package write is the broker's write path. It implements txn.Writer: it makes the rows of SQL
+// statements durable and commits them through the controllers.
 //
-// Rows are encoded as blocks. A block is first staged, that is, synced to disk on up to two
-// servers, depending on the table's replication. A log entry then commits it. A small block is
-// instead sent inline in that entry, which makes it durable; servers persist it later. Concurrent
-// small inserts share a group commit.
+// Rows are encoded as blocks. A small block is sent inline in the log entry that commits it. A
+// larger block is staged, that is, uploaded to the deep store (package blockstore), and the log
+// entry refers to it. No server takes part in either. Concurrent small inserts share a group commit.
 //
 // Lock order: the mutexes of this package are never nested, and none is held during an RPC.
 package write
@@ -26,24 +25,25 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
-	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 const (
-	// stageTimeout bounds one attempt to stage a block. placeTimeout bounds the wait for a table's
-	// first server assignment.
-	stageTimeout = 30 * time.Second
+	// uploadPatience is how long a statement waits for a deep store that accepts no upload.
+	uploadPatience = 20 * time.Second
+	// placeTimeout bounds the wait for a table's first server assignment.
 	placeTimeout = 10 * time.Second
 	// commitTimeout bounds the retries of a commit that gets no response.
 	commitTimeout = 30 * time.Second
@@ -53,14 +53,14 @@ const (
 
 // Writer implements txn.Writer. It is safe for concurrent use.
 type Writer struct {
-	view    *clusterview.View
-	ctl     api.Controller
-	servers scatter.Servers
-	log     *slog.Logger
-	id      string // identifies this process in block IDs and commits
-	ctx     context.Context
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
+	view     *clusterview.View
+	ctl      api.Controller
+	uploader *blockstore.Uploader
+	log      *slog.Logger
+	id       string // identifies this process in block IDs and commits
+	ctx      context.Context
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
 
 	groups groupCommitter
 
@@ -73,11 +73,15 @@ type Writer struct {
 	commitCache commitlog.Cache
 }
 
-// New returns a Writer that commits through ctl and stages rows on servers.
-func New(view *clusterview.View, ctl api.Controller, servers scatter.Servers, log *slog.Logger) *Writer {
+// New returns a Writer that commits through ctl. store returns the deep store. keys is nil if the
+// cluster does not encrypt.
+func New(view *clusterview.View, ctl api.Controller, store func(context.Context) (objstore.Store, error), keys *keyring.Ring, log *slog.Logger) *Writer {
 	var id [9]byte
 	rand.Read(id[:]) // never fails (crypto/rand)
-	w := &Writer{view: view, ctl: ctl, servers: servers, log: log, id: hex.EncodeToString(id[:])}
+	w := &Writer{view: view, ctl: ctl, log: log, id: hex.EncodeToString(id[:])}
+	w.uploader = blockstore.NewUploader(blockstore.UploaderConfig{
+		Store: store, Keys: keys, State: view.State, Propose: ctl.Propose, Patience: uploadPatience, Log: log,
+	})
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.groups.run, w.groups.ctx, w.groups.wg = w.run, w.ctx, &w.wg
 	return w
@@ -87,6 +91,7 @@ func New(view *clusterview.View, ctl api.Controller, servers scatter.Servers, lo
 func (w *Writer) Close() {
 	w.cancel()
 	w.wg.Wait()
+	w.uploader.Close()
 }
 
 // buffers pools block encoding buffers.
@@ -116,28 +121,27 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	err := group.Wait()
 	blocks = slices.DeleteFunc(blocks, func(b *pb.WriteBlock) bool { return b == nil })
 	if err != nil {
-		w.Discard(blocks)
+		w.Release(blocks)
 		return nil, err
 	}
 	return blocks, nil
 }
 
-// stageBlock stages the rows of one hash bucket on servers. It may instead embed the rows in the
+// stageBlock starts to upload the rows of one hash bucket. It may instead embed the rows in the
 // returned block if their encoded size does not exceed carry, a limit in bytes.
 func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.Bucket, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
 	buf := buffers.Get().(*[]byte)
-	defer buffers.Put(buf) // StageBlock does not retain the data
+	defer buffers.Put(buf) // the uploader does not retain the data
 	data, err := rowblock.Append((*buf)[:0], rows)
 	*buf = data
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "could not encode rows for table %q: %w", t.Name, err)
 	}
-	if len(data) > api.MaxMessageBytes-1<<16 {
+	if len(data) > blockstore.MaxBlockBytes {
 		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded,
 			"cannot write %d rows to table %q: their size of %d bytes exceeds the maximum block size", rows.N, t.Name, len(data))
 	}
-	seg, err := w.ensureWriteSegment(ctx, t, bucket)
-	if err != nil {
+	if err := w.ensureWriteSegment(ctx, t, bucket); err != nil {
 		return nil, err
 	}
 	w.mu.Lock()
@@ -145,8 +149,8 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 	n := w.blocks
 	w.mu.Unlock()
 	b := &pb.WriteBlock{
-		Id: clusterstate.BlockID(w.id, n, t.ID), TableId: t.ID, Bucket: uint32(bucket), Rows: uint64(rows.N), Bytes: uint64(len(data)),
-		Crc: crc32c.Sum(data), SchemaVersion: t.Schema.Version, StagedMicros: time.Now().UnixMicro(),
+		Id: clusterstate.BlockID(w.id, n), TableId: t.ID, Bucket: uint32(bucket), Rows: uint64(rows.N), Bytes: uint64(len(data)),
+		SchemaVersion: t.Schema.Version,
 	}
 	if t.Model() == schema.ModelTemporal {
 		b.Digest = rowblock.Digest(rows)
@@ -161,15 +165,37 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 		b.Data = bytes.Clone(data)
 		return b, nil
 	}
-	return b, w.send(ctx, t, b, data, seg.Replicas)
+	if err := w.uploader.Add(ctx, t.Config.Encryption.Key, b, data); err != nil {
+		return nil, uploadError(ctx, err)
+	}
+	return b, nil
 }
 
-// ensureWriteSegment returns the segment that receives SQL writes to a hash bucket of t. On the table's first
-// write, it asks the controller to create the write partitions and waits until servers have been
-// assigned to the segment.
-func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket schema.Bucket) (*pb.Segment, error) {
-	if seg := w.view.State().Tables[t.ID].Bucket(bucket).Segment(); len(seg.GetReplicas()) > 0 {
-		return seg, nil
+// AwaitBlocks waits until staged blocks are in the deep store.
+func (w *Writer) AwaitBlocks(ctx context.Context, blocks []*pb.WriteBlock) error {
+	if err := w.uploader.Await(ctx, blocks); err != nil {
+		return uploadError(ctx, err)
+	}
+	return nil
+}
+
+func uploadError(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return sqlerr.New(sqlerr.IOError, "could not write rows to the deep store: %w", err).
+		WithHint("No rows were committed. Retry the transaction when the deep store is available.")
+}
+
+// ensureWriteSegment makes sure that a hash bucket of t has a segment that receives SQL writes. On the
+// table's first write, it asks the controller to create the write partitions and waits until servers
+// have been assigned to the segment.
+func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket schema.Bucket) error {
+	assigned := func(st *clusterview.State) bool {
+		return len(st.Tables[t.ID].Bucket(bucket).Segment().GetReplicas()) > 0
+	}
+	if assigned(w.view.State()) {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
@@ -179,55 +205,18 @@ func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket
 			Partitions: clusterstate.WritePartitions(t.Buckets()),
 		})
 		if err != nil {
-			return nil, controllerError(err)
+			return controllerError(err)
 		}
 	}
-	st, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool {
-		return len(st.Tables[t.ID].Bucket(bucket).Segment().GetReplicas()) > 0
-	})
-	if err != nil {
-		return nil, sqlerr.New(sqlerr.IOError, "no server is available to accept writes to table %q", t.Name).
+	if _, err := w.view.WaitFor(ctx, assigned); err != nil {
+		return sqlerr.New(sqlerr.IOError, "no server is available to accept writes to table %q", t.Name).
 			WithHint(`Run "alluvium instance list" to check the servers.`)
-	}
-	return st.Tables[t.ID].Bucket(bucket).Segment(), nil
-}
-
-func (w *Writer) stageOn(ctx context.Context, server string, b *pb.WriteBlock, data []byte) error {
-	k, err := w.servers.Server(w.view.State(), server)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, stageTimeout)
-	defer cancel()
-	head := &pb.WriteBlock{Id: b.Id, TableId: b.TableId, Rows: b.Rows, Bytes: b.Bytes, Crc: b.Crc, SchemaVersion: b.SchemaVersion, StagedMicros: b.StagedMicros}
-	if err := k.StageBlock(ctx, head, data); err != nil {
-		return api.Plain(err)
 	}
 	return nil
 }
 
-// Discard implements txn.Writer. It is best effort: servers eventually expire staged blocks.
-func (w *Writer) Discard(blocks []*pb.WriteBlock) {
-	ids := map[string][]string{}
-	for _, b := range blocks {
-		for _, s := range b.Servers {
-			ids[s] = append(ids[s], b.Id)
-		}
-	}
-	for server, list := range ids {
-		safego.BestEffort(&w.wg, func() {
-			k, err := w.servers.Server(w.view.State(), server)
-			if err != nil {
-				return
-			}
-			ctx, cancel := context.WithTimeout(w.ctx, stageTimeout)
-			defer cancel()
-			if err := k.DropBlocks(ctx, list); err != nil {
-				w.log.Debug("could not drop staged rows yet", "server", server, "err", err)
-			}
-		})
-	}
-}
+// Release implements txn.Writer.
+func (w *Writer) Release(blocks []*pb.WriteBlock) { w.uploader.Release(blocks) }
 
 // Written implements txn.Writer.
 func (w *Writer) Written(table uint32) uint64 { return w.view.State().Tables[table].Written() }
@@ -236,7 +225,16 @@ func (w *Writer) Written(table uint32) uint64 { return w.view.State().Tables[tab
 func (w *Writer) AppliedDDLIndex() uint64 { return w.view.State().Index }
 
 // Publish implements txn.Writer.
-func (w *Writer) Publish(_ context.Context, cmds []*pb.Command) error {
+func (w *Writer) Publish(ctx context.Context, cmds []*pb.Command) error {
+	var blocks []*pb.WriteBlock
+	for _, cmd := range cmds {
+		for _, writes := range cmd.GetCommitWrites().GetTables() {
+			blocks = append(blocks, writes.Blocks...)
+		}
+	}
+	if err := w.AwaitBlocks(ctx, blocks); err != nil {
+		return err
+	}
 	if len(cmds) == 1 && cmds[0].GetCommitWrites() != nil {
 		return w.commit(cmds[0].GetCommitWrites())
 	}

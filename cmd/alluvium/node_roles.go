@@ -117,13 +117,12 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 }
 
 // deepStore adds the flags for the deep store, the object store that holds the durable copy of
-// segments. Controllers need them too, for batch loads.
+// segments and of large writes. Brokers learn its location from the controllers.
 func (f *roleFlags) deepStore(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.cfg.DeepStore, "deep-store", "",
-		"location of the deep store, as file:///dir or s3://bucket/prefix. Servers and controllers must use the same location. "+
-			"The default is the deep-store subdirectory of the data directory. "+
-			"A controller that runs as a separate process has no default, and rejects batch loads unless this flag is set")
+		"location of the deep store, as file:///dir or s3://bucket/prefix. Controllers, servers and minions must use the same location. "+
+			"It is required, except that a standalone process defaults to the deep-store subdirectory of its data directory")
 	f.s3(cmd)
 	addAcceptClearFlag(cmd, &f.cfg.Encryption)
 }

@@ -101,12 +101,12 @@ func (f *verifyFlags) run(ctx context.Context) (_ *verify.Report, err error) {
 		defer func() { err = errors.Join(err, out.Close()) }()
 		f.opt.Export = out
 	}
-	store, closeStore, err := node.OpenDeepStore(ctx, f.cfg)
+	store, keys, closeStore, err := node.OpenDeepStore(ctx, f.cfg)
 	if err != nil {
 		return nil, err
 	}
 	defer closeStore()
-	f.opt.Store = store
+	f.opt.Store, f.opt.Keyring = store, keys
 	return verify.Run(ctx, f.opt)
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
@@ -51,9 +52,10 @@ type Guard struct {
 }
 
 type cachedState struct {
-	st    *state.State
-	index uint64 // log index of the archive's newest object
-	read  time.Time
+	st     *state.State
+	blocks map[string][]*pb.BlockLocation // st.BlockObjects()
+	index  uint64                         // log index of the archive's newest object
+	read   time.Time
 }
 
 // NewGuard wraps store. archives is the same store with decryption, if the cluster encrypts. own
@@ -102,7 +104,7 @@ func (g *Guard) otherUser(ctx context.Context, key string) (string, error) {
 		return "", g.refreshErr
 	}
 	for id, other := range g.others {
-		if needs(other.st, key) {
+		if other.blocks[key] != nil || needs(other.st, key) {
 			return id, nil
 		}
 	}
@@ -135,7 +137,7 @@ func (g *Guard) refresh(ctx context.Context, own string) error {
 		if err != nil {
 			return fmt.Errorf("could not read the state of cluster %s: %w", id, err)
 		}
-		g.others[id] = cachedState{st: st, index: index, read: time.Now()}
+		g.others[id] = cachedState{st: st, blocks: st.BlockObjects(), index: index, read: time.Now()}
 	}
 	return nil
 }

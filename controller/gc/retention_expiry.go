@@ -37,6 +37,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 // Collector deletes expired and purged data.
@@ -55,12 +56,14 @@ type Collector struct {
 	ID              string
 	Lease           time.Duration
 	DeepStore       objstore.Store // nil if no deep store is configured
+	Keys            *keyring.Ring  // nil if the cluster does not encrypt
 	RetiredKeep     time.Duration
 	WholeCommits    int
 	Now             func() time.Time
 
 	unexpirable atomic.Pointer[unexpirable]
 	wipedLog    atomic.Uint64
+	wipedBlocks atomic.Uint64
 }
 
 // Expire deletes the segments whose rows are all past their table's retention, and counts the

@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// After a purge, copies of the rows can remain in files that tables share: the servers' write
-// blocks, the Raft log, its snapshots and the archived cluster state. During a wipe job, every
+// After a purge, copies of the rows can remain in files that tables share: the block objects in
+// the deep store, the Raft log, its snapshots and the archived cluster state. During a wipe job, every
 // instance cleans its own files and the leader waits for their reports. An instance records its
 // completion only in memory, so it repeats the cleanup if it restarts.
 
@@ -55,6 +55,9 @@ func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 	if c.DeepStore != nil {
 		if next.Total++; c.Archive.LastArchiveWipe() < job.Number {
 			waiting = append(waiting, "the state in the deep store")
+		}
+		if next.Total++; c.wipedBlocks.Load() < job.Number {
+			waiting = append(waiting, "the written rows in the deep store")
 		}
 	}
 	if next.Total++; hasPendingOwnerlessFiles(st) {

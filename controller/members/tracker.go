@@ -21,6 +21,7 @@ type Config struct {
 	ID            string
 	AdvertiseGRPC string
 	Lease         time.Duration
+	DeepStoreURI  string
 	ForgetAfter   time.Duration
 	Now           func() time.Time
 }
@@ -133,7 +134,9 @@ func (t *Tracker) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.He
 
 func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
 	known := t.Cluster.State().Instance(r.InstanceId) != nil
-	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId)}
+	res := &pb.HeartbeatResponse{
+		LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId), DeepStore: t.DeepStoreURI,
+	}
 	if known {
 		res.Acknowledged = t.Leases.record(r)
 	}

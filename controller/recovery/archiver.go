@@ -1,5 +1,5 @@
 // Package recovery provides disaster recovery for the whole cluster. The leader archives the state
-// and unsealed SQL writes to the deep store; Restore, RecoverQuorum and Recover rebuild a
+// to the deep store; Restore, RecoverQuorum and Recover rebuild a
 // controller's data directory offline. Package archive defines the storage format.
 //
 // Backups implements backups, restores, clones and branches of single tables. All use a manifest
@@ -10,14 +10,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api/blockarchive"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
@@ -26,7 +24,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/attestation"
 )
@@ -52,43 +49,23 @@ type Archive struct {
 const (
 	// Period is the interval between archiving rounds.
 	Period = 2 * time.Second
-	// relistPeriod is how often the leader refreshes its list of the deep store files that archive
-	// SQL writes, to find files that other processes uploaded at shutdown. The leader skips the
-	// refresh if it has not changed any such file since the previous one.
-	relistPeriod = 10 * time.Minute
-	// packDeletesPerRound limits how many unused block archive files one archiving round deletes,
-	// so that garbage collection does not delay the next round.
-	packDeletesPerRound = 256
 	// finalArchiveTimeout bounds the last round, which a controller runs when it shuts down.
 	finalArchiveTimeout = 10 * time.Second
-	// finalArchiveBackoff is the delay before the archiving round at shutdown is retried.
-	finalArchiveBackoff = 250 * time.Millisecond
+	// stepAsideDelay is how long the last round may take before a leader hands over leadership.
+	stepAsideDelay = 250 * time.Millisecond
 )
 
-// archiver copies the cluster state to the deep store, together with the committed blocks of SQL
-// writes that the state refers to. Blocks are bundled into files called packs. An archiver is not
-// safe for concurrent use.
-//
-// INVARIANT: a state is archived only after all of its blocks, and a pack is deleted only after a
-// state that no longer needs it has been archived. The latest archived state can therefore always
-// be restored.
+// archiver copies the cluster state to the deep store. The rows of every commit are in that state or
+// were uploaded before the commit, so it never waits for a server. It is not safe for concurrent use.
 type archiver struct {
-	arc    *Archive
-	states *archive.Writer
-	// blocks uploads blocks of SQL writes to the deep store. If it is nil, uploadBlocks opens it,
-	// which lists the files that are already archived.
-	blocks *blockarchive.Writer
-	listed time.Time
-	// uploaded is the log index of the latest state whose blocks of SQL writes are all in the deep
-	// store. It is reset to 0 whenever the archive's files are listed again.
-	uploaded uint64
-	fetcher  blockFetcher
+	arc      *Archive
+	states   *archive.Writer
 	archived chan *state.State // passes archived states to the headSigner; nil if signing is off
 }
 
 func (arc *Archive) newArchiver() *archiver {
 	return &archiver{
-		arc: arc, fetcher: blockFetcher{arc: arc},
+		arc:    arc,
 		states: archive.NewWriter(arc.DeepStore, arc.Cluster.State().ClusterID, arc.Secret, arc.TempFS, arc.UploadDir),
 	}
 }
@@ -117,17 +94,14 @@ func (arc *Archive) Run(ctx context.Context) {
 	}
 }
 
-// runRound archives the current state and deletes unused archive files. While a wipe job is erasing
+// runRound archives the current state. While a wipe job is erasing
 // purged data, it also deletes everything in the archive that is older than the current state.
 func (a *archiver) runRound(ctx context.Context) error {
 	arc := a.arc
 	wipe := clusterstate.RunningWipeJob(arc.Cluster.State().Jobs()).GetNumber()
 	wiping := wipe > arc.wipedArchive.Load()
-	if wiping {
-		a.blocks = nil
-	}
 	started := arc.Now()
-	st, err := a.uploadBlocks(ctx)
+	st, err := a.open(ctx)
 	if err == nil && wiping {
 		err = a.states.Wipe(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.Node})
 	} else if err == nil {
@@ -146,69 +120,18 @@ func (a *archiver) runRound(ctx context.Context) error {
 	}
 
 	if wiping {
-		if err := a.deleteUnused(ctx, a.blocks.Unused()); err != nil {
-			return err
-		}
 		arc.wipedArchive.Store(wipe)
-	} else if err := a.deleteUnused(ctx, packDeletesPerRound); err != nil && ctx.Err() == nil {
-		arc.Log.Warn("could not delete unused write packs from the deep store", "err", err)
 	}
 	return nil
 }
 
-// uploadBlocks uploads the blocks of SQL writes that the current state refers to, and returns that
-// state.
-func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
-	arc := a.arc
-	if arc.Encryption.LacksKey() {
+// open prepares the archive for a write, and returns the state to write.
+func (a *archiver) open(ctx context.Context) (*state.State, error) {
+	if a.arc.Encryption.LacksKey() {
 		return nil, errors.New("the cluster is encrypted, but this controller has no --cluster-key")
 	}
-	st := arc.Cluster.State()
-	if err := a.states.Open(ctx, st.Index); err != nil {
-		return nil, err
-	}
-	if a.blocks == nil || a.blocks.Modified() && time.Since(a.listed) > relistPeriod {
-		var err error
-		if a.blocks, err = blockarchive.OpenWriter(ctx, arc.DeepStore, st.ClusterID, st.Predecessors()); err != nil {
-			return nil, err
-		}
-		a.listed, a.uploaded = time.Now(), 0
-		// Reload the cluster state, so that it is at least as recent as the list of archive files
-		// that OpenWriter has just read.
-		st = arc.Cluster.State()
-	}
-	if st.Index == a.uploaded {
-		return st, nil
-	}
-	tables := func(yield func([]*pb.WriteBlock) bool) {
-		for tab := range st.Tables() {
-			if !yield(slices.Collect(st.TableBlocks(tab.Id))) {
-				return
-			}
-		}
-	}
-	if err := a.blocks.Upload(ctx, tables, a.fetcher.source(st, a.states.Reached())); err != nil {
-		// List the deep store again next time, because a server that has shut down may have
-		// uploaded the missing block itself.
-		a.blocks = nil
-		return nil, err
-	}
-	a.uploaded = st.Index
-	return st, nil
-}
-
-// deleteUnused deletes up to limit packs (archive files of write blocks) that the archived state
-// does not need.
-func (a *archiver) deleteUnused(ctx context.Context, limit int) error {
-	if a.blocks.Unused() == 0 {
-		return nil
-	}
-	// Confirm leadership first. A deposed leader must not delete archive files that its successor
-	// relies on.
-	if _, err := a.arc.Cluster.Node.LatestIndex(ctx); err != nil {
-		return err
-	}
-	return a.blocks.DeleteUnused(ctx, limit)
+	st := a.arc.Cluster.State()
+	return st, a.states.Open(ctx, st.Index)
 }
 
 // ArchiveOnClose archives the most recent commits at shutdown. Followers do so too, because when
@@ -221,21 +144,14 @@ func (arc *Archive) ArchiveOnClose() {
 	defer cancel()
 	// This controller no longer accepts requests, so hand over leadership if the deep store is slow
 	// to respond.
-	stepAside := time.AfterFunc(finalArchiveBackoff, func() {
+	stepAside := time.AfterFunc(stepAsideDelay, func() {
 		if arc.Cluster.Node.IsLeader() {
 			_ = arc.Cluster.Node.TransferLeadership() // on failure, the peers elect a leader after this controller closes
 		}
 	})
 	defer stepAside.Stop()
 	a := arc.newArchiver()
-	st, err := a.uploadBlocks(ctx)
-	// Retry while a block is unavailable. A server that is shutting down at the same time no longer
-	// serves its blocks, but is about to upload them itself.
-	for errors.Is(err, errBlockUnavailable) && ctx.Err() == nil {
-		if retry.Sleep(ctx, finalArchiveBackoff) {
-			st, err = a.uploadBlocks(ctx)
-		}
-	}
+	st, err := a.open(ctx)
 	if err == nil {
 		err = a.states.Write(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.Node})
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api/blockarchive"
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
@@ -86,30 +86,22 @@ func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objs
 	blocks := slices.DeleteFunc(slices.Collect(st.TableBlocks(tab.Id)), func(b *pb.WriteBlock) bool {
 		return slices.ContainsFunc(truncated, func(seg *pb.Segment) bool { return seg.FirstSeq <= b.FirstSeq && b.FirstSeq < seg.FirstSeq+seg.Rows })
 	})
-	if err := t.verifyBlocks(ctx, st, deep, blocks); err != nil {
+	if err := t.verifyBlocks(ctx, deep, blocks); err != nil {
 		return t, nil, fmt.Errorf("could not verify the unsealed rows of table %q: %w", tab.Name, err)
 	}
 	return t, gone, nil
 }
 
-// verifyBlocks reads the archived copy of each block, and counts its rows as recovered or missing.
-func (t *RestoredTable) verifyBlocks(ctx context.Context, st *state.State, deep objstore.Store, blocks []*pb.WriteBlock) error {
-	if len(blocks) == 0 {
-		return nil
-	}
-	r, err := blockarchive.OpenReader(ctx, deep, st.ClusterID, st.Predecessors(), blocks[0].TableId)
-	if err != nil {
-		return err
-	}
-	for _, b := range blocks {
-		var err error
-		if len(b.Data) == 0 {
-			_, err = r.Read(ctx, b)
-		}
-		switch {
+// verifyBlocks reads each block, and counts its rows as recovered or missing.
+func (t *RestoredTable) verifyBlocks(ctx context.Context, deep objstore.Store, blocks []*pb.WriteBlock) error {
+	r := blockstore.NewReader(deep, nil)
+	defer r.Close()
+	for i, b := range blocks {
+		r.Prefetch(slices.Values(blocks[i:]))
+		switch err := r.Check(ctx, b); {
 		case err == nil:
 			t.UnsealedRows += b.Rows
-		case errors.Is(err, blockarchive.ErrNotArchived):
+		case errors.Is(err, blockstore.ErrDamaged):
 			t.MissingUnsealedRows += b.Rows
 		default:
 			return err

@@ -235,8 +235,15 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 		return nil, t.validateReads(b.ValidateReads)
 	case *pb.Command_UpdateLocks:
 		return t.locks.Update(t.entry(), b.UpdateLocks, t.checkRowsExist)
-	case *pb.Command_MarkWritesPersisted:
-		return nil, t.recordPersistedWrites(b.MarkWritesPersisted)
+	case *pb.Command_MoveInlineBlocks:
+		t.moveInlineBlocks(b.MoveInlineBlocks)
+		return nil, nil
+	case *pb.Command_RenewUploads:
+		t.uploads.Renew(t.entry(), t.ClusterID, b.RenewUploads)
+		return nil, nil
+	case *pb.Command_ExpireUploads:
+		t.uploads.Expire(b.ExpireUploads)
+		return nil, nil
 	case *pb.Command_ArchiveCommits:
 		return t.commits.Archive(t.entry(), b.ArchiveCommits)
 	case *pb.Command_PutObject:

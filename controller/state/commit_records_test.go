@@ -38,7 +38,7 @@ func newHistory(t testing.TB) history {
 
 func (h *history) writes(id uint32, rows uint64, digest string) *pb.TableWrites {
 	return &pb.TableWrites{TableId: id, Blocks: []*pb.WriteBlock{{
-		Id: digest, Rows: rows, SchemaVersion: h.st.Table(id).SchemaVersion, Digest: []byte(digest), StagedMicros: 1,
+		Id: digest, Rows: rows, SchemaVersion: h.st.Table(id).SchemaVersion, Digest: []byte(digest), Data: []byte("rows"),
 	}}}
 }
 
@@ -153,7 +153,7 @@ func TestTokenOfMixedCommit(t *testing.T) {
 	both := func() *pb.Command {
 		return h.command(1, &pb.CommitInfo{Token: "x"}, h.writes(h.a, 3, "x"), &pb.TableWrites{
 			TableId: plain,
-			Blocks:  []*pb.WriteBlock{{Id: "p", Rows: 2, SchemaVersion: 1, StagedMicros: 1}},
+			Blocks:  []*pb.WriteBlock{{Id: "p", Rows: 2, SchemaVersion: 1, Data: []byte("rows")}},
 		})
 	}
 	h.must(both())

@@ -17,23 +17,18 @@ func (t *tx) notePurged(replaced []*pb.Segment) {
 	}
 }
 
-// fenceBlocks advances Partition.StagedFromMicros, the earliest staging time at which a block can
-// still be committed. That lets servers delete the blocks staged before a purge. Servers cannot
-// distinguish obsolete blocks from those of open transactions, so such transactions fail from now
-// on. The cutoff never passes a committed block that is still needed.
+// fenceBlocks advances Partition.WipedIndex of the tables that were purged since their last wipe. The
+// wipe job can then erase their uncommitted blocks. It cannot tell a block with purged rows from
+// one of an open transaction, so such transactions fail from now on.
 func (t *tx) fenceBlocks() {
 	for job := range t.Jobs() {
 		p := t.Partition(job.TableId, clusterstate.WritePartition)
-		if job.Kind != clusterstate.JobPurge || job.Status != pb.JobStatus_JOB_DONE || p == nil || job.CreatedMicros <= p.StagedFromMicros {
+		if job.Kind != clusterstate.JobPurge || job.Status != pb.JobStatus_JOB_DONE || p == nil {
 			continue
 		}
-		from := job.CreatedMicros
-		for b := range t.TableBlocks(job.TableId) {
-			from = min(from, b.StagedMicros)
-		}
-		if from > p.StagedFromMicros {
+		if job.Number > p.WipedIndex || p.PurgedIndex > p.WipedIndex {
 			p = clone(p)
-			p.StagedFromMicros = from
+			p.WipedIndex = t.Index
 			t.setPartition(p)
 		}
 	}

@@ -1,92 +1,67 @@
 package state
 
 import (
-	"cmp"
-	"slices"
+	"iter"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Small writes are inlined in their commit (WriteBlock.data), so that they need one fsync instead
-// of two. Servers later write them to files and report that, and the state then drops the data.
-// Brokers stop inlining while too much is pending (clusterstate.MaxInlineTableBytes).
+// Small writes are inlined in their commit (WriteBlock.data), so that they do not wait for the deep
+// store. They remain in the state until their segment is in the deep store, or until enough of them
+// have accumulated for the leader to upload them. Writers stop inlining while the state holds too
+// much (clusterstate.MaxInlineTableBytes).
 
-// recordPersistedWrites records that a server has written to disk the rows that were stored inline
-// in their commits, so that the state can drop its copy. It is idempotent.
-func (t *tx) recordPersistedWrites(k *pb.MarkWritesPersisted) error {
-	for _, in := range k.Persisted {
-		p := t.Partition(in.TableId, schema.BucketOfSeq(in.Below).Partition())
-		if p.GetInlineBytes() == 0 {
-			continue
-		}
-		p = clone(p)
-		at := slices.IndexFunc(p.Persisted, func(pw *pb.PersistedWrites) bool { return pw.Server == in.Server })
-		if at < 0 {
-			p.Persisted = append(p.Persisted, clone(in))
-		} else {
-			p.Persisted[at].Below = max(p.Persisted[at].Below, in.Below)
-		}
-		t.dropInlineData(p)
-		t.setPartition(p)
+// InlineBytes returns the total size of a table's inline blocks.
+func (s *State) InlineBytes(tab *pb.Table) (n uint64) {
+	for bucket := range clusterstate.Buckets(tab) {
+		n += s.Partition(tab.Id, bucket.Partition()).GetInlineBytes()
 	}
-	return nil
+	return n
 }
 
-// dropInlineData removes inline row data from the state for the write blocks that enough servers
-// have persisted. Only current replicas count, because a server deletes its blocks when it stops
-// being a replica.
-func (t *tx) dropInlineData(p *pb.Partition) {
-	bucket := schema.BucketOfPartition(p.Id)
-	replicas := t.writeSegment(p.TableId, bucket).GetReplicas()
-	retainReportsOf(p, replicas)
-	slices.SortFunc(p.Persisted, func(a, b *pb.PersistedWrites) int {
-		return cmp.Or(cmp.Compare(b.Below, a.Below), cmp.Compare(a.Server, b.Server))
-	})
-	need := min(clusterstate.BlockCopies, len(replicas))
-	if need == 0 || len(p.Persisted) < need {
-		return
-	}
-	below := p.Persisted[need-1].Below
-	var filed []*pb.WriteBlock
-	for b := range t.BucketBlocks(p.TableId, max(p.InlineFrom, bucket.FirstSeq())) {
-		if b.FirstSeq >= below {
-			break
-		}
-		if len(b.Data) > 0 {
-			filed = append(filed, b)
-		}
-	}
-	for _, b := range filed {
-		p.InlineBytes -= uint64(len(b.Data))
-		b = clone(b)
-		b.Data = nil
-		for _, pw := range p.Persisted {
-			if pw.Below > b.FirstSeq {
-				b.Servers = append(b.Servers, pw.Server)
+// InlineBlocks iterates over a table's inline blocks in row order.
+func (s *State) InlineBlocks(tab *pb.Table) iter.Seq[*pb.WriteBlock] {
+	return func(yield func(*pb.WriteBlock) bool) {
+		for bucket := range clusterstate.Buckets(tab) {
+			p := s.Partition(tab.Id, bucket.Partition())
+			if p.GetInlineBytes() == 0 {
+				continue
+			}
+			for b := range s.BucketBlocks(tab.Id, max(p.InlineFrom, bucket.FirstSeq())) {
+				if len(b.Data) > 0 && !yield(b) {
+					return
+				}
 			}
 		}
-		t.blocks.Set(blockKey(b.TableId, b.FirstSeq), b)
+	}
+}
+
+// moveInlineBlocks replaces the data of inline blocks with their locations in the deep store. It
+// skips the blocks that are gone or no longer inline, so it is idempotent.
+func (t *tx) moveInlineBlocks(c *pb.MoveInlineBlocks) {
+	var p *pb.Partition // the partition of the previous block, which has yet to be stored
+	for _, moved := range c.Blocks {
+		key := blockKey(moved.TableId, moved.FirstSeq)
+		b, _ := t.blocks.Get(key)
+		if len(b.GetData()) == 0 || t.CheckUpload(b.TableId, c.Object) != nil {
+			continue
+		}
+		if id := schema.Bucket(b.Bucket).Partition(); p.GetTableId() != b.TableId || p.Id != id {
+			if p != nil {
+				t.setPartition(p)
+			}
+			p = clone(t.Partition(b.TableId, id))
+		}
+		p.InlineBytes, p.InlineFrom = p.InlineBytes-uint64(len(b.Data)), b.FirstSeq
+		b = clone(b)
+		b.Data, b.Location = nil, clone(moved.Location)
+		b.Location.Object = c.Object
+		t.blocks.Set(key, b)
 		t.changed(blockChange(b))
 	}
-	p.InlineFrom = max(p.InlineFrom, below)
-}
-
-func retainReportsOf(p *pb.Partition, replicas []string) {
-	p.Persisted = slices.DeleteFunc(p.Persisted, func(pw *pb.PersistedWrites) bool { return !slices.Contains(replicas, pw.Server) })
-}
-
-// prunePersisted discards the reports of servers that are no longer replicas of seg. Each report
-// states which SQL writes stored inline in the cluster state the server has saved to disk. A former
-// replica deletes that data, so its report would be wrong if it became a replica again.
-func (t *tx) prunePersisted(seg *pb.Segment) {
-	if !schema.IsWritePartition(seg.Partition) || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-		return
-	}
-	if p := t.Partition(seg.TableId, seg.Partition); len(p.GetPersisted()) > 0 {
-		p = clone(p)
-		retainReportsOf(p, seg.Replicas)
+	if p != nil {
 		t.setPartition(p)
 	}
 }

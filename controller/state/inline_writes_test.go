@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -30,49 +31,48 @@ func (m *machine) writes(table uint32, w *pb.TableWrites) *pb.Command {
 	return &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}}
 }
 
-// Rows that are stored inline in their commit stay in the cluster state until enough replicas have
-// persisted them.
+// Rows that are stored inline in their commit stay in the cluster state until the leader has uploaded
+// them.
 func TestInlineWrites(t *testing.T) {
 	m, tab := writable(t)
 	write := func(id string, rows uint64, data string) {
 		t.Helper()
 		m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: id, Rows: rows, Data: []byte(data)}}}))
 	}
-	keep := func(server string, below uint64) {
+	move := func(object string, firstRows ...uint64) {
 		t.Helper()
-		m.must(&pb.Command{Body: &pb.Command_MarkWritesPersisted{
-			MarkWritesPersisted: &pb.MarkWritesPersisted{Persisted: []*pb.PersistedWrites{
-				{TableId: tab, Server: server, Below: below},
-			}},
-		}})
+		c := &pb.MoveInlineBlocks{Object: object}
+		for _, seq := range firstRows {
+			c.Blocks = append(c.Blocks, &pb.WriteBlock{TableId: tab, FirstSeq: seq, Location: &pb.BlockLocation{Bytes: 1}})
+		}
+		m.must(&pb.Command{Body: &pb.Command_MoveInlineBlocks{MoveInlineBlocks: c}})
 	}
-	check := func(held uint64, want string) {
+	check := func(want string) {
 		t.Helper()
-		got := ""
+		got, inline := "", ""
 		for b := range m.st.TableBlocks(tab) {
-			got += b.Id + "=" + string(b.Data)
-			for _, s := range b.Servers {
-				got += s
-			}
-			got += " "
+			object, _ := clusterstate.ParseBlockObject(b.Location.GetObject())
+			got += string(b.Data) + object.Name + " "
 		}
-		if p := m.st.Partition(tab, clusterstate.WritePartition); p.InlineBytes != held || got != want {
-			t.Errorf("%d bytes in %q, want %d in %q", p.InlineBytes, got, held, want)
+		for b := range m.st.InlineBlocks(m.st.Table(tab)) {
+			inline += string(b.Data)
+		}
+		if n := m.st.InlineBytes(m.st.Table(tab)); got != want || n != uint64(len(inline)) || len(inline) != strings.Count(want, "x") {
+			t.Errorf("got %q with %d inline bytes in %q, want %q", got, n, inline, want)
 		}
 	}
+	expired := m.newObject("E")
 	write("1", 2, "xx")
-	write("2", 3, "yyy")
-	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "3", Rows: 1, Servers: []string{"b"}, StagedMicros: int64(m.index) * 1_000_000}}}))
-	check(5, "1=xx 2=yyy 3=b ")
-	keep("a", 6)
-	keep("c", 6) // ignored, because server c is not a replica
-	check(5, "1=xx 2=yyy 3=b ")
-	keep("b", 2)
-	check(3, "1=ab 2=yyy 3=b ")
-	keep("b", 2)
-	write("4", 1, "z")
-	keep("b", 5)
-	check(1, "1=ab 2=ab 3=b 4=z ")
+	write("2", 3, "xxx")
+	m.must(m.uploadedWrite(tab, m.newObject("U")))
+	m.must(&pb.Command{Body: &pb.Command_ExpireUploads{ExpireUploads: &pb.ExpireUploads{Before: m.st.Index}}})
+	move(expired, 0, 2)
+	check("xx xxx U ")
+	move(m.newObject("A"), 0)
+	write("4", 1, "x")
+	check("A xxx U x ")
+	move(m.newObject("B"), 0, 2, 5, 99)
+	check("A B U x ")
 	again := snapshotOf(t, m.st)
 	m.must(m.writes(tab, &pb.TableWrites{Truncate: true}))
 	if seg := m.st.writeSegment(tab, 0); seg == nil || again == nil {
@@ -101,7 +101,6 @@ func TestReadSetConflicts(t *testing.T) {
 }
 
 // A server that loses a write partition and later gets it back receives the blocks that it missed.
-// Its earlier reports of persisted blocks no longer count, because it has deleted those blocks.
 func TestWritePartitionComesBack(t *testing.T) {
 	m, tab := writable(t)
 	a, known := Interest{Server: "a"}, map[string]bool{}
@@ -120,14 +119,6 @@ func TestWritePartitionComesBack(t *testing.T) {
 		t.Helper()
 		follow(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: id, Rows: 2, Data: []byte("x")}}}))
 	}
-	keep := func(server string, below uint64) {
-		t.Helper()
-		follow(&pb.Command{Body: &pb.Command_MarkWritesPersisted{
-			MarkWritesPersisted: &pb.MarkWritesPersisted{Persisted: []*pb.PersistedWrites{
-				{TableId: tab, Server: server, Below: below},
-			}},
-		}})
-	}
 	move := func(from, to []string) {
 		t.Helper()
 		follow(&pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{
@@ -141,15 +132,10 @@ func TestWritePartitionComesBack(t *testing.T) {
 	follow(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: first, InstanceId: "a", Crc: 1}}})
 	follow(durable(first, "there"))
 	write("2")
-	keep("a", 4)
 	move([]string{"a", "b"}, []string{"b"})
 	write("3")
 	move([]string{"b"}, []string{"a", "b"})
 	if known["1"] || !known["2"] || !known["3"] {
 		t.Errorf("the server knows of the blocks %v", known)
-	}
-	keep("b", 6)
-	if p := m.st.Partition(tab, clusterstate.WritePartition); p.InlineBytes != 2 {
-		t.Errorf("%d inline bytes: rows were dropped although only one server has persisted them", p.InlineBytes)
 	}
 }

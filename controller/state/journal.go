@@ -60,7 +60,7 @@ func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 // assigned.
 func (s *State) ForNewCluster(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
-	t.prepareSuccessor(clusterID)
+	t.renameCluster(clusterID)
 	t.instances = sortedMap[*pb.Instance]{}
 	// Clear the setting that lets servers of an earlier cluster join with their existing data.
 	t.settings.Delete(clusterstate.SettingRecoveredFrom)

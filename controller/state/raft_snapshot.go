@@ -94,6 +94,7 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	s.requests.Snapshot(put)
 	s.locks.Snapshot(put)
 	s.keys.Snapshot(put)
+	s.uploads.Snapshot(put)
 	s.commits.Snapshot(put)
 	s.usage.Snapshot(put)
 	s.audit.Snapshot(put)
@@ -169,6 +170,8 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 		s.locks.Restore(b.LockLease)
 	case *pb.SnapshotRecord_WrittenKeys:
 		s.keys.Restore(b.WrittenKeys)
+	case *pb.SnapshotRecord_UploadLease, *pb.SnapshotRecord_ExpiredUploads:
+		s.uploads.Restore(rec)
 	case *pb.SnapshotRecord_CommitKeys:
 		s.commits.AddKeys(b.CommitKeys)
 	case *pb.SnapshotRecord_CommitRecords:

@@ -40,7 +40,6 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 		pruneServing(seg)
 		seg.ReadWatermark = max(seg.ReadWatermark, a.ReadWatermark)
 		t.setSegment(seg)
-		t.prunePersisted(seg)
 	}
 	return nil, nil
 }

@@ -51,6 +51,7 @@ type State struct {
 	objects  objectCatalog
 	locks    lockTable
 	keys     recentKeys
+	uploads  uploadLeases
 	results  commandResults
 	writers  writerTable
 	requests requestKeys

@@ -12,8 +12,8 @@ import (
 )
 
 // Rows written with SQL go to a table's buckets, each of which is a special write partition. They
-// are written in blocks, which are either staged on the bucket's replicas or inlined in the commit
-// (inline_writes.go). The commit assigns each block its row sequence numbers, which are also the
+// are written in blocks, which are either uploaded to the deep store first (upload_leases.go) or
+// inlined in the commit (inline_writes.go). The commit assigns each block its row sequence numbers, which are also the
 // partition's offsets.
 //
 // The state therefore knows the partition's exact content and can end the consuming segment itself,
@@ -136,7 +136,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 	changed := make([]*pb.Partition, clusterstate.Buckets(tab))
 	changed[0] = first
 	for _, in := range w.Blocks {
-		if err := t.checkBlock(tab, in, first.StagedFromMicros); err != nil {
+		if err := t.checkBlock(tab, in); err != nil {
 			return err
 		}
 		bucket := schema.Bucket(in.Bucket)
@@ -170,23 +170,20 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 	return nil
 }
 
-// checkBlock rejects a block that can no longer be committed. fence is the earliest acceptable
-// staging time, Partition.StagedFromMicros.
-func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock, fence int64) error {
+// checkBlock rejects a block that cannot be committed. It enforces the durability rule: the block's
+// rows are in this log entry, or in an object that cannot have been deleted.
+func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock) error {
 	switch {
 	case b.Bucket > tab.LastBucket || !t.Partition(tab.Id, schema.Bucket(b.Bucket).Partition()).GetOpened():
 		return apierr.Invalid("table %q has no bucket %d", tab.Name, b.Bucket)
 	case b.SchemaVersion != tab.SchemaVersion:
 		return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
-	case len(b.Data) == 0 && t.cmd.TimeMicros-b.StagedMicros > clusterstate.StagedWriteTTL.Microseconds():
-		return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old",
-			tab.Name, clusterstate.StagedWriteTTL)
-	case b.StagedMicros < fence:
-		// The block was staged before rows of the table were erased. This check also covers blocks
-		// stored inline in the commit, because servers later write them to files.
-		return apierr.Conflict("cannot commit: rows of table %q were erased after the transaction wrote to it", tab.Name)
+	case len(b.Data) > 0:
+		return nil
+	case b.Location == nil:
+		return apierr.Invalid("a block of table %q is neither inline nor in the deep store", tab.Name)
 	}
-	return nil
+	return t.CheckUpload(tab.Id, b.Location.Object)
 }
 
 // releaseBlocks removes the write blocks that hold a segment's rows. They are no longer needed once

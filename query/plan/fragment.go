@@ -77,17 +77,20 @@ type DeletedRows struct {
 	Rows    []byte // roaring bitmap of _row values
 }
 
-// UncommittedBlock identifies a block of uncommitted rows and the servers that store it.
+// UncommittedBlock is a block of uncommitted rows. pb.WriteBlock documents the fields.
 type UncommittedBlock struct {
 	ID            string
-	Servers       []string
-	CRC           uint32
 	Bucket        schema.Bucket
 	SchemaVersion uint32
 	// Schema is the JSON schema if the transaction has altered the table, otherwise nil.
 	Schema []byte
-	// Data holds the rows of a small block inline. It is nil if the block is stored on Servers.
-	Data []byte
+	Bytes  uint64
+	// Data holds the rows of a small block inline. If it is nil, the fields below locate the rows in
+	// the deep store.
+	Data                []byte
+	Object              string
+	Offset, StoredBytes uint64
+	CRC                 uint32
 }
 
 // Fence identifies the cluster state that a broker planned with. A server whose view of the table

@@ -1,5 +1,6 @@
 // Package crypt implements encryption at rest for local files (FS), the deep store (Store) and the
-// controllers' log (LogCipher). With a nil key ring, each is a pass-through.
+// controllers' log (LogCipher). With a nil key ring, each is a pass-through. EncryptMessage encrypts
+// a part of an object that several tables share.
 //
 // Encrypted data starts with a little-endian header:
 //

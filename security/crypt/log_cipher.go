@@ -105,25 +105,10 @@ func (c *LogCipher) Decrypt(msg, place []byte) ([]byte, error) {
 	case c == nil:
 		return nil, errNoKey
 	}
-	h, err := parseHeader(msg)
-	if err != nil {
-		return nil, err
-	}
-	aead, err := c.cipherOf(h)
-	if err != nil {
-		return nil, err
-	}
-	plain, err := aead.Open(nil, nil, msg[len(h.raw):], place)
-	if err != nil {
-		return nil, corruptf("the encrypted message failed authentication")
-	}
-	return plain, nil
+	return decryptMessage(msg, place, c.cipherOf)
 }
 
 func (c *LogCipher) cipherOf(h header) (cipher.AEAD, error) {
-	if h.form != message {
-		return nil, corruptf("invalid encrypted message header")
-	}
 	c.mu.Lock()
 	aead := c.ciphers[string(h.raw)]
 	c.mu.Unlock()

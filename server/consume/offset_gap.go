@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -175,12 +176,12 @@ func (c *Consumer) gapKey() string {
 func (c *Consumer) handleLostWrites(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
 	if c.resumeRequest() != nil {
 		return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing,
-			reason: "rows written with SQL were lost on all replicas and skipped at an operator's request"})
+			reason: "rows written with SQL were lost from the deep store and skipped at an operator's request"})
 	}
 	if c.copyJournalFromPeer(ctx) {
 		return true, nil
 	}
-	// Other servers delete blocks once their segment is uploaded or dropped, and this server's view may
+	// The leader deletes blocks once their segment is uploaded or dropped, and this server's view may
 	// not show that yet. Missing blocks therefore prove a loss only if the latest state still needs them.
 	st, current := c.env.LatestState(ctx)
 	switch seg := st.Segment(c.seg.TableId, c.seg.Name); {
@@ -192,7 +193,7 @@ func (c *Consumer) handleLostWrites(ctx context.Context, out *ingest.OutOfRangeE
 		c.NotifyEnded(seg)
 		return false, nil
 	}
-	c.stop(ctx, c.rt.Def(), fmt.Errorf("%d committed rows, starting at row %s, are no longer on any server: %s",
-		out.Missing, c.src.FormatOffset(out.Wanted), abandonHint(c.table, c.seg)))
+	c.stop(ctx, c.rt.Def(), fmt.Errorf("%d committed rows, starting at row %s, cannot be read: %s; %s",
+		out.Missing, c.src.FormatOffset(out.Wanted), cmp.Or(out.Reason, "their blocks no longer exist"), abandonHint(c.table, c.seg)))
 	return false, errStopped
 }

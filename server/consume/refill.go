@@ -21,11 +21,10 @@ import (
 // A replica of a consuming segment that starts without the segment's rows, because it is new or has
 // lost its disk, must recover those rows ("refill") before it counts as a replica.
 //
-// Rows written with SQL exist only on the replicas. If a new replica reported "ready" too early, an
-// operator might stop the last server that has them. A replica of the write partition therefore is
-// not ready, and does not report itself as serving, until it has stored every block that was
-// committed when it started. Queries need no such protection, because each query specifies the
-// committed rows that it must see.
+// Rows written with SQL are in the cluster state or the deep store, so only availability is at stake.
+// A replica of the write partition is not ready, and does not report itself as serving, until it has
+// read every block that was committed when it started. Otherwise a rolling update could stop the last
+// replica that can answer queries without a wait.
 //
 // Rows from a stream can be reread, but a query must not see fewer of them than an earlier query
 // did. A server that has lost its disk does not know how many rows it had served, so it hides the

@@ -5,13 +5,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"slices"
-	"time"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -22,7 +19,7 @@ import (
 const (
 	// minBlockRows is the row count at which a partition reader encodes a bucket's rows as their own block.
 	minBlockRows = 8 << 10
-	// maxBlockBytes is the size above which a block is split, so that it fits in an RPC message.
+	// maxBlockBytes is the size above which a block is split, which bounds the memory of its readers.
 	maxBlockBytes = 16 << 20
 )
 
@@ -104,8 +101,8 @@ func flatten(rows []column.Encoded, n int) *column.Batch {
 	return out
 }
 
-// stage encodes parts as blocks, in row order, and stores them durably. If mayInline is true, small
-// blocks may be inlined in the commit instead.
+// stage encodes parts as blocks, in row order, and starts to upload them. If mayInline is true,
+// small blocks may be inlined in the commit instead.
 func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, mayInline bool) ([]*pb.WriteBlock, error) {
 	list, err := f.encodeParts(parts)
 	if err != nil || len(list) == 0 {
@@ -119,22 +116,18 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 		last := list[len(list)-1]
 		last.data = append(last.data, tail...)
 	}
-	now, size := time.Now(), 0
-	out, files := make([]*pb.WriteBlock, len(list)), make([]*pb.StageBlockRequest, len(list))
+	out, size := make([]*pb.WriteBlock, len(list)), 0
 	for i, x := range list {
-		b := &pb.WriteBlock{
-			Id:            clusterstate.BlockID(f.id, f.blockCount.Add(1), f.table.ID),
+		out[i] = &pb.WriteBlock{
+			Id:            clusterstate.BlockID(f.id, f.blockCount.Add(1)),
 			TableId:       f.table.ID,
 			Bucket:        uint32(x.bucket),
 			Rows:          uint64(x.rows),
 			Bytes:         uint64(len(x.data)),
-			Crc:           crc32c.Sum(x.data),
 			SchemaVersion: f.table.Schema.Version,
-			StagedMicros:  now.UnixMicro(),
 			Digest:        x.digest,
 			KeyHashes:     x.keyHashes,
 		}
-		out[i], files[i] = b, &pb.StageBlockRequest{ProtocolVersion: api.ProtocolVersion, Block: b, Data: x.data}
 		size += len(x.data)
 	}
 	out[len(out)-1].RejectedBytes = uint32(len(tail))
@@ -144,7 +137,12 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 		}
 		return out, nil
 	}
-	return out, f.store(files)
+	for i, x := range list {
+		if err := f.retryUpload(func() error { return f.svc.uploader.Add(f.ctx, f.table.Config.Encryption.Key, out[i], x.data) }); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
 }
 
 // encodeParts returns the blocks of parts, ordered by bucket and then by row.

@@ -109,3 +109,13 @@ func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Buc
 	_, err = s.Execute(ctx, newFeedID(), fragment, emit)
 	return err
 }
+
+// localFirst returns a segment's replicas in feeder priority order, but with this server first if
+// it is a replica.
+func (s *Service) localFirst(seg *pb.Segment) []string {
+	order := feedOrder(seg)
+	if i := slices.Index(order, s.env.Instance.Id); i > 0 {
+		return slices.Concat(order[i:i+1], order[:i], order[i+1:])
+	}
+	return order
+}

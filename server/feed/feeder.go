@@ -1,7 +1,6 @@
 package feed
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,9 +52,7 @@ func (fd *Feed) Run() {
 			continue
 		}
 		begun := time.Now()
-		fd.svc.Sessions.Add(1)
 		err := safego.Call(func() error { return fd.runSession(def) })
-		fd.svc.Sessions.Add(-1)
 		if fd.Ctx.Err() != nil || errors.Is(err, errSessionObsolete) {
 			continue
 		}
@@ -131,6 +128,7 @@ func (fd *Feed) runSession(def *schema.Table) error {
 	}
 	tasks.Wait()
 	cancel(nil)
+	s.uploader.ReleaseAll(f.id)
 	fd.leases.resign(f.committedIndex.Load())
 	fd.announce()
 	return context.Cause(ctx)
@@ -172,7 +170,7 @@ func (fd *Feed) offsetResets() (n uint32) {
 func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 	var wait retry.Backoff
 	for {
-		if err := cmp.Or(f.ctx.Err(), f.checkStaged(c.Tables[0].Blocks)); err != nil {
+		if err := f.ctx.Err(); err != nil {
 			return 0, err
 		}
 		begun := time.Now()

@@ -29,8 +29,8 @@ const (
 // microBatch accumulates the records of one commit.
 type microBatch struct {
 	all      []*feedPart
-	parts    []*feedPart      // decoded rows that have not been stored on the replicas (staged) yet
-	staged   []*pb.WriteBlock // blocks that were stored early to free memory
+	parts    []*feedPart      // decoded rows that have not been encoded for upload (staged) yet
+	staged   []*pb.WriteBlock // blocks that were staged early to free memory
 	ranges   []*pb.OffsetRange
 	begun    time.Time
 	rows     int   // total row count, staged or not
@@ -112,6 +112,10 @@ func (f *feeder) commit(mb *microBatch) error {
 		return err
 	}
 	w := &pb.TableWrites{TableId: f.table.ID, Blocks: append(mb.staged, list...), OffsetRanges: mb.ranges}
+	defer f.svc.uploader.Release(w.Blocks)
+	if err := f.retryUpload(func() error { return f.svc.uploader.Await(f.ctx, w.Blocks) }); err != nil {
+		return err
+	}
 	if mb.truncates() {
 		w.Truncate, w.Rollback = true, clusterstate.RollbackToEmpty
 	}

@@ -20,13 +20,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
+	"github.com/alluviumdb/alluvium/security/keyring"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/peer"
@@ -45,23 +48,28 @@ type Service struct {
 	// Execute runs a fragment on this server. It must be set before the first feed starts.
 	Execute func(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 
-	// Sessions is the number of running sessions, which a draining server waits for.
-	Sessions atomic.Int32
-
 	env               *instance.Env
 	peers             *peer.Pool
-	writes            *writelog.Store
+	uploader          *blockstore.Uploader
 	discoveryInterval time.Duration
 }
 
-// New returns a service whose feeders list partitions every discoveryInterval.
-func New(env *instance.Env, pool *peer.Pool, writes *writelog.Store, discoveryInterval time.Duration) *Service {
+// New returns a service whose feeders list partitions every discoveryInterval. keys is nil if the
+// cluster does not encrypt. The caller must close the service.
+func New(env *instance.Env, pool *peer.Pool, keys *keyring.Ring, discoveryInterval time.Duration) *Service {
 	return &Service{
 		MaxBufferedBytes: maxBufferedBytes, MaxUnappendedRows: maxUnappendedRows,
 		ElectionInterval: electionInterval, FailoverAfter: failoverAfter, RecheckInterval: recheckInterval,
-		env: env, peers: pool, writes: writes, discoveryInterval: discoveryInterval,
+		env: env, peers: pool, discoveryInterval: discoveryInterval,
+		uploader: blockstore.NewUploader(blockstore.UploaderConfig{
+			Store: func(context.Context) (objstore.Store, error) { return env.DeepStore, nil }, Keys: keys,
+			State: env.View.State, Propose: env.Controller.Propose, Interval: uploadInterval, Patience: uploadPatience, Log: env.Log,
+		}),
 	}
 }
+
+// Close stops the uploads. All feeds must have stopped.
+func (s *Service) Close() { s.uploader.Close() }
 
 // client returns a client of another server.
 func (s *Service) client(server string) (pb.ServerClient, error) {

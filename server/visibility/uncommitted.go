@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -148,12 +149,12 @@ func (u *Uncommitted) buildSegment(
 		r.fields = def.Schema.Fields
 	}
 	dec := writelog.Decoder{Fields: r.fields}
-	for _, b := range blocks[len(r.ids):] {
-		data, err := b.Data, error(nil)
-		if len(data) == 0 {
-			if data, err = u.writes.Block(ctx, b.ID, b.Servers, b.CRC); err != nil {
-				return nil, sqlerr.New(sqlerr.IOError, "could not read the transaction's uncommitted rows: %w", err)
-			}
+	missing := writeBlocks(blocks[len(r.ids):])
+	for i, b := range missing {
+		u.writes.Prefetch(slices.Values(missing[i:]))
+		data, err := u.writes.Read(ctx, b)
+		if err != nil {
+			return nil, sqlerr.New(sqlerr.IOError, "could not read the transaction's uncommitted rows: %w", err)
 		}
 		runs, n, err := dec.DecodeBlock(data)
 		if err != nil {
@@ -165,9 +166,18 @@ func (u *Uncommitted) buildSegment(
 		if err := r.live.Commit(mutable.Commit{}); err != nil {
 			return nil, err
 		}
-		r.ids, r.ends = append(r.ids, b.ID), append(r.ends, r.live.Rows())
+		r.ids, r.ends = append(r.ids, b.Id), append(r.ends, r.live.Rows())
 	}
 	return r.withoutDeleted(deleted)
+}
+
+// writeBlocks converts a fragment's blocks to the form in which they are read.
+func writeBlocks(blocks []plan.UncommittedBlock) (out []*pb.WriteBlock) {
+	for _, b := range blocks {
+		at := &pb.BlockLocation{Object: b.Object, Offset: b.Offset, Bytes: b.StoredBytes, Crc: b.CRC}
+		out = append(out, &pb.WriteBlock{Id: b.ID, Bytes: b.Bytes, Data: b.Data, Location: at})
+	}
+	return out
 }
 
 // uncommittedTable returns the definition that a block was written with, which may include the

@@ -5,41 +5,33 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api/blockarchive"
+	"github.com/alluviumdb/alluvium/api/blockstore"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/server/instance"
 )
 
-// Losing committed rows stops the table's write partition: the rows were acknowledged, so only an
-// operator may decide to continue without them. An unreachable server may still have them. Rows
-// therefore count as lost only if every server that had them denies having them or was removed, and
-// the deep store has no copy.
+// Committed rows can be lost only if something outside the cluster deletes or damages their object in
+// the deep store. That stops the write partition on the replicas that lack the rows: the rows were
+// acknowledged, so only an operator may decide to continue without them.
 
-// ErrBlockLost is returned when no server has a block.
-var ErrBlockLost = errors.New("the rows are no longer on any server")
-
-// lostRange returns an out-of-range error for the consecutive lost blocks that start at first.
-func (r *writeReader) lostRange(ctx context.Context, first *pb.WriteBlock) error {
-	to := first.FirstSeq + first.Rows
-	t := r.w.store.env.View.State().Tables[r.w.table]
-	if t == nil {
-		return instance.ErrNoTable
+// lostRange returns an out-of-range error for the consecutive unreadable blocks that start at first.
+// cause is the error of reading first.
+func (r *writeReader) lostRange(ctx context.Context, t *clusterview.Table, first *pb.WriteBlock, cause error) error {
+	env := r.w.store.env
+	// The object may be missing only from this server's point of view.
+	if err := blockstore.CheckMarked(ctx, env.DeepStore, env.View.State().ClusterID); err != nil {
+		return err
 	}
+	to := first.FirstSeq + first.Rows
 	for b := range t.Bucket(r.bucket).Blocks(to) {
-		if b.FirstSeq != to || len(b.Data) > 0 {
-			break
-		}
-		if _, err := r.w.store.Block(ctx, b.Id, blockSources(t, b), b.Crc); !errors.Is(err, ErrBlockLost) {
-			break
-		}
-		// r.archive.packs is current, because the failed read of the first block just listed the
-		// archive.
-		if _, err := r.archive.packs.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {
+		if b.FirstSeq != to || !errors.Is(r.w.store.Check(ctx, b), blockstore.ErrDamaged) {
 			break
 		}
 		to += b.Rows
 	}
-	return r.outOfRange(to)
+	lost := r.outOfRange(to)
+	lost.Reason = cause.Error()
+	return lost
 }
 
 // LostWrites returns why a table's write partition is stopped, or "".

@@ -4,16 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/server/blocks"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
@@ -96,7 +95,6 @@ type writeReader struct {
 	next    uint64
 	changed <-chan struct{}
 	cancel  func()
-	archive archiveReader
 }
 
 // LastResponse implements ingest.Reader.
@@ -116,7 +114,6 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if bucket.NextSeq() > r.next {
 			return nil, r.outOfRange(bucket.NextSeq())
 		}
-		r.archive.reset()
 		select {
 		case <-r.changed:
 		case <-ctx.Done():
@@ -127,7 +124,7 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 
 // outOfRange returns the error for rows before from that no longer have blocks, because they are in
 // durable segments or lost.
-func (r *writeReader) outOfRange(from uint64) error {
+func (r *writeReader) outOfRange(from uint64) *ingest.OutOfRangeError {
 	return &ingest.OutOfRangeError{Wanted: ingest.Offset(clusterstate.WriteOffset(r.next)), Earliest: ingest.Offset(clusterstate.WriteOffset(from)),
 		Latest: ingest.Offset(clusterstate.WriteOffset(from)), Missing: int64(from - r.next)}
 }
@@ -137,17 +134,16 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 	if b.FirstSeq != r.next {
 		return nil, r.outOfRange(b.FirstSeq)
 	}
-	data, err := b.Data, error(nil)
-	if len(data) == 0 {
-		data, err = r.fetchBlock(ctx, t, b)
-		switch {
-		case errors.Is(err, ErrBlockLost):
-			return nil, r.lostRange(ctx, b)
-		case err != nil:
-			return nil, fmt.Errorf("could not read rows %d to %d of a committed write: %w", b.FirstSeq, b.FirstSeq+b.Rows, err)
-		}
+	if b.Location != nil {
+		r.w.store.Prefetch(t.Bucket(r.bucket).Blocks(r.next))
 	}
-	r.w.store.Blocks.Committed(b.Id)
+	data, err := r.w.store.Read(ctx, b)
+	switch {
+	case errors.Is(err, blockstore.ErrDamaged):
+		return nil, r.lostRange(ctx, t, b, err)
+	case err != nil:
+		return nil, fmt.Errorf("could not read rows %d to %d of a committed write: %w", b.FirstSeq, b.FirstSeq+b.Rows, err)
+	}
 	r.next = b.FirstSeq + b.Rows
 	lag := int64(0)
 	if r.next < written {
@@ -161,39 +157,9 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 	}, nil
 }
 
-// blockSources returns the servers that may have a committed block: those that staged it, and then
-// the current replicas, which store the blocks that they fetch.
-func blockSources(t *clusterview.Table, b *pb.WriteBlock) []string {
-	sources := slices.Clone(b.Servers)
-	for _, id := range t.Bucket(schema.Bucket(b.Bucket)).Segment().GetReplicas() {
-		if !slices.Contains(sources, id) {
-			sources = append(sources, id)
-		}
-	}
-	return sources
-}
-
-// fetchBlock returns the data of a committed block and stores the block on this server's disk. If
-// storing fails, it returns the error, so that this replica falls behind and does not count as a
-// durable copy. The error is ignored if no other replica serves the segment, because queries depend
-// on this one.
-func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) ([]byte, error) {
-	s := r.w.store
-	data, err := r.committedBlock(ctx, t, b)
-	if err != nil {
-		return nil, err
-	}
-	err = s.Blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
-	if seg := t.Bucket(r.bucket).Segment(); err != nil && seg != nil && s.env.ServedByPeer(seg) {
-		return nil, err
-	}
-	return data, nil
-}
-
 // Close implements ingest.Reader.
 func (r *writeReader) Close() error {
 	r.cancel()
-	r.archive.reset()
 	return nil
 }
 

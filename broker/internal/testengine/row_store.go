@@ -74,7 +74,7 @@ func withHiddenColumns(t *schema.Table) *schema.Table {
 	return schema.NewTable(t.ID, t.Version, t.Name, t.Type, t.Visible().Schema, t.Config)
 }
 
-func (s *rowStore) Discard(blocks []*pb.WriteBlock) {
+func (s *rowStore) Release(blocks []*pb.WriteBlock) {
 	for _, b := range blocks {
 		delete(s.staged, b.Id)
 	}

@@ -1,6 +1,8 @@
 package dml
 
 import (
+	"slices"
+
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -114,17 +116,21 @@ func (a *versionApplier) writers() []*tableWriter {
 }
 
 func (a *versionApplier) commit() error {
-	var changes []txn.Change
 	for _, w := range a.writers() {
 		if err := w.flush(); err != nil {
 			return err
 		}
-		changes = append(changes, w.takeChanges()...)
 	}
-	if len(changes) == 0 {
+	if !slices.ContainsFunc(a.writers(), func(w *tableWriter) bool { return len(w.staged)+len(w.more) > 0 }) {
 		return nil
 	}
-	return a.w.withSplitChecks(a.ex, func() error { return a.w.env.Txn.Apply(a.ex.Ctx, changes...) })
+	return a.w.withSplitChecks(a.ex, func() error {
+		var changes []txn.Change
+		for _, w := range a.writers() {
+			changes = append(changes, w.takeChanges()...)
+		}
+		return a.w.env.Txn.Apply(a.ex.Ctx, changes...)
+	})
 }
 
 func (a *versionApplier) close() {

@@ -209,7 +209,7 @@ func VectorFor(spare *column.Batch, i int, t schema.Type, capacity int) *column.
 	return v
 }
 
-// stage waits for the previous block, and starts to send the current one to the servers.
+// stage waits for the previous block, and starts to stage the current one.
 func (w *tableWriter) stage() error {
 	if err := w.awaitStaged(); err != nil || w.rows == nil || w.rows.N == 0 {
 		return err
@@ -302,7 +302,7 @@ func (w *tableWriter) setBase() {
 	}
 	w.read = w.env.Txn.NewTemporalRead(w.table)
 	if w.inFlight != nil || len(w.staged) > 0 {
-		// The keys of rows that were already sent to servers are no longer known, so any concurrent
+		// The keys of rows that were already staged are no longer known, so any concurrent
 		// write to the table is a conflict.
 		w.read.AddWholeTable()
 	} else if w.rows != nil {

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/alluviumdb/alluvium/api/blockarchive"
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
@@ -228,11 +228,12 @@ func (f *forger) changeValue(rows *column.Batch, row, n int) {
 // unsealedRow changes a row in a block, and sometimes the digest in its commit too.
 func (f *forger) unsealedRow() uint64 {
 	b := pick(f, entities(f, (*pb.Change).GetWriteBlock))
-	packs := must(blockarchive.OpenReader(f.t.Context(), f.opt.Store, f.st.ClusterID, nil, b.TableId))
-	rows := must((&tableCheck{verifier: &verifier{}}).readBlock(f.t.Context(), packs, b))
+	blocks := blockstore.NewReader(f.opt.Store, nil)
+	defer blocks.Close()
+	rows := must((&tableCheck{verifier: &verifier{}, blocks: blocks}).readBlock(f.t.Context(), b))
 	f.changeValue(rows, f.rng.IntN(rows.N), len(rows.Cols))
 	b.Data, b.Digest = must(rowblock.Append(nil, rows)), rowblock.Digest(rows)
-	b.Bytes, b.Crc = uint64(len(b.Data)), crc32c.Sum(b.Data)
+	b.Bytes, b.Location = uint64(len(b.Data)), nil
 	commit, tc := f.commitOfRow(b.TableId, b.FirstSeq)
 	if f.rng.IntN(2) == 0 {
 		tc.Blocks[0].Digest = b.Digest

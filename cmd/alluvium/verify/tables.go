@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api/blockarchive"
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -53,17 +53,16 @@ func (v *verifier) localStore() string { return filepath.Join(v.dir, "deep-store
 // tableCheck verifies the rows of one table.
 type tableCheck struct {
 	*verifier
-	table *pb.Table
-	packs *blockarchive.Reader
+	table  *pb.Table
+	blocks *blockstore.Reader
 }
 
-func (t *tableCheck) run(ctx context.Context) (err error) {
+func (t *tableCheck) run(ctx context.Context) error {
 	if err := cmp.Or(t.checkBucketCount(), t.checkPlacement()); err != nil {
 		return err
 	}
-	if t.packs, err = blockarchive.OpenReader(ctx, t.Store, t.st.ClusterID, t.st.Predecessors(), t.table.Id); err != nil {
-		return err
-	}
+	t.blocks = blockstore.NewReader(t.Store, t.Keyring)
+	defer t.blocks.Close()
 	sum := TableReport{Name: t.table.Name}
 	for id := range clusterstate.Buckets(t.table) {
 		b := &bucketCheck{tableCheck: t, rows: expiry.RowVerifier{Table: t.table, Bucket: id}}
@@ -308,7 +307,7 @@ func (c *bucketCheck) addBlocks(ctx context.Context) error {
 		if first < end && !slices.ContainsFunc(c.unsealed, receives) {
 			return c.damaged(b.FirstSeq, b.Rows, errors.New("a block of committed rows does not belong to any segment"))
 		}
-		rows, err := c.readBlock(ctx, c.packs, b)
+		rows, err := c.readBlock(ctx, b)
 		if err != nil {
 			return err
 		}
@@ -333,14 +332,15 @@ type blockRun struct {
 	batches    []*column.Batch
 }
 
-func (t *tableCheck) readBlock(ctx context.Context, packs *blockarchive.Reader, b *pb.WriteBlock) (_ *column.Batch, err error) {
-	if b = proto.CloneOf(b); len(b.Data) == 0 {
-		if b.Data, err = packs.Read(ctx, b); errors.Is(err, blockarchive.ErrNotArchived) {
-			return nil, t.damaged(b.FirstSeq, b.Rows, err)
-		} else if err != nil {
-			return nil, err
-		}
+func (t *tableCheck) readBlock(ctx context.Context, b *pb.WriteBlock) (*column.Batch, error) {
+	data, err := t.blocks.Read(ctx, b)
+	if errors.Is(err, blockstore.ErrDamaged) || errors.Is(err, segment.ErrCorrupt) {
+		return nil, t.damaged(b.FirstSeq, b.Rows, err)
+	} else if err != nil {
+		return nil, err
 	}
+	b = proto.CloneOf(b)
+	b.Data, b.Location = data, nil
 	if t.Receipt != nil {
 		t.verified = append(t.verified, &pb.Change{Entity: &pb.Change_WriteBlock{WriteBlock: b}})
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/security/attestation"
+	"github.com/alluviumdb/alluvium/security/keyring"
 	"github.com/alluviumdb/alluvium/server/expiry"
 )
 
@@ -46,7 +47,9 @@ func forged(commit uint64, format string, args ...any) error {
 // Options selects what to verify.
 type Options struct {
 	Store objstore.Store
-	Keys  attestation.PublicKeys
+	// Keyring decrypts the unsealed rows of tables that have their own key. It may be nil.
+	Keyring *keyring.Ring
+	Keys    attestation.PublicKeys
 	// Cluster may be "" if the store holds only one cluster.
 	Cluster string
 	// Receipt is the output of the RECEIPT statement. If Receipt is nil, Tables names the tables to

@@ -1,0 +1,327 @@
+package blockstore_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/blockstore"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/security/keyring"
+)
+
+const (
+	cluster  = "c1"
+	patience = 5 * time.Second
+)
+
+// fixture is an Uploader and a Reader on a store that counts requests and can fail.
+type fixture struct {
+	*blockstore.Uploader
+	t          *testing.T
+	store      objstore.Store
+	reader     *blockstore.Reader
+	puts, gets atomic.Int32
+	failure    atomic.Pointer[error]
+	blocks     atomic.Int32
+
+	mu      sync.Mutex
+	renewed []string
+}
+
+func newFixture(t *testing.T, interval time.Duration, keys *keyring.Ring) *fixture {
+	dir, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
+	if err == nil {
+		err = blockstore.Mark(t.Context(), dir, cluster)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &fixture{t: t}
+	f.store = objstore.WithHooks(dir, objstore.Hooks{Before: func(_ context.Context, op objstore.Op, _ string) error {
+		if err := f.failure.Load(); err != nil {
+			return *err
+		}
+		if op == objstore.OpPut {
+			f.puts.Add(1)
+		} else if op == objstore.OpGet || op == objstore.OpGetRange {
+			f.gets.Add(1)
+		}
+		return nil
+	}})
+	f.Uploader = blockstore.NewUploader(blockstore.UploaderConfig{
+		Store: func(context.Context) (objstore.Store, error) { return f.store, nil }, Keys: keys,
+		State: func() *clusterview.State { return &clusterview.State{ClusterID: cluster, Index: 7} },
+		Propose: func(_ context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.renewed = append(f.renewed, cmd.GetRenewUploads().Objects...)
+			return &pb.ApplyResponse{}, nil
+		},
+		Interval: interval, Patience: patience, Log: slog.New(slog.DiscardHandler),
+	})
+	f.reader = blockstore.NewReader(f.store, keys)
+	t.Cleanup(f.Close)
+	t.Cleanup(f.reader.Close)
+	return f
+}
+
+func (f *fixture) tryAdd(table uint32, key, data string) (*pb.WriteBlock, error) {
+	b := &pb.WriteBlock{Id: fmt.Sprint("block", f.blocks.Add(1)), TableId: table, Bytes: uint64(len(data))}
+	return b, f.Add(f.t.Context(), key, b, []byte(data))
+}
+
+func (f *fixture) add(table uint32, data string) *pb.WriteBlock {
+	b, err := f.tryAdd(table, "", data)
+	if err != nil {
+		f.t.Error(err)
+	}
+	return b
+}
+
+func (f *fixture) await(blocks ...*pb.WriteBlock) {
+	if err := f.Await(f.t.Context(), blocks); err != nil {
+		f.t.Error(err)
+	}
+}
+
+func (f *fixture) checkRead(b *pb.WriteBlock, want string) {
+	f.t.Helper()
+	if got, err := f.reader.Read(f.t.Context(), b); err != nil || string(got) != want {
+		f.t.Errorf("%s: read %d bytes, %v; want the %d bytes that were written", b.Id, len(got), err, len(want))
+	}
+}
+
+func (f *fixture) stored(b *pb.WriteBlock) []byte {
+	f.t.Helper()
+	body, err := f.store.Get(f.t.Context(), b.Location.Object)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	defer body.Close()
+	data, _ := io.ReadAll(body)
+	return data
+}
+
+func TestTablesShareOneObject(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		f := newFixture(t, 0, nil)
+		large := strings.Repeat("large", 100_000)
+		a, b, c := f.add(1, "first"), f.add(2, large), f.add(3, "third")
+		f.await(a, b, c)
+		f.checkRead(a, "first")
+		f.checkRead(b, large)
+		f.checkRead(c, "third")
+		if puts, gets := f.puts.Load(), f.gets.Load(); puts != 1 || gets != 2 {
+			t.Errorf("%d uploads and %d downloads; want 1, and one download each for the large block and for all small blocks", puts, gets)
+		}
+	})
+}
+
+func TestIntervalLimitsUploads(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		f := newFixture(t, 200*time.Millisecond, nil)
+		var writers sync.WaitGroup
+		end := time.Now().Add(2 * time.Second)
+		for table := range uint32(20) {
+			writers.Go(func() {
+				for time.Now().Before(end) {
+					b := f.add(table, "rows")
+					f.await(b)
+					f.Release([]*pb.WriteBlock{b})
+					time.Sleep(time.Duration(table) * time.Millisecond)
+				}
+			})
+		}
+		writers.Wait()
+		if puts := f.puts.Load(); puts < 10 || puts > 12 {
+			t.Errorf("%d uploads in two seconds, want five per second", puts)
+		}
+	})
+}
+
+func TestOutage(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		f := newFixture(t, 0, nil)
+		outage := errors.New("outage")
+		f.failure.Store(&outage)
+		first, begun := f.add(1, "first"), time.Now()
+		if err := f.Await(t.Context(), []*pb.WriteBlock{first}); !errors.Is(err, outage) || time.Since(begun) != patience {
+			t.Errorf("Await returned %v after %v", err, time.Since(begun))
+		}
+		// The buffer is bounded, and released blocks leave it.
+		large := strings.Repeat("x", 8<<20)
+		var buffered []*pb.WriteBlock
+		for range 8 {
+			buffered = append(buffered, f.add(1, large))
+		}
+		if _, err := f.tryAdd(1, "", "more"); !errors.Is(err, outage) {
+			t.Errorf("Add to a full buffer returned %v", err)
+		}
+		f.Release(buffered)
+		second := f.add(1, "second")
+
+		f.failure.Store(nil)
+		f.await(first, second)
+		f.checkRead(first, "first")
+		if puts := f.puts.Load(); puts != 2 {
+			t.Errorf("%d uploads, want only the 2 objects that are still held", puts)
+		}
+
+		denied := fmt.Errorf("%w: access denied", objstore.ErrRejected)
+		f.failure.Store(&denied)
+		begun = time.Now()
+		if err := f.Await(t.Context(), []*pb.WriteBlock{f.add(1, "third")}); !errors.Is(err, denied) || time.Since(begun) > 0 {
+			t.Errorf("Await returned %v after %v, want the permanent error at once", err, time.Since(begun))
+		}
+	})
+}
+
+func TestNoUploadToAnotherStore(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		f := newFixture(t, 0, nil)
+		if err := f.store.Delete(t.Context(), "clusters/"+cluster); err != nil {
+			t.Fatal(err)
+		}
+		err := f.Await(t.Context(), []*pb.WriteBlock{f.add(1, "rows")})
+		if !strings.Contains(fmt.Sprint(err), "same deep store as the controllers") || f.puts.Load() > 0 {
+			t.Errorf("got %v after %d uploads", err, f.puts.Load())
+		}
+	})
+}
+
+func TestOnlyHeldObjectsAreRenewed(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		f := newFixture(t, 0, nil)
+		renewedDuringLease := func() []string {
+			time.Sleep(clusterstate.UploadLeaseTime)
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			renewed := f.renewed
+			f.renewed = nil
+			return slices.Compact(renewed)
+		}
+		committed := f.add(1, "committed")
+		f.await(committed)
+		f.Release([]*pb.WriteBlock{committed})
+		open := f.add(1, "open")
+		if got := renewedDuringLease(); !slices.Equal(got, []string{open.Location.Object}) {
+			t.Errorf("renewed %v, want only %s", got, open.Location.Object)
+		}
+		f.ReleaseAll("block")
+		if got := renewedDuringLease(); len(got) > 0 {
+			t.Errorf("renewed %v after the release", got)
+		}
+	})
+}
+
+func TestReaderDetectsDamage(t *testing.T) {
+	for _, size := range []int{100, 1 << 20} {
+		testutil.Bubble(t, func(t *testing.T) {
+			f := newFixture(t, 0, nil)
+			rows := strings.Repeat("r", size)
+			b := f.add(1, rows)
+			f.await(b)
+			intact := f.stored(b)
+			replace := func(data []byte) error {
+				return f.store.Put(t.Context(), b.Location.Object, bytes.NewReader(data), int64(len(data)))
+			}
+			for name, damage := range map[string]func() error{
+				"missing":   func() error { return f.store.Delete(t.Context(), b.Location.Object) },
+				"empty":     func() error { return replace(nil) },
+				"truncated": func() error { return replace(intact[:len(intact)-1]) },
+				"changed":   func() error { return replace(bytes.Replace(intact, []byte("r"), []byte("x"), 1)) },
+			} {
+				if err := damage(); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := f.reader.Read(t.Context(), b); !errors.Is(err, blockstore.ErrDamaged) {
+					t.Errorf("%s object of %d bytes: got %v", name, size, err)
+				}
+			}
+			outage := errors.New("outage")
+			f.failure.Store(&outage)
+			if _, err := f.reader.Read(t.Context(), b); !errors.Is(err, outage) || errors.Is(err, blockstore.ErrDamaged) {
+				t.Errorf("during an outage: got %v", err)
+			}
+			f.failure.Store(nil)
+			if err := replace(intact); err != nil {
+				t.Fatal(err)
+			}
+			f.checkRead(b, rows)
+		})
+	}
+}
+
+func TestEraseKeepsOtherBlocksInPlace(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		f := newFixture(t, 0, nil)
+		erased, kept := f.add(1, "personal data"), f.add(2, "other rows")
+		f.await(erased, kept)
+		for range 2 {
+			err := blockstore.Erase(t.Context(), f.store, kept.Location.Object, func(table uint32, offset uint64) bool {
+				return table == 2 && offset == kept.Location.Offset
+			})
+			if data := f.stored(kept); err != nil || bytes.Contains(data, []byte("personal")) || f.puts.Load() != 2 {
+				t.Errorf("got %q after %d uploads, %v", data, f.puts.Load(), err)
+			}
+		}
+		f.checkRead(kept, "other rows")
+		if err := blockstore.Erase(t.Context(), f.store, kept.Location.Object, func(uint32, uint64) bool { return false }); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.store.Head(t.Context(), kept.Location.Object); !errors.Is(err, objstore.ErrNotFound) {
+			t.Errorf("an object without blocks remains: %v", err)
+		}
+	})
+}
+
+func TestBlocksAreEncryptedWithTheirTableKeys(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		for i, name := range []string{"cluster", "a", "b"} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(strings.Repeat(fmt.Sprint(i), 64)), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		newRing := func() *keyring.Ring {
+			ring, err := keyring.New(keyring.Config{ClusterKey: "file:cluster", Dir: dir})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(ring.Close)
+			return ring
+		}
+		f := newFixture(t, 0, newRing())
+		a, errA := f.tryAdd(1, "file:a", "secret of a")
+		b, errB := f.tryAdd(2, "file:b", "secret of b")
+		if err := errors.Join(errA, errB, os.Remove(filepath.Join(dir, "a"))); err != nil {
+			t.Fatal(err)
+		}
+		f.await(a, b)
+		if a.Location.Object != b.Location.Object || bytes.Contains(f.stored(a), []byte("secret")) {
+			t.Errorf("want one object without plaintext, got %q", f.stored(a))
+		}
+		f.reader = blockstore.NewReader(f.store, newRing())
+		defer f.reader.Close()
+		f.checkRead(b, "secret of b")
+		if _, err := f.reader.Read(t.Context(), a); err == nil || errors.Is(err, blockstore.ErrDamaged) || f.reader.Check(t.Context(), a) != nil {
+			t.Errorf("without its key, a block must be intact but unreadable; got %v", err)
+		}
+	})
+}

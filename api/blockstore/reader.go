@@ -1,0 +1,241 @@
+package blockstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/security/crypt"
+	"github.com/alluviumdb/alluvium/security/keyring"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+const (
+	// minRangeBytes is the size from which a block is read by itself. A smaller block is read with
+	// its whole object, because a request costs more than the bytes of its neighbors, and because
+	// the same server often needs those too.
+	minRangeBytes = 256 << 10
+	// cacheBytes limits the cache. Prefetched data that nobody has read yet may use half of it.
+	cacheBytes = 64 << 20
+	// readAhead is the number of blocks that Prefetch considers.
+	readAhead = 16
+	// cacheTime is how long a download stays cached.
+	cacheTime = 30 * time.Second
+)
+
+// ErrDamaged is returned if the object of a block is missing from the deep store, or no longer
+// holds the block intact.
+var ErrDamaged = errors.New("the rows are missing from the deep store or damaged")
+
+// Reader reads blocks from the deep store through a small cache in memory. It is safe for concurrent
+// use. Downloads run in the background, so a caller that gives up can collect the result later.
+type Reader struct {
+	store  objstore.Store
+	keys   *keyring.Ring
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu      sync.Mutex // guards the fields below, and the fields size and read of each fetch
+	fetches map[extent]*fetch
+	read    []*fetch // the fetches that have been read, which are evicted first, oldest first
+	// cached is the total size of fetches, and unread is the part that has not been read.
+	cached, unread uint64
+}
+
+// extent is a range of an object, or the whole object if bytes is 0.
+type extent struct {
+	object        string
+	offset, bytes uint64
+}
+
+func extentOf(at *pb.BlockLocation) extent {
+	if at.GetBytes() < minRangeBytes {
+		return extent{object: at.GetObject()}
+	}
+	return extent{at.Object, at.Offset, at.Bytes}
+}
+
+// fetch is a running or finished download.
+type fetch struct {
+	extent
+	size uint64 // a lower bound until the download has finished
+	read bool
+
+	done chan struct{} // closed when the fields below are set
+	data []byte
+	err  error
+}
+
+// NewReader returns a Reader, which the caller must close. keys is nil if the cluster does not
+// encrypt.
+func NewReader(store objstore.Store, keys *keyring.Ring) *Reader {
+	r := &Reader{store: store, keys: keys, fetches: map[extent]*fetch{}}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	return r
+}
+
+// Close cancels the running downloads and waits for them.
+func (r *Reader) Close() {
+	r.cancel()
+	r.wg.Wait()
+}
+
+// Read returns the rows of a block, as rowblock encodes them. The caller must not modify them. After
+// an error other than ErrDamaged, a retry may succeed.
+func (r *Reader) Read(ctx context.Context, b *pb.WriteBlock) ([]byte, error) {
+	if len(b.Data) > 0 {
+		return b.Data, nil
+	}
+	stored, err := r.readStored(ctx, b.Location)
+	// Only encryption changes the size of a block.
+	if err != nil || uint64(len(stored)) == b.Bytes {
+		return stored, err
+	}
+	return crypt.DecryptMessage(ctx, r.keys, stored, []byte(b.Id))
+}
+
+// Check is like Read but only verifies the block's checksum, for which it needs no table key.
+func (r *Reader) Check(ctx context.Context, b *pb.WriteBlock) (err error) {
+	if len(b.Data) == 0 {
+		_, err = r.readStored(ctx, b.Location)
+	}
+	return err
+}
+
+// Prefetch starts to download the first few of the blocks that the caller is about to read, as far
+// as the cache has room.
+func (r *Reader) Prefetch(blocks iter.Seq[*pb.WriteBlock]) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := 0
+	for b := range blocks {
+		if n++; n > readAhead || r.unread >= cacheBytes/2 {
+			return
+		}
+		if isValid(b.Location) {
+			r.start(b.Location)
+		}
+	}
+}
+
+// isValid rejects the locations that only a forged or damaged cluster state can have.
+func isValid(at *pb.BlockLocation) bool { return at.GetBytes() > 0 && at.Bytes <= maxStoredBytes }
+
+func (r *Reader) readStored(ctx context.Context, at *pb.BlockLocation) ([]byte, error) {
+	if !isValid(at) {
+		return nil, fmt.Errorf("%w: the block has no valid location", ErrDamaged)
+	}
+	r.mu.Lock()
+	f := r.start(at)
+	r.mu.Unlock()
+	select {
+	case <-f.done:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	stored, err := f.block(at)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case err != nil:
+		r.evict(f)
+	case !f.read && r.fetches[f.extent] == f:
+		f.read, r.read = true, append(r.read, f)
+		for r.unread -= f.size; r.cached > cacheBytes && len(r.read) > 1; {
+			r.evict(r.read[0])
+		}
+	}
+	return stored, err
+}
+
+// block returns the verified bytes of a block within a finished download.
+func (f *fetch) block(at *pb.BlockLocation) ([]byte, error) {
+	switch {
+	case errors.Is(f.err, objstore.ErrNotFound), errors.Is(f.err, objstore.ErrRange), errors.Is(f.err, segment.ErrCorrupt):
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, f.err)
+	case f.err != nil:
+		return nil, f.err
+	}
+	stored := f.data[min(at.Offset-f.offset, uint64(len(f.data))):]
+	if uint64(len(stored)) < at.Bytes || crc32c.Sum(stored[:at.Bytes]) != at.Crc {
+		return nil, fmt.Errorf("%w: %s has no intact block at offset %d", ErrDamaged, at.Object, at.Offset)
+	}
+	return stored[:at.Bytes:at.Bytes], nil
+}
+
+// start returns the download that includes a block, and starts it if necessary. The caller holds mu.
+func (r *Reader) start(at *pb.BlockLocation) *fetch {
+	e := extentOf(at)
+	if f := r.fetches[e]; f != nil {
+		return f
+	}
+	f := &fetch{extent: e, done: make(chan struct{})}
+	r.fetches[e] = f
+	r.resize(f, at.Offset+at.Bytes-e.offset)
+	safego.Go(&r.wg, func() (err error) {
+		if e.bytes == 0 {
+			f.data, err = download(r.ctx, r.store, e.object)
+			return err
+		}
+		f.data = make([]byte, e.bytes)
+		return r.store.GetRange(r.ctx, e.object, int64(e.offset), f.data)
+	}, func(err error) { r.finish(f, err) })
+	return f
+}
+
+func (r *Reader) finish(f *fetch, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f.err = err
+	close(f.done)
+	if r.resize(f, uint64(cap(f.data))); err != nil {
+		r.evict(f)
+		return
+	}
+	// The timer refers to the download by its extent, so that it does not keep evicted data alive.
+	e := f.extent
+	time.AfterFunc(cacheTime, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if f := r.fetches[e]; f != nil && f.finished() {
+			r.evict(f)
+		}
+	})
+}
+
+func (f *fetch) finished() bool {
+	select {
+	case <-f.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// resize changes the size of a download that has not been read yet. The caller holds mu.
+func (r *Reader) resize(f *fetch, size uint64) {
+	r.cached, r.unread, f.size = r.cached-f.size+size, r.unread-f.size+size, size
+}
+
+// evict removes a finished download from the cache, if it is still there. The caller holds mu.
+func (r *Reader) evict(f *fetch) {
+	if r.fetches[f.extent] != f {
+		return
+	}
+	delete(r.fetches, f.extent)
+	if r.cached -= f.size; f.read {
+		i := slices.Index(r.read, f)
+		r.read = slices.Delete(r.read, i, i+1)
+	} else {
+		r.unread -= f.size
+	}
+}

@@ -1,0 +1,326 @@
+package blockstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/security/keyring"
+)
+
+const (
+	// linger is how long an object that nobody waits for accepts more blocks. It lets the statements
+	// of a transaction share one object.
+	linger = time.Second
+	// maxBufferedBytes is the size of the objects not uploaded yet at which Add waits.
+	maxBufferedBytes = 64 << 20
+	// renewInterval is how often leases are renewed. Most objects are committed before that and never
+	// need a lease in the cluster state.
+	renewInterval = clusterstate.UploadLeaseTime / 6
+)
+
+// UploaderConfig configures an Uploader.
+type UploaderConfig struct {
+	// Store returns the deep store. It is called for each request, and errors are retried.
+	Store func(context.Context) (objstore.Store, error)
+	// Keys is nil if the cluster does not encrypt.
+	Keys *keyring.Ring
+	// State returns the process's latest cluster state.
+	State func() *clusterview.State
+	// Propose sends a lease renewal to the controllers.
+	Propose func(context.Context, *pb.Command) (*pb.ApplyResponse, error)
+	// Interval is the least time between two objects that are not full. It trades latency for fewer
+	// requests.
+	Interval time.Duration
+	// Patience is how long Add and Await wait while no upload succeeds.
+	Patience time.Duration
+	Log      *slog.Logger
+}
+
+// Uploader gathers the blocks of all writers in a process into objects, uploads the objects in the
+// background, and renews their leases. It is safe for concurrent use.
+//
+// A writer holds a block from Add until Release. While any block of an object is held, the Uploader
+// retries the object's upload and then keeps its lease alive.
+type Uploader struct {
+	cfg    UploaderConfig
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu       sync.Mutex         // guards the fields below and those of each upload
+	open     *upload            // the object that accepts blocks, or nil
+	closedAt time.Time          // when the previous object stopped accepting blocks
+	held     map[string]*upload // by block ID
+	buffered int                // total size of the objects that are not uploaded yet
+	lastErr  error              // outcome of the latest upload attempt
+	progress chan struct{}      // closed and replaced whenever an attempt ends
+	verified string             // the marker that was last found; see CheckMarked
+}
+
+// upload is an object and the progress of its upload.
+type upload struct {
+	object  *Object
+	cluster string
+	created time.Time
+	held    int                // number of held blocks
+	wanted  chan struct{}      // receives a value when somebody waits for the object
+	full    chan struct{}      // closed when the object is full
+	cancel  context.CancelFunc // abandons the upload
+	stored  bool
+	err     error // outcome of the latest attempt
+}
+
+// NewUploader returns an Uploader that runs until Close.
+func NewUploader(cfg UploaderConfig) *Uploader {
+	u := &Uploader{cfg: cfg, held: map[string]*upload{}, progress: make(chan struct{})}
+	u.ctx, u.cancel = context.WithCancel(context.Background())
+	safego.Daemon(&u.wg, u.runRenewals)
+	return u
+}
+
+// Close abandons all uploads and leases.
+func (u *Uploader) Close() {
+	u.cancel()
+	u.wg.Wait()
+}
+
+// Add schedules the upload of a block, sets b.Location and holds the block. It does not retain data.
+// tableKey is the name of the table's own encryption key, or "". Add waits while too much is
+// buffered. After an error, the block is not held.
+func (u *Uploader) Add(ctx context.Context, tableKey string, b *pb.WriteBlock, data []byte) error {
+	stored, err := Encrypt(ctx, u.cfg.Keys, tableKey, b, data)
+	if err != nil {
+		return err
+	}
+	return u.wait(ctx, func() (bool, error) {
+		if u.buffered >= maxBufferedBytes {
+			return false, u.lastErr
+		}
+		if u.open == nil {
+			u.openObject()
+		}
+		up := u.open
+		up.object.Add(b, stored)
+		up.held++
+		u.held[b.Id] = up
+		if u.buffered += HeaderBytes + len(stored); up.object.Full() {
+			u.open, u.closedAt = nil, time.Now()
+			close(up.full)
+		}
+		return true, nil
+	})
+}
+
+// Await returns nil once the given blocks are in the deep store. It ignores inline blocks. All other
+// blocks must be held. After an error the uploads continue, so Await may be repeated.
+func (u *Uploader) Await(ctx context.Context, blocks []*pb.WriteBlock) error {
+	if !slices.ContainsFunc(blocks, isUploaded) {
+		return nil
+	}
+	return u.wait(ctx, func() (done bool, failure error) {
+		done = true
+		for _, b := range blocks {
+			switch up := u.held[b.Id]; {
+			case !isUploaded(b):
+			case up == nil:
+				return true, fmt.Errorf("block %s was released before its commit", b.Id)
+			case !up.stored:
+				done, failure = false, cmp.Or(failure, up.err)
+				select {
+				case up.wanted <- struct{}{}:
+				default:
+				}
+			}
+		}
+		return done, failure
+	})
+}
+
+func isUploaded(b *pb.WriteBlock) bool { return b.Location != nil }
+
+// wait calls try with mu held, and again after each upload attempt, until try is done. While try is
+// not done, it returns the failure that delays it, if any. wait gives up at once if that failure is
+// permanent, and otherwise after Patience.
+func (u *Uploader) wait(ctx context.Context, try func() (done bool, failure error)) error {
+	patience := time.NewTimer(u.cfg.Patience)
+	defer patience.Stop()
+	for {
+		u.mu.Lock()
+		done, failure := try()
+		progress, healthy := u.progress, u.lastErr == nil
+		u.mu.Unlock()
+		switch {
+		case done || errors.Is(failure, objstore.ErrRejected):
+			return failure
+		case healthy && failure == nil:
+			patience.Reset(u.cfg.Patience)
+		}
+		select {
+		case <-progress:
+		case <-patience.C:
+			return cmp.Or(failure, fmt.Errorf("the deep store has not completed an upload for %v", u.cfg.Patience))
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// Release ends the hold on blocks that have been committed or will not be. It ignores blocks that
+// are not held.
+func (u *Uploader) Release(blocks []*pb.WriteBlock) {
+	if !slices.ContainsFunc(blocks, isUploaded) {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, b := range blocks {
+		u.release(b.Id)
+	}
+}
+
+// ReleaseAll releases all blocks whose IDs start with prefix.
+func (u *Uploader) ReleaseAll(prefix string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for id := range u.held {
+		if strings.HasPrefix(id, prefix) {
+			u.release(id)
+		}
+	}
+}
+
+func (u *Uploader) release(id string) {
+	up := u.held[id]
+	if up == nil {
+		return
+	}
+	delete(u.held, id)
+	if up.held--; up.held == 0 {
+		up.cancel()
+		if u.open == up {
+			u.open = nil
+		}
+	}
+}
+
+// openObject starts a new object. The caller holds mu.
+func (u *Uploader) openObject() {
+	st := u.cfg.State()
+	ctx, cancel := context.WithCancel(u.ctx)
+	up := &upload{
+		object: NewObject(st.ClusterID, st.Index), cluster: st.ClusterID, created: time.Now(),
+		wanted: make(chan struct{}, 1), full: make(chan struct{}), cancel: cancel,
+	}
+	u.open = up
+	notBefore := u.closedAt.Add(u.cfg.Interval)
+	safego.Daemon(&u.wg, func() {
+		u.gather(ctx, up, notBefore)
+		u.send(ctx, up)
+	})
+}
+
+// gather lets an object accept blocks until it is due for upload.
+func (u *Uploader) gather(ctx context.Context, up *upload, notBefore time.Time) {
+	due := time.NewTimer(linger)
+	defer due.Stop()
+	for waiting := true; waiting; {
+		select {
+		case <-up.wanted:
+			due.Reset(time.Until(notBefore))
+			continue
+		case <-due.C:
+		case <-up.full:
+		case <-ctx.Done():
+		}
+		waiting = false
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.open == up {
+		u.open, u.closedAt = nil, time.Now()
+	}
+}
+
+// send uploads an object, retrying until it succeeds or ctx is done, and then frees its memory.
+func (u *Uploader) send(ctx context.Context, up *upload) {
+	backoff := retry.Backoff{Max: time.Second}
+	for {
+		err := ctx.Err()
+		if err == nil {
+			err = u.put(ctx, up)
+		}
+		abandoned := err != nil && ctx.Err() != nil
+		u.mu.Lock()
+		if up.stored, up.err = err == nil, err; !abandoned {
+			u.lastErr = err
+		}
+		if up.stored || abandoned {
+			u.buffered -= len(up.object.data)
+			up.object.data = nil
+		}
+		close(u.progress)
+		u.progress = make(chan struct{})
+		u.mu.Unlock()
+		if err == nil || abandoned {
+			return
+		}
+		retry.Sleep(ctx, backoff.Next())
+	}
+}
+
+func (u *Uploader) put(ctx context.Context, up *upload) error {
+	store, err := u.cfg.Store(ctx)
+	if err != nil {
+		return err
+	}
+	marker := store.URI(markerKey(up.cluster))
+	u.mu.Lock()
+	verified := u.verified == marker
+	u.mu.Unlock()
+	if !verified {
+		if err := CheckMarked(ctx, store, up.cluster); err != nil {
+			return err
+		}
+		u.mu.Lock()
+		u.verified = marker
+		u.mu.Unlock()
+	}
+	return up.object.Put(ctx, store)
+}
+
+// runRenewals renews the leases of the objects that have been held for a while, until Close.
+func (u *Uploader) runRenewals() {
+	for retry.Sleep(u.ctx, renewInterval) {
+		objects := map[string]bool{}
+		u.mu.Lock()
+		for _, up := range u.held {
+			if time.Since(up.created) >= renewInterval {
+				objects[up.object.Key] = true
+			}
+		}
+		u.mu.Unlock()
+		if len(objects) == 0 {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(u.ctx, renewInterval)
+		_, err := u.cfg.Propose(ctx, &pb.Command{Body: &pb.Command_RenewUploads{RenewUploads: &pb.RenewUploads{Objects: slices.Sorted(maps.Keys(objects))}}})
+		cancel()
+		if err != nil && u.ctx.Err() == nil {
+			u.cfg.Log.Warn("could not renew the leases on the rows of open transactions; retrying", "objects", len(objects), "err", err)
+		}
+	}
+}

@@ -1,9 +1,11 @@
 package controller
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -24,8 +26,11 @@ import (
 type observedStore struct {
 	objstore.Store
 	requests atomic.Int32
+	writes   atomic.Int32 // requests that change the store
 	down     atomic.Bool
 }
+
+var dryRun = recovery.RestoreOptions{DryRun: true}
 
 func newObservedStore(t *testing.T) *observedStore {
 	inner, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
@@ -33,7 +38,10 @@ func newObservedStore(t *testing.T) *observedStore {
 		t.Fatal(err)
 	}
 	s := &observedStore{}
-	s.Store = objstore.WithHooks(inner, objstore.Hooks{Before: func(context.Context, objstore.Op, string) error {
+	s.Store = objstore.WithHooks(inner, objstore.Hooks{Before: func(_ context.Context, op objstore.Op, _ string) error {
+		if op == objstore.OpPut || op == objstore.OpDelete {
+			s.writes.Add(1)
+		}
 		if s.requests.Add(1); s.down.Load() {
 			return errors.New("deep store is down")
 		}
@@ -64,10 +72,10 @@ func (n *testNode) recoveryPointMetric(t *testing.T) time.Time {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(n.archive.Collector())
 	families, err := registry.Gather()
-	if err != nil || len(families) != 1 {
+	if err != nil || len(families) != 2 {
 		t.Fatalf("got metrics %v, %v", families, err)
 	}
-	return time.UnixMilli(int64(families[0].Metric[0].Gauge.GetValue() * 1000))
+	return time.UnixMilli(int64(families[1].Metric[0].Gauge.GetValue() * 1000))
 }
 
 func TestRecoveryPoint(t *testing.T) {
@@ -76,12 +84,14 @@ func TestRecoveryPoint(t *testing.T) {
 		n := startSingleNode(t, func(c *Config) { c.DeepStore = store })
 		n.awaitArchived(t)
 
-		requests, idleSince := store.requests.Load(), time.Now()
+		requests, writes, idleSince := store.requests.Load(), store.writes.Load(), time.Now()
 		eventually(t, "the recovery point of an idle cluster advances", func() bool {
-			return n.recoveryPointMetric(t).Sub(idleSince) > 3*recovery.Period
+			return n.recoveryPointMetric(t).Sub(idleSince) > recovery.Period
 		})
-		if got := store.requests.Load() - requests; got != 0 {
-			t.Errorf("an idle cluster made %d requests", got)
+		time.Sleep(4 * archive.ScrubPeriod)
+		// Each scrub lists the archive, and the first one reads the snapshot back.
+		if requests, writes = store.requests.Load()-requests, store.writes.Load()-writes; requests > 5 || writes != 0 {
+			t.Errorf("an idle cluster made %d requests in a minute, of which %d were writes", requests, writes)
 		}
 
 		store.down.Store(true)
@@ -102,10 +112,86 @@ func TestRecoveryPoint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		res, err := recovery.Restore(t.Context(), "", st, store, nil)
+		res, err := recovery.Restore(t.Context(), recovery.RestoreConfig{RestoreOptions: dryRun, DeepStore: store})
 		if err != nil || res.Time.Before(outage.Truncate(time.Microsecond)) || st.Setting(settings.ReassignGrace) != "1m" {
 			t.Errorf("got %+v, %v; want the change at %v", res, err, outage)
 		}
+	})
+}
+
+// The leader replaces a missing journal by itself, and reports the damage for as long as it cannot.
+func TestLeaderRepairsArchive(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		ctx, files := t.Context(), newObservedStore(t)
+		var readOnly atomic.Bool
+		store := objstore.WithHooks(files, objstore.Hooks{Before: func(_ context.Context, op objstore.Op, _ string) error {
+			if op == objstore.OpPut && readOnly.Load() {
+				return objstore.ErrRejected
+			}
+			return nil
+		}})
+		n := startSingleNode(t, func(c *Config) { c.DeepStore = store })
+		for _, grace := range []string{"1m", "2m", "3m"} {
+			n.setGrace(t, grace)
+			n.awaitArchived(t)
+		}
+		var keys []string
+		if err := store.List(ctx, "state/", func(o objstore.Info) error { keys = append(keys, o.Key); return nil }); err != nil {
+			t.Fatal(err)
+		}
+		readOnly.Store(true)
+		if err := store.Delete(ctx, keys[len(keys)-2]); err != nil {
+			t.Fatal(err)
+		}
+		n.awaitArchiveHealth(t, "is missing")
+		if _, err := archive.Read(ctx, store, "", ""); !errors.Is(err, archive.ErrDamaged) {
+			t.Errorf("reading an archive with a hole: %v", err)
+		}
+
+		readOnly.Store(false)
+		n.awaitArchiveHealth(t, "")
+		if st, err := archive.Read(ctx, store, "", ""); err != nil || st.Setting(settings.ReassignGrace) != "3m" {
+			t.Errorf("the repaired archive lacks the last change (error: %v)", err)
+		}
+	})
+}
+
+// awaitArchiveHealth waits for up to 30 seconds until the health of the archive contains want. An
+// empty want stands for a healthy archive.
+func (n *testNode) awaitArchiveHealth(t *testing.T, want string) {
+	t.Helper()
+	testutil.EventuallyWithin(t, 30*time.Second, func() error {
+		health, _ := n.Health()
+		if got := health["state archive"]; !strings.Contains(got, want) || want == "" && got != "" {
+			return fmt.Errorf("the health of the archive is %q, want %q", got, want)
+		}
+		return nil
+	})
+}
+
+func TestLeaderReportsDamagedSegments(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		ctx, l := t.Context(), newLoader(t)
+		load := l.begin("first", "append")
+		l.stage(load.ID, "a", 1, 2)
+		seg := l.State().Segment("a")
+		key, err := l.store.Key(seg.GetUri())
+		if err != nil {
+			t.Fatal(err)
+		}
+		content := make([]byte, seg.Bytes)
+		if err := errors.Join(l.store.GetRange(ctx, key, 0, content), l.store.Put(ctx, key, bytes.NewReader(content[:10]), 10)); err != nil {
+			t.Fatal(err)
+		}
+		l.awaitArchiveHealth(t, key+" has 10 bytes")
+		if err := l.store.Delete(ctx, key); err != nil {
+			t.Fatal(err)
+		}
+		l.awaitArchiveHealth(t, key+" is missing")
+		if err := l.store.Put(ctx, key, bytes.NewReader(content), int64(len(content))); err != nil {
+			t.Fatal(err)
+		}
+		l.awaitArchiveHealth(t, "")
 	})
 }
 
@@ -145,7 +231,7 @@ func TestRestoreCountsVisibleSegments(t *testing.T) {
 		st := l.State()
 		check := func(rows, missing uint64) {
 			t.Helper()
-			res, err := recovery.Restore(t.Context(), "", st, l.store, nil)
+			res, err := recovery.Restore(t.Context(), recovery.RestoreConfig{RestoreOptions: dryRun, DeepStore: l.store, Imported: st})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -35,7 +35,7 @@ func testRestoreWithoutPasswords(t *testing.T) {
 	for name, st := range map[string]*state.State{"exported": imported, "sealed": old.WithSecrets(seal)} {
 		t.Logf("restoring from the %s state", name)
 		dir := t.TempDir()
-		res, err := recovery.Restore(t.Context(), dir, st, deep, nil)
+		res, err := recovery.Restore(t.Context(), recovery.RestoreConfig{DataDir: dir, DeepStore: deep, Imported: st})
 		if err != nil || len(res.Users) != 1 {
 			t.Fatalf("%+v, %v: want admin listed as needing a new password", res, err)
 		}

@@ -47,16 +47,19 @@ func (n *Node) references() *stream.References {
 	return r
 }
 
-func (n *Node) deepStoreURI() (string, error) {
-	if n.cfg.DeepStore != "" {
-		return n.cfg.DeepStore, nil
+// localDeepStore is the subdirectory of the data directory that is the default deep store.
+const localDeepStore = "deep-store"
+
+func (c *Config) deepStoreURI() (string, error) {
+	if c.DeepStore != "" {
+		return c.DeepStore, nil
 	}
-	dir, err := filepath.Abs(filepath.Join(n.cfg.DataDir, "deep-store"))
+	dir, err := filepath.Abs(filepath.Join(c.DataDir, localDeepStore))
 	return "file://" + filepath.ToSlash(dir), err
 }
 
 func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
-	uri, err := n.deepStoreURI()
+	uri, err := n.cfg.deepStoreURI()
 	if err != nil {
 		return nil, err
 	}

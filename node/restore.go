@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
+	"strings"
 
-	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -14,18 +17,16 @@ import (
 
 const maxDryRunRetries = 2
 
-// Restore initializes the data directory of a new cluster's first controller from the archive in
-// the deep store. cluster is the ID of the lost cluster, and may be "" if only one is archived. If
-// dry is true, nothing is written.
-func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recovery.Restored, error) {
-	read := func(deep objstore.Store) (*state.State, error) { return archive.Read(ctx, deep, cluster, cfg.Secret) }
-	res, err := bootstrapFromState(ctx, cfg, dry, read)
+// Restore makes cfg.DataDir the first controller of a new timeline; see recovery.Restore. A dry run
+// needs no data directory.
+func Restore(ctx context.Context, cfg Config, opts recovery.RestoreOptions) (*recovery.Restored, error) {
+	res, err := startTimeline(ctx, cfg, recovery.RestoreConfig{RestoreOptions: opts})
 	// A dry run can race with a running cluster, which may archive a newer state and delete files
 	// that only the older state needs. If rows appear to be missing, retry as long as a newer
 	// archived state is found.
-	for retries := 0; dry && err == nil && res.MissingRows() > 0 && retries < maxDryRunRetries; retries++ {
+	for retries := 0; opts.DryRun && err == nil && res.MissingRows() > 0 && retries < maxDryRunRetries; retries++ {
 		index := res.Index
-		if res, err = bootstrapFromState(ctx, cfg, dry, read); err == nil && res.Index == index {
+		if res, err = startTimeline(ctx, cfg, recovery.RestoreConfig{RestoreOptions: opts}); err == nil && res.Index == index {
 			break
 		}
 	}
@@ -34,8 +35,25 @@ func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recove
 
 // Import is like Restore, but reads the cluster state from an export.
 func Import(ctx context.Context, cfg Config, r io.Reader, dry bool) (*recovery.Restored, error) {
-	return bootstrapFromState(ctx, cfg, dry, func(objstore.Store) (*state.State, error) { return state.Import(r) })
+	if cfg.DeepStore == "" {
+		return nil, errors.New("--deep-store is required to locate the segments")
+	}
+	st, err := state.Import(r)
+	if err != nil {
+		return nil, err
+	}
+	if dry {
+		cfg.DataDir = ""
+	}
+	return startTimeline(ctx, cfg, recovery.RestoreConfig{RestoreOptions: recovery.RestoreOptions{DryRun: dry}, Imported: st})
 }
+
+// HasControllerState reports whether a data directory holds a Raft log, which Restore would replace.
+func HasControllerState(dataDir string) bool {
+	return dataDir != "" && raft.HasState(recovery.RaftDir(controllerDir(dataDir)))
+}
+
+func controllerDir(dataDir string) string { return filepath.Join(dataDir, "controller") }
 
 // OpenDeepStore opens cfg.DeepStore with its encryption keys, for a command that only reads it.
 func OpenDeepStore(ctx context.Context, cfg Config) (_ objstore.Store, closeStore func(), _ error) {
@@ -57,46 +75,61 @@ func OpenDeepStore(ctx context.Context, cfg Config) (_ objstore.Store, closeStor
 	}, nil
 }
 
-func bootstrapFromState(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) (*state.State, error)) (*recovery.Restored, error) {
-	if cfg.DeepStore == "" {
-		return nil, errors.New("--deep-store is required to locate the segments")
+// startTimeline completes restore with the data directory, the deep store and the keys of cfg, and
+// runs it.
+func startTimeline(ctx context.Context, cfg Config, restore recovery.RestoreConfig) (*recovery.Restored, error) {
+	if cfg.DataDir == "" && !restore.DryRun {
+		return nil, errors.New("--data-dir is required, unless you pass --dry-run")
 	}
-	if !dry {
+	if cfg.DataDir != "" {
 		if _, err := dataDirLocation(cfg.DataDir).check(); err != nil {
 			return nil, err
 		}
+		restore.DataDir = controllerDir(cfg.DataDir)
 	}
-	if _, err := cfg.checkDeepStore(ctx, cfg.DeepStore); err != nil {
-		return nil, err
-	}
-	deep, err := objstore.Open(ctx, cfg.DeepStore, objstore.Options{S3Endpoint: cfg.S3Endpoint})
-	if err != nil {
-		return nil, err
-	}
-	defer deep.Close()
 	keys, cipher, err := cfg.openLogCipher(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer keys.Close()
-	deep = crypt.Store(keys, deep, cfg.Encryption.AcceptClear)
-	st, err := read(deep)
-	if err != nil {
-		return nil, err
+	restore.Secret, restore.Cipher, restore.Logger = cfg.Secret, cipher, cfg.Logger
+
+	// Like a start of the process, use the deep store and the secret that the directory holds.
+	hasState := HasControllerState(cfg.DataDir)
+	if hasState && cfg.DeepStore == "" && fileExists(filepath.Join(cfg.DataDir, localDeepStore)) {
+		if cfg.DeepStore, err = cfg.deepStoreURI(); err != nil {
+			return nil, err
+		}
 	}
-	if dry {
-		return recovery.Restore(ctx, "", st, deep, nil)
+	if generated, err := os.ReadFile(filepath.Join(cfg.DataDir, secretFile)); hasState && cfg.Secret == "" && err == nil {
+		restore.Secret = strings.TrimSpace(string(generated))
 	}
-	unlock, err := lockDataDir(cfg.DataDir)
-	if err != nil {
-		return nil, err
+
+	if cfg.DeepStore != "" {
+		if _, err := cfg.checkDeepStore(ctx, cfg.DeepStore); err != nil {
+			return nil, err
+		}
+		deep, err := objstore.Open(ctx, cfg.DeepStore, objstore.Options{S3Endpoint: cfg.S3Endpoint})
+		if err != nil {
+			return nil, err
+		}
+		defer deep.Close()
+		restore.DeepStore = crypt.Store(keys, deep, cfg.Encryption.AcceptClear)
 	}
-	defer unlock()
-	if err := markEncrypted(cfg.DataDir, keys); err != nil {
-		return nil, err
+	if hasState || !restore.DryRun {
+		unlock, err := lockDataDir(cfg.DataDir)
+		if err != nil {
+			return nil, err
+		}
+		defer unlock()
 	}
-	if err := markConfiguredSecret(cfg); err != nil {
-		return nil, err
+	if !restore.DryRun {
+		if err := markEncrypted(cfg.DataDir, keys); err != nil {
+			return nil, err
+		}
+		if err := markConfiguredSecret(cfg); err != nil {
+			return nil, err
+		}
 	}
-	return recovery.Restore(ctx, controllerDir(cfg.DataDir), st, deep, cipher)
+	return recovery.Restore(ctx, restore)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/security/keyring"
 )
@@ -62,7 +63,7 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 		n.Close()
 		st := n.controller.State()
 		cfg.DataDir = t.TempDir()
-		res, err := Restore(t.Context(), cfg, st.ClusterID, false)
+		res, err := Restore(t.Context(), cfg, recovery.RestoreOptions{Cluster: st.ClusterID})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +92,8 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(deep, "writes")); err != nil {
 		t.Fatal(err)
 	}
-	if res, err := Restore(t.Context(), cfg, n.controller.State().ClusterID, true); err != nil || res.MissingRows() < 10000 {
+	cfg.DataDir = ""
+	if res, err := Restore(t.Context(), cfg, recovery.RestoreOptions{Cluster: n.controller.State().ClusterID, DryRun: true}); err != nil || res.MissingRows() < 10000 {
 		t.Errorf("without the packs: got %+v, %v; want the updated rows to be missing", res, err)
 	}
 }

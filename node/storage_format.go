@@ -174,7 +174,7 @@ const formatCheckTimeout = 2 * time.Second
 // process must be able to start during an outage, so any other failure leaves the check to
 // requireFormat.
 func (n *Node) checkDeepStoreAtStart(ctx context.Context) error {
-	uri, err := n.deepStoreURI()
+	uri, err := n.cfg.deepStoreURI()
 	if err != nil {
 		return err
 	}

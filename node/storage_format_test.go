@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/objstore/s3test"
 )
@@ -64,15 +65,7 @@ func TestOtherStorageFormatIsRefusedUnchanged(t *testing.T) {
 	entryPoints := map[string]entryPoint{
 		"standalone": role(StartStandalone), "controller": role(StartController), "server": role(StartServer), "minion": role(StartMinion),
 		"restore": func(cfg Config) error {
-			_, err := Restore(t.Context(), cfg, "", false)
-			return err
-		},
-		"recover-quorum": func(cfg Config) error {
-			_, err := RecoverQuorum(t.Context(), cfg, "", false)
-			return err
-		},
-		"recover": func(cfg Config) error {
-			_, err := RecoverController(t.Context(), cfg)
+			_, err := Restore(t.Context(), cfg, recovery.RestoreOptions{})
 			return err
 		},
 		"verify": func(cfg Config) error {
@@ -102,9 +95,9 @@ func TestOtherStorageFormatIsRefusedUnchanged(t *testing.T) {
 	f(map[string]string{"controller/raft/log/1": "x"}, nil, "verify", "(controller/raft/log/1) but no FORMAT file")
 	f(map[string]string{"server/CLUSTER": "x"}, nil, "verify", "(server/CLUSTER) but no FORMAT file")
 	f(map[string]string{formatFile: next}, nil, "verify", next)
-	f(nil, map[string]string{"state/c/1": "x"}, "recover", "(state/c/1) but no FORMAT file")
-	f(nil, map[string]string{"segments/t/a.seg": "x", ".tmp/a": "x"}, "recover", "(segments/t/a.seg) but no FORMAT file")
-	f(nil, map[string]string{formatFile: next}, "recover", next)
+	f(nil, map[string]string{"state/c/1": "x"}, "", "(state/c/1) but no FORMAT file")
+	f(nil, map[string]string{"segments/t/a.seg": "x", ".tmp/a": "x"}, "", "(segments/t/a.seg) but no FORMAT file")
+	f(nil, map[string]string{formatFile: next}, "", next)
 }
 
 func TestUnrelatedFilesAreAccepted(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/controller"
-	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -53,11 +52,9 @@ func (c *archivedCluster) write() uint64 {
 // checkRestorable returns an error unless a restore would recover want rows. It fails the test if
 // the archived state refers to rows that the deep store lacks.
 func (c *archivedCluster) checkRestorable(want uint64) error {
-	st, err := archive.Read(c.t.Context(), c.deep.Store, "", testSecret)
-	if err != nil {
-		return err
-	}
-	res, err := recovery.Restore(c.t.Context(), "", st, c.deep.Store, nil)
+	res, err := recovery.Restore(c.t.Context(), recovery.RestoreConfig{
+		RestoreOptions: recovery.RestoreOptions{DryRun: true}, DeepStore: c.deep.Store, Secret: testSecret,
+	})
 	if err != nil {
 		return err
 	}

@@ -75,7 +75,7 @@ func Run(ctx context.Context, w io.Writer, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := raft.Seed(filepath.Join(dir, "0", "controller", "raft"), st, nil); err != nil {
+	if _, err := raft.Seed(filepath.Join(dir, "0", "controller", "raft"), st, nil); err != nil {
 		return nil, err
 	}
 	if err := node.MarkDirectory(filepath.Join(dir, "0")); err != nil {

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -159,10 +161,12 @@ func TestDestructiveCommandsNeedConfirmation(t *testing.T) {
 			t.Errorf("%s --yes: %v", line, err)
 		}
 	}
-	for _, line := range []string{"controller recover", "controller recover-quorum"} {
-		if _, err := runCLI(t, line); !errors.Is(err, cli.ErrConfirmationRequired) {
-			t.Errorf("%s: error %v", line, err)
-		}
+	dataDir := t.TempDir()
+	if err := os.MkdirAll(filepath.Join(dataDir, "controller/raft/log/1"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := runCLI(t, "restore --data-dir "+dataDir); !errors.Is(err, cli.ErrConfirmationRequired) {
+		t.Errorf("restore over a Raft log: error %v", err)
 	}
 }
 

@@ -213,7 +213,6 @@ func newController() *cobra.Command {
 			"If its data directory is empty, this controller waits until you add it with 'alluvium controller add'")
 	cmd.Flags().DurationVar(&f.cfg.ForgetAfter, "forget-after", 0,
 		"unregister a broker, server or minion if it has sent no heartbeat for this long and holds no data (default: never)")
-	cmd.AddCommand(newRecover(), newRecoverQuorum())
 	cmd.AddCommand(newStateImport())
 	admincmd.AddControllerCommands(cmd)
 	return cmd

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -10,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/recovery"
+	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/settings"
 	"github.com/alluviumdb/alluvium/node"
 )
@@ -19,7 +22,6 @@ import (
 // saved state.
 func addBootstrapFlags(cmd *cobra.Command, cfg *node.Config, dry *bool) {
 	fs := cmd.Flags()
-	fs.StringVar(&cfg.DataDir, "data-dir", "data", "empty data directory for the new cluster's first controller or standalone process")
 	fs.StringVar(&cfg.DeepStore, "deep-store", "", "deep store of the old cluster: file:///dir or s3://bucket/prefix")
 	fs.StringVar(&cfg.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible store, if not AWS")
 	addEncryptionFlags(cmd, &cfg.Encryption)
@@ -29,39 +31,66 @@ func addBootstrapFlags(cmd *cobra.Command, cfg *node.Config, dry *bool) {
 
 func newRestore() *cobra.Command {
 	var cfg node.Config
-	var cluster string
-	var dry bool
+	var opts recovery.RestoreOptions
 	cmd := &cobra.Command{
-		Use: "restore --deep-store URI", Short: "Restore a lost cluster from its deep store", Args: cobra.NoArgs,
-		Long: `Restore a lost cluster from its deep store.
+		Use: "restore", Short: "Recover a cluster from lost, damaged or reverted disks", Args: cobra.NoArgs,
+		Long: `Recover a cluster from lost, damaged or reverted disks.
 
-The command writes the latest archived cluster state to an empty data directory and prints the
-recovery point, which is the time of that state. The state is transactionally consistent and
-includes every commit before the recovery point. The recovery point is normally less than 10 seconds
-before the failure. If the cluster was shut down cleanly, no commits are lost.
+The command makes --data-dir the data directory of the only controller of a new timeline: a cluster
+with a new ID that continues from an old state. Stop all controllers of the old cluster first.
 
-Start a controller or a standalone process with that directory, the same --deep-store and the same
-cluster secret. Servers then load their data from the deep store, including SQL writes that were not
-yet in a sealed segment. They resume each stream where its last sealed segment ends.
+If --data-dir is empty, the state comes from the archive in the deep store. It is normally less than
+10 seconds older than the failure, and complete after a clean shutdown. If --data-dir belongs to a
+surviving controller, the state comes from its Raft log or from the archive, whichever is newer, and
+the servers keep their disks. The command prints the recovery point, which is the time of that
+state. The state is transactionally consistent and includes every commit before the recovery point.
 
-Stop the old cluster permanently first. Otherwise both clusters modify the same files.
+If the archive has a hole or a fork, the command stops and lists the points that it can restore.
+
+Afterwards, start a controller or a standalone process with that directory, the same --deep-store
+and the same cluster secret. Then restart all servers, brokers and minions, and add the other
+controllers with empty data directories.
 
 Exit status:
-  0  every row committed before the recovery point is in the deep store
+  0  no row committed before the recovery point is known to be lost
   1  the restore failed
   2  committed rows are missing; the data directory is still written, unless --dry-run is set`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := node.Restore(cmd.Context(), cfg, cluster, dry)
-			if err != nil {
+		Example: `  # Verify the archive and show its recovery point
+  alluvium restore --deep-store s3://my-bucket/alluvium --dry-run
+
+  # Restore into an empty directory, or recover from a surviving controller
+  alluvium restore --deep-store s3://my-bucket/alluvium --data-dir /var/lib/alluvium
+
+  # Continue from an older copy of the data directory
+  alluvium restore --deep-store s3://my-bucket/alluvium --data-dir /var/lib/alluvium --from log`,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if cfg.Logger, err = obs.NewLogger("warn", "text"); err != nil {
 				return err
 			}
-			printRestoreReport(cmd.OutOrStdout(), res, cfg.DataDir, dry)
+			if !opts.DryRun && node.HasControllerState(cfg.DataDir) {
+				if err := cli.Confirm(cmd, "make this the only controller of the cluster and discard all changes after the recovery point"); err != nil {
+					return err
+				}
+			}
+			res, err := node.Restore(cmd.Context(), cfg, opts)
+			if ambiguous := (*archive.AmbiguousError)(nil); errors.As(err, &ambiguous) && len(ambiguous.Points) > 0 {
+				return fmt.Errorf("%w\nTo choose a point, pass its ID, as in --point %s", err, ambiguous.Points[0].ID)
+			} else if err != nil {
+				return err
+			}
+			printRestoreReport(cmd.OutOrStdout(), res, cfg.DataDir, opts.DryRun)
 			return checkComplete(cmd.ErrOrStderr(), res)
 		},
 	}
-	addBootstrapFlags(cmd, &cfg, &dry)
-	settings.SecretVar(cmd.Flags(), &cfg.Secret, "cluster-secret", "secret of the old cluster, which decrypts its stream credentials and user passwords")
-	cmd.Flags().StringVar(&cluster, "cluster", "", "ID of the cluster to restore; needed if the deep store holds several clusters")
+	addBootstrapFlags(cmd, &cfg, &opts.DryRun)
+	cli.AddYesFlag(cmd)
+	fs := cmd.Flags()
+	fs.StringVar(&cfg.DataDir, "data-dir", "", "an empty directory, or the data directory of a stopped controller or standalone process")
+	settings.SecretVar(fs, &cfg.Secret, "cluster-secret", "secret of the old cluster, which decrypts its stream credentials and user passwords")
+	fs.StringVar(&opts.Cluster, "cluster", "", "ID of the cluster to restore; needed if --data-dir is empty and the deep store holds several clusters")
+	fs.StringVar((*string)(&opts.From), "from", "", "the state to restore: log (the Raft log in --data-dir) or archive (default: the newer one)")
+	fs.StringVar(&opts.Point, "point", "", "ID of the archived point to restore; a restore that meets a hole or a fork lists the IDs")
+	fs.BoolVar(&opts.KeepServers, "keep-servers", false, "let the servers rejoin with their disks although --data-dir is empty")
 	return cmd
 }
 
@@ -85,6 +114,7 @@ func newStateImport() *cobra.Command {
 		},
 	}
 	addBootstrapFlags(cmd, &cfg, &dry)
+	cmd.Flags().StringVar(&cfg.DataDir, "data-dir", "data", "empty data directory for the new cluster's first controller or standalone process")
 	return cmd
 }
 
@@ -107,6 +137,16 @@ func printRestoreReport(out io.Writer, res *recovery.Restored, dir string, dry b
 		point = res.Time.UTC().Format(time.RFC3339)
 	}
 	fmt.Fprintf(out, "Recovery point: %s (cluster %s, log index %d)\n", point, res.From, res.Index)
+	if res.Log.Index != 0 {
+		printSources(out, res)
+	}
+	for _, e := range res.LostEntries {
+		if e.Command == "" {
+			fmt.Fprintf(out, "Lost log entry %d: unreadable\n", e.Index)
+		} else {
+			fmt.Fprintf(out, "Lost log entry %d: %s at %s\n", e.Index, e.Command, e.Time.Format(time.RFC3339))
+		}
+	}
 	for _, t := range res.Tables {
 		printRestoredTable(out, t)
 	}
@@ -114,11 +154,27 @@ func printRestoreReport(out io.Writer, res *recovery.Restored, dir string, dry b
 		fmt.Fprintf(out, "These users need a new password: %s\n", strings.Join(res.Users, ", "))
 		fmt.Fprintln(out, "  If no administrator can log in, start the first controller with --admin-password-file to set the password of admin.")
 	}
+	if len(res.Servers) > 0 {
+		fmt.Fprintf(out, "These servers keep their disks: %s\n", strings.Join(res.Servers, ", "))
+		fmt.Fprintln(out, "  Restart all servers, brokers and minions, and check /health on each server.")
+	}
 	if dry {
 		fmt.Fprintln(out, "Dry run: nothing was written.")
-	} else {
-		fmt.Fprintf(out, "Wrote the new cluster %s to %s. Start a controller or a standalone process with this data directory.\n", res.Cluster, dir)
+		return
 	}
+	if res.OldDir != "" {
+		fmt.Fprintf(out, "The old Raft log was moved to %s.\n", res.OldDir)
+	}
+	fmt.Fprintf(out, "Wrote the new cluster %s to %s. Start a controller or a standalone process with this data directory.\n", res.Cluster, dir)
+}
+
+// printSources shows how far the Raft log and the archive reach, and which of them was used.
+func printSources(out io.Writer, res *recovery.Restored) {
+	fmt.Fprintf(out, "  Raft log: %s\n", res.Log)
+	if res.Archive.Index != 0 {
+		fmt.Fprintf(out, "  Archive:  %s\n", res.Archive)
+	}
+	fmt.Fprintf(out, "  The state comes from the %s. Changes after the recovery point are lost.\n", res.Source)
 }
 
 func printRestoredTable(out io.Writer, t recovery.RestoredTable) {
@@ -138,6 +194,9 @@ func printRestoredTable(out io.Writer, t recovery.RestoredTable) {
 	if t.MissingUnsealedRows > 0 {
 		fmt.Fprintf(out, "  MISSING: %s. Queries on this table fail until you accept the loss; their error message explains how.\n",
 			cli.CountOf(t.MissingUnsealedRows, "unsealed row"))
+	}
+	if t.ServerOnlyRows > 0 {
+		fmt.Fprintf(out, "  The deep store lacks %s. The servers upload them again if they still have them.\n", cli.CountOf(t.ServerOnlyRows, "row"))
 	}
 	for _, r := range t.Resume {
 		fmt.Fprintf(out, "  Partition %d resumes from stream offset %s.\n", r.Partition, r.Offset)

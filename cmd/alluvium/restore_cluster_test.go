@@ -17,7 +17,8 @@ func TestRestoreReport(t *testing.T) {
 		"missing segments": {MissingSegments: []string{"s"}, MissingSegmentRows: 5},
 		"missing blocks":   {MissingUnsealedRows: 2},
 	} {
-		res := &recovery.Restored{Time: time.Date(2026, 3, 1, 12, 0, 5, 0, time.UTC), Tables: []recovery.RestoredTable{table}}
+		res := &recovery.Restored{Tables: []recovery.RestoredTable{table}}
+		res.Time = time.Date(2026, 3, 1, 12, 0, 5, 0, time.UTC)
 		var out strings.Builder
 		printRestoreReport(&out, res, "data", false)
 		incomplete := name != "complete"

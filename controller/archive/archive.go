@@ -2,29 +2,34 @@
 // the commands in between, so that the state survives the loss of every controller. Package state
 // replays the commands.
 //
-// Objects under state/<cluster>/ are named after the log index of the state that they produce:
+// A timeline is the history of one Raft log, and its ID is the cluster ID. Every restore starts a
+// new timeline. The objects of a timeline are named after the state that they produce:
 //
-//	<index>_<term>@<time>.snapshot          the state at index
-//	<index>-<after>_<term>@<time>.journal   the commands in (after, index]
+//	state/<cluster>/<index>-<term>-<time>-<size>-<parent>-<hash>.snapshot   the state at index
+//	state/<cluster>/<index>-<term>-<time>-<size>-<parent>-<hash>.journal    the commands after the parent, up to index
 //
-// The term is the Raft term of the log entry at the index, and the time is the recovery point of
-// the state in Unix microseconds. Each is omitted if the writer does not know it.
+// The index, the term and the time (in Unix microseconds) identify a log entry; see Position. The
+// hash covers the content, the timeline ID, the position and the parent, which is the hash of the
+// preceding object. A listing therefore reveals missing and truncated objects, and a restore that
+// follows the parents cannot splice two histories.
 //
-// Every writer copies the same Raft log, so concurrent writers are harmless. Stream credentials and
-// password verifiers are encrypted with a key derived from the cluster secret. Everything else is
-// plaintext unless the store encrypts.
+// Several controllers may write at once, so an object can have several children. That is harmless
+// as long as they copy the same Raft log. Otherwise the timeline has forked.
+//
+// Stream credentials and password verifiers are encrypted with a key derived from the cluster
+// secret. Everything else is plaintext unless the store encrypts.
 package archive
 
 import (
 	"bufio"
-	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"path"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -33,133 +38,150 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/crypt"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 const (
 	prefix         = "state/"
 	snapshotSuffix = ".snapshot"
 	journalSuffix  = ".journal"
+	nameFormat     = "%016x-%d-%d-%d-%32s-%32s"
+	// hashBytes is the length to which the SHA-256 hash of an object is truncated.
+	hashBytes = 16
+	// noParent is the parent of a timeline's first object.
+	noParent = "00000000000000000000000000000000"
 )
 
-// ErrArchiveAhead is returned when the archive is newer than the Raft log, for example because a
-// copy of the data directory is running under the same cluster ID.
-var ErrArchiveAhead = errors.New("the deep store has a newer cluster state than the controllers")
+var (
+	// ErrDamaged marks a snapshot or journal that is missing, truncated or corrupt.
+	ErrDamaged = errors.New("the archive is damaged")
+	// ErrForked marks two histories of one cluster that contradict each other. They arise when the
+	// controllers return to older disks, or when a copy of their data directory is started.
+	ErrForked = errors.New("the cluster's history has forked")
+)
 
 // object is one file of the archive.
 type object struct {
-	key       string
-	after, to uint64    // covers the log indexes in (after, to]; after is 0 for a snapshot
-	term      uint64    // Raft term of the last log entry covered; 0 if unknown
-	time      time.Time // recovery point (see TimeOf); zero if unknown
-	snapshot  bool
-	bytes     int64
+	Position
+	cluster      string
+	snapshot     bool
+	bytes        int64 // size when it was written, before encryption
+	parent, hash string
+	stored       objstore.Info // from the latest listing; zero if the object was written since
 }
 
-func snapshotKey(cluster string, index, term uint64, at time.Time) string {
-	return fmt.Sprintf("%s%s/%016x%s%s", prefix, cluster, index, stamp(term, at), snapshotSuffix)
+func (o *object) key() string {
+	suffix := journalSuffix
+	if o.snapshot {
+		suffix = snapshotSuffix
+	}
+	return prefix + o.cluster + "/" + fmt.Sprintf(nameFormat, o.Index, o.Term, o.micros(), o.bytes, o.parent, o.hash) + suffix
 }
 
-func journalKey(cluster string, after, to, term uint64, at time.Time) string {
-	return fmt.Sprintf("%s%s/%016x-%016x%s%s", prefix, cluster, to, after, stamp(term, at), journalSuffix)
+// clusterOf returns the cluster that a snapshot or journal belongs to. ok is false for other keys.
+func clusterOf(key string) (cluster string, ok bool) {
+	cluster, name, _ := strings.Cut(strings.TrimPrefix(key, prefix), "/")
+	return cluster, path.Ext(name) == snapshotSuffix || path.Ext(name) == journalSuffix
 }
 
-// stamp returns the "_<term>@<time>" part of an object key, omitting zero values.
-func stamp(term uint64, at time.Time) (text string) {
-	if term != 0 {
-		text = "_" + strconv.FormatUint(term, 10)
+func parseKey(info objstore.Info) (o *object, ok bool) {
+	o = &object{snapshot: path.Ext(info.Key) == snapshotSuffix, stored: info}
+	o.cluster, _ = clusterOf(info.Key)
+	var micros int64
+	_, err := fmt.Sscanf(path.Base(info.Key), nameFormat, &o.Index, &o.Term, &micros, &o.bytes, &o.parent, &o.hash)
+	if micros != 0 {
+		o.Time = time.UnixMicro(micros)
 	}
-	if !at.IsZero() {
-		text += "@" + strconv.FormatInt(at.UnixMicro(), 10)
-	}
-	return text
+	return o, err == nil && len(o.hash) == 2*hashBytes && o.key() == info.Key
 }
 
-func parseKey(info objstore.Info) (o object, ok bool) {
-	o = object{key: info.Key, bytes: info.Bytes}
-	name := path.Base(info.Key)
-	head, suffix, _ := strings.Cut(strings.TrimSuffix(name, path.Ext(name)), "@")
-	_, digits, _ := strings.Cut(head, "_")
-	if term, err := strconv.ParseUint(digits, 10, 64); err == nil {
-		o.term = term
-	}
-	if micros, err := strconv.ParseInt(suffix, 10, 64); err == nil {
-		o.time = time.UnixMicro(micros)
-	}
-	if text, is := strings.CutSuffix(name, snapshotSuffix); is {
-		o.snapshot = true
-		n, err := fmt.Sscanf(text, "%016x", &o.to)
-		return o, err == nil && n == 1
-	}
-	text, is := strings.CutSuffix(name, journalSuffix)
-	n, err := fmt.Sscanf(text, "%016x-%016x", &o.to, &o.after)
-	return o, is && err == nil && n == 2
+// HasSize reports whether a listed object has the size with which it was written. A store that
+// accepts unencrypted objects lists the encrypted size of the others.
+func HasSize(listed objstore.Info, written int64) bool {
+	return listed.Bytes == written || listed.Bytes == crypt.StoredBytes(written)
 }
 
-// list returns the objects of a cluster, sorted by index.
-func list(ctx context.Context, store objstore.Store, cluster string) ([]object, error) {
-	var out []object
-	err := store.List(ctx, prefix+cluster+"/", func(info objstore.Info) error {
-		if o, ok := parseKey(info); ok {
-			out = append(out, o)
-		}
-		return nil
-	})
-	slices.SortFunc(out, func(a, b object) int { return cmp.Or(cmp.Compare(a.to, b.to), cmp.Compare(a.after, b.after)) })
-	return out, err
+// finishHash returns the hash of o, given a SHA-256 hash that has read the content.
+func (o *object) finishHash(content hash.Hash) string {
+	fmt.Fprintln(content, o.cluster, o.Index, o.Term, o.micros(), o.snapshot, o.parent)
+	return hex.EncodeToString(content.Sum(nil)[:hashBytes])
 }
 
-// chain selects the objects needed to restore the latest state: the newest snapshot and the
-// consecutive journals that follow it. It also returns the last log index that they cover. It
-// returns nil if there is no snapshot.
-func chain(objects []object) (out []object, reached uint64) {
-	for i := len(objects) - 1; i >= 0 && out == nil; i-- {
-		if objects[i].snapshot {
-			out, reached = []object{objects[i]}, objects[i].to
-		}
-	}
-	for _, o := range objects {
-		if out != nil && !o.snapshot && o.after <= reached && o.to > reached {
-			out, reached = append(out, o), o.to
-		}
-	}
-	return out, reached
-}
-
-// put compresses the output of write into a temporary file, uploads it and returns its size.
-func put(ctx context.Context, store objstore.Store, key string, file vfs.File, write func(io.Writer) error) (int64, error) {
-	z, err := zstd.NewWriter(file, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
-	if err != nil {
-		return 0, err
-	}
-	if err := errors.Join(write(z), z.Close()); err != nil {
-		return 0, err
-	}
-	size, err := file.Size()
-	if err != nil {
-		return 0, err
-	}
-	return size, store.Put(ctx, key, io.NewSectionReader(file, 0, size), size)
-}
-
-// get downloads an object and passes its decompressed content to read.
-func get(ctx context.Context, store objstore.Store, key string, read func(io.Reader) error) error {
-	r, err := store.Get(ctx, key)
+// put compresses the output of write into a temporary file, sets the size and the hash of o, and
+// uploads the file.
+func (o *object) put(ctx context.Context, store objstore.Store, file vfs.File, write func(io.Writer) error) error {
+	content := sha256.New()
+	z, err := zstd.NewWriter(io.MultiWriter(file, content), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {
 		return err
 	}
-	defer r.Close()
-	in := bufio.NewReader(r)
+	if err := errors.Join(write(z), z.Close()); err != nil {
+		return err
+	}
+	if o.bytes, err = file.Size(); err != nil {
+		return err
+	}
+	o.hash = o.finishHash(content)
+	return store.Put(ctx, o.key(), io.NewSectionReader(file, 0, o.bytes), o.bytes)
+}
+
+// get downloads o, passes its decompressed content to read and then checks the hash, so the caller
+// must discard what it has read if get fails. With a nil read, get only verifies the object.
+func (o *object) get(ctx context.Context, store objstore.Store, read func(io.Reader) error) (err error) {
+	defer func() {
+		if errors.Is(err, objstore.ErrNotFound) || errors.Is(err, segment.ErrCorrupt) {
+			err = fmt.Errorf("%w: %s: %w", ErrDamaged, o.key(), err)
+		}
+	}()
+	body, err := store.Get(ctx, o.key())
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	content := sha256.New()
+	download := &stickyReader{r: io.TeeReader(body, content)}
+	in := bufio.NewReader(download)
 	// An error from Peek can be ignored, because the next read reports it again.
 	if head, _ := in.Peek(16); crypt.Encrypted(head) {
-		return fmt.Errorf("%s is encrypted: specify the cluster key with --cluster-key", key)
+		return fmt.Errorf("%s is encrypted: specify the cluster key with --cluster-key", o.key())
 	}
+	var readErr error
+	if read != nil {
+		readErr = decompress(in, read)
+	}
+	// Check the hash even if read has failed, to tell damage from an unsupported format.
+	if _, err := io.Copy(io.Discard, download); err != nil {
+		return err
+	}
+	if o.finishHash(content) != o.hash {
+		return fmt.Errorf("%w: the content of %s does not match its hash", ErrDamaged, o.key())
+	}
+	if readErr != nil {
+		return fmt.Errorf("%s: %w", o.key(), readErr)
+	}
+	return nil
+}
+
+func decompress(in io.Reader, read func(io.Reader) error) error {
 	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		return err
 	}
 	defer z.Close()
-	if err := read(z); err != nil {
-		return fmt.Errorf("%s: %w", key, err)
+	return read(z)
+}
+
+// stickyReader repeats its first error, so that an interrupted download is not mistaken for a
+// truncated object.
+type stickyReader struct {
+	r   io.Reader
+	err error
+}
+
+// Read implements io.Reader.
+func (s *stickyReader) Read(p []byte) (n int, err error) {
+	if s.err == nil {
+		n, s.err = s.r.Read(p)
 	}
-	return nil
+	return n, s.err
 }

@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -41,15 +44,68 @@ func (h *history) Commands(after, to uint64, f func(uint64, []byte) error) error
 	return nil
 }
 
-// Term implements Log.
-func (h *history) Term(index uint64) uint64 { return 1 + index/10 }
+// Position implements Log.
+func (h *history) Position(index uint64) Position {
+	cmd := &pb.Command{}
+	switch {
+	case index > h.st.Index:
+		return Position{}
+	case index <= h.floor || proto.Unmarshal(h.log[index], cmd) != nil:
+		return Position{Index: index}
+	}
+	return Position{Index: index, Term: 1 + index/10, Time: time.UnixMicro(cmd.TimeMicros)}
+}
 
-// time returns a fake timestamp for the current state, derived from its log index.
-func (h *history) time() time.Time { return time.Unix(int64(h.st.Index), 0) }
+// clock stamps the commands of all histories.
+var clock atomic.Int64
+
+func newHistory(t *testing.T, cluster string) *history {
+	h := &history{st: state.New(), log: map[uint64][]byte{}}
+	h.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: cluster}}})
+	return h
+}
+
+// copy is like a copy of the data directory.
+func (h *history) copy() *history { return &history{st: h.st, log: maps.Clone(h.log), floor: h.floor} }
+
+func (h *history) writer(t *testing.T, store objstore.Store, secret string) *Writer {
+	return NewWriter(store, h.st.ClusterID, h, secret, vfs.OS, t.TempDir())
+}
+
+// grow applies a command and archives it, n times.
+func (h *history) grow(t *testing.T, w *Writer, n int) {
+	t.Helper()
+	for range n {
+		h.apply(t, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: fmt.Sprint("key", clock.Load()), Value: "v"}}})
+		if err := w.Write(t.Context(), h.st); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// checkRestores checks that the archive restores the state of h.
+func (h *history) checkRestores(t *testing.T, store objstore.Store) {
+	t.Helper()
+	if got, err := Read(t.Context(), store, "", "k"); err != nil || text(t, got) != text(t, h.st) {
+		t.Fatalf("the restored state differs from the state at index %d (error: %v)", h.st.Index, err)
+	}
+}
+
+// newStore returns an empty deep store and its directory.
+func newStore(t *testing.T) (objstore.Store, string) {
+	dir := t.TempDir()
+	store, err := objstore.Open(t.Context(), "file://"+dir, objstore.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { store.Close() })
+	return store, dir
+}
 
 func (h *history) apply(t *testing.T, cmd *pb.Command) {
 	t.Helper()
 	index := h.st.Index + 1
+	cmd.TimeMicros = clock.Add(time.Second.Microseconds())
 	raw, err := proto.Marshal(cmd)
 	if err != nil {
 		t.Fatal(err)
@@ -90,16 +146,13 @@ func text(t *testing.T, st *state.State) string {
 	return b.String()
 }
 
-// TestArchiveRestoresState archives a random history through two writers with injected failures,
-// and restores it after every step.
+// TestArchiveRestoresState archives a random history through two writers with injected failures and
+// damage, and restores it after every step.
 func TestArchiveRestoresState(t *testing.T) {
 	ctx := t.Context()
-	for seed := range testutil.Scale[uint64](2, 5) {
+	for seed := range testutil.Scale[uint64](3, 20) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		inner, err := objstore.Open(ctx, "file://"+t.TempDir(), objstore.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		inner, dir := newStore(t)
 		down := errors.New("the store is away")
 		store := objstore.WithHooks(inner, objstore.Hooks{Before: func(context.Context, objstore.Op, string) error {
 			if rng.IntN(8) == 0 {
@@ -107,48 +160,44 @@ func TestArchiveRestoresState(t *testing.T) {
 			}
 			return nil
 		}})
-		h := &history{st: state.New(), log: map[uint64][]byte{}}
-		h.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c1"}}})
-		writers := []*Writer{NewWriter(store, "c1", "k", vfs.OS, t.TempDir()), NewWriter(store, "c1", "k", vfs.OS, t.TempDir())}
+		h := newHistory(t, "c1")
+		writers := []*Writer{h.writer(t, store, "k"), h.writer(t, store, "k")}
 		for range 60 {
 			for range rng.IntN(5) {
 				h.random(t, rng)
 			}
 			w := rng.IntN(2)
-			switch rng.IntN(10) {
+			switch files, _ := filepath.Glob(filepath.Join(dir, "state/c1/*")); rng.IntN(10) {
 			case 0:
-				writers[w] = NewWriter(store, "c1", "k", vfs.OS, t.TempDir())
+				writers[w] = h.writer(t, store, "k")
 			case 1:
 				h.floor = h.st.Index
-			case 2:
-				writers[w].count = maxJournals
-			}
-			if err := writers[w].Write(ctx, h.st, h.time(), h); err != nil {
-				if !errors.Is(err, down) {
-					t.Fatal(err)
+			case 2, 3:
+				if len(files) > 0 {
+					damages[[]string{"deleted", "truncated"}[rng.IntN(2)]](t, files[rng.IntN(len(files))])
 				}
-				continue
 			}
-			got, err := Read(ctx, inner, "", "k")
+			writers[w].scrubbed = time.Time{}
+			if err := writers[w].Write(ctx, h.st); errors.Is(err, down) {
+				continue
+			} else if err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			got, point, err := ReadPoint(ctx, inner, "", "", "k")
 			if err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 			if text(t, got) != text(t, h.st) {
 				t.Fatalf("seed %d: the restored state differs from the state at index %d", seed, h.st.Index)
 			}
-			if at, err := TimeOf(ctx, inner, got); err != nil || !at.Equal(h.time()) {
-				t.Fatalf("seed %d: recovery point %v, %v; want %v", seed, at, err, h.time())
+			if want := h.Position(h.st.Index); want.exact() && point.Position != want {
+				t.Fatalf("seed %d: recovery point %v, want %v", seed, point, want)
 			}
-			if term, err := TermOf(ctx, inner, got); err != nil || term != h.Term(got.Index) {
-				t.Fatalf("seed %d: term %d, %v; want %d", seed, term, err, h.Term(got.Index))
-			}
+		}
+		if err := h.writer(t, inner, "k").Write(ctx, h.st); err != nil {
+			t.Fatal(err)
 		}
 		checkSealed(t, inner)
-		older := &history{st: state.New(), log: map[uint64][]byte{}}
-		older.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c1"}}})
-		if err := NewWriter(inner, "c1", "k", vfs.OS, t.TempDir()).Write(ctx, older.st, older.time(), older); !errors.Is(err, ErrArchiveAhead) {
-			t.Errorf("an older state: %v", err)
-		}
 	}
 }
 
@@ -176,41 +225,28 @@ func checkSealed(t *testing.T, store objstore.Store) {
 // TestWipe checks that Wipe leaves a single snapshot, and that archiving continues from it.
 func TestWipe(t *testing.T) {
 	ctx, rng := t.Context(), rand.New(rand.NewPCG(1, 0))
-	store, err := objstore.Open(ctx, "file://"+t.TempDir(), objstore.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	h := &history{st: state.New(), log: map[uint64][]byte{}}
-	h.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c1"}}})
-	w := NewWriter(store, "c1", "k", vfs.OS, t.TempDir())
+	store, _ := newStore(t)
+	h := newHistory(t, "c1")
+	w := h.writer(t, store, "k")
 	for round := range 3 {
 		for range 4 {
 			h.random(t, rng)
-			if err := w.Write(ctx, h.st, h.time(), h); err != nil {
+			if err := w.Write(ctx, h.st); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if got, err := Read(ctx, store, "", "k"); err != nil || text(t, got) != text(t, h.st) {
-			t.Fatalf("the restored state differs (error: %v)", err)
-		}
+		h.checkRestores(t, store)
 		// Cover both cases: in round 1, Wipe gets a cluster state with changes that are not
 		// archived yet. In the other rounds, the archive is up to date.
 		if round == 1 {
 			h.random(t, rng)
 		}
-		if err := w.Wipe(ctx, h.st, h.time(), h); err != nil {
+		if err := w.Wipe(ctx, h.st); err != nil {
 			t.Fatal(err)
 		}
-		if left, err := list(ctx, store, "c1"); err != nil || len(left) != 1 || left[0].key != snapshotKey("c1", h.st.Index, h.Term(h.st.Index), h.time()) {
+		if left, err := list(ctx, store, "c1"); err != nil || len(left) != 1 || !left.head().snapshot || left.head().Index != h.st.Index {
 			t.Fatalf("left are %v: %v", left, err)
 		}
-	}
-}
-
-func TestParseKeyWithoutTime(t *testing.T) {
-	o, ok := parseKey(objstore.Info{Key: "state/c1/000000000000001f-0000000000000010.journal"})
-	if !ok || o.to != 31 || o.after != 16 || o.term != 0 || !o.time.IsZero() {
-		t.Errorf("key without a term and a time: got %+v, %t", o, ok)
 	}
 }
 
@@ -228,35 +264,31 @@ func TestWriterWithNewSecret(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx := t.Context()
-			store, err := objstore.Open(ctx, "file://"+t.TempDir(), objstore.Options{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			h := &history{st: state.New(), log: map[uint64][]byte{}}
-			h.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c1"}}})
+			store, _ := newStore(t)
+			h := newHistory(t, "c1")
 			addUser := func(name string) {
 				h.apply(t, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: name, Admin: true, ScramVerifier: verifier}}}})
 			}
 			write := func(w *Writer) {
-				if err := w.Write(ctx, h.st, h.time(), h); err != nil {
+				if err := w.Write(ctx, h.st); err != nil {
 					t.Fatal(err)
 				}
 			}
 			if tc.userInSnapshot {
 				addUser("a")
 			}
-			old := NewWriter(store, "c1", "old", vfs.OS, t.TempDir())
+			old := h.writer(t, store, "old")
 			write(old)
 			addUser("b")
 			write(old)
 			addUser("c")
-			write(NewWriter(store, "c1", tc.secret, vfs.OS, t.TempDir()))
+			write(h.writer(t, store, tc.secret))
 
 			if got, err := Read(ctx, store, "", tc.secret); err != nil || text(t, got) != text(t, h.st) {
 				t.Errorf("the restored state differs (error: %v)", err)
 			}
 			objects, err := list(ctx, store, "c1")
-			if links, _ := chain(objects); err != nil || len(links) != tc.wantObjects {
+			if links, _ := objects.chain(objects.head()); err != nil || len(links) != tc.wantObjects {
 				t.Errorf("a restore reads %d objects, want %d (error: %v)", len(links), tc.wantObjects, err)
 			}
 		})

@@ -51,9 +51,9 @@ type Guard struct {
 }
 
 type cachedState struct {
-	st    *state.State
-	index uint64 // log index of the archive's newest object
-	read  time.Time
+	st     *state.State
+	newest string // key of the archive's newest object
+	read   time.Time
 }
 
 // NewGuard wraps store. archives is the same store with decryption, if the cluster encrypts. own
@@ -112,11 +112,10 @@ func (g *Guard) otherUser(ctx context.Context, key string) (string, error) {
 // refresh updates the states of the other clusters. Reading one can take hundreds of requests, so
 // an archive is read again only if it has grown.
 func (g *Guard) refresh(ctx context.Context, own string) error {
-	newest := map[string]uint64{}
+	newest := map[string]string{}
 	err := g.archives.List(ctx, prefix, func(info objstore.Info) error {
-		id, _, inDir := strings.Cut(strings.TrimPrefix(info.Key, prefix), "/")
-		if o, ok := parseKey(info); ok && inDir && id != own {
-			newest[id] = max(newest[id], o.to)
+		if id, ok := clusterOf(info.Key); ok && id != own {
+			newest[id] = max(newest[id], info.Key)
 		}
 		return nil
 	})
@@ -127,15 +126,15 @@ func (g *Guard) refresh(ctx context.Context, own string) error {
 		_, exists := newest[id]
 		return !exists
 	})
-	for id, index := range newest {
-		if cached, ok := g.others[id]; ok && (cached.index == index || time.Since(cached.read) < stateTTL) {
+	for id, key := range newest {
+		if cached, ok := g.others[id]; ok && (cached.newest == key || time.Since(cached.read) < stateTTL) {
 			continue
 		}
 		st, err := Read(ctx, g.archives, id, "")
 		if err != nil {
 			return fmt.Errorf("could not read the state of cluster %s: %w", id, err)
 		}
-		g.others[id] = cachedState{st: st, index: index, read: time.Now()}
+		g.others[id] = cachedState{st: st, newest: key, read: time.Now()}
 	}
 	return nil
 }

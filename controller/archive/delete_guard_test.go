@@ -10,10 +10,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
 func TestGuardKeepsFilesOfOtherClusters(t *testing.T) {
@@ -23,8 +21,7 @@ func TestGuardKeepsFilesOfOtherClusters(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	h := &history{st: state.New(), log: map[uint64][]byte{}}
-	h.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "original"}}})
+	h := newHistory(t, "original")
 	doc := []byte(`{"schemaName":"t"}`)
 	h.apply(t, &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
 		Table:   &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: doc, ConfigJson: []byte(`{}`)},
@@ -36,7 +33,7 @@ func TestGuardKeepsFilesOfOtherClusters(t *testing.T) {
 	for seg := range h.st.Segments() {
 		shared = "segments/t/" + seg.Name + "-00000001.seg"
 	}
-	if err := NewWriter(store, "original", "secret", vfs.OS, t.TempDir()).Write(ctx, h.st, time.Now(), h); err != nil {
+	if err := h.writer(t, store, "secret").Write(ctx, h.st); err != nil {
 		t.Fatal(err)
 	}
 
@@ -76,9 +73,8 @@ func TestGuardCachesStatesAndFailures(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer files.Close()
-		h := &history{st: state.New(), log: map[uint64][]byte{}}
-		h.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "original"}}})
-		if err := NewWriter(files, "original", "secret", vfs.OS, t.TempDir()).Write(ctx, h.st, time.Now(), h); err != nil {
+		h := newHistory(t, "original")
+		if err := h.writer(t, files, "secret").Write(ctx, h.st); err != nil {
 			t.Fatal(err)
 		}
 		store := &countingStore{Store: files}
@@ -99,11 +95,12 @@ func TestGuardCachesStatesAndFailures(t *testing.T) {
 		}
 		check("first use", true, 1)
 		check("unchanged archive", true, 0)
-		const unreadable = "state/original/0000000000000099.snapshot"
+		unreadable := (&object{Position: Position{Index: 99}, cluster: "original", snapshot: true, parent: noParent, hash: strings.Repeat("1", 32)}).key()
 		if err := files.Put(ctx, unreadable, strings.NewReader("garbage"), 7); err != nil {
 			t.Fatal(err)
 		}
-		check("unreadable archive", false, 1)
+		// Read tries twice, and then verifies both objects.
+		check("unreadable archive", false, 4)
 		if err := files.Delete(ctx, unreadable); err != nil {
 			t.Fatal(err)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
@@ -22,11 +21,13 @@ import (
 // ErrCompacted is returned by a Log that no longer has the requested commands.
 var ErrCompacted = errors.New("the requested entries are no longer in the Raft log")
 
-// Log is the Writer's view of the Raft log. Commands visits the commands in (after, to] in order.
+// Log is the Writer's view of the Raft log.
 type Log interface {
+	// Commands visits the commands in (after, to] in order.
 	Commands(after, to uint64, f func(index uint64, command []byte) error) error
-	// Term returns the Raft term of the entry at an index, or 0 if the log no longer has it.
-	Term(index uint64) uint64
+	// Position describes the entry at an index. It returns the zero Position if the log ends before
+	// the index, and only the index if the entry has been compacted.
+	Position(index uint64) Position
 }
 
 // The writer archives a new snapshot when the journals written since the previous snapshot are
@@ -40,116 +41,97 @@ const (
 // retainedSnapshots is the number of snapshots to keep, along with the journals that follow them.
 const retainedSnapshots = 2
 
-// Writer keeps the archive of one cluster up to date. It runs on the leader and is not safe for
-// concurrent use.
+// Writer keeps the archive of one cluster up to date, and repairs it. It runs on the leader and is
+// not safe for concurrent use.
+//
+// INVARIANT: the Writer adds a journal only to an intact chain that ends in an entry of its own log.
 type Writer struct {
 	store   objstore.Store
 	cluster string
+	log     Log
 	seal    func(string) string
 	open    func(string) string
 	fs      vfs.FS
 	dir     string // directory for temporary files
 
-	loaded                      bool
-	reached                     uint64    // last archived log index
-	time                        time.Time // all commits acknowledged before this time are archived
-	snapshotBytes, journalBytes int64     // size of the last snapshot, and of the journals since
-	count                       int       // number of journal objects written since the last snapshot
-	// uncheckedSnapshot is the key of the last snapshot if another writer may have written it with
-	// a different cluster secret, and "" otherwise.
-	uncheckedSnapshot string
+	objects timeline // as of the last scrub, with the Writer's own changes since
+	head    *object  // the latest archived state; nil if there is none
+	// chain restores head. It is empty if the next object must be a snapshot.
+	chain []*object
+	// secretChecked is false if another writer may have used a different cluster secret for chain.
+	secretChecked bool
+
+	scrubbed time.Time // when the last successful scrub began
+	damage   error     // why head cannot be restored; nil if it can
+	foreign  *object   // an object of another history that the last scrub found
+	// verified holds the objstore.Info.Version of the objects that were read since verifiedSince, by
+	// hash.
+	verified      map[string]string
+	verifiedSince time.Time
 }
 
-// NewWriter returns the writer of a cluster's archive.
-func NewWriter(store objstore.Store, cluster, clusterSecret string, fs vfs.FS, dir string) *Writer {
+// NewWriter returns the writer that archives a cluster's log.
+func NewWriter(store objstore.Store, cluster string, log Log, clusterSecret string, fs vfs.FS, dir string) *Writer {
 	seal, open := Seal(clusterSecret)
-	return &Writer{store: store, cluster: cluster, seal: seal, open: open, fs: fs, dir: dir}
+	return &Writer{store: store, cluster: cluster, log: log, seal: seal, open: open, fs: fs, dir: dir}
 }
 
-// Reached returns the last archived log index.
-func (w *Writer) Reached() uint64 { return w.reached }
+// Reached returns the last archived log index, or 0 if it is unknown or cannot be restored.
+func (w *Writer) Reached() uint64 { return w.restorable().Index }
 
 // Time returns the recovery point of the archive: all commits acknowledged before that time are
 // archived. It returns zero if the time is unknown.
-func (w *Writer) Time() time.Time { return w.time }
+func (w *Writer) Time() time.Time { return w.restorable().Time }
 
-// Open determines the last archived log index, unless it is already known. It returns
-// ErrArchiveAhead if the archive is newer than index.
-func (w *Writer) Open(ctx context.Context, index uint64) error {
-	if w.loaded {
-		return nil
+func (w *Writer) restorable() Position {
+	if w.head == nil || w.damage != nil {
+		return Position{}
 	}
-	return w.loadPosition(ctx, index)
+	return w.head.Position
 }
 
-// Write updates the archive to the given state. The parameter at is the state's recovery point (see
-// TimeOf), or zero if unknown. Write may be retried after an error.
-func (w *Writer) Write(ctx context.Context, st *state.State, at time.Time, log Log) error {
-	if err := w.Open(ctx, st.Index); err != nil {
+// Write updates the archive to the given state, after a Scrub. It makes no other request if the
+// archive is intact and up to date. Write may be retried after an error.
+func (w *Writer) Write(ctx context.Context, st *state.State) error {
+	if err := w.Scrub(ctx); err != nil {
 		return err
 	}
-	if at.Before(w.time) {
-		at = w.time
-	}
 	switch {
-	case st.Index <= w.reached:
+	case w.head != nil && st.Index < w.head.Index: // another controller has archived a later state
+		return w.damage
+	case w.head != nil && st.Index == w.head.Index && len(w.chain) > 0:
 		return nil
-	case w.snapshotBytes == 0, w.count >= maxJournals, w.journalBytes > max(w.snapshotBytes, minJournalBytes):
-		return w.snapshot(ctx, st, at, log, retainedSnapshots)
-	case w.uncheckedSnapshot != "" && !w.usesCurrentSecret(ctx, w.uncheckedSnapshot, st):
-		return w.snapshot(ctx, st, at, log, retainedSnapshots)
+	case w.snapshotDue(), !w.secretChecked && !w.usesCurrentSecret(ctx, w.chain[0], st):
+		return w.snapshot(ctx, st, retainedSnapshots)
 	}
-	w.uncheckedSnapshot = ""
-	err := w.journal(ctx, st, at, log)
+	w.secretChecked = true
+	err := w.journal(ctx, st)
 	if errors.Is(err, ErrCompacted) {
-		return w.snapshot(ctx, st, at, log, retainedSnapshots)
+		return w.snapshot(ctx, st, retainedSnapshots)
 	}
 	return err
 }
 
-// Wipe writes a snapshot of st and deletes all earlier snapshots and journals.
-func (w *Writer) Wipe(ctx context.Context, st *state.State, at time.Time, log Log) error {
-	if err := w.loadPosition(ctx, st.Index); err != nil {
-		return err
+func (w *Writer) snapshotDue() bool {
+	if len(w.chain) == 0 || len(w.chain) > maxJournals {
+		return true
 	}
-	if at.Before(w.time) {
-		at = w.time
+	var journalBytes int64
+	for _, o := range w.chain[1:] {
+		journalBytes += o.bytes
 	}
-	return w.snapshot(ctx, st, at, log, 1)
+	return journalBytes > max(w.chain[0].bytes, minJournalBytes)
 }
 
-// loadPosition lists the archive to find the last archived index.
-func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
-	objects, err := list(ctx, w.store, w.cluster)
-	if err != nil {
+// Wipe writes a snapshot of st and deletes all earlier snapshots and journals.
+func (w *Writer) Wipe(ctx context.Context, st *state.State) error {
+	if err := w.scrubNow(ctx); err != nil {
 		return err
 	}
-	if n := len(objects); n > 0 && objects[n-1].to > index {
-		return fmt.Errorf("%w (the deep store is at log index %d, this controller at %d): "+
-			"this data directory is out of date, or another controller is running on a copy of it",
-			ErrArchiveAhead, objects[n-1].to, index)
+	if w.head != nil && st.Index < w.head.Index {
+		return errors.New("another controller has just archived a later state")
 	}
-	links, reached := chain(objects)
-	w.reached, w.snapshotBytes, w.journalBytes, w.count = reached, 0, 0, 0
-	w.time = timeAt(objects, reached)
-	for _, o := range links {
-		if o.snapshot {
-			w.snapshotBytes, w.uncheckedSnapshot = max(o.bytes, 1), o.key
-			continue
-		}
-		w.journalBytes += o.bytes
-		w.count++
-	}
-	if key := w.store.ClusterKey(); key != "" && len(links) > 0 {
-		if info, err := w.store.Head(ctx, links[0].key); err != nil || info.EncryptedBy != key {
-			// The archived snapshot may be in plaintext or use an old encryption key. Setting its
-			// size to 0 forces a new snapshot, so that a restore reads only objects encrypted with
-			// the current cluster key.
-			w.snapshotBytes = 0
-		}
-	}
-	w.loaded = true
-	return nil
+	return w.snapshot(ctx, st, 1)
 }
 
 // usesCurrentSecret reports whether a snapshot and its journals are known to need no cluster secret
@@ -159,9 +141,9 @@ func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 // Every writer makes this check, so journals have the same secret as their snapshot and need not be
 // read. A snapshot without credentials does not reveal its secret, and passes only if current has
 // no credentials either.
-func (w *Writer) usesCurrentSecret(ctx context.Context, key string, current *state.State) bool {
+func (w *Writer) usesCurrentSecret(ctx context.Context, snapshot *object, current *state.State) bool {
 	var sealed []string
-	err := get(ctx, w.store, key, func(r io.Reader) error {
+	err := snapshot.get(ctx, w.store, func(r io.Reader) error {
 		st, err := state.Read(r)
 		if err == nil {
 			sealed = credentials(st)
@@ -188,10 +170,11 @@ func credentials(st *state.State) (out []string) {
 	return out
 }
 
-func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log Log) error {
-	size, err := w.put(ctx, journalKey(w.cluster, w.reached, st.Index, log.Term(st.Index), at), func(out io.Writer) error {
-		j := recordio.NewJournalWriter(out, w.cluster, w.reached, st.Index)
-		err := log.Commands(w.reached, st.Index, func(index uint64, raw []byte) error {
+func (w *Writer) journal(ctx context.Context, st *state.State) error {
+	after := w.head.Index
+	err := w.add(ctx, st.Index, false, func(out io.Writer) error {
+		j := recordio.NewJournalWriter(out, w.cluster, after, st.Index)
+		err := w.log.Commands(after, st.Index, func(index uint64, raw []byte) error {
 			cmd := &pb.Command{}
 			if err := proto.Unmarshal(raw, cmd); err != nil {
 				// Skip an undecodable command. The state machine rejected it too, so it had no
@@ -206,58 +189,64 @@ func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log
 	if err != nil {
 		return err
 	}
-	w.reached, w.time = st.Index, at
-	w.journalBytes += size
-	w.count++
+	w.chain = append(w.chain, w.head)
 	return nil
 }
 
-func (w *Writer) snapshot(ctx context.Context, st *state.State, at time.Time, log Log, kept int) error {
-	size, err := w.put(ctx, snapshotKey(w.cluster, st.Index, log.Term(st.Index), at), func(out io.Writer) error {
+func (w *Writer) snapshot(ctx context.Context, st *state.State, kept int) error {
+	err := w.add(ctx, st.Index, true, func(out io.Writer) error {
 		_, err := st.WithSecrets(w.seal).WriteTo(out)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	w.reached, w.snapshotBytes, w.journalBytes, w.count = st.Index, size, 0, 0
-	w.time, w.uncheckedSnapshot = at, ""
+	w.chain, w.secretChecked, w.damage = []*object{w.head}, true, nil
 	return w.prune(ctx, kept)
 }
 
-// prune deletes the archive objects that are older than the oldest snapshot to be retained.
-func (w *Writer) prune(ctx context.Context, kept int) error {
-	objects, err := list(ctx, w.store, w.cluster)
-	if err != nil {
-		return err
-	}
-	if n := len(objects); n > 0 && objects[n-1].to > w.reached {
-		// Another Writer has archived later log entries. Make the next write look up the last
-		// archived index again.
-		w.loaded = false
-	}
-	snapshots, keep := 0, uint64(0)
-	for i := len(objects) - 1; i >= 0 && snapshots < kept; i-- {
-		if objects[i].snapshot {
-			snapshots++
-			keep = objects[i].to
+// add uploads a child of the head, and makes it the head.
+func (w *Writer) add(ctx context.Context, index uint64, snapshot bool, write func(io.Writer) error) error {
+	o := &object{Position: w.log.Position(index), cluster: w.cluster, snapshot: snapshot, parent: noParent}
+	if w.head != nil {
+		o.parent = w.head.hash
+		if o.Time.IsZero() {
+			o.Term, o.Time = 0, w.head.Time
 		}
 	}
-	for _, o := range objects {
-		if o.to < keep || o.to == keep && !o.snapshot {
-			err = errors.Join(err, w.store.Delete(ctx, o.key))
-		}
-	}
-	return err
-}
-
-func (w *Writer) put(ctx context.Context, key string, write func(io.Writer) error) (int64, error) {
 	path := filepath.Join(w.dir, "state-"+rand.Text())
 	f, err := w.fs.Create(path)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer w.fs.Remove(path)
 	defer f.Close()
-	return put(ctx, w.store, key, f, write)
+	if err := o.put(ctx, w.store, f, write); err != nil {
+		return err
+	}
+	w.head, w.objects[o.hash] = o, o
+	return nil
+}
+
+// prune keeps the given number of snapshots, and deletes the objects that precede them. It deletes
+// only objects that were known before the snapshot at the head was written, so two writers cannot
+// delete each other's snapshots.
+func (w *Writer) prune(ctx context.Context, kept int) error {
+	objects, oldest := w.objects.newestFirst(), w.head
+	for _, o := range objects {
+		if kept > 1 && o.snapshot && o.Index < oldest.Index {
+			oldest, kept = o, kept-1
+		}
+	}
+	for _, o := range slices.Backward(objects) {
+		// Keep every snapshot at the oldest index, because any of them may be the parent of a journal.
+		if o == w.head || o.Index > oldest.Index || o.Index == oldest.Index && o.snapshot && oldest != w.head {
+			continue
+		}
+		if err := w.store.Delete(ctx, o.key()); err != nil {
+			return err
+		}
+		delete(w.objects, o.hash)
+	}
+	return nil
 }

@@ -15,8 +15,9 @@ var segmentKey = regexp.MustCompile(`^(?:segments/[^/]+|loads/[^/]+/(\d+))/([^/]
 // Orphans returns the deep store keys, out of the given ones, that the cluster state no longer
 // refers to. It recognizes segment files, backup manifests and the bookkeeping files of stream
 // sources. It never returns other keys, uploads in progress, or files that servers will delete.
+// While the archive has forked, it returns nothing, because the other history may need any file.
 func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
-	if len(keys) == 0 || c.DeepStore == nil {
+	if len(keys) == 0 || c.DeepStore == nil || c.Archive.Forked() {
 		return nil
 	}
 	leaving := map[string]bool{}

@@ -128,7 +128,7 @@ func testFlippedBits(t *testing.T) {
 		n, err := Open(Config{ID: "a", Dir: hurt, Listener: memnet.Listen(), Timeout: 20 * time.Millisecond})
 		if err != nil {
 			refused++
-			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "alluvium controller recover") {
+			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "alluvium restore") {
 				t.Errorf("%s: %v", where, err)
 			}
 			checkRecovery(t, hurt, where, want)
@@ -145,13 +145,17 @@ func testFlippedBits(t *testing.T) {
 	}
 }
 
-// checkRecovery checks that Recover restores a prefix of the state and reports the rest as lost.
+// checkRecovery checks that ReadSurvivor restores a prefix of the state and reports the rest as lost.
 func checkRecovery(t *testing.T, dir, where string, want []string) {
 	t.Helper()
-	rec, err := Recover(dir, nil, nil)
-	if err != nil {
-		t.Errorf("%s: recovering: %v", where, err)
+	rec, err := ReadSurvivor(dir, nil, nil)
+	if err != nil || rec.State == nil {
+		t.Errorf("%s: no state was recovered (error: %v)", where, err)
 		return
+	}
+	aside, err := Seed(dir, rec.State, nil)
+	if err != nil {
+		t.Fatal(err)
 	}
 	n := open(t, Config{ID: "a", Dir: dir, Timeout: 20 * time.Millisecond})
 	lead(t, n)
@@ -162,13 +166,13 @@ func checkRecovery(t *testing.T, dir, where string, want []string) {
 	if len(got)+len(rec.Lost) < len(want) {
 		t.Errorf("%s: %d of %d are left, and only %d are named as lost", where, len(got), len(want), len(rec.Lost))
 	}
-	if _, err := os.Stat(rec.OldDir); err != nil {
+	if _, err := os.Stat(aside); err != nil {
 		t.Errorf("%s: %v", where, err)
 	}
 	set(t, n, "zz")
 	n.Close()
-	if _, err := Recover(dir, nil, nil); !errors.Is(err, ErrNothingDamaged) {
-		t.Errorf("%s: recovering an intact directory: %v", where, err)
+	if rec, err := ReadSurvivor(dir, nil, nil); err != nil || len(rec.Lost) > 0 || rec.State.Schema("zz") == nil {
+		t.Errorf("%s: reading an intact directory: %+v, %v", where, rec, err)
 	}
 }
 

@@ -55,7 +55,7 @@ func testEncrypted(t *testing.T) {
 		}
 		for _, cipher := range []*crypt.LogCipher{nil, boxOf(t, "2")} {
 			_, opened := Open(Config{ID: "a", Dir: dir, Box: cipher, Listener: memnet.Listen(), Join: true})
-			_, recovered := Recover(dir, cipher, nil)
+			_, recovered := ReadSurvivor(dir, cipher, nil)
 			if !errors.Is(opened, vfs.ErrLocked) || !errors.Is(recovered, vfs.ErrLocked) {
 				t.Fatalf("without the key: opened %v, recovered %v", opened, recovered)
 			}

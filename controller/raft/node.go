@@ -408,11 +408,15 @@ func (n *Node) Commands(after, to uint64, f func(index uint64, command []byte) e
 	return nil
 }
 
-// Term returns the term of the log entry at an index, or 0 if the log does not have that entry.
-func (n *Node) Term(index uint64) uint64 {
+// Entry returns the term of the log entry at an index and the timestamp of its command. The term is
+// 0 if the log does not have the entry, and the time is zero if the entry is not a stamped command.
+func (n *Node) Entry(index uint64) (term uint64, stamped time.Time) {
 	var l raft.Log
 	if n.logs.GetLog(index, &l) != nil {
-		return 0
+		return 0, time.Time{}
 	}
-	return l.Term
+	if l.Type == raft.LogCommand {
+		_, stamped = describe(l.Data)
+	}
+	return l.Term, stamped
 }

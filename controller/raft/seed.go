@@ -17,13 +17,17 @@ import (
 // seedFile holds the state from which the next start bootstraps a new cluster.
 const seedFile = "seed.state"
 
-// Seed writes st to a directory that holds no cluster. The next node opened on it becomes the only
-// voter of a new cluster with that state.
-func Seed(dir string, st *state.State, cipher *crypt.LogCipher) error {
-	if HasState(dir) {
-		return fmt.Errorf("%s already contains a cluster state: a new cluster requires an empty directory", dir)
+// Seed writes st to a directory. The next node opened on it becomes the only voter of a new cluster
+// with that state. Seed moves an existing log and its snapshots to a new directory and returns its
+// path as aside, or "" if there was nothing to move.
+func Seed(dir string, st *state.State, cipher *crypt.LogCipher) (aside string, err error) {
+	hadState := HasState(dir)
+	// The new state is written first, so that a crash never leaves the directory without a state.
+	if err := writeSeed(dir, st, cipher); err != nil || !hadState {
+		return "", err
 	}
-	return writeSeed(dir, st, cipher)
+	aside = asideDir(dir)
+	return aside, moveAside(dir, aside)
 }
 
 func writeSeed(dir string, st *state.State, cipher *crypt.LogCipher) error {
@@ -72,7 +76,7 @@ func bootstrapFromSeed(dir, id, advertise string, cipher *crypt.LogCipher, log *
 	if err := removeOldCluster(dir); err != nil {
 		return err
 	}
-	g := &goodState{fsm: newFSM(log), term: 1, voters: voters(nil, id, advertise)}
+	g := &goodState{fsm: newFSM(log), term: 1}
 	if err := g.fsm.Restore(r); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
@@ -80,7 +84,7 @@ func bootstrapFromSeed(dir, id, advertise string, cipher *crypt.LogCipher, log *
 		return err
 	}
 	g.index = max(g.fsm.state().Index, 1)
-	if err := g.save(dir, cipher, log); err != nil {
+	if err := g.save(dir, voters(nil, id, advertise), cipher, log); err != nil {
 		return err
 	}
 	if err := os.Remove(path); err != nil {
@@ -89,6 +93,38 @@ func bootstrapFromSeed(dir, id, advertise string, cipher *crypt.LogCipher, log *
 	// Make the removal durable. If the seed file reappeared after a crash, it would reset the
 	// cluster.
 	return syncDir(dir)
+}
+
+// removeOldCluster deletes everything that ties a directory to its previous cluster.
+func removeOldCluster(dir string) error {
+	for _, name := range []string{logDir, markFile, snapshotDir, catchUpFile, clusterFile} {
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// save writes the state as the only snapshot of a new directory.
+func (g *goodState) save(dir string, voters raft.Configuration, cipher *crypt.LogCipher, log *slog.Logger) error {
+	st, err := openLog(dir, cipher, newLogger(log))
+	if err != nil {
+		return err
+	}
+	return errors.Join(g.write(st, voters), st.close())
+}
+
+func (g *goodState) write(st *stores, voters raft.Configuration) error {
+	if err := st.stable.SetUint64([]byte(keyTerm), g.term); err != nil {
+		return err
+	}
+	_, trans := raft.NewInmemTransport("")
+	defer trans.Close()
+	sink, err := st.snaps.Create(1, g.index, g.term, voters, g.index, trans)
+	if err != nil {
+		return err
+	}
+	return snapshot{g.fsm.state(), g.fsm}.Persist(sink)
 }
 
 // IsCompacted reports whether Commands failed because entries are no longer in the log.

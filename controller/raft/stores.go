@@ -103,7 +103,7 @@ func openVerified(cfg Config, single bool, logger hclog.Logger) (*stores, error)
 	if single || !errors.Is(err, ErrDamaged) {
 		if errors.Is(err, ErrDamaged) {
 			err = fmt.Errorf("%w; no other controller has a copy: "+
-				"run `alluvium controller recover` to restore the last intact state and report what was lost", err)
+				"run `alluvium restore` on this data directory to continue from the latest intact state", err)
 		}
 		return nil, errors.Join(err, st.close())
 	}

@@ -1,6 +1,6 @@
 // Package recovery provides disaster recovery for the whole cluster. The leader archives the state
-// and unsealed SQL writes to the deep store; Restore, RecoverQuorum and Recover rebuild a
-// controller's data directory offline. Package archive defines the storage format.
+// and unsealed SQL writes to the deep store, and scrubs them. Restore starts a new timeline in a
+// controller's data directory, offline. Package archive defines the storage format.
 //
 // Backups implements backups, restores, clones and branches of single tables. All use a manifest
 // that shares the table's segment files instead of copying them.
@@ -14,8 +14,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/blockarchive"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -89,7 +87,7 @@ type archiver struct {
 func (arc *Archive) newArchiver() *archiver {
 	return &archiver{
 		arc: arc, fetcher: blockFetcher{arc: arc},
-		states: archive.NewWriter(arc.DeepStore, arc.Cluster.State().ClusterID, arc.Secret, arc.TempFS, arc.UploadDir),
+		states: archive.NewWriter(arc.DeepStore, arc.Cluster.State().ClusterID, archiveLog{arc.Cluster.Node}, arc.Secret, arc.TempFS, arc.UploadDir),
 	}
 }
 
@@ -99,22 +97,35 @@ func (arc *Archive) Run(ctx context.Context) {
 		return
 	}
 	a := arc.newArchiver()
+	arc.recovery.reset(arc.Now())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	wg.Go(func() { (&scrubber{arc: arc}).run(ctx) })
 	if arc.Signer != nil {
 		a.archived = make(chan *state.State)
-		signing, stop := context.WithCancel(ctx)
-		var wg sync.WaitGroup
-		wg.Go(func() { (&headSigner{arc: arc}).run(signing, a.archived) })
-		defer wg.Wait()
-		defer stop()
+		wg.Go(func() { (&headSigner{arc: arc}).run(ctx, a.archived) })
 	}
-	arc.recovery.reset(arc.Now())
 	for arc.Cluster.Sleep(ctx, Period) {
-		err := a.runRound(ctx)
+		err := a.scrub(ctx)
+		if err == nil {
+			err = a.runRound(ctx)
+		}
 		if ctx.Err() != nil {
 			return
 		}
+		arc.recovery.reportFault(arc.Log, a.states.Fault())
 		arc.recovery.report(arc.Log, arc.Now(), err)
 	}
+}
+
+// scrub checks the snapshots and journals if that is due. It reports damage before the round repairs
+// it, because the repair may hang.
+func (a *archiver) scrub(ctx context.Context) error {
+	err := a.states.Scrub(ctx)
+	a.arc.recovery.reportFault(a.arc.Log, a.states.Fault())
+	return err
 }
 
 // runRound archives the current state and deletes unused archive files. While a wipe job is erasing
@@ -129,9 +140,9 @@ func (a *archiver) runRound(ctx context.Context) error {
 	started := arc.Now()
 	st, err := a.uploadBlocks(ctx)
 	if err == nil && wiping {
-		err = a.states.Wipe(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.Node})
+		err = a.states.Wipe(ctx, st)
 	} else if err == nil {
-		err = a.states.Write(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.Node})
+		err = a.states.Write(ctx, st)
 	}
 	if err != nil {
 		arc.recovery.advance(a.states.Reached(), a.states.Time())
@@ -164,7 +175,7 @@ func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
 		return nil, errors.New("the cluster is encrypted, but this controller has no --cluster-key")
 	}
 	st := arc.Cluster.State()
-	if err := a.states.Open(ctx, st.Index); err != nil {
+	if err := a.states.Scrub(ctx); err != nil {
 		return nil, err
 	}
 	if a.blocks == nil || a.blocks.Modified() && time.Since(a.listed) > relistPeriod {
@@ -237,34 +248,29 @@ func (arc *Archive) ArchiveOnClose() {
 		}
 	}
 	if err == nil {
-		err = a.states.Write(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.Node})
+		err = a.states.Write(ctx, st)
 	}
 	if err == nil {
 		(&headSigner{arc: arc}).signIfChanged(ctx, st)
 	}
-	if err != nil && !errors.Is(err, archive.ErrArchiveAhead) { // expected if the leader has archived a newer state
+	if err != nil && !errors.Is(err, archive.ErrForked) { // expected if the leader has archived a newer state
 		arc.Log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(),
 			"index", arc.Cluster.State().Index, "err", err)
 	}
 }
 
-// commandTime returns the timestamp of the command at a log index, or the zero time if the log no
-// longer has it. A command is stamped before it is appended, so the state at that index includes
-// every commit that was acknowledged before this time.
-func (arc *Archive) commandTime(index uint64) time.Time {
-	cmd := &pb.Command{}
-	err := arc.Cluster.Node.Commands(index-1, index, func(_ uint64, raw []byte) error { return proto.Unmarshal(raw, cmd) })
-	if err != nil || cmd.TimeMicros == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(cmd.TimeMicros)
-}
-
 // archiveLog adapts a Raft node to archive.Log.
 type archiveLog struct{ node *raft.Node }
 
-// Term implements archive.Log.
-func (l archiveLog) Term(index uint64) uint64 { return l.node.Term(index) }
+// Position implements archive.Log.
+func (l archiveLog) Position(index uint64) archive.Position {
+	applied := l.node.State().Index // read first, so that a new entry is not mistaken for a compacted one
+	term, stamped := l.node.Entry(index)
+	if term == 0 && index > applied {
+		return archive.Position{}
+	}
+	return archive.Position{Index: index, Term: term, Time: stamped}
+}
 
 // Commands implements archive.Log.
 func (l archiveLog) Commands(after, to uint64, f func(uint64, []byte) error) error {

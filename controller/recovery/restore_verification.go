@@ -32,6 +32,8 @@ type RestoredTable struct {
 	// MissingUnsealedRows counts the committed rows that are lost because the deep store has
 	// neither a segment nor an intact write block with them.
 	MissingUnsealedRows uint64
+	// ServerOnlyRows counts the rows that are not in the deep store, but that the servers may still have.
+	ServerOnlyRows uint64
 	// Sealed is true if the credentials of the table's stream could not be decrypted.
 	Sealed bool
 	// Resume lists where each stream partition resumes, in partition order.

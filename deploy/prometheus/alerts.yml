@@ -51,6 +51,11 @@ groups:
         for: 2m
         annotations:
           summary: "Recent commits are not in the deep store, so a restore would lose them. See /health on {{ $labels.instance }}."
+      - alert: AlluviumArchiveDamaged
+        expr: alluvium_controller_archive_faults > 0
+        for: 1m
+        annotations:
+          summary: "The backup in the deep store is damaged or has forked. See /health on {{ $labels.instance }}."
       - alert: AlluviumSegmentQuarantined
         expr: increase(alluvium_server_segments_quarantined_total[1h]) > 0
         annotations:

@@ -11,6 +11,8 @@ tests:
       - {series: 'alluvium_controller_instance_silent_seconds{id="s1"}', values: 1x60}
       - {series: 'alluvium_component_healthy{instance="s1",role="server",component="stream orders"}', values: 1x30 0 0 1x30}
       - {series: 'alluvium_controller_recovery_point_timestamp_seconds{instance="c1"}', values: 0+60x60}
+      # Damage that the leader repairs at once.
+      - {series: 'alluvium_controller_archive_faults{instance="c1"}', values: 0x32 1 0x30}
       # A consumer that keeps up with a topic whose retention is short.
       - {series: 'alluvium_server_consumer_loss_horizon_seconds{table="short"}', values: 1800x60}
       - {series: 'alluvium_server_consumer_lag_seconds{table="short"}', values: 0x60}
@@ -48,6 +50,7 @@ tests:
       - *leader
       - {series: 'alluvium_component_healthy{instance="s1",role="server",component="deep store"}', values: 0x60}
       - {series: 'alluvium_controller_recovery_point_timestamp_seconds{instance="c1"}', values: 60x60}
+      - {series: 'alluvium_controller_archive_faults{instance="c1"}', values: 2x60}
       - {series: 'alluvium_server_uploads_pending{instance="s1"}', values: 20x60}
       - {series: 'alluvium_server_segments_quarantined_total{instance="s1"}', values: 0x20 1x40}
       - {series: 'alluvium_controller_subtasks_total{task="merge",result="failed"}', values: 0+1x60}
@@ -58,6 +61,7 @@ tests:
           - {labels: '{alertname="AlluviumSegmentStorageFailing"}', value: 1}
           - {labels: '{alertname="AlluviumUploadsPending"}', value: 1}
           - {labels: '{alertname="AlluviumRecoveryPointOld"}', value: 1}
+          - {labels: '{alertname="AlluviumArchiveDamaged"}', value: 1}
           - {labels: '{alertname="AlluviumSegmentQuarantined"}', value: 1}
           - {labels: '{alertname="AlluviumTasksFailing"}', value: 1}
 

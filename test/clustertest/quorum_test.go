@@ -61,13 +61,13 @@ func TestRecoverQuorum(t *testing.T) {
 	c.expectIDs(t, "t", 40000)
 	var overview struct{ Index int }
 	must(t, c.Call(t.Context(), "GET", "/v1/overview", nil, &overview))
-	cluster := regexp.MustCompile(`has the ID (\w+)`).FindStringSubmatch(out)[1]
-	fromDeepStore := []string{"--cluster", cluster, "--deep-store", "s3://alluvium/cluster", "--s3-endpoint", c.S3}
+	cluster := regexp.MustCompile(`the new cluster (\w+) to`).FindStringSubmatch(out)[1]
+	fromDeepStore := []string{"--keep-servers", "--cluster", cluster, "--deep-store", "s3://alluvium/cluster", "--s3-endpoint", c.S3}
 	until(t, "the deep store has the latest state", func() error {
 		out := c.recoverQuorum(t, c.Role("controller")[1], append(fromDeepStore, "--dry-run")...)
 		var index int
-		if _, err := fmt.Sscan(regexp.MustCompile(`log entry (\d+)`).FindStringSubmatch(out + "log entry 0")[1], &index); err != nil || index < overview.Index {
-			return fmt.Errorf("want log entry %d:\n%s", overview.Index, out)
+		if _, err := fmt.Sscan(regexp.MustCompile(`log index (\d+)`).FindStringSubmatch(out + "log index 0")[1], &index); err != nil || index < overview.Index {
+			return fmt.Errorf("want log index %d:\n%s", overview.Index, out)
 		}
 		return nil
 	})
@@ -95,17 +95,17 @@ func (c *Cluster) destroy(t *testing.T, p Process) {
 	must(t, os.RemoveAll(filepath.Join(c.Dir, p.Name, "data")))
 }
 
-// recoverQuorum runs the quorum recovery command on a controller's data directory and returns its
+// recoverQuorum runs `alluvium restore` on a controller's data directory and returns its
 // output. Only a dry run may fail.
 func (c *Cluster) recoverQuorum(t *testing.T, p Process, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(filepath.Join(c.Root, "bin/alluvium"),
-		append([]string{"controller", "recover-quorum", "--yes", "--data-dir", filepath.Join(c.Dir, p.Name, "data")}, args...)...)
+		append([]string{"restore", "--yes", "--data-dir", filepath.Join(c.Dir, p.Name, "data")}, args...)...)
 	cmd.Env = append(slices.Clip(c.env), "ALLUVIUM_CLUSTER_SECRET_FILE="+filepath.Join(c.Dir, "cluster-secret"),
 		"AWS_ACCESS_KEY_ID=alluvium", "AWS_SECRET_ACCESS_KEY=alluvium-secret", "AWS_REGION=us-east-1")
 	out, err := cmd.CombinedOutput()
 	if err != nil && !slices.Contains(args, "--dry-run") {
-		t.Fatalf("recover-quorum: %v\n%s", err, out)
+		t.Fatalf("restore: %v\n%s", err, out)
 	}
 	return string(out)
 }

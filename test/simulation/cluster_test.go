@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -233,7 +234,7 @@ func (c *cluster) restore(ctx context.Context) error {
 		c.wipe(m)
 	}
 	controllers := c.role("controller")
-	restored, err := node.Restore(ctx, c.config(controllers[0]), "", false)
+	restored, err := node.Restore(ctx, c.config(controllers[0]), recovery.RestoreOptions{})
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -23,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -41,12 +41,10 @@ type forger struct {
 	st      *state.State // the original, unforged state
 	records []*pb.SnapshotRecord
 	rng     *rand.Rand
-	zstd    *zstd.Encoder
 }
 
 func newForger(t *testing.T, opt Options, dir string) *forger {
 	f := &forger{t: t, opt: opt, dir: dir, st: must(archive.Read(t.Context(), opt.Store, "", "")), rng: rand.New(rand.NewPCG(1, 2))}
-	f.zstd = must(zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1)))
 	var exported bytes.Buffer
 	check(f.st.Export(&exported, false))
 	for line := range bytes.Lines(exported.Bytes()) {
@@ -54,8 +52,6 @@ func newForger(t *testing.T, opt Options, dir string) *forger {
 		check(protojson.Unmarshal(line, r))
 		f.records = append(f.records, r)
 	}
-	check(os.RemoveAll(filepath.Join(dir, "state")))
-	check(os.MkdirAll(filepath.Join(dir, "state", f.st.ClusterID), 0o700))
 	return f
 }
 
@@ -98,11 +94,17 @@ func (f *forger) write(archived int) {
 			Body: &pb.SnapshotRecord_Entity{Entity: &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: run}}},
 		})
 	}
-	var snapshot bytes.Buffer
-	must(must(state.FromRecords(slices.Values(records))).WriteTo(&snapshot))
-	path := filepath.Join(f.dir, "state", f.st.ClusterID, fmt.Sprintf("%016x.snapshot", f.st.Index))
-	check(os.WriteFile(path, f.zstd.EncodeAll(snapshot.Bytes(), nil), 0o600))
+	st := must(state.FromRecords(slices.Values(records)))
+	store := must(objstore.Open(f.t.Context(), "file://"+f.dir, objstore.Options{}))
+	defer store.Close()
+	check(os.RemoveAll(filepath.Join(f.dir, "state")))
+	check(archive.NewWriter(store, st.ClusterID, compactedLog{}, "", vfs.OS, f.dir).Write(f.t.Context(), st))
 }
+
+// compactedLog is an archive.Log without entries. It only supports snapshots.
+type compactedLog struct{ archive.Log }
+
+func (compactedLog) Position(index uint64) archive.Position { return archive.Position{Index: index} }
 
 // commitField forges a random field of a random commit record, which may be a nested field. Like
 // the other forgeries, it returns the commit that verification must report.

@@ -1,0 +1,192 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+)
+
+// fullScrubPeriod is how often the scrubber checks all objects, which takes one request per 1,000
+// of them. It checks those with unsealed rows every archive.ScrubPeriod.
+const fullScrubPeriod = 10 * time.Minute
+
+// reference is a deep store object that a cluster state needs.
+type reference struct {
+	key   string
+	bytes int64 // 0 if the state does not record the size
+	// unsealed is the ID of the table whose unsealed rows the object holds, or 0 for other objects.
+	unsealed uint32
+}
+
+// references returns the deep store objects that st refers to. Unless all is set, it returns only
+// those with unsealed rows. An object can appear several times.
+func references(st *state.State, deep objstore.Store, all bool) (refs []reference) {
+	if !all {
+		return refs
+	}
+	for seg := range st.Segments() {
+		if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
+			refs = appendURI(refs, deep, seg.Uri, seg.Bytes)
+		}
+	}
+	for b := range st.Backups() {
+		refs = appendURI(refs, deep, b.Uri, 0)
+	}
+	for _, run := range st.CommitLog().RunsFrom(0) {
+		if run.Object != "" {
+			refs = append(refs, reference{key: run.Object})
+		}
+	}
+	for b := range st.AuditLog().Blocks(0) {
+		if b.Object != "" {
+			refs = append(refs, reference{key: b.Object, bytes: int64(b.Bytes)})
+		}
+	}
+	return refs
+}
+
+// appendURI adds the object at uri to refs, unless it is outside the deep store.
+func appendURI(refs []reference, deep objstore.Store, uri string, bytes uint64) []reference {
+	key, err := deep.Key(uri)
+	if err != nil {
+		return refs
+	}
+	return append(refs, reference{key: key, bytes: int64(bytes)})
+}
+
+// scrubber checks that the objects that the cluster state refers to exist and have the right size.
+// archive.Writer does the same for snapshots and journals. The content of segment files is left to
+// the servers, which also upload a damaged file again. A scrubber runs on the leader.
+type scrubber struct {
+	arc      *Archive
+	lastFull time.Time
+	damaged  []reference            // what the last pass found; checked in every pass until repaired
+	sealed   map[reference]bool     // the damaged objects whose table has been sealed
+	backups  map[string][]reference // the segment files of each backup, by the URI of its manifest
+}
+
+func (s *scrubber) run(ctx context.Context) {
+	for s.arc.Cluster.Sleep(ctx, archive.ScrubPeriod) {
+		if err := s.pass(ctx); err != nil && ctx.Err() == nil {
+			s.arc.Log.Warn("could not scrub the deep store", "err", err)
+		}
+	}
+}
+
+func (s *scrubber) pass(ctx context.Context) error {
+	full := time.Since(s.lastFull) >= fullScrubPeriod
+	if full {
+		s.readManifests(ctx)
+	}
+	faults, err := findFaults(ctx, s.arc.DeepStore, append(s.references(full), s.damaged...))
+	if err != nil {
+		return err
+	}
+	if full {
+		s.lastFull = time.Now()
+	}
+	// The cluster deletes an object only after it has left the state, so an object is damaged only if
+	// the state still refers to it after the listing.
+	s.damaged = nil
+	if len(faults) > 0 {
+		s.damaged = slices.DeleteFunc(s.references(true), func(r reference) bool { return faults[r.key] == "" })
+	}
+	var found []string
+	for _, r := range s.damaged {
+		found = append(found, s.arc.DeepStore.URI(r.key)+" "+faults[r.key])
+	}
+	slices.Sort(found)
+	s.arc.recovery.reportDamaged(s.arc.Log, slices.Compact(found))
+	return s.sealDamaged(ctx)
+}
+
+// references adds the files of backups, which only their manifests name, to those of the current
+// state.
+func (s *scrubber) references(all bool) []reference {
+	st := s.arc.Cluster.State()
+	refs := references(st, s.arc.DeepStore, all)
+	if all {
+		for b := range st.Backups() {
+			refs = append(refs, s.backups[b.Uri]...)
+		}
+	}
+	return refs
+}
+
+// readManifests updates s.backups. Manifests are immutable, so each is read once.
+func (s *scrubber) readManifests(ctx context.Context) {
+	known, manifests := s.backups, &Backups{DeepStore: s.arc.DeepStore}
+	s.backups = map[string][]reference{}
+	for b := range s.arc.Cluster.State().Backups() {
+		files, ok := known[b.Uri]
+		if !ok {
+			m, err := manifests.ReadManifest(ctx, b)
+			if err != nil {
+				s.arc.Log.Warn("could not check the files of a backup", "backup", b.Name, "err", err)
+				continue
+			}
+			for _, seg := range slices.Concat(m.GetSegments(), m.GetOffline().GetSegments()) {
+				files = appendURI(files, s.arc.DeepStore, seg.Uri, seg.Bytes)
+			}
+		}
+		s.backups[b.Uri] = files
+	}
+}
+
+// sealDamaged repairs the damaged objects with unsealed rows by sealing their tables. The servers
+// then upload the rows as segments, and the state no longer needs the objects.
+func (s *scrubber) sealDamaged(ctx context.Context) (err error) {
+	sealed, results := map[reference]bool{}, map[uint32]error{}
+	for _, r := range s.damaged {
+		if _, proposed := results[r.unsealed]; r.unsealed != 0 && !s.sealed[r] && !proposed {
+			_, results[r.unsealed] = s.arc.Cluster.Propose(ctx, &pb.Command{
+				Key: proposer.NewKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: r.unsealed, SkipStream: true}},
+			})
+		}
+		sealed[r] = s.sealed[r] || results[r.unsealed] == nil
+	}
+	s.sealed = sealed
+	return errors.Join(slices.Collect(maps.Values(results))...)
+}
+
+// findFaults returns what is wrong with each damaged object, by key. It makes one listing for each
+// top-level directory that refs point into.
+func findFaults(ctx context.Context, deep objstore.Store, refs []reference) (map[string]string, error) {
+	faults, sizes, prefixes := map[string]string{}, map[string]int64{}, map[string]string{}
+	for _, r := range refs {
+		faults[r.key], sizes[r.key] = "is missing", r.bytes
+		dir, _, _ := strings.Cut(r.key, "/")
+		prefix, seen := prefixes[dir]
+		if !seen {
+			prefix = r.key[:strings.LastIndexByte(r.key, '/')+1]
+		}
+		for !strings.HasPrefix(r.key, prefix) {
+			prefix = prefix[:strings.LastIndexByte(prefix[:len(prefix)-1], '/')+1]
+		}
+		prefixes[dir] = prefix
+	}
+	for _, prefix := range prefixes {
+		err := deep.List(ctx, prefix, func(listed objstore.Info) error {
+			if size := sizes[listed.Key]; size == 0 || archive.HasSize(listed, size) {
+				delete(faults, listed.Key)
+			} else {
+				faults[listed.Key] = fmt.Sprintf("has %d bytes instead of %d", listed.Bytes, size)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return faults, nil
+}

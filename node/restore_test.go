@@ -93,7 +93,8 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg.DataDir = ""
-	if res, err := Restore(t.Context(), cfg, recovery.RestoreOptions{Cluster: n.controller.State().ClusterID, DryRun: true}); err != nil || res.MissingRows() < 10000 {
+	dryRun := recovery.RestoreOptions{Cluster: n.controller.State().ClusterID, DryRun: true}
+	if res, err := Restore(t.Context(), cfg, dryRun); err != nil || res.MissingRows() < 10000 {
 		t.Errorf("without the packs: got %+v, %v; want the updated rows to be missing", res, err)
 	}
 }

@@ -14,9 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/security/crypt"
-	"github.com/alluviumdb/alluvium/server/transform"
 )
 
 func (n *Node) dialControllers() (*api.Client, error) {
@@ -49,6 +47,15 @@ func (n *Node) references() *stream.References {
 	return r
 }
 
+// localDeepStore is the subdirectory of a standalone process's data directory that is its default
+// deep store.
+const localDeepStore = "deep-store"
+
+func (c *Config) localDeepStoreURI() (string, error) {
+	dir, err := filepath.Abs(filepath.Join(c.DataDir, localDeepStore))
+	return "file://" + filepath.ToSlash(dir), err
+}
+
 // deepStoreURI returns the location of the deep store. Only a standalone process has a default,
 // because the processes of a cluster must share the store.
 func (n *Node) deepStoreURI() (string, error) {
@@ -58,8 +65,7 @@ func (n *Node) deepStoreURI() (string, error) {
 	case !n.standalone:
 		return "", errors.New("--deep-store is required: specify the same s3://bucket/prefix or file:///dir for all controllers, servers and minions")
 	}
-	dir, err := filepath.Abs(filepath.Join(n.cfg.DataDir, "deep-store"))
-	return "file://" + filepath.ToSlash(dir), err
+	return n.cfg.localDeepStoreURI()
 }
 
 // advertisedDeepStore returns the location of the deep store for brokers. It includes the S3

@@ -17,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller"
-	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -59,11 +58,9 @@ func (c *archivedCluster) write() uint64 {
 // checkRestorable returns an error unless a restore would recover want rows. It fails the test if
 // the archived state refers to rows that the deep store lacks.
 func (c *archivedCluster) checkRestorable(want uint64) error {
-	st, err := archive.Read(c.t.Context(), c.deep.Store, "", testSecret)
-	if err != nil {
-		return err
-	}
-	res, err := recovery.Restore(c.t.Context(), "", st, c.deep.Store, nil)
+	res, err := recovery.Restore(c.t.Context(), recovery.RestoreConfig{
+		RestoreOptions: recovery.RestoreOptions{DryRun: true}, DeepStore: c.deep.Store, Secret: testSecret,
+	})
 	if err != nil {
 		return err
 	}
@@ -286,5 +283,22 @@ func TestWipeErasesBlocksInSharedObjects(t *testing.T) {
 		}
 		c.replaceServer()
 		awaitResult(t, c.conn, "SELECT count(*) FROM w", "20001\n")
+	})
+}
+
+// The leader notices a missing block object, and has the servers seal the rows that it held.
+func TestScrubberRepairsMissingBlockObject(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newArchivedCluster(t)
+		rows := c.write()
+		awaitResult(t, c.conn, "SELECT count(*) FROM w", fmt.Sprintln(rows))
+		c.awaitRestorable(rows)
+		if err := c.deep.Delete(t.Context(), c.blockObjects()[0]); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(30 * time.Second)
+		c.awaitRestorable(rows)
+		c.replaceServer()
+		awaitResult(t, c.conn, "SELECT count(*) FROM w", fmt.Sprintln(rows))
 	})
 }

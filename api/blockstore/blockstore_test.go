@@ -64,7 +64,7 @@ func newFixture(t *testing.T, interval time.Duration, keys *keyring.Ring) *fixtu
 		}
 		return nil
 	}})
-	f.Uploader = blockstore.NewUploader(blockstore.UploaderConfig{
+	f.Uploader = blockstore.NewUploader(t.Context(), blockstore.UploaderConfig{
 		Store: func(context.Context) (objstore.Store, error) { return f.store, nil }, Keys: keys,
 		State: func() *clusterview.State { return &clusterview.State{ClusterID: cluster, Index: 7} },
 		Propose: func(_ context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {

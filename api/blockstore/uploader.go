@@ -84,10 +84,10 @@ type upload struct {
 	err     error // outcome of the latest attempt
 }
 
-// NewUploader returns an Uploader that runs until Close.
-func NewUploader(cfg UploaderConfig) *Uploader {
+// NewUploader returns an Uploader that runs until ctx is done or Close is called.
+func NewUploader(ctx context.Context, cfg UploaderConfig) *Uploader {
 	u := &Uploader{cfg: cfg, held: map[string]*upload{}, progress: make(chan struct{})}
-	u.ctx, u.cancel = context.WithCancel(context.Background())
+	u.ctx, u.cancel = context.WithCancel(ctx)
 	safego.Daemon(&u.wg, u.runRenewals)
 	return u
 }

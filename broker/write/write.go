@@ -79,10 +79,10 @@ func New(view *clusterview.View, ctl api.Controller, store func(context.Context)
 	var id [9]byte
 	rand.Read(id[:]) // never fails (crypto/rand)
 	w := &Writer{view: view, ctl: ctl, log: log, id: hex.EncodeToString(id[:])}
-	w.uploader = blockstore.NewUploader(blockstore.UploaderConfig{
+	w.ctx, w.cancel = context.WithCancel(context.Background())
+	w.uploader = blockstore.NewUploader(w.ctx, blockstore.UploaderConfig{
 		Store: store, Keys: keys, State: view.State, Propose: ctl.Propose, Patience: uploadPatience, Log: log,
 	})
-	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.groups.run, w.groups.ctx, w.groups.wg = w.run, w.ctx, &w.wg
 	return w
 }

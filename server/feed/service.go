@@ -61,7 +61,7 @@ func New(env *instance.Env, pool *peer.Pool, keys *keyring.Ring, discoveryInterv
 		MaxBufferedBytes: maxBufferedBytes, MaxUnappendedRows: maxUnappendedRows,
 		ElectionInterval: electionInterval, FailoverAfter: failoverAfter, RecheckInterval: recheckInterval,
 		env: env, peers: pool, discoveryInterval: discoveryInterval,
-		uploader: blockstore.NewUploader(blockstore.UploaderConfig{
+		uploader: blockstore.NewUploader(env.Ctx, blockstore.UploaderConfig{
 			Store: func(context.Context) (objstore.Store, error) { return env.DeepStore, nil }, Keys: keys,
 			State: env.View.State, Propose: env.Controller.Propose, Interval: uploadInterval, Patience: uploadPatience, Log: env.Log,
 		}),

@@ -14,7 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/security/crypt"
+	"github.com/alluviumdb/alluvium/server/transform"
 )
 
 func (n *Node) dialControllers() (*api.Client, error) {

@@ -184,7 +184,7 @@ func residentOf(pid int) uint64 {
 func (b *controllersBench) startController(ctx context.Context, i int) error {
 	at := func(n int) string { return fmt.Sprintf("127.0.0.1:%d", b.o.Port+10*i+n) }
 	c := &benchController{http: at(0), raft: at(1), grpc: at(2)}
-	dir := filepath.Join(b.dir, fmt.Sprint(i))
+	dir, deep := filepath.Join(b.dir, fmt.Sprint(i)), "file://"+filepath.Join(b.dir, "deep-store")
 	var join []string
 	for _, other := range b.members {
 		join = append(join, other.grpc)
@@ -193,11 +193,12 @@ func (b *controllersBench) startController(ctx context.Context, i int) error {
 	var err error
 	if b.o.Program == "" {
 		c.node, err = node.StartController(ctx, node.Config{DataDir: dir, ControllerAddr: c.http, RaftAddr: c.raft, ControllerGRPCAddr: c.grpc, Join: join,
-			Secret: ClusterSecret, Logger: slog.New(slog.NewTextHandler(b.log, &slog.HandlerOptions{Level: slog.LevelError})), DrainTime: time.Second})
+			DeepStore: deep, Secret: ClusterSecret, DrainTime: time.Second,
+			Logger: slog.New(slog.NewTextHandler(b.log, &slog.HandlerOptions{Level: slog.LevelError}))})
 	} else {
 		args := []string{
 			"controller", "--data-dir", dir, "--controller-addr", c.http, "--raft-addr", c.raft,
-			"--controller-grpc-addr", c.grpc, "--log-level", "warn",
+			"--controller-grpc-addr", c.grpc, "--deep-store", deep, "--log-level", "warn",
 		}
 		if len(join) > 0 {
 			args = append(args, "--join", strings.Join(join, ","))

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 )
 
-// Keys implements catalog.Source. The broker does not contact key providers, so it reports an
+// Keys implements catalog.Source. The broker does not ask the key providers. It reports an
 // encryption key as available unless the table has been disabled (locked) because that key is
 // unusable.
 func (s *source) Keys() (out []catalog.Key) {

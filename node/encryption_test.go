@@ -70,7 +70,7 @@ func newSecrets(c *s3Cluster, key string) *secrets {
 }
 
 // add writes rows by all three paths: a small INSERT (stored in the Raft log), a large INSERT
-// (staged on the servers) and Kafka.
+// (uploaded to the deep store) and Kafka.
 func (s *secrets) add() {
 	s.t.Helper()
 	for _, rows := range []int64{1, 3000} {

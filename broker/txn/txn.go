@@ -2,9 +2,9 @@
 // snapshot, and its temporary tables. It commits through the Writer and DDLApplier interfaces, and
 // neither plans nor runs queries.
 //
-// Concurrency control is optimistic. Rows are first staged: they are stored on servers in batches
-// called blocks, which other sessions cannot see. One log entry then validates and commits the
-// whole transaction. A conflict fails with SQLSTATE 40001.
+// Concurrency control is optimistic. Rows are first staged: they are encoded in batches called
+// blocks, which other sessions cannot see, and large blocks are uploaded to the deep store. One log
+// entry then validates and commits the whole transaction. A conflict fails with SQLSTATE 40001.
 package txn
 
 import (
@@ -59,7 +59,7 @@ type current struct {
 	open   bool
 	Scope  Scope
 	Writes WriteSet
-	// buffers holds, for each table, the written rows that have not been staged on servers yet.
+	// buffers holds, for each table, the written rows that have not been staged yet.
 	// Buffered rows are newer than all changes in Writes.
 	buffers []*writeBuffer
 	ReadSet ReadSet

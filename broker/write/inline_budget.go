@@ -9,8 +9,8 @@ import (
 )
 
 // inlineBudget limits the size of the rows that commits embed in the replicated cluster state.
-// Servers normally move such rows to their own disks within seconds. If the servers fall behind,
-// new rows are staged on servers instead of being embedded.
+// The leader normally moves such rows to the deep store long before they reach the limit. If it falls
+// behind, new rows are uploaded instead of being embedded.
 type inlineBudget struct {
 	mu        sync.Mutex // guards the fields below
 	checkedAt time.Time

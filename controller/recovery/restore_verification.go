@@ -23,7 +23,7 @@ type RestoredTable struct {
 	Segments int
 	Rows     uint64
 	// UnsealedRows counts the rows written with SQL that were not yet in a sealed segment. They are
-	// recovered from archived write blocks.
+	// recovered from inline blocks and block objects.
 	UnsealedRows uint64
 	// MissingSegments are sealed segments whose files are not in the deep store. They are removed from
 	// the new cluster. MissingSegmentRows is the number of their rows.

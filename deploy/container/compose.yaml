@@ -62,6 +62,7 @@ services:
     <<: *follower
     command: [broker]
     hostname: broker
+    volumes: ["deep-store:/var/lib/deep-store"]
     ports: ["127.0.0.1:8099:8099", "127.0.0.1:5433:5433"]
 
 volumes:

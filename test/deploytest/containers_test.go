@@ -86,7 +86,7 @@ func (cs *containers) role(role string) []*container {
 }
 
 // run starts all containers, and checks that rows written through a broker reach two servers and
-// the deep store.
+// the deep store. The rows are too large for the Raft log, so the broker must upload them.
 func (cs *containers) run(sslmode string) {
 	cs.t.Helper()
 	for _, c := range cs.all {
@@ -103,7 +103,10 @@ func (cs *containers) run(sslmode string) {
 		}
 		return nil
 	})
-	for _, sql := range []string{"CREATE TABLE notes (id int) WITH (replication = 2)", "INSERT INTO notes SELECT generate_series(1, 100)"} {
+	for _, sql := range []string{
+		"CREATE TABLE notes (id int, body text) WITH (replication = 2)",
+		"INSERT INTO notes SELECT i, repeat(md5(i::text), 32) FROM generate_series(1, 100) i",
+	} {
 		_, err := broker.query(sslmode, sql)
 		must(cs.t, err)
 	}
@@ -139,6 +142,9 @@ func TestCompose(t *testing.T) {
 	for name, service := range parseYAML(t, text)[0].at("services").fields() {
 		if service.at("hostname").text() != name {
 			t.Errorf("%s would advertise a name that its peers cannot resolve", name)
+		}
+		if !slices.Contains(service.at("volumes").texts(), "deep-store:/var/lib/deep-store") {
+			t.Errorf("%s does not mount the deep store", name)
 		}
 		c := cs.add(name, service.at("command").texts())
 		for key, value := range service.at("environment").fields() {

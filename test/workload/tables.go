@@ -29,8 +29,8 @@ type ledgerBatch struct {
 }
 
 const (
-	// largeBatchRows is enough for a broker to stage the rows on servers. Smaller batches travel
-	// through the Raft log.
+	// largeBatchRows is enough for a broker to upload the rows to the deep store. Smaller batches
+	// travel through the Raft log.
 	largeBatchRows = 100
 	// ledgerWindow is the number of batches that a read covers, except in the final check.
 	ledgerWindow = 300

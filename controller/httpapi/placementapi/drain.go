@@ -32,7 +32,7 @@ type DrainPreview struct {
 	SoleReplicaTables []string `json:"soleReplicaTables"`
 	// FromStream and Written count the segments that have no other live replica and are not in the
 	// deep store. FromStream segments can be re-ingested as long as the stream retains their
-	// records. Written segments hold SQL writes, which can be lost together with the server's disk.
+	// records. Written segments hold SQL writes, which another server can read from their blocks.
 	FromStream int `json:"fromStream"`
 	Written    int `json:"written"`
 	// Obstacles lists the reasons why a drain would be rejected.

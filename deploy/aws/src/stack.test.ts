@@ -107,9 +107,19 @@ test("roles may do no more than they must", () => {
     assert.equal(all("IAM::Role", name)[0][1].Properties.ManagedPolicyArns, undefined);
     assert.equal(text.includes("kinesis:"), name === "Servers", name);
     assert.equal(text.includes("AdminPassword"), name.startsWith("Controller"), name);
-    assert.equal(text.includes("deep-store"), name !== "Brokers", name);
+    assert.equal(text.includes("deep-store/*"), name !== "Brokers", name);
     assert.ok(!text.includes("sts:AssumeRole"), name);
   }
+});
+
+test("brokers can upload writes, and do nothing else in the deep store", () => {
+  const grants = statements("Brokers").flatMap((s) =>
+    [...JSON.stringify(s.Resource).matchAll(/deep-store[^"]*/g)].flatMap(([objects]) => [s.Action].flat().map((action) => `${action} ${objects}`)),
+  );
+  assert.deepEqual(grants.sort(), ["s3:AbortMultipartUpload deep-store/writes/*", "s3:GetObject deep-store/clusters/*", "s3:PutObject deep-store/writes/*"]);
+  // Without ListBucket, S3 reports a marker that the leader has yet to write as access denied, which is not retried.
+  const actions = statements("Brokers").flatMap((s) => s.Action);
+  for (const action of ["s3:ListBucket", "kms:GenerateDataKey", "kms:Decrypt"]) assert.ok(actions.includes(action), action);
 });
 
 test("data is encrypted and outlives the stack", () => {

@@ -207,7 +207,12 @@ export class AlluviumStack extends Stack {
         "drain-time": "10s",
       }),
       role: "broker", instanceType: brokerType, diskGiB: 100, min: minBrokers, max: maxBrokers,
-      permissions: this.useBucket(files),
+      // Brokers upload large writes, but can neither read rows from the deep store nor delete objects from it.
+      permissions: [
+        ...this.useBucket(files),
+        ...allow("UploadWrites", [this.bucket.arnForObjects(`${deepStore}/writes/*`)]),
+        ...allow("ReadClusterMarker", [this.bucket.arnForObjects(`${deepStore}/clusters/*`)]),
+      ],
     });
   }
 

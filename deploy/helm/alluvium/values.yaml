@@ -5,7 +5,8 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Required. The deep store location, in the form s3://bucket/prefix.
+# Required. The deep store location, in the form s3://bucket/prefix. All components need access,
+# including the brokers, which learn the location from the controllers.
 deepStore: ""
 # The endpoint of an S3-compatible object store. Leave empty for Amazon S3.
 s3Endpoint: ""
@@ -25,7 +26,8 @@ tls: {secret: "", mode: require}
 identitySecret: ""
 
 serviceAccount:
-  # To use IAM roles for service accounts (IRSA), set eks.amazonaws.com/role-arn.
+  # All components share this account. To use IAM roles for service accounts (IRSA), set
+  # eks.amazonaws.com/role-arn.
   annotations: {}
 
 # Environment variables for all components, in container spec format. Use them for AWS_REGION or

@@ -73,7 +73,7 @@ function HostedSegments(p: { preview: DrainPreview }) {
         {soleReplicas === 0 && <li>None. All of its segments have replicas on other servers.</li>}
         {soleReplicas > 0 && <li>Queries on {tables} would fail until other servers recover {plural(soleReplicas, "segment")} with no other replica.</li>}
         {fromStream > 0 && <li>{plural(fromStream, "segment")} would be ingested again, provided that the stream still retains the records.</li>}
-        {written > 0 && <li class="bad">Rows written with SQL to {plural(written, "segment")} are not in the deep store yet and could be lost with the server's disk.</li>}
+        {written > 0 && <li>{plural(written, "segment")} would be rebuilt from the committed writes, which do not depend on this server.</li>}
       </ul>
     </>
   );

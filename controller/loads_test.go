@@ -191,7 +191,9 @@ func (l *loader) visible() (n int) {
 func (l *loader) objects() (keys []string) {
 	l.t.Helper()
 	if err := l.deep.List(l.t.Context(), "", func(i objstore.Info) error {
-		keys = append(keys, i.Key)
+		if !strings.HasPrefix(i.Key, "clusters/") { // the cluster's marker
+			keys = append(keys, i.Key)
+		}
 		return nil
 	}); err != nil {
 		l.t.Fatal(err)

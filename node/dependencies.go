@@ -89,13 +89,14 @@ func (n *Node) advertisedDeepStore() (string, error) {
 }
 
 // openUploadStore opens the deep store for a broker, which only adds objects. The broker needs no
-// format check, because it uploads only to a store that the leader has marked.
+// format check, because it uploads only to a store that the leader has marked. The marker is all
+// that it reads, and is unencrypted if the cluster enabled encryption later.
 func (n *Node) openUploadStore(ctx context.Context, uri string) (objstore.Store, error) {
 	deep, err := objstore.Open(ctx, uri, n.s3Options())
 	if err != nil {
 		return nil, err
 	}
-	return crypt.Store(n.keys, n.cfg.Platform.wrapDeepStore(deep), false), nil
+	return crypt.Store(n.keys, n.cfg.Platform.wrapDeepStore(deep), true), nil
 }
 
 func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {

@@ -264,10 +264,10 @@ func testRebuildGivesTheSameBytes(t *testing.T) {
 	}
 }
 
-// objects lists the deep store's objects.
+// objects returns the files in the deep store, except for the markers of clusters.
 func (c *cluster) objects() (names []string) {
 	filepath.WalkDir(filepath.Join(c.dir, "deep"), func(path string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() {
+		if err == nil && !d.IsDir() && filepath.Base(filepath.Dir(path)) != "clusters" {
 			names = append(names, path)
 		}
 		return nil

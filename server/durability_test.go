@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -42,17 +43,13 @@ func newArchivedCluster(t *testing.T) *archivedCluster {
 	return c
 }
 
-// write commits a large COPY, whose rows are uploaded, and a small INSERT, whose row is
+// write commits a large INSERT, whose rows are uploaded, and a small INSERT, whose row is
 // stored inline in the commit. It returns the total row count.
 func (c *archivedCluster) write() uint64 {
 	c.t.Helper()
-	if _, err := c.conn.PgConn().CopyFrom(c.t.Context(), strings.NewReader(copyLines(1, rowsPerCopy)), "COPY w FROM STDIN"); err != nil {
-		c.t.Fatal(err)
-	}
-	if _, err := c.conn.Exec(c.t.Context(), "INSERT INTO w VALUES (0, 0)"); err != nil {
-		c.t.Fatal(err)
-	}
-	return rowsPerCopy + 1
+	c.exec(largeInsert)
+	c.exec("INSERT INTO w VALUES (0, 0)")
+	return 20_001
 }
 
 // checkRestorable returns an error unless a restore would recover want rows. It fails the test if
@@ -229,6 +226,38 @@ func TestWritesDuringDeepStoreOutage(t *testing.T) {
 		c.deep.down.Store(false)
 		c.exec(largeInsert)
 		awaitResult(t, c.conn, "SELECT count(*) FROM w", "20001\n")
+	})
+}
+
+// Concurrent small inserts share a commit, which must not need the deep store however many they are.
+func TestGroupCommitDuringDeepStoreOutage(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newArchivedCluster(t)
+		c.exec("CREATE TABLE notes (s text); INSERT INTO notes VALUES ('')")
+		c.deep.down.Store(true)
+		const clients = 20
+		var conns []*pgx.Conn
+		for range clients {
+			conn, err := pgx.ConnectConfig(t.Context(), c.conn.Config())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close(t.Context())
+			conns = append(conns, conn)
+		}
+		var wg sync.WaitGroup
+		c.steps.mu.Lock() // stalls the first commits, so that the other inserts gather in one group
+		for i, conn := range conns {
+			wg.Go(func() {
+				if _, err := conn.Exec(t.Context(), "INSERT INTO notes VALUES ($1)", strings.Repeat(fmt.Sprint(1000+i), 1000)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		c.steps.mu.Unlock()
+		wg.Wait()
+		awaitResult(t, c.conn, "SELECT count(*) FROM notes", fmt.Sprintln(clients+1))
 	})
 }
 

@@ -66,7 +66,7 @@ func testLostWrites(t *testing.T) {
 	}
 	const copied = 10_001
 	for range 2 {
-		if _, err := conn.PgConn().CopyFrom(context.Background(), strings.NewReader(copyLines(1, copied)), "COPY one FROM STDIN"); err != nil {
+		if _, err := conn.Exec(t.Context(), insertVaried("one", copied)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -137,7 +137,7 @@ func TestViewThatSkipsBlocksReportsNoLoss(t *testing.T) {
 		w.stop(w.servers[0])
 		eventually(t, "the lagging replica has all rows", func() bool {
 			var rows int
-			return w.conn.QueryRow(t.Context(), "SELECT count(*) FROM w").Scan(&rows) == nil && rows == rowsPerCopy+3
+			return w.conn.QueryRow(t.Context(), "SELECT count(*) FROM w").Scan(&rows) == nil && rows == rowsPerInsert+3
 		})
 		w.stop(lagging)
 		if logged.Len() > 0 {
@@ -155,7 +155,7 @@ func TestStaleViewReportsNoLoss(t *testing.T) {
 		c.start()
 		c.createSQLTable("one")
 		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
-		if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader(copyLines(1, rowsPerCopy)), "COPY one FROM STDIN"); err != nil {
+		if _, err := conn.Exec(t.Context(), insertVaried("one", rowsPerInsert)); err != nil {
 			t.Fatal(err)
 		}
 		c.srv.Close()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -30,8 +29,8 @@ type replicatedWrites struct {
 	running sync.Map // maps instance id to *Server
 }
 
-// rowsPerCopy is large enough that the rows are uploaded instead of being inlined in the commit.
-const rowsPerCopy = 10_001
+// rowsPerInsert is large enough that the rows are uploaded instead of being inlined in the commit.
+const rowsPerInsert = 10_001
 
 func newReplicatedWrites(t *testing.T, servers int) *replicatedWrites {
 	w := &replicatedWrites{t: t}
@@ -71,7 +70,7 @@ func (w *replicatedWrites) start(c *cluster) {
 
 func (w *replicatedWrites) copyRows() {
 	w.t.Helper()
-	if _, err := w.conn.PgConn().CopyFrom(w.t.Context(), strings.NewReader(copyLines(1, rowsPerCopy)), "COPY w FROM STDIN"); err != nil {
+	if _, err := w.conn.Exec(w.t.Context(), insertVaried("w", rowsPerInsert)); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -141,7 +140,7 @@ func TestReadyOnlyAfterRefill(t *testing.T) {
 		}
 		first.deep.failReads.Store(false)
 		eventually(t, "the server is ready", first.isReady)
-		w.checkCount(rowsPerCopy)
+		w.checkCount(rowsPerInsert)
 	})
 }
 
@@ -159,8 +158,8 @@ func TestRefillAfterBothReplicasWereReplaced(t *testing.T) {
 			})
 		}
 		for _, c := range w.replicas() {
-			if rows := c.srv.consumers.Consumer(w.segment().Name).Describe().Rows; rows != rowsPerCopy {
-				t.Errorf("%s serves %d rows, want %d", c.id, rows, rowsPerCopy)
+			if rows := c.srv.consumers.Consumer(w.segment().Name).Describe().Rows; rows != rowsPerInsert {
+				t.Errorf("%s serves %d rows, want %d", c.id, rows, rowsPerInsert)
 			}
 		}
 	})
@@ -172,11 +171,11 @@ func TestWriteWhileAReplicaIsStopped(t *testing.T) {
 		replicas := w.replicas()
 		w.stop(replicas[0])
 		w.copyRows()
-		w.checkCount(2 * rowsPerCopy)
+		w.checkCount(2 * rowsPerInsert)
 		w.stop(replicas[1])
 		w.start(replicas[0])
 		eventually(t, "the restarted replica is ready", replicas[0].isReady)
-		w.checkCount(2 * rowsPerCopy)
+		w.checkCount(2 * rowsPerInsert)
 	})
 }
 
@@ -186,7 +185,7 @@ func TestQueriesAvoidAReplicaWithoutControllers(t *testing.T) {
 		defer w.servers[0].link.lag.hold(t)()
 		w.copyRows()
 		for range 10 {
-			w.checkCount(2 * rowsPerCopy)
+			w.checkCount(2 * rowsPerInsert)
 		}
 	})
 }

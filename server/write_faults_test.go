@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -137,9 +136,9 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 	}
 	// This many rows are too large to be stored inline in the commit, so they are first uploaded
 	// to the deep store.
-	const copied = 10_001
+	const uploaded = 10_001
 	kinds := []struct {
-		sql   string // the data for COPY is generated separately
+		sql   string
 		steps int
 		// before and after are the expected results of the count query before and after the
 		// statement.
@@ -149,7 +148,7 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 		{"INSERT INTO one VALUES (%d, 1)", 1, 0, 1, "SELECT count(*) FROM one WHERE id = $1"},
 		{"BEGIN; INSERT INTO one VALUES (%[1]d, 1); INSERT INTO two VALUES (%[1]d, 1), (%[1]d, 2); COMMIT", 1, 0, 3,
 			"SELECT (SELECT count(*) FROM one WHERE id = $1) + (SELECT count(*) FROM two WHERE id = $1)"},
-		{"COPY two FROM STDIN", 2, 0, copied, "SELECT count(*) FROM two WHERE id = $1"},
+		{"INSERT INTO two SELECT %d, hashtext(g::text) FROM generate_series(1, 10001) g", 2, 0, uploaded, "SELECT count(*) FROM two WHERE id = $1"},
 		{"UPDATE one SET v = v + 1 WHERE id = %d", 1, 1, 2, "SELECT sum(v) FROM one WHERE id = $1"},
 	}
 	id := 0
@@ -165,11 +164,7 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 				w.arm(step, fault)
 				var err error
 				eventually(t, k.sql+" reaches its steps", func() bool {
-					if strings.HasPrefix(k.sql, "COPY") {
-						_, err = conn.PgConn().CopyFrom(context.Background(), strings.NewReader(copyLines(id, copied)), k.sql)
-					} else {
-						_, err = conn.Exec(context.Background(), fmt.Sprintf(k.sql, id))
-					}
+					_, err = conn.Exec(context.Background(), fmt.Sprintf(k.sql, id))
 					if err == nil || w.reached() {
 						return true
 					}
@@ -203,14 +198,10 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 	}
 }
 
-// copyLines returns COPY input whose values are varied enough that the encoded rows are too large
-// to be stored inline in a commit.
-func copyLines(id, rows int) string {
-	var b strings.Builder
-	for i := range rows {
-		fmt.Fprintf(&b, "%d\t%d\n", id, i*214_013%2_000_000_011)
-	}
-	return b.String()
+// insertVaried returns an INSERT whose values are varied enough that the encoded rows are too large
+// to be stored inline in a commit. COPY would stop virtual time, because pgx waits for it on a mutex.
+func insertVaried(table string, rows int) string {
+	return fmt.Sprintf("INSERT INTO %s SELECT 1, i * 214013 %% 2000000011 FROM generate_series(0::bigint, %d) i", table, rows-1)
 }
 
 // connectBroker starts a broker that reaches the cluster through w, and connects to it.

@@ -291,7 +291,8 @@ func (u *Uploader) put(ctx context.Context, up *upload) error {
 	u.mu.Lock()
 	verified := u.verified == marker
 	u.mu.Unlock()
-	if !verified {
+	// A bucket stays the same, but a directory can be unmounted at any time.
+	if !verified || strings.HasPrefix(marker, "file:") {
 		if err := CheckMarked(ctx, store, up.cluster); err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func (w *fakeWriter) Publish(_ context.Context, cmds []*pb.Command) error {
 	return nil
 }
 
-func (w *fakeWriter) Discard(blocks []*pb.WriteBlock) {
+func (w *fakeWriter) Release(blocks []*pb.WriteBlock) {
 	for _, b := range blocks {
 		w.discarded = append(w.discarded, b.Rows)
 	}

@@ -2,12 +2,14 @@ package write
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -22,6 +24,9 @@ const (
 	// maxGroupedRows is the threshold for group commit: an insert with at least this many rows
 	// commits on its own.
 	maxGroupedRows = 1000
+	// maxPartBytes limits the total size of the inserts in a part. It leaves a margin, because the rows
+	// are encoded differently once they are combined.
+	maxPartBytes = clusterstate.MaxInlineBlockBytes / 2
 )
 
 // groupCommitter batches concurrent inserts into group commits. While one group is in flight, the
@@ -47,18 +52,20 @@ type group struct {
 	done       chan struct{} // closed when every insert in the group has committed or failed
 }
 
-// part holds the rows that the inserts of one group commit write to the same table, under the same
-// version of its definition.
+// part holds rows that inserts of one group commit write to the same table, under the same version of
+// its definition. A part is small enough to be inlined, so that a group does not wait for the deep store.
 type part struct {
 	table  *schema.Table
 	rows   column.Batch
+	bytes  int // sum of the inserts' encoded sizes
 	blocks []*pb.WriteBlock
 	err    error
 }
 
 // Insert implements txn.Writer.
 func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
-	if rows.N >= maxGroupedRows {
+	size, ok := w.groupedSize(t, rows)
+	if !ok {
 		p := &part{table: t}
 		defer func() { w.Release(p.blocks) }()
 		if err := w.upload(ctx, p, rows); err != nil {
@@ -66,9 +73,22 @@ func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch
 		}
 		return w.commitParts([]*part{p})
 	}
-	g, p := w.groups.join(t, rows)
+	g, p := w.groups.join(t, rows, size)
 	<-g.done
 	return p.err
+}
+
+// groupedSize returns the encoded size of an insert that can join a group commit. ok is false if the
+// insert has to commit on its own.
+func (w *Writer) groupedSize(t *schema.Table, rows *column.Batch) (size int, ok bool) {
+	if rows.N >= maxGroupedRows || !w.inline.hasCapacity(w.view.State(), t.ID) {
+		return 0, false
+	}
+	buf := buffers.Get().(*[]byte)
+	defer buffers.Put(buf)
+	var err error
+	*buf, err = rowblock.Append((*buf)[:0], rows)
+	return len(*buf), err == nil && len(*buf) <= maxPartBytes
 }
 
 // upload stages rows as the blocks of p, and waits until they can be committed. The caller must
@@ -82,14 +102,15 @@ func (w *Writer) upload(ctx context.Context, p *part, rows *column.Batch) (err e
 
 // join adds an insert's rows to the pending group commit, and starts that commit if it is due. It
 // returns the group, and the part of it that will hold the insert's outcome.
-func (c *groupCommitter) join(t *schema.Table, rows *column.Batch) (*group, *part) {
+func (c *groupCommitter) join(t *schema.Table, rows *column.Batch, size int) (*group, *part) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.next == nil {
 		c.next = &group{done: make(chan struct{}), begun: time.Now()}
 	}
 	g := c.next
-	p := g.part(t)
+	p := g.part(t, size)
+	p.bytes += size
 	p.rows.Extend(rows)
 	g.statements++
 	c.outstanding++
@@ -143,9 +164,10 @@ func (c *groupCommitter) runGroups(g *group) {
 	}
 }
 
-func (g *group) part(t *schema.Table) *part {
+// part returns a part for t that has room for size bytes.
+func (g *group) part(t *schema.Table, size int) *part {
 	for _, p := range g.parts {
-		if p.table == t {
+		if p.table == t && p.bytes+size <= maxPartBytes {
 			return p
 		}
 	}
@@ -180,7 +202,7 @@ func (w *Writer) run(g *group) {
 	if len(staged) == 1 || sqlerr.Code(staged[0].err) == sqlerr.TransactionUnknown {
 		return
 	}
-	// The combined commit failed. Retry each table separately, so that an error in one table does
+	// The combined commit failed. Retry each part separately, so that an error in one table does
 	// not fail the inserts into other tables.
 	for _, p := range staged {
 		w.commitParts([]*part{p})
@@ -192,7 +214,11 @@ func (w *Writer) run(g *group) {
 func (w *Writer) commitParts(parts []*part) error {
 	c := &pb.CommitWrites{}
 	for _, p := range parts {
-		c.Tables = append(c.Tables, &pb.TableWrites{TableId: p.table.ID, Blocks: p.blocks})
+		at := slices.IndexFunc(c.Tables, func(w *pb.TableWrites) bool { return w.TableId == p.table.ID })
+		if at < 0 {
+			at, c.Tables = len(c.Tables), append(c.Tables, &pb.TableWrites{TableId: p.table.ID})
+		}
+		c.Tables[at].Blocks = append(c.Tables[at].Blocks, p.blocks...)
 	}
 	err := w.commit(c)
 	for _, p := range parts {

@@ -63,7 +63,10 @@ func New(env *instance.Env, pool *peer.Pool, keys *keyring.Ring, discoveryInterv
 		env: env, peers: pool, discoveryInterval: discoveryInterval,
 		uploader: blockstore.NewUploader(env.Ctx, blockstore.UploaderConfig{
 			Store: func(context.Context) (objstore.Store, error) { return env.DeepStore, nil }, Keys: keys,
-			State: env.View.State, Propose: env.Controller.Propose, Interval: uploadInterval, Patience: uploadPatience, Log: env.Log,
+			Propose: func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+				return env.Controller.Propose(ctx, cmd)
+			},
+			State: env.View.State, Interval: uploadInterval, Patience: uploadPatience, Log: env.Log,
 		}),
 	}
 }

@@ -171,7 +171,7 @@ func TestOutdatedSegmentTakesNoRecords(t *testing.T) {
 	})
 }
 
-func mustRemove(t *testing.T, paths ...string) {
+func mustRemove(t testing.TB, paths ...string) {
 	t.Helper()
 	for _, p := range paths {
 		if err := os.RemoveAll(p); err != nil {

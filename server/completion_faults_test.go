@@ -116,7 +116,12 @@ func testDifferentBuildIsVisible(t *testing.T) {
 		}
 		return false
 	})
-	time.Sleep(300 * time.Millisecond)
+	for range 30 {
+		time.Sleep(10 * time.Millisecond)
+		if count, sum, err := c.total(); err == nil {
+			t.Fatalf("the differing rows are served: count %d, sum %d", count, sum)
+		}
+	}
 	c.srv.Close()
 	if n := calls.Load(); n > 20 {
 		t.Errorf("%d calls", n)

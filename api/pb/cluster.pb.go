@@ -1936,6 +1936,12 @@ type Segment struct {
 	VisibleIndex   uint64 `protobuf:"varint,54,opt,name=visible_index,json=visibleIndex,proto3" json:"visible_index,omitempty"`
 	RetiredIndex   uint64 `protobuf:"varint,55,opt,name=retired_index,json=retiredIndex,proto3" json:"retired_index,omitempty"`
 	RetiredWritten uint64 `protobuf:"varint,56,opt,name=retired_written,json=retiredWritten,proto3" json:"retired_written,omitempty"` // total rows written to the table's buckets at retirement
+	// The stream had no other partition when the segment was opened. Some change events are accepted
+	// only then, and a replay must decide as the first reading did.
+	SolePartition bool `protobuf:"varint,87,opt,name=sole_partition,json=solePartition,proto3" json:"sole_partition,omitempty"`
+	// The servers that lost the segment while it was consuming, without handing over their rows. Their
+	// journals may hold records that have since expired from the stream.
+	FormerReplicas []string `protobuf:"bytes,88,rep,name=former_replicas,json=formerReplicas,proto3" json:"former_replicas,omitempty"`
 	// S3 server-side encryption requested by the table (AES256 or aws:kms), and the key as S3 reports
 	// it.
 	Encryption string `protobuf:"bytes,130,opt,name=encryption,proto3" json:"encryption,omitempty"`
@@ -2320,6 +2326,20 @@ func (x *Segment) GetRetiredWritten() uint64 {
 		return x.RetiredWritten
 	}
 	return 0
+}
+
+func (x *Segment) GetSolePartition() bool {
+	if x != nil {
+		return x.SolePartition
+	}
+	return false
+}
+
+func (x *Segment) GetFormerReplicas() []string {
+	if x != nil {
+		return x.FormerReplicas
+	}
+	return nil
 }
 
 func (x *Segment) GetEncryption() string {
@@ -7816,9 +7836,12 @@ type PublishSegmentRequest struct {
 	ColumnStats     []byte                 `protobuf:"bytes,10,opt,name=column_stats,json=columnStats,proto3" json:"column_stats,omitempty"`
 	TimeMicros      int64                  `protobuf:"varint,11,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	// Row and record counts of a re-ingested segment, which are unknown until the segment is built.
-	Rows          uint64 `protobuf:"varint,12,opt,name=rows,proto3" json:"rows,omitempty"`
-	Records       uint64 `protobuf:"varint,13,opt,name=records,proto3" json:"records,omitempty"`
-	Rejected      uint64 `protobuf:"varint,14,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	Rows     uint64 `protobuf:"varint,12,opt,name=rows,proto3" json:"rows,omitempty"`
+	Records  uint64 `protobuf:"varint,13,opt,name=records,proto3" json:"records,omitempty"`
+	Rejected uint64 `protobuf:"varint,14,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	// Set if the file was rebuilt because no copy of the committed file was found: the checksum of
+	// the file to replace.
+	LostCrc       *uint32 `protobuf:"varint,45,opt,name=lost_crc,json=lostCrc,proto3,oneof" json:"lost_crc,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7951,12 +7974,20 @@ func (x *PublishSegmentRequest) GetRejected() uint64 {
 	return 0
 }
 
+func (x *PublishSegmentRequest) GetLostCrc() uint32 {
+	if x != nil && x.LostCrc != nil {
+		return *x.LostCrc
+	}
+	return 0
+}
+
 type DurableSegmentRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	InstanceId      string                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	Segment         string                 `protobuf:"bytes,3,opt,name=segment,proto3" json:"segment,omitempty"`
 	Uri             string                 `protobuf:"bytes,4,opt,name=uri,proto3" json:"uri,omitempty"`
+	Crc             *uint32                `protobuf:"varint,35,opt,name=crc,proto3,oneof" json:"crc,omitempty"`         // checksum of the uploaded file
 	Encryption      string                 `protobuf:"bytes,130,opt,name=encryption,proto3" json:"encryption,omitempty"` // see Segment.encryption
 	KmsKey          string                 `protobuf:"bytes,131,opt,name=kms_key,json=kmsKey,proto3" json:"kms_key,omitempty"`
 	EncryptedBy     string                 `protobuf:"bytes,260,opt,name=encrypted_by,json=encryptedBy,proto3" json:"encrypted_by,omitempty"`
@@ -8020,6 +8051,13 @@ func (x *DurableSegmentRequest) GetUri() string {
 		return x.Uri
 	}
 	return ""
+}
+
+func (x *DurableSegmentRequest) GetCrc() uint32 {
+	if x != nil && x.Crc != nil {
+		return *x.Crc
+	}
+	return 0
 }
 
 func (x *DurableSegmentRequest) GetEncryption() string {
@@ -16565,7 +16603,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vschema_json\x18\a \x01(\fR\n" +
 	"schemaJson\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\x8a\r\n" +
+	"configJson\"\xda\r\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -16623,7 +16661,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0edelete_bitmaps\x185 \x03(\v2!.alluvium.cluster.v1.DeleteBitmapR\rdeleteBitmaps\x12#\n" +
 	"\rvisible_index\x186 \x01(\x04R\fvisibleIndex\x12#\n" +
 	"\rretired_index\x187 \x01(\x04R\fretiredIndex\x12'\n" +
-	"\x0fretired_written\x188 \x01(\x04R\x0eretiredWritten\x12\x1f\n" +
+	"\x0fretired_written\x188 \x01(\x04R\x0eretiredWritten\x12%\n" +
+	"\x0esole_partition\x18W \x01(\bR\rsolePartition\x12'\n" +
+	"\x0fformer_replicas\x18X \x03(\tR\x0eformerReplicas\x12\x1f\n" +
 	"\n" +
 	"encryption\x18\x82\x01 \x01(\tR\n" +
 	"encryption\x12\x18\n" +
@@ -17165,7 +17205,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\bend_mark\x18\x0f \x01(\tR\aendMark\"z\n" +
 	"\x12EndSegmentResponse\x122\n" +
 	"\x05ended\x18\x01 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x05ended\x120\n" +
-	"\x04next\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x04next\"\x9d\x03\n" +
+	"\x04next\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x04next\"\xca\x03\n" +
 	"\x15PublishSegmentRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -17183,18 +17223,22 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"timeMicros\x12\x12\n" +
 	"\x04rows\x18\f \x01(\x04R\x04rows\x12\x18\n" +
 	"\arecords\x18\r \x01(\x04R\arecords\x12\x1a\n" +
-	"\brejected\x18\x0e \x01(\x04R\brejected\"\xee\x01\n" +
+	"\brejected\x18\x0e \x01(\x04R\brejected\x12\x1e\n" +
+	"\blost_crc\x18- \x01(\rH\x00R\alostCrc\x88\x01\x01B\v\n" +
+	"\t_lost_crc\"\x8d\x02\n" +
 	"\x15DurableSegmentRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
 	"instanceId\x12\x18\n" +
 	"\asegment\x18\x03 \x01(\tR\asegment\x12\x10\n" +
-	"\x03uri\x18\x04 \x01(\tR\x03uri\x12\x1f\n" +
+	"\x03uri\x18\x04 \x01(\tR\x03uri\x12\x15\n" +
+	"\x03crc\x18# \x01(\rH\x00R\x03crc\x88\x01\x01\x12\x1f\n" +
 	"\n" +
 	"encryption\x18\x82\x01 \x01(\tR\n" +
 	"encryption\x12\x18\n" +
 	"\akms_key\x18\x83\x01 \x01(\tR\x06kmsKey\x12\"\n" +
-	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\"I\n" +
+	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedByB\x06\n" +
+	"\x04_crc\"I\n" +
 	"\x0fSegmentResponse\x126\n" +
 	"\asegment\x18\x01 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\asegment\"\x94\x01\n" +
 	"\x14StopPartitionRequest\x12)\n" +
@@ -18494,6 +18538,8 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
+	file_pb_cluster_proto_msgTypes[73].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[74].OneofWrappers = []any{}
 	file_pb_cluster_proto_msgTypes[82].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),

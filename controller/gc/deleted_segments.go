@@ -102,24 +102,27 @@ func (c *Collector) snapshotRetention(st *state.State, tab *pb.Table) time.Durat
 const purgedRetention = time.Minute
 
 // DropRetired permanently deletes the segments that were replaced, truncated or deleted longer ago
-// than the table's snapshot retention period.
+// than the table's snapshot retention period, unless the rebuild of a later segment may need them.
 func (c *Collector) DropRetired(ctx context.Context) error {
 	st := c.Cluster.State()
 	// oldest maps a table ID to a cutoff in Unix microseconds. Segments that were retired up to
 	// that time are past the table's snapshot retention.
 	oldest := map[uint32]int64{}
+	needed := map[uint32]map[uint32]uint64{} // rebuildNeeds by table ID
 	byTable := map[uint32][]string{}
 	for seg := range st.RetiredSegments() {
 		if _, known := oldest[seg.TableId]; !known {
 			keep := c.snapshotRetention(st, st.Table(seg.TableId))
 			if isPurging(st, seg.TableId) {
 				keep = min(keep, purgedRetention)
+			} else {
+				needed[seg.TableId] = rebuildNeeds(st, st.Table(seg.TableId))
 			}
 			oldest[seg.TableId] = c.Now().Add(-keep).UnixMicro()
 		}
 		// Keep the file until the archived cluster state records that the segment was retired. A
 		// restore from an older archive would still need it.
-		if seg.RetiredMicros <= oldest[seg.TableId] && c.Archive.IsArchived(seg.RetiredIndex) {
+		if seg.RetiredMicros <= oldest[seg.TableId] && c.Archive.IsArchived(seg.RetiredIndex) && seg.Sequence >= needed[seg.TableId][seg.Partition] {
 			byTable[seg.TableId] = append(byTable[seg.TableId], seg.Name)
 		}
 	}
@@ -133,4 +136,20 @@ func (c *Collector) DropRetired(ctx context.Context) error {
 		c.Log.Info("dropped segments that had been replaced", "table", st.Table(id).GetName(), "segments", len(names))
 	}
 	return nil
+}
+
+// rebuildNeeds maps a partition to the sequence of its last sealed segment that is not in the deep store.
+// That segment may have inherited values from the rows of all earlier ones, and rebuilding it would read
+// those rows again. The map is empty for a table whose rows are independent.
+func rebuildNeeds(st *state.State, tab *pb.Table) map[uint32]uint64 {
+	if def, err := clusterstate.DecodeTable(tab); err != nil || !def.MergesRows() {
+		return nil
+	}
+	last := map[uint32]uint64{}
+	for seg := range st.TableSegments(tab.Id) {
+		if clusterstate.Visible(seg) && (seg.Status == pb.SegmentStatus_SEGMENT_ENDED || seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED) {
+			last[seg.Partition] = seg.Sequence
+		}
+	}
+	return last
 }

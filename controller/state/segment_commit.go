@@ -127,7 +127,8 @@ func (t *tx) putGap(g *pb.Gap) {
 }
 
 // publishSegment records the checksum and size of the file that a replica built for a sealed
-// segment. The first report wins; a later report of a different file is recorded as a conflict.
+// segment. The first report wins; a later report of a different file is recorded as a conflict,
+// unless it replaces a lost file.
 func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) {
 	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
 	if err != nil {
@@ -142,19 +143,36 @@ func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) 
 	if seg.Crc == r.Crc && seg.Bytes == r.Bytes {
 		return &pb.SegmentResponse{Segment: seg}, nil
 	}
+	if r.LostCrc != nil && *r.LostCrc == seg.Crc {
+		return &pb.SegmentResponse{Segment: t.replaceFile(seg, r)}, nil
+	}
 	return &pb.SegmentResponse{Segment: t.recordConflict(seg, r)}, nil
 }
 
 func (t *tx) commit(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segment {
 	seg = clone(seg)
 	seg.Status = pb.SegmentStatus_SEGMENT_COMMITTED
-	seg.Crc, seg.Bytes, seg.RowSum = r.Crc, r.Bytes, r.RowSum
-	seg.HasTime, seg.MinTime, seg.MaxTime = r.HasTime, r.MinTime, r.MaxTime
-	seg.ColumnStats = r.ColumnStats
+	describeFile(seg, r)
 	seg.CommittedMicros = t.cmd.TimeMicros
 	t.recordRereadCounts(seg, r)
 	t.setSegment(seg)
 	return seg
+}
+
+// replaceFile records a rebuilt file in place of the lost one. Its bytes differ if, for example, the
+// table has been renamed or given other indexes. A durable segment keeps its URI, where the scrubber
+// of a replica then restores the object.
+func (t *tx) replaceFile(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segment {
+	seg = clone(seg)
+	describeFile(seg, r)
+	t.setSegment(seg)
+	return seg
+}
+
+func describeFile(seg *pb.Segment, r *pb.PublishSegmentRequest) {
+	seg.Crc, seg.Bytes, seg.RowSum = r.Crc, r.Bytes, r.RowSum
+	seg.HasTime, seg.MinTime, seg.MaxTime = r.HasTime, r.MinTime, r.MaxTime
+	seg.ColumnStats = r.ColumnStats
 }
 
 // recordConflict records that a replica built a different file. The replica detects this from the
@@ -182,6 +200,8 @@ func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) 
 		return nil, apierr.NotFound("segment %q does not exist", r.GetSegment())
 	case r.Uri == "":
 		return nil, apierr.Invalid("segment %s: the deep store URI is empty", seg.Name)
+	case r.Crc != nil && *r.Crc != seg.Crc && r.Uri != seg.Uri:
+		return nil, apierr.NotFound("the file of segment %s was replaced during its upload", seg.Name)
 	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
 		return &pb.SegmentResponse{Segment: seg}, nil
 	case seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED:

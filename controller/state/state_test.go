@@ -354,6 +354,36 @@ func TestShards(t *testing.T) {
 	}
 }
 
+// Whether a segment's partition was the only one must not change when the stream gets another.
+func TestSolePartitionIsFixedPerSegment(t *testing.T) {
+	m := newMachine(t)
+	id := m.table()
+	first := m.last(id, 0).Name
+	m.must(propose(id, partition(1)))
+	m.must(end(first, "010", 1))
+	if a, b, c := m.st.Segment(first), m.last(id, 0), m.last(id, 1); !a.SolePartition || b.SolePartition || c.SolePartition {
+		t.Errorf("before the new partition: %v; after it: %v, %v", a, b, c)
+	}
+}
+
+func TestLostFileIsReplacedOnce(t *testing.T) {
+	m := newMachine(t)
+	seg := m.last(m.table(), 0).Name
+	m.must(end(seg, "010", 1))
+	m.must(publish(seg, 1))
+	for _, crc := range []uint32{2, 3} {
+		rebuilt := publish(seg, crc)
+		rebuilt.GetPublishSegment().LostCrc = new(uint32(1))
+		m.must(rebuilt)
+	}
+	if s := m.st.Segment(seg); s.Crc != 2 || len(s.Conflicts) != 1 {
+		t.Errorf("after two rebuilds: %v", s)
+	}
+	stale := durable(seg, "u")
+	stale.GetDurableSegment().Crc = new(uint32(1))
+	m.rejected(api.ErrNotFound, "replaced during its upload", stale)
+}
+
 func TestPublishAndDurable(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()

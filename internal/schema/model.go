@@ -84,3 +84,10 @@ func (t *Table) Model() Model {
 
 // Source returns the source of the table's config.
 func (t *Table) Source() Source { return t.Config.Source() }
+
+// MergesRows reports whether a stored row can contain values of its key's previous row. That is the
+// case for partial upserts, multiple comparison columns, and change events that omit values.
+func (t *Table) MergesRows() bool {
+	u := t.Config.Upsert
+	return u != nil && (u.Partial || len(u.Comparisons) > 0 || t.Config.MergesChanges()) && t.Model() == ModelUpsert
+}

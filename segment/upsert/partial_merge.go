@@ -62,10 +62,10 @@ const (
 
 // NewMerger returns a merger for t, or nil if its rows need no merging.
 func NewMerger(t *schema.Table) *Merger {
-	u := t.Config.Upsert
-	if u == nil || !u.Partial && len(u.Comparisons) == 0 && !t.Config.MergesChanges() || t.Model() != schema.ModelUpsert {
+	if !t.MergesRows() {
 		return nil
 	}
+	u := t.Config.Upsert
 	m := &Merger{fields: t.Schema.Fields, strategies: t.MergedBy(), multiComparison: len(u.Comparisons) > 0, partial: u.Partial}
 	for i := range m.fields {
 		switch name := m.fields[i].Name; {

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -89,8 +87,7 @@ func (a *appender) mergeChanges(x *upsert.Index) error {
 	if out.RecordRows == nil {
 		out.RecordRows = slices.Repeat([]uint32{1}, len(out.Changes))
 	}
-	t := a.env.View.State().Tables[a.table.ID]
-	changes := upsert.Changes{Omissions: map[int]upsert.Omission{}, SolePartition: t != nil && streamPartitions(t) == 1}
+	changes := upsert.Changes{Omissions: map[int]upsert.Omission{}, SolePartition: a.seg.SolePartition}
 	records := make([]int, 0, out.Rows.N) // record index of each row
 	for record, change := range out.Changes {
 		for range out.RecordRows[record] {
@@ -110,14 +107,4 @@ func (a *appender) mergeChanges(x *upsert.Index) error {
 	}
 	slices.SortFunc(out.Rejected, func(a, b ingest.Rejected) int { return a.Record - b.Record })
 	return err
-}
-
-// streamPartitions returns the number of partitions of a table's stream.
-func streamPartitions(t *clusterview.Table) (n int) {
-	for id := range t.Partitions {
-		if !schema.IsWritePartition(id) && id != clusterstate.LoadPartition {
-			n++
-		}
-	}
-	return n
 }

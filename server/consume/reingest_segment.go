@@ -70,7 +70,7 @@ func (s *Service) replay(ctx context.Context, rt *tableRuntime, t *clusterview.T
 	r := &replayer{newAppender(s.env, table, seg, live, dec)}
 	if r.merger != nil {
 		r.keys = s.keys.ForPartition(t.Def, seg.Partition)
-		if r.privateIndex, err = r.keys.IndexBefore(ctx, seg.FirstSeq); err != nil {
+		if r.privateIndex, err = r.keys.IndexForReplay(ctx, live); err != nil {
 			return nil, nil, err
 		}
 		defer r.privateIndex.Close()

@@ -50,6 +50,16 @@ func (e *Env) AwaitStatus(ctx context.Context, seg *pb.Segment, status pb.Segmen
 	return nil
 }
 
+// AwaitFile waits until the view shows that seg is committed with the checksum crc, or deleted.
+func (e *Env) AwaitFile(ctx context.Context, seg *pb.Segment, crc uint32) error {
+	if !e.awaitSegment(ctx, seg, func(now *pb.Segment) bool {
+		return now == nil || now.Status >= pb.SegmentStatus_SEGMENT_COMMITTED && now.Crc == crc
+	}) {
+		return fmt.Errorf("timed out waiting for the file of segment %s to be committed in the cluster state", seg.Name)
+	}
+	return nil
+}
+
 // awaitSegment reports whether the view's version of a segment, which is nil once the segment is
 // deleted, satisfies done within ViewLag.
 func (e *Env) awaitSegment(ctx context.Context, seg *pb.Segment, done func(*pb.Segment) bool) bool {

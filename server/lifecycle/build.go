@@ -24,22 +24,21 @@ import (
 // buildAndPublish builds the file of an ended segment, swaps it in for the in-memory rows, and
 // commits it.
 func (s *Service) buildAndPublish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
-	release, err := instance.AcquireSlot(ctx, s.buildSlots)
-	if err != nil {
-		return err
-	}
-	err = s.build(ctx, t, seg, h)
-	release()
-	if err != nil {
+	if err := s.build(ctx, t, seg, h); err != nil {
 		if ctx.Err() == nil {
 			h.SetState(segstore.StateError, err)
 		}
 		return instance.StepFailed(metrics.StepBuild, err)
 	}
-	return s.publish(ctx, t, seg, h)
+	return s.publish(ctx, t, seg, h, nil)
 }
 
 func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
+	release, err := instance.AcquireSlot(ctx, s.buildSlots)
+	if err != nil {
+		return err
+	}
+	defer release()
 	start := time.Now()
 	src, ok := h.Acquire()
 	if !ok {
@@ -85,8 +84,8 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 
 // publish commits the checksum and statistics of a built file for all replicas. It does nothing if
 // identical bytes are already committed. If different bytes are, the controller records a conflict
-// and this replica fetches the committed file.
-func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
+// and this replica fetches the committed file, unless lostCRC names that file as the one to replace.
+func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle, lostCRC *uint32) error {
 	start := time.Now()
 	crc, size, err := s.checksum(s.env.SegmentPath(seg.TableId, seg.Name))
 	if err != nil {
@@ -94,7 +93,7 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	}
 	if now := s.env.View.State().Segment(seg.TableId, seg.Name); now != nil &&
 		now.Status >= pb.SegmentStatus_SEGMENT_COMMITTED && now.Crc == crc && now.Bytes == size {
-		h.Verified.Store(true)
+		h.MarkVerified(crc)
 		return nil
 	}
 	info := h.Info()
@@ -104,7 +103,7 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	req := &pb.PublishSegmentRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, Segment: seg.Name, Crc: crc, Bytes: size,
 		RowSum: info.Meta.RowSum, HasTime: info.Meta.HasTime, MinTime: info.Meta.MinTime, MaxTime: info.Meta.MaxTime,
-		ColumnStats: segment.EncodeStats(info.Meta, s.partitions(t.Def, h)), TimeMicros: time.Now().UnixMicro(),
+		ColumnStats: segment.EncodeStats(info.Meta, s.partitions(t.Def, h)), TimeMicros: time.Now().UnixMicro(), LostCrc: lostCRC,
 	}
 	if seg.Rereads != "" {
 		req.Rows, req.Records, req.Rejected = uint64(info.Meta.NumDocs), info.Meta.Records, info.Meta.Rejected
@@ -112,10 +111,10 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	if _, err := s.env.Controller.PublishSegment(ctx, req); err != nil {
 		return instance.StepFailed(metrics.StepCommit, s.handlePublishError(seg, err))
 	}
-	h.Verified.Store(true)
+	h.MarkVerified(crc)
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(start).Seconds())
 	s.env.Log.Info("segment committed", "table", t.Name, "segment", seg.Name, "crc", fmt.Sprintf("%08x", crc), "bytes", size)
-	return instance.StepFailed(metrics.StepCommit, s.env.AwaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_COMMITTED))
+	return instance.StepFailed(metrics.StepCommit, s.env.AwaitFile(ctx, seg, crc))
 }
 
 // handlePublishError quarantines a file that differs from the committed one, provided that the deep

@@ -25,7 +25,8 @@ func (s *Service) download(ctx context.Context, t *clusterview.Table, seg *pb.Se
 	if peer == nil {
 		return nil
 	}
-	return fmt.Errorf("could not fetch the segment from the deep store (%w) or from another server (%w)", err, peer)
+	// Only the deep store's error is wrapped, because a peer's damaged copy does not make the file lost.
+	return fmt.Errorf("could not fetch the segment from the deep store (%w) or from another server (%s)", err, peer.Error())
 }
 
 // fetchObject downloads a segment from the deep store and verifies its checksum.

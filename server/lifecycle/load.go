@@ -9,11 +9,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -41,16 +39,7 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	}
 	file, err := s.openOrFetch(ctx, t, seg)
 	release()
-	streamed := t.Def.Source().HasStream() && seg.Partition != clusterstate.LoadPartition
-	// Two kinds of segments must not be rebuilt by re-ingesting their rows:
-	//
-	//   - A segment that shares another segment's file (FileOf). The file contains the other
-	//     segment's name, so a rebuild would produce different bytes.
-	//   - The not yet visible (staged) output of a background task. Serving a rebuilt copy would
-	//     let the controller replace intact segments with one that has no good copy in the deep
-	//     store, so the task is retried instead.
-	rebuildable := (streamed || schema.IsWritePartition(seg.Partition)) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
-	if rebuildable && isLost(err) {
+	if isLost(err) && canRebuild(t, seg) {
 		s.env.Log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream",
 			"segment", seg.Name, "err", err)
 		return s.rebuild(ctx, t, seg)
@@ -152,6 +141,9 @@ func checkIdentity(m *segment.Metadata, seg *pb.Segment) error {
 	if m.Name != seg.Name || uint64(m.NumDocs) != seg.Rows {
 		return segment.Corruptf("file does not match the expected segment: it holds segment %s with %d rows", m.Name, m.NumDocs)
 	}
+	if seg.RowSum != 0 && m.RowSum != seg.RowSum {
+		return segment.Corruptf("file of segment %s has a different row checksum than the one recorded at commit", seg.Name)
+	}
 	return nil
 }
 
@@ -165,7 +157,7 @@ func (s *Service) recoverEnded(ctx context.Context, t *clusterview.Table, seg *p
 	h := s.newHandle(t, seg, segstore.StateLoading)
 	h.SetFile(file)
 	s.segments.Add(h)
-	return s.publish(ctx, t, seg, h)
+	return s.publish(ctx, t, seg, h, nil)
 }
 
 // openBuilt opens a file that was built before a crash, checking all of it.
@@ -180,31 +172,4 @@ func (s *Service) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
 		return nil, fmt.Errorf("the file of segment %s does not match the cluster metadata: its name, end offset, row count or seal time differs", seg.Name)
 	}
 	return file, nil
-}
-
-// rebuild replays a segment's offset range and builds its file. The rows become queryable when the
-// replay ends. Only one replay runs at a time, because each holds a whole segment in memory.
-func (s *Service) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
-	replay := s.consumers.Replayer(t)
-	if replay == nil {
-		return instance.StepFailed(metrics.StepRebuild, fmt.Errorf("table %q has no stream source, so segment %s cannot be rebuilt", t.Name, seg.Name))
-	}
-	release, err := instance.AcquireSlot(ctx, s.rebuildSlots)
-	if err != nil {
-		return err
-	}
-	start := time.Now()
-	live, j, err := replay(ctx, seg)
-	release()
-	if err != nil {
-		return instance.StepFailed(metrics.StepRebuild, err)
-	}
-	h := s.newHandle(t, seg, segstore.StateBuilding)
-	h.Journal = j
-	h.Account(live.Bytes())
-	h.Seal(live.Snapshot(), "")
-	s.segments.Add(h)
-	s.env.Metrics.Steps.WithLabelValues(metrics.StepRebuild).Observe(time.Since(start).Seconds())
-	s.env.Log.Info("segment re-ingested from stream", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
-	return s.buildAndPublish(ctx, t, seg, h)
 }

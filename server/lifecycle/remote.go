@@ -78,12 +78,7 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", seg.Uri, err)
 	}
-	if m := r.Metadata(); seg.RowSum != 0 && m.RowSum != seg.RowSum {
-		err = segment.Corruptf("segment file %s has a different row checksum than the one recorded at commit", seg.Uri)
-	} else {
-		err = checkIdentity(m, seg)
-	}
-	if err != nil {
+	if err := checkIdentity(r.Metadata(), seg); err != nil {
 		s.cache.Evict(object) // do not cache the mismatched data, because the object may be repaired later
 		return nil, err
 	}

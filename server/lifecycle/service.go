@@ -111,6 +111,7 @@ func (s *Service) RegisterMetrics(r prometheus.Registerer) {
 
 func (s *Service) newHandle(t *clusterview.Table, seg *pb.Segment, state string) *segstore.Handle {
 	h := s.segments.NewHandle(t, seg, state)
+	h.CRC.Store(seg.Crc)
 	s.keys.Attach(h, t.Def)
 	return h
 }
@@ -119,6 +120,9 @@ func (s *Service) newHandle(t *clusterview.Table, seg *pb.Segment, state string)
 // on this server.
 func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) func(context.Context) error {
 	ended := seg.Status == pb.SegmentStatus_SEGMENT_ENDED
+	if h != nil && isReplaced(h, seg) {
+		return func(context.Context) error { s.closeReplaced(h); return nil }
+	}
 	remote := h != nil && h.RemoteForm() != nil
 	if remote || len(t.Def.Config.Placement.Tiers) > 0 && (h == nil || h.HasFile()) {
 		if work := s.tierStep(t, seg, h); work != nil || remote {
@@ -135,7 +139,7 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 	case !h.HasFile():
 		return func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
 	case ended:
-		return func(ctx context.Context) error { return s.publish(ctx, t, seg, h) }
+		return func(ctx context.Context) error { return s.publish(ctx, t, seg, h, nil) }
 	case seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.shouldUpload(seg):
 		return func(ctx context.Context) error { return s.Upload(ctx, t, seg) }
 	case s.needsKeyCheck(t, h):

@@ -111,10 +111,11 @@ func (s *Service) Upload(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 }
 
 // markDurable records the deep-store URI of a segment. If the segment has been deleted and no clone
-// or backup references its file, markDurable deletes the orphaned object instead.
+// or backup references its file, or if the file has been replaced, markDurable deletes the orphaned
+// object instead.
 func (s *Service) markDurable(ctx context.Context, key string, seg *pb.Segment, storage objstore.Storage) (gone bool, err error) {
 	res, err := s.env.Controller.DurableSegment(ctx, &pb.DurableSegmentRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, Segment: seg.Name, Uri: s.env.DeepStore.URI(key),
+		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, Segment: seg.Name, Uri: s.env.DeepStore.URI(key), Crc: &seg.Crc,
 		Encryption: storage.SSE, KmsKey: storage.KMSKey, EncryptedBy: storage.EncryptedBy,
 	})
 	if errors.Is(err, api.ErrNotFound) {
@@ -130,7 +131,7 @@ func (s *Service) verify(seg *pb.Segment) error {
 	if h == nil {
 		return errors.New("the segment is no longer hosted on this server")
 	}
-	if h.Verified.Load() {
+	if h.Verified.Load() && h.CRC.Load() == seg.Crc {
 		return nil
 	}
 	crc, _, err := s.checksum(s.env.SegmentPath(seg.TableId, seg.Name))
@@ -142,7 +143,7 @@ func (s *Service) verify(seg *pb.Segment) error {
 		s.quarantine(seg.Name, err)
 		return err
 	}
-	h.Verified.Store(true)
+	h.MarkVerified(crc)
 	return nil
 }
 

@@ -105,7 +105,7 @@ func (part *Partition) loadCheckpoint() {
 	if part.Index().Next() >= file.End {
 		return
 	}
-	x, err := part.readCheckpoint()
+	x, err := part.readCheckpoint(part.find)
 	if err == nil && x.First() > part.begin {
 		x.Close()
 		err = errors.New("cannot use the checkpoint of the primary key index: it is missing the first rows of the partition")
@@ -125,9 +125,9 @@ func (part *Partition) loadCheckpoint() {
 
 // baseIndex returns a new index from the checkpoint if that ends at or before row, and an empty
 // index otherwise.
-func (part *Partition) baseIndex(row uint64) *upsert.Index {
+func (part *Partition) baseIndex(row uint64, find upsert.Find) *upsert.Index {
 	if end := part.Checkpoint().End; end > 0 && end <= row {
-		x, err := part.readCheckpoint()
+		x, err := part.readCheckpoint(find)
 		if err == nil && x.First() <= part.begin {
 			x.Begin(part.begin)
 			return x
@@ -136,10 +136,10 @@ func (part *Partition) baseIndex(row uint64) *upsert.Index {
 			x.Close()
 		}
 	}
-	return upsert.New(*upsert.RuleOf(part.def), part.begin, part.find, part.owner.segments.Memory.Arena)
+	return upsert.New(*upsert.RuleOf(part.def), part.begin, find, part.owner.segments.Memory.Arena)
 }
 
-func (part *Partition) readCheckpoint() (*upsert.Index, error) {
+func (part *Partition) readCheckpoint(find upsert.Find) (*upsert.Index, error) {
 	f, err := part.env.FS.Open(part.CheckpointPath())
 	if err != nil {
 		return nil, err
@@ -149,7 +149,7 @@ func (part *Partition) readCheckpoint() (*upsert.Index, error) {
 	if err != nil {
 		return nil, err
 	}
-	return upsert.Restore(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), *upsert.RuleOf(part.def), part.find, part.owner.segments.Memory.Arena)
+	return upsert.Restore(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), *upsert.RuleOf(part.def), find, part.owner.segments.Memory.Arena)
 }
 
 // dropCheckpoint deletes the checkpoint. The caller holds part.work.

@@ -303,11 +303,20 @@ func (part *Partition) setFirstRow(row uint64) {
 // ErrBehind is returned when a partial upsert needs rows that are not indexed yet.
 var ErrBehind = errors.New("cannot apply partial upserts until the primary key index has caught up")
 
-// IndexBefore builds a separate index of exactly the rows before row. The caller must close it.
-func (part *Partition) IndexBefore(ctx context.Context, row uint64) (*upsert.Index, error) {
+// IndexForReplay builds a separate index of exactly the rows before the segment live, which is being
+// replayed. The caller adds the rows of live as it appends them, and must close the index.
+func (part *Partition) IndexForReplay(ctx context.Context, live *mutable.Segment) (*upsert.Index, error) {
+	row := live.Snapshot().Metadata().FirstSeq
+	// The segment has no handle until the replay has finished, so part.find cannot return it.
+	find := func(seq uint64) segment.Segment {
+		if seq >= row {
+			return live.Snapshot()
+		}
+		return part.find(seq)
+	}
 	part.work.Lock()
 	defer part.work.Unlock()
-	x := part.baseIndex(row)
+	x := part.baseIndex(row, find)
 	err := part.advance(ctx, x, row)
 	if err == nil && x.Next() != row {
 		err = fmt.Errorf("%w: indexed up to row %d of %d", ErrBehind, x.Next(), row)

@@ -63,7 +63,9 @@ type Handle struct {
 	// the segment, so that its later absence means deletion. The reconcile loop owns SeenInState.
 	Opened      time.Time
 	SeenInState bool
-	// Verified is true once the file has matched the committed checksum.
+	// CRC is the committed checksum that the file is taken to have, or 0 before it is known. Verified
+	// is true once the file has been read and has matched.
+	CRC       atomic.Uint32
 	Verified  atomic.Bool
 	Encrypted EncryptedFile
 
@@ -189,6 +191,12 @@ func (h *Handle) SetFile(file *immutable.Segment) bool {
 	h.file, h.view, h.live, h.state, h.err, h.masks = file, nil, nil, StateOnline, nil, nil
 	h.remote, h.layoutChecked = nil, nil
 	return true
+}
+
+// MarkVerified records that the file has been read and has the committed checksum crc.
+func (h *Handle) MarkVerified(crc uint32) {
+	h.CRC.Store(crc)
+	h.Verified.Store(true)
 }
 
 // SetState sets the reported state and error.

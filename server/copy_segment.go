@@ -23,7 +23,11 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 	if r.CheckStream && s.consumers.CannotFeed(r.TableId) {
 		return api.Errorf(http.StatusServiceUnavailable, "this server cannot ingest the table because it cannot read the table's stream")
 	}
-	seg := s.env.View.State().Segment(r.TableId, r.Segment)
+	st := s.env.View.State()
+	seg := st.Segment(r.TableId, r.Segment)
+	if seg == nil && !st.Synced { // "not found" would tell the caller that this server has no rows of the segment
+		return api.Errorf(http.StatusServiceUnavailable, "this server has not received the cluster state yet")
+	}
 	if seg == nil {
 		return api.Errorf(http.StatusNotFound, "segment %s is not known to this server", r.Segment)
 	}

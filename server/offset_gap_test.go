@@ -1,8 +1,10 @@
 package server
 
 import (
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -121,4 +123,89 @@ func testStopEndsByItself(t *testing.T) {
 	c.add(0, 60, 60)
 	c.start()
 	c.awaitResumed(120)
+}
+
+// A server is away while the records that only it has read expire. With on_gap = resume, the server that
+// takes over must not skip them until the other one has returned or an operator has given up on it.
+func TestResumeWaitsForAReturningServer(t *testing.T) {
+	const resume = `,"alluvium.on.gap":"resume"`
+	// Each setup returns a stopped server that has read 50 records, and one that has read fewer.
+	setups := map[string]func(t *testing.T) (away, other *cluster){
+		"lagging replica": func(t *testing.T) (away, other *cluster) {
+			r := newReplicas(t, 2, 1, 1000, resume)
+			away, other = r[0], r[1]
+			away.add(0, 0, 20)
+			other.awaitEvents(20)
+			other.srv.Close()
+			away.add(0, 20, 30)
+			away.awaitEvents(50)
+			away.srv.Close()
+			away.disconnect()
+			away.stream.Trim(0, 50)
+			other.start()
+			return away, other
+		},
+		"reassigned segment": func(t *testing.T) (away, other *cluster) {
+			away = newCluster(t, 1, 1000, resume)
+			away.add(0, 0, 50)
+			away.awaitEvents(50)
+			other = away.second()
+			away.srv.Close()
+			away.disconnect()
+			away.stream.Trim(0, 50)
+			other.move(other.id, all)
+			// Age the journal, because a server removes old journals of segments that are not assigned to it.
+			seg := other.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0]
+			old := time.Now().Add(-24 * time.Hour)
+			if err := os.Chtimes(away.srv.env.JournalDir(seg.TableId, seg.Name), old, old); err != nil {
+				t.Fatal(err)
+			}
+			return away, other
+		},
+	}
+	for name, setup := range setups {
+		run := func(outcome string, finish func(t *testing.T, away, other *cluster)) {
+			t.Run(name+"/"+outcome, func(t *testing.T) {
+				testutil.VirtualTime(t, func(t *testing.T) {
+					away, other := setup(t)
+					other.add(0, 50, 10)
+					if why := other.awaitStopped(); !strings.Contains(why, away.id+" may still have their rows") {
+						t.Fatalf("the partition stopped because %s", why)
+					}
+					finish(t, away, other)
+				})
+			})
+		}
+		run("server returns", func(_ *testing.T, away, other *cluster) {
+			away.start()
+			time.Sleep(time.Minute) // wait for the next attempt to copy the journal
+			other.awaitEvents(60)
+			other.awaitResumed(60)
+		})
+		run("operator resumes", func(t *testing.T, _, other *cluster) {
+			before, _, err := other.total()
+			if err != nil {
+				t.Fatal(err)
+			}
+			other.call("POST", "/tables/events/resumeConsumption", nil)
+			other.awaitResumed(before + 10)
+		})
+	}
+}
+
+// If no replica has the expired records, the replicas skip the gap instead of waiting for each other.
+func TestReplicasResumeAfterACommonGap(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		r := newReplicas(t, 2, 1, 1000, `,"alluvium.on.gap":"resume"`)
+		r[0].add(0, 0, 100)
+		r[0].awaitEvents(100)
+		r[1].awaitEvents(100)
+		r[1].srv.Close()
+		r[1].disconnect()
+		r[0].loseRecords()
+		r[1].start()
+		for _, c := range r {
+			c.awaitResumed(150)
+		}
+	})
 }

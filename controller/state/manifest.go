@@ -229,7 +229,7 @@ func manifestSegment(seg *pb.Segment, index uint64) *pb.Segment {
 	seg = clone(seg)
 	seg.FileOf, seg.Name = cmp.Or(seg.FileOf, seg.Name), ""
 	seg.Replicas, seg.Serving, seg.Leaving, seg.Conflicts, seg.ReadWatermark = nil, nil, nil, nil, 0
-	seg.CommitJobs = nil
+	seg.CommitJobs, seg.FormerReplicas = nil, nil
 	seg.RetiredMicros, seg.RetiredIndex, seg.RetiredWritten = 0, 0, 0
 	if seg.DeleteBitmaps = slices.DeleteFunc(seg.DeleteBitmaps, func(d *pb.DeleteBitmap) bool { return d.Index > index }); len(seg.DeleteBitmaps) > 0 {
 		seg.DeleteBitmaps = []*pb.DeleteBitmap{newDeleteBitmap(unionOf(seg.DeleteBitmaps), &pb.DeleteBitmap{})}

@@ -52,14 +52,29 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 		if seg == nil || !slices.Equal(seg.Replicas, a.Expected) || slices.Equal(seg.Replicas, a.Replicas) && slices.Equal(seg.Leaving, a.Leaving) {
 			continue
 		}
+		old := seg
 		seg = clone(seg)
 		seg.Replicas, seg.Leaving = slices.Clone(a.Replicas), slices.Clone(a.Leaving)
 		pruneServing(seg)
+		recordFormerReplicas(old, seg)
 		seg.ReadWatermark = max(seg.ReadWatermark, a.ReadWatermark)
 		t.setSegment(seg)
 		t.prunePersisted(seg)
 	}
 	return nil, nil
+}
+
+// recordFormerReplicas updates seg.FormerReplicas after a reassignment. old is the segment before it.
+func recordFormerReplicas(old, seg *pb.Segment) {
+	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || !isStreamPartition(seg.Partition) {
+		return
+	}
+	for _, id := range old.Replicas {
+		if handedOver := slices.Contains(old.Leaving, id) && len(seg.Serving) > 0; !handedOver {
+			seg.FormerReplicas = append(seg.FormerReplicas, id)
+		}
+	}
+	seg.FormerReplicas = slices.DeleteFunc(seg.FormerReplicas, func(id string) bool { return slices.Contains(seg.Replicas, id) })
 }
 
 // ReasonRetention is the DeleteSegments.Reason for segments that have exceeded the table's

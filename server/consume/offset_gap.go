@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/peer"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -18,9 +21,9 @@ import (
 var errStopped = errors.New("ingestion stopped because of a gap in the stream's offsets")
 
 // handleOutOfRange handles an offset that the stream does not have. Depending on the table's
-// policy, the partition stops or records the gap and skips it. An offset past the end of a
-// truncated stream always stops it, because rewinding would duplicate rows. An operator can resume
-// a stopped partition.
+// policy, the partition stops, or records the gap and skips it once no server can have the rows. An
+// offset past the end of a truncated stream always stops it, because rewinding would duplicate rows.
+// An operator can resume a stopped partition.
 func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
 	c.reader.Close()
 	if schema.IsWritePartition(c.seg.Partition) {
@@ -48,7 +51,49 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 		c.stop(ctx, def, c.gapError(out))
 		return false, errStopped
 	}
+	if id := c.serverWithExpiredRows(ctx); id != "" {
+		c.stop(ctx, def, fmt.Errorf("records from offset %s have expired from the stream, but server %s may still have their rows; "+
+			"ingestion resumes when that server returns or is removed from the cluster; "+
+			"use POST /tables/%s/resumeConsumption to resume now without the rows", c.src.FormatOffset(out.Wanted), id, c.table.Name))
+		return false, errStopped
+	}
 	return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: out.Reason})
+}
+
+// serverWithExpiredRows returns a current or former replica that may have read further than this consumer,
+// or "" once all of them have shown that they have not. Skipping a gap ends the segment at this consumer's
+// offset, which would make such a server discard the only copy of its later rows.
+func (c *Consumer) serverWithExpiredRows(ctx context.Context) string {
+	st := c.env.View.State()
+	seg := st.Segment(c.table.ID, c.Name())
+	var servers []*pb.Instance
+	for _, id := range slices.Concat(seg.GetReplicas(), seg.GetFormerReplicas()) {
+		if in := st.Instances[id]; id != c.env.Instance.Id && in.GetGrpcAddr() != "" && !in.Removed {
+			servers = append(servers, in)
+		}
+	}
+	// Probe first, so that a long wait for one server does not copy the journals of the others repeatedly.
+	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: c.table.ID, Segment: c.Name(), Probe: true}
+	for _, in := range servers {
+		probeCtx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
+		err := c.svc.peers.CopyFrom(probeCtx, in, probe, func(r *peer.CopyReader) error { return r.RequireRows(0) })
+		cancel()
+		if err != nil && !errors.Is(api.FromStatus(err), api.ErrNotFound) {
+			return in.Id
+		}
+	}
+	dir := c.env.JournalDir(c.table.ID, c.Name()) + ".peer"
+	defer c.env.FS.RemoveAll(dir)
+	for _, in := range servers {
+		err := c.svc.peers.FetchJournal(ctx, c.seg, []*pb.Instance{in}, dir, func() error { return c.checkJournalAhead(dir) })
+		if err == nil {
+			c.svc.copied.Delete(c.Name()) // let the next attempt copy the journal at once
+		}
+		if !errors.Is(err, peer.ErrFewerRows) && !errors.Is(err, api.ErrNotFound) {
+			return in.Id
+		}
+	}
+	return ""
 }
 
 // resumeAfterGap ends the segment and starts the next one after a gap.

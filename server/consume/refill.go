@@ -123,13 +123,13 @@ func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
 	s.copied.Store(c.Name(), time.Now())
 	dir := s.env.JournalDir(c.seg.TableId, c.seg.Name)
 	tmp := dir + ".peer"
-	err := s.peers.FetchJournal(ctx, c.seg, tmp)
+	fetch := func() error {
+		return s.peers.FetchJournal(ctx, c.seg, s.peers.Candidates(s.env.View.State(), c.seg), tmp, func() error { return c.checkJournalAhead(tmp) })
+	}
+	err := fetch()
 	// Retry once, because the peer may have rotated a journal file during the transfer.
 	if err != nil && !errors.Is(err, peer.ErrNoPeer) && retry.Sleep(ctx, peer.ReplicaLag) {
-		err = s.peers.FetchJournal(ctx, c.seg, tmp)
-	}
-	if err == nil {
-		err = c.checkJournalAhead(tmp)
+		err = fetch()
 	}
 	if err == nil {
 		err = c.journal.file.Remove()
@@ -143,6 +143,7 @@ func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
 		s.env.FS.RemoveAll(tmp)
 		return false
 	}
+	c.markHealthy(ctx) // the next consumer would withdraw a reported stop only once a new record arrives
 	c.live.Seal()
 	if c.watermark != nil {
 		// Pass the watermark on to the next consumer, because queries may have seen more rows than
@@ -170,8 +171,7 @@ func (c *Consumer) checkJournalAhead(dir string) error {
 	}
 	j.Close()
 	if at := live.Snapshot().Position(); ingest.Offset(at.NextOffset) <= c.next {
-		return fmt.Errorf("cannot catch up from the other server: its copy of the segment (%d rows) is not ahead of the local copy (%d rows)",
-			at.Rows, c.live.Rows())
+		return fmt.Errorf("%w: %d, and the local copy has %d", peer.ErrFewerRows, at.Rows, c.live.Rows())
 	}
 	return nil
 }

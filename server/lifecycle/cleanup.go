@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -251,5 +252,8 @@ func (s *Service) isOrphanJournal(st *clusterview.State, tableID uint32, name st
 		return h.HasFile()
 	}
 	seg := st.Segment(tableID, name)
+	if seg != nil && seg.Status <= pb.SegmentStatus_SEGMENT_ENDED && slices.Contains(seg.FormerReplicas, s.env.Instance.Id) {
+		return false // the journal may be the only copy of records that have expired from the stream
+	}
 	return (seg == nil || !s.env.Assigned(seg)) && !s.env.Tasks.Busy(name) && s.old(s.env.JournalDir(tableID, name))
 }

@@ -102,7 +102,7 @@ func (p *Pool) CopyFromAny(ctx context.Context, r *pb.CopySegmentRequest, server
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		errs = append(errs[:min(len(errs), 4)], fmt.Errorf("%s: %w", in.Id, api.Plain(err)))
+		errs = append(errs[:min(len(errs), 4)], fmt.Errorf("%s: %w", in.Id, api.Plain(api.FromStatus(err))))
 	}
 	if len(errs) > 1 {
 		errs = errs[1:]
@@ -126,11 +126,11 @@ func (p *Pool) CopyFrom(ctx context.Context, in *pb.Instance, r *pb.CopySegmentR
 	return fetch(&CopyReader{recv: stream.Recv})
 }
 
-// FetchJournal copies a consuming segment's journal from another server into dir, replacing its
-// contents.
-func (p *Pool) FetchJournal(ctx context.Context, seg *pb.Segment, dir string) error {
+// FetchJournal copies a consuming segment's journal into dir, replacing its contents. It tries each of
+// servers in turn until accept approves of the copy. An empty journal is ErrFewerRows.
+func (p *Pool) FetchJournal(ctx context.Context, seg *pb.Segment, servers []*pb.Instance, dir string, accept func() error) error {
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name, Rows: true}
-	return p.CopyFromAny(ctx, r, p.Candidates(p.env.View.State(), seg), func(r *CopyReader) error {
+	return p.CopyFromAny(ctx, r, servers, func(r *CopyReader) error {
 		if err := errors.Join(p.env.FS.RemoveAll(dir), p.env.FS.MkdirAll(dir)); err != nil {
 			return err
 		}
@@ -138,9 +138,9 @@ func (p *Pool) FetchJournal(ctx context.Context, seg *pb.Segment, dir string) er
 			name, err := r.Next()
 			switch {
 			case errors.Is(err, io.EOF) && n == 0:
-				return errors.New("could not copy the segment: the other server sent no rows")
+				return ErrFewerRows
 			case errors.Is(err, io.EOF):
-				return p.env.FS.SyncDir(dir)
+				return errors.Join(p.env.FS.SyncDir(dir), accept())
 			case err != nil:
 				return err
 			case !journal.IsFile(name):

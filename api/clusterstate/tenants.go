@@ -1,6 +1,7 @@
 package clusterstate
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -34,6 +35,12 @@ func HasTag(in *pb.Instance, tag string) bool {
 		return !in.TagsSet && TenantOf(tag) == schema.DefaultTenant
 	}
 	return slices.Contains(in.Tags, tag) || slices.Contains(in.Tags, TenantOf(tag))
+}
+
+// ServerTag returns the tag of the servers that host a tenant's tables of the given type, OFFLINE
+// or REALTIME. An empty name means the default tenant.
+func ServerTag(tenant string, typ schema.TableType) string {
+	return cmp.Or(tenant, schema.DefaultTenant) + "_" + string(typ)
 }
 
 // BrokerTenant returns the tenant whose brokers serve a table.

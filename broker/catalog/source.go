@@ -327,6 +327,8 @@ type Control struct {
 	// column.
 	Boundaries map[string]string
 	Settings   map[string]string
+	// Replication maps table IDs to their replication factors, which may come from the cluster's default.
+	Replication map[uint32]int
 }
 
 // TableVersion is an entry in the history of a table's definition.

@@ -34,7 +34,7 @@ func systemTables(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, e
 		}
 		r.Add(t.Name, string(t.Type), t.ID, t.Version, len(t.Schema.Fields), st.segments, st.consuming,
 			ifKnown(!st.partial, st.rows), ifKnown(!st.partial, st.bytes),
-			optional(cfg.TimeColumn), retentionOf(cfg.Retention), max(cfg.Replication, 1),
+			optional(cfg.TimeColumn), retentionOf(cfg.Retention), cmp.Or(control.Replication[t.ID], 1),
 			cmp.Or(cfg.BrokerTenant, schema.DefaultTenant), cmp.Or(cfg.ServerTenant, schema.DefaultTenant), kind, topic, gap,
 			optional(control.Paused[t.ID]), quotaOf(cfg.Quota.StorageBytes), quotaOf(cfg.Quota.QueriesPerSecond), optional(control.Boundaries[t.Name]))
 	}

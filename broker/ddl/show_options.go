@@ -91,9 +91,7 @@ func (t *Table) takeSegments(found map[string]string) {
 	if n, unit := t.take(segments, "retentionTimeValue"), t.take(segments, "retentionTimeUnit"); n != "" {
 		found["retention"] = n + " " + strings.ToLower(unit)
 	}
-	if n := t.take(segments, "replication"); n != "1" {
-		found["replication"] = n
-	}
+	found["replication"] = t.take(segments, "replication")
 }
 
 func (t *Table) takeTenants(found map[string]string) {

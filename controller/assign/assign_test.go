@@ -7,12 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 func TestNewSegmentsAreBalanced(t *testing.T) {
-	c := newCluster(t, realtime(""), "a", "b", "c")
+	c := newCluster(t, realtime(oneReplica), "a", "b", "c")
 	var segs []*pb.Segment
 	for i := range uint32(7) {
 		segs = append(segs, &pb.Segment{Partition: i, Status: pb.SegmentStatus_SEGMENT_CONSUMING})
@@ -45,7 +46,7 @@ func TestScaleOutMovesNoMoreThanNeeded(t *testing.T) {
 
 // TestSmallTablesSpread checks that single-segment tables are balanced by total server load.
 func TestSmallTablesSpread(t *testing.T) {
-	c := newCluster(t, realtime(""), "a", "b")
+	c := newCluster(t, realtime(oneReplica), "a", "b")
 	c.sealed(1, []string{"a"})
 	for i := range 9 {
 		name := fmt.Sprintf("t%d", i)
@@ -55,7 +56,7 @@ func TestSmallTablesSpread(t *testing.T) {
 				Name:       name,
 				Type:       "REALTIME",
 				SchemaJson: []byte(sch),
-				ConfigJson: []byte(strings.Replace(realtime(""), `"t"`, `"`+name+`"`, 1)),
+				ConfigJson: []byte(strings.Replace(realtime(oneReplica), `"t"`, `"`+name+`"`, 1)),
 			},
 			Columns: []string{"a", "ts"}, Schema: &pb.Schema{Name: name, Json: []byte(sch)}}}})
 		c.id = c.st.TableByName(name).Id
@@ -75,7 +76,7 @@ func TestSmallTablesSpread(t *testing.T) {
 }
 
 func TestLostServers(t *testing.T) {
-	c := newCluster(t, realtime(""), "a", "b")
+	c := newCluster(t, realtime(oneReplica), "a", "b")
 	c.open(0, "a")
 	c.open(1, "a")
 	c.open(2, "a")
@@ -265,4 +266,59 @@ func TestTags(t *testing.T) {
 			t.Errorf("tag %q of a server: %q", tag, why)
 		}
 	}
+}
+
+func TestDefaultReplicationFollowsTheServers(t *testing.T) {
+	c := newCluster(t, realtime(""), "a")
+	expect := func(want string) {
+		t.Helper()
+		p := c.plan(Scope{Balance: true})
+		c.execute(p)
+		if got, why := c.copies(), c.rules().Check(c.survey()); got != want || p.Short+p.Stuck > 0 || why != "" {
+			t.Fatalf("the replicas are %q with %d short and %d stuck (%q), want %q", got, p.Short, p.Stuck, why, want)
+		}
+	}
+	c.sealed(6, []string{"a"})
+	expect("a:6")
+	c.join("other//Other_REALTIME")
+	expect("a:6")
+	c.join("b")
+	expect("a:6 b:6")
+
+	c.gone["b"] = true
+	if p := c.plan(Scope{RepairOnly: true}); p.Short != 6 || len(p.Moves) > 0 {
+		t.Fatalf("without a replacement for a lost server, %d segments are short and %d move", p.Short, len(p.Moves))
+	}
+	c.gone["b"] = false
+	c.join("c")
+	expect("a:4 b:4 c:4")
+
+	before := c.survey().Signature(false)
+	c.apply(setReplication("5"))
+	if c.survey().Signature(false) == before {
+		t.Error("the balancer would not notice the new setting")
+	}
+	expect("a:6 b:6 c:6")
+	c.apply(setReplication("1"))
+	expect("a:2 b:2 c:2")
+}
+
+func TestReplicationOfATable(t *testing.T) {
+	for config, want := range map[string]int{
+		``:                                    2,
+		`,"segmentsConfig":{"replication":1}`: 1,
+		`,"segmentsConfig":{"replication":4}`: 4,
+		`,"tenants":{"tagOverrideConfig":{"realtimeCompleted":"Cold_OFFLINE"}}`: 1,
+		`,"instanceAssignmentConfigMap":{"CONSUMING":{"tagPoolConfig":{"tag":"DefaultTenant_REALTIME"},
+			"replicaGroupPartitionConfig":{"replicaGroupBased":true,"numReplicaGroups":3}}}`: 3,
+	} {
+		c := newCluster(t, realtime(config), "a", "b", "c", "cold//Cold_OFFLINE")
+		if got := c.survey().Replication(c.rules()); got != want {
+			t.Errorf("%s: %d replicas, want %d", config, got, want)
+		}
+	}
+}
+
+func setReplication(n string) *pb.Command {
+	return &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: clusterstate.SettingReplication, Value: n}}}
 }

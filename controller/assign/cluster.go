@@ -19,6 +19,7 @@ import (
 	"hash/fnv"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -163,11 +164,12 @@ func (c *Cluster) CountTagged(tag string) int {
 	return n
 }
 
-// Signature returns a hash of the servers' IDs, pools, tags, and draining and lost status, for
-// change detection. If silent is true, the hash also reflects which servers are temporarily
-// unresponsive.
+// Signature returns a hash of the servers' IDs, pools, tags, and draining and lost status, and of
+// the default replication factor, for change detection. If silent is true, the hash also reflects
+// which servers are temporarily unresponsive.
 func (c *Cluster) Signature(silent bool) uint64 {
 	h := fnv.New64a()
+	fmt.Fprintln(h, c.st.Setting(clusterstate.SettingReplication))
 	for i := range c.servers {
 		s := &c.servers[i]
 		fmt.Fprintln(h, s.id, s.pool, s.draining, s.in.Tags, s.in.TagsSet, s.gone, silent && !s.alive)
@@ -177,4 +179,6 @@ func (c *Cluster) Signature(silent bool) uint64 {
 
 // Pools returns the number of server pools (failure domains) that have a usable server with the
 // tag.
-func (c *Cluster) Pools(tag string) int { return len(c.poolsOf(&Class{Tag: tag})) }
+func (c *Cluster) Pools(tag string) int {
+	return len(c.poolsOf(&Class{PlacementClass: clusterstate.PlacementClass{Tag: tag}}))
+}

@@ -24,7 +24,7 @@ func (c *Cluster) Anchor(r *Rules) uint32 {
 		if tab.Id >= r.TableID || clusterstate.Buckets(tab) != r.def.Buckets() || c.st.Partition(tab.Id, clusterstate.WritePartition) == nil {
 			continue
 		}
-		if o, err := RulesOf(tab); err == nil && o.colocatable() && o.Replication == r.Replication && o.Classes[0].Tag == r.Classes[0].Tag {
+		if o, err := RulesOf(tab); err == nil && o.colocatable() && c.Replication(o) == c.Replication(r) && o.Classes[0].Tag == r.Classes[0].Tag {
 			return tab.Id
 		}
 	}

@@ -19,6 +19,9 @@ func realtime(more string) string {
  "stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"}}` + more + `}`
 }
 
+// oneReplica is the JSON key of a table config that overrides the default replication factor.
+const oneReplica = `,"segmentsConfig":{"replication":1}`
+
 // cluster is a test fixture that holds a cluster state with one table.
 type cluster struct {
 	t    testing.TB

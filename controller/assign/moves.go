@@ -153,8 +153,9 @@ func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]stri
 // replica counts start at the table's existing replicas, so that new segments go to the servers
 // with the fewest.
 func (c *Cluster) newCountedGroup(r *Rules, key groupKey) *group {
-	g := &group{candidates: c.candidatesFor(&r.Classes[key.class], r.Replication, key.part), c: c, consuming: key.consuming,
-		replication: r.Replication, count: make([]int32, len(c.servers))}
+	replication := c.Replication(r)
+	g := &group{candidates: c.candidatesFor(&r.Classes[key.class], replication, key.part), c: c, consuming: key.consuming,
+		replication: replication, count: make([]int32, len(c.servers))}
 	for i := range c.servers {
 		held := c.st.Held(r.TableID, c.servers[i].id)
 		// If a partition's segments must share their servers (r.Together), balance the number of

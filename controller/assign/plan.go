@@ -114,13 +114,14 @@ type group struct {
 func (c *Cluster) PlanTable(r *Rules, scope Scope, now int64) *Plan {
 	groups := map[groupKey]*group{}
 	var order []*group
+	replication := c.Replication(r)
 	out := &Plan{Before: map[string]int{}, After: map[string]int{}}
 	for seg, unit := range c.units(r) {
 		key := r.keyOf(seg, now)
 		g := groups[key]
 		if g == nil {
-			g = &group{candidates: c.candidatesFor(&r.Classes[key.class], r.Replication, key.part), c: c, scope: scope, consuming: key.consuming,
-				replication: r.Replication, count: make([]int32, len(c.servers))}
+			g = &group{candidates: c.candidatesFor(&r.Classes[key.class], replication, key.part), c: c, scope: scope, consuming: key.consuming,
+				replication: replication, count: make([]int32, len(c.servers))}
 			groups[key] = g
 			order = append(order, g)
 		}

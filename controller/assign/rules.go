@@ -1,7 +1,6 @@
 package assign
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -9,13 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Class is a placement class: a subset of a table's segments, such as the consuming segments or a
-// storage tier, that has its own set of eligible servers.
+// Class is a placement class together with its assignment of servers to replica groups.
 type Class struct {
-	// Name is CONSUMING, COMPLETED, OFFLINE or the name of a storage tier.
-	Name   string
-	Tag    string
-	Groups schema.GroupConfig
+	clusterstate.PlacementClass
 	// parts lists the servers by partition and replica group. If nil, any server with the tag is
 	// eligible.
 	parts *pb.InstancePartitions
@@ -23,9 +18,8 @@ type Class struct {
 
 // Rules specify which servers may host the segments of one table. They are immutable.
 type Rules struct {
-	TableID     uint32
-	Name        string // table name
-	Replication int
+	TableID uint32
+	Name    string // table name
 	// Rebalance is "on" or "off" for automatic rebalancing; "" uses the cluster setting.
 	Rebalance string
 	// Together is true if all segments of a partition must be on the same servers (see Unit). In
@@ -63,32 +57,24 @@ func RulesFor(typ schema.TableType, cfg *schema.TableConfig) *Rules {
 
 func rulesFor(def *schema.Table) *Rules {
 	cfg := def.Config
-	p := &cfg.Placement
-	r := &Rules{TableID: def.ID, Name: def.Name, Replication: max(cfg.Replication, 1), Rebalance: p.Rebalance,
-		Together: cfg.Model().Versioned(), def: def}
-	add := func(name, tag string) {
-		g := p.Groups[name]
-		r.Classes = append(r.Classes, Class{Name: name, Tag: cmp.Or(g.Tag, tag), Groups: g})
+	r := &Rules{TableID: def.ID, Name: def.Name, Rebalance: cfg.Placement.Rebalance, Together: cfg.Model().Versioned(), def: def}
+	for _, class := range clusterstate.PlacementClasses(def) {
+		r.Classes = append(r.Classes, Class{PlacementClass: class})
 	}
-	tag := ServerTag(cfg.ServerTenant, def.Type)
-	if def.Type == schema.Offline {
-		add(schema.GroupsOffline, tag)
-	} else {
-		consuming, completed := cmp.Or(p.ConsumingTag, tag), cmp.Or(p.CompletedTag, tag)
-		add(schema.GroupsConsuming, consuming)
-		if _, own := p.Groups[schema.GroupsCompleted]; own || consuming != completed {
-			r.sealed = 1
-			add(schema.GroupsCompleted, completed)
-		}
-	}
-	r.firstTier = len(r.Classes)
-	for _, t := range p.Tiers {
+	for _, t := range cfg.Placement.Tiers {
 		if t.Tag != "" {
 			r.tiers = append(r.tiers, t)
-			add(t.Name, t.Tag)
 		}
 	}
+	r.firstTier = len(r.Classes) - len(r.tiers)
+	r.sealed = r.firstTier - 1
 	return r
+}
+
+// Replication returns the replication factor of r's table. Unless the table specifies one, it
+// depends on the cluster's servers and settings.
+func (c *Cluster) Replication(r *Rules) int {
+	return clusterstate.Replication(r.def, c.st.Setting(clusterstate.SettingReplication), c.st.Instances())
 }
 
 func partsOf(tab *pb.Table, class string) *pb.InstancePartitions {
@@ -138,6 +124,7 @@ func (r *Rules) remote(seg *pb.Segment, now int64) bool {
 // Check returns why the rules cannot be satisfied, or "". The default tenant may have no servers
 // yet, so that tables can be created before servers join.
 func (r *Rules) Check(c *Cluster) string {
+	replication := c.Replication(r)
 	for i := range r.Classes {
 		class := &r.Classes[i]
 		n := c.CountTagged(class.Tag)
@@ -145,11 +132,11 @@ func (r *Rules) Check(c *Cluster) string {
 		case n == 0 && TenantOf(class.Tag) == schema.DefaultTenant:
 		case n == 0:
 			return fmt.Sprintf("no server has tag %s, which is required for %s segments", class.Tag, class.Name)
-		case n < r.Replication:
-			return fmt.Sprintf("replication factor %d exceeds the number of servers with tag %s (%d)", r.Replication, class.Tag, n)
-		case class.HasReplicaGroups() && class.Groups.ReplicaGroups != r.Replication:
+		case n < r.def.Config.Replication:
+			return fmt.Sprintf("replication factor %d exceeds the number of servers with tag %s (%d)", replication, class.Tag, n)
+		case class.HasReplicaGroups() && class.Groups.ReplicaGroups != replication:
 			return fmt.Sprintf("%s: numReplicaGroups (%d) must equal the replication factor (%d), because each group holds one replica",
-				class.Name, class.Groups.ReplicaGroups, r.Replication)
+				class.Name, class.Groups.ReplicaGroups, replication)
 		case class.HasReplicaGroups():
 			if _, err := PartitionInstances(c, class, nil); err != nil {
 				return err.Error()

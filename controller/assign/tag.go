@@ -1,6 +1,7 @@
 package assign
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -13,19 +14,14 @@ import (
 func TenantOf(tag string) string { return clusterstate.TenantOf(tag) }
 
 // BrokerTag returns the tag of a tenant's brokers. An empty name means the default tenant.
-func BrokerTag(tenant string) string { return orDefault(tenant) + clusterstate.SuffixBroker }
+func BrokerTag(tenant string) string {
+	return cmp.Or(tenant, schema.DefaultTenant) + clusterstate.SuffixBroker
+}
 
 // ServerTag returns the tag of the servers that host a tenant's tables of the given type, OFFLINE
 // or REALTIME.
 func ServerTag(tenant string, typ schema.TableType) string {
-	return orDefault(tenant) + "_" + string(typ)
-}
-
-func orDefault(tenant string) string {
-	if tenant == "" {
-		return schema.DefaultTenant
-	}
-	return tenant
+	return clusterstate.ServerTag(tenant, typ)
 }
 
 // HasTag reports whether an instance has a tag. See [clusterstate.HasTag] for implied tags.

@@ -27,7 +27,7 @@ type Unit struct {
 func (c *Cluster) Unit(r *Rules, seg *pb.Segment) *Unit {
 	u := &Unit{c: c, replication: 1, lead: seg, all: []*pb.Segment{seg}}
 	if r != nil {
-		u.replication = r.Replication
+		u.replication = c.Replication(r)
 	}
 	if r != nil && r.Together {
 		u.all = slices.Collect(c.st.PartitionSegments(seg.TableId, seg.Partition))

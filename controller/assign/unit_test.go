@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-const together = `,"upsertConfig":{"mode":"FULL"}`
+const together = oneReplica + `,"upsertConfig":{"mode":"FULL"}`
 
 // grow seals n consecutive segments of a partition.
 func (c *cluster) grow(partition uint32, n int, server string) {

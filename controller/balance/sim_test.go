@@ -460,7 +460,9 @@ func (s *sim) checkLastReplicaRetained(old, now *pb.Segment) {
 	}
 }
 
-func (s *sim) replication(seg *pb.Segment) int { return s.rulesOf(s.st.Table(seg.TableId)).Replication }
+func (s *sim) replication(seg *pb.Segment) int {
+	return assign.Survey(s.st, assign.Health{}).Replication(s.rulesOf(s.st.Table(seg.TableId)))
+}
 
 func (s *sim) rulesOf(tab *pb.Table) *assign.Rules {
 	key := [2]uint32{tab.Id, tab.Version}
@@ -510,7 +512,7 @@ func (s *sim) converge() {
 	c := assign.Survey(s.st, s.health())
 	for tab := range s.st.Tables() {
 		r := s.rulesOf(tab)
-		able := min(c.CountTagged(r.Classes[0].Tag), r.Replication)
+		able := min(c.CountTagged(r.Classes[0].Tag), c.Replication(r))
 		for seg := range s.st.TableSegments(tab.Id) {
 			s.checkPlaced(c, r, seg, able)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/members"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 func TestBuildServers(t *testing.T) {
@@ -17,7 +18,7 @@ func TestBuildServers(t *testing.T) {
 		{Id: "minion", Role: pb.Role_ROLE_MINION, Tags: []string{"a_OFFLINE"}},
 	}
 	observed := map[string]members.Observation{"live": {Alive: true}, "other tenant": {Alive: true}, "minion": {Alive: true}}
-	got := buildServers(slices.Values(instances), observed, &assign.Rules{Classes: []assign.Class{{Tag: "a_OFFLINE"}}})
+	got := buildServers(slices.Values(instances), observed, assign.RulesFor(schema.Offline, &schema.TableConfig{ServerTenant: "a"}))
 	if !slices.Equal(got, instances[:1]) {
 		t.Errorf("got %v", got)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/scale"
@@ -42,6 +43,8 @@ var validators = map[string]func(value string) error{
 	raft.SettingLinger:    checkDuration,
 	tasks.SettingTasks:    checkSwitch,
 	tasks.SettingMergeAge: checkDuration,
+
+	clusterstate.SettingReplication: checkReplication,
 }
 
 func init() {
@@ -138,6 +141,13 @@ func checkSwitch(v string) error {
 func checkCount(v string) error {
 	if n, err := strconv.ParseInt(v, 10, 64); err != nil || n < 0 {
 		return fmt.Errorf("must be an integer (0 for no limit), not %q", v)
+	}
+	return nil
+}
+
+func checkReplication(v string) error {
+	if n, err := strconv.Atoi(v); err != nil || n < 1 {
+		return fmt.Errorf("must be a positive integer, not %q", v)
 	}
 	return nil
 }

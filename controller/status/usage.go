@@ -64,9 +64,10 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 			continue // the health check reports tables that cannot be decoded
 		}
 		tables++
+		replicas := clusterstate.Replication(def, st.Setting(clusterstate.SettingReplication), st.Instances())
 		for at := from; at.Before(now); at = at.Truncate(time.Hour).Add(time.Hour) {
 			held := bytes * min(now.Sub(at), at.Truncate(time.Hour).Add(time.Hour).Sub(at)).Hours()
-			counts := &pb.UsageCounts{StoredByteHours: held, DiskByteHours: held * float64(max(def.Config.Replication, 1))}
+			counts := &pb.UsageCounts{StoredByteHours: held, DiskByteHours: held * float64(replicas)}
 			report.Rows = append(report.Rows, metering.Of(def).Row(at, counts))
 		}
 	}

@@ -201,7 +201,7 @@ func (inf *inferrer) timeColumn(s *schema.Schema, stats []columnStats) int {
 }
 
 func (inf *inferrer) table(s *schema.Schema, time int, inverted []string) (json.RawMessage, error) {
-	segments := map[string]any{"schemaName": s.Name, "replication": "1"}
+	segments := map[string]any{"schemaName": s.Name}
 	index := map[string]any{"invertedIndexColumns": inverted}
 	if time >= 0 {
 		segments["timeColumnName"] = s.Fields[time].Name

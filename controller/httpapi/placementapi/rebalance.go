@@ -208,7 +208,8 @@ func (h *Handlers) postRebalance(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	req, err := readRebalance(r, rules.Replication)
+	replication := h.Placement.Survey(r.Context(), h.Cluster.State()).Replication(rules)
+	req, err := readRebalance(r, replication)
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +217,7 @@ func (h *Handlers) postRebalance(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	res := pinotResult(p, rules.Replication)
+	res := pinotResult(p, replication)
 	res.Warnings = req.warnings
 	if req.dryRun {
 		res.Status, res.Description = "DONE", "Dry-run mode"

@@ -6,8 +6,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -23,8 +25,23 @@ func (t *tx) openSegment(tab *pb.Table, seg *pb.Segment) *pb.Segment {
 	seg.Status = pb.SegmentStatus_SEGMENT_CONSUMING
 	seg.SchemaVersion = tab.SchemaVersion
 	seg.CreatedMicros, seg.VisibleIndex = t.cmd.TimeMicros, t.Index
+	seg.SolePartition = t.isSoleStreamPartition(tab.Id, seg.Partition)
 	t.setSegment(seg)
 	return seg
+}
+
+// isSoleStreamPartition reports whether a partition is the only one of the table's stream.
+func (s *State) isSoleStreamPartition(tableID, partition uint32) bool {
+	for p := range s.TablePartitions(tableID) {
+		if p.Id != partition && isStreamPartition(p.Id) {
+			return false
+		}
+	}
+	return isStreamPartition(partition)
+}
+
+func isStreamPartition(id uint32) bool {
+	return !schema.IsWritePartition(id) && id != clusterstate.LoadPartition
 }
 
 // assignSegments sets the replicas of segments. Each assignment is a compare-and-swap that applies
@@ -35,13 +52,28 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 		if seg == nil || !slices.Equal(seg.Replicas, a.Expected) || slices.Equal(seg.Replicas, a.Replicas) && slices.Equal(seg.Leaving, a.Leaving) {
 			continue
 		}
+		old := seg
 		seg = clone(seg)
 		seg.Replicas, seg.Leaving = slices.Clone(a.Replicas), slices.Clone(a.Leaving)
 		pruneServing(seg)
+		recordFormerReplicas(old, seg)
 		seg.ReadWatermark = max(seg.ReadWatermark, a.ReadWatermark)
 		t.setSegment(seg)
 	}
 	return nil, nil
+}
+
+// recordFormerReplicas updates seg.FormerReplicas after a reassignment. old is the segment before it.
+func recordFormerReplicas(old, seg *pb.Segment) {
+	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || !isStreamPartition(seg.Partition) {
+		return
+	}
+	for _, id := range old.Replicas {
+		if handedOver := slices.Contains(old.Leaving, id) && len(seg.Serving) > 0; !handedOver {
+			seg.FormerReplicas = append(seg.FormerReplicas, id)
+		}
+	}
+	seg.FormerReplicas = slices.DeleteFunc(seg.FormerReplicas, func(id string) bool { return slices.Contains(seg.Replicas, id) })
 }
 
 // ReasonRetention is the DeleteSegments.Reason for segments that have exceeded the table's

@@ -19,7 +19,7 @@ import (
 // Streams and SQL writes keep producing small segments, each of which adds query overhead, so
 // adjacent segments of a partition are merged automatically. A merge must at least double its
 // largest input, which keeps write amplification logarithmic. Levels in a MergeRollupTask config
-// replace this policy.
+// replace this policy. In both cases, a segment with many deleted rows is rewritten on its own.
 
 func init() {
 	Add(&Type{Name: schema.TaskMerge, Plan: planMerge, Always: func(s *Scope) bool {
@@ -46,6 +46,9 @@ const (
 	mergeRows      = 5_000_000
 	mergeBytes     = 512 << 20
 	maxMergeInputs = 100
+	// maxDeletedShare is the share of deleted rows from which a segment is rewritten without them.
+	// A rewrite then copies at most two live rows for each row that it removes.
+	maxDeletedShare = 1.0 / 3
 	// maxSubtasks is the default limit on subtasks per run.
 	maxSubtasks = 16
 )
@@ -73,11 +76,11 @@ func planMerge(s *Scope) ([]Subtask, error) {
 				m.aggregate(run)
 			}
 		}
-		return m.subtasks, m.err
 	}
 	for i := range levels {
 		m.level(levels, i)
 	}
+	m.reclaim()
 	return m.subtasks, m.err
 }
 
@@ -142,14 +145,49 @@ func (m *merger) wasAggregated(seg *pb.Segment) bool {
 	return err == nil && then.Config.Ingestion.RollsUp()
 }
 
+// age returns the time that a segment must have been sealed before it is rewritten.
+func (m *merger) age() time.Duration {
+	if d, err := time.ParseDuration(m.s.State.Setting(SettingMergeAge)); err == nil {
+		return d
+	}
+	return mergeAge
+}
+
+// ready reports whether a segment can be an input of a new subtask.
+func (m *merger) ready(seg *pb.Segment, age time.Duration) bool {
+	return clusterstate.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.EndedMicros <= m.s.Now.Add(-age).UnixMicro() && !m.taken[seg.Name]
+}
+
+// reclaim adds a subtask for each remaining segment in which many rows are deleted. Versioned tables
+// remove their rows in other ways.
+func (m *merger) reclaim() {
+	if m.s.Def.Model().Versioned() {
+		return
+	}
+	age := m.age()
+	for seg := range m.s.State.TableSegments(m.s.Table.Id) {
+		if m.ready(seg, age) && worthReclaiming(seg, m.s.Now.Add(-age/10)) {
+			m.add([]*pb.Segment{seg}, mergeSettings{Level: seg.MergeLevel})
+		}
+	}
+}
+
+// worthReclaiming reports whether enough rows of a segment are deleted, and none after the given
+// time. A delete during the rewrite would abort it.
+func worthReclaiming(seg *pb.Segment, quietSince time.Time) bool {
+	var deleted uint64
+	for _, d := range seg.DeleteBitmaps {
+		if deleted += d.Count; d.TimeMicros > quietSince.UnixMicro() {
+			return false
+		}
+	}
+	return deleted > 0 && float64(deleted) >= maxDeletedShare*float64(seg.Rows)
+}
+
 // runs yields lists of mergeable segments: consecutive segments of a partition, or batch segments
 // with the same schema version.
 func (m *merger) runs() func(yield func([]*pb.Segment) bool) {
-	age := mergeAge
-	if d, err := time.ParseDuration(m.s.State.Setting(SettingMergeAge)); err == nil {
-		age = d
-	}
-	oldest := m.s.Now.Add(-age).UnixMicro()
+	age := m.age()
 	return func(yield func([]*pb.Segment) bool) {
 		var run []*pb.Segment
 		flush := func() bool {
@@ -158,7 +196,7 @@ func (m *merger) runs() func(yield func([]*pb.Segment) bool) {
 			return len(full) == 0 || yield(full)
 		}
 		for seg := range m.s.State.TableSegments(m.s.Table.Id) {
-			ready := clusterstate.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.EndedMicros <= oldest && !m.taken[seg.Name]
+			ready := m.ready(seg, age)
 			if !clusterstate.Visible(seg) {
 				continue // queries do not see this segment, so its neighbors can still be merged
 			}

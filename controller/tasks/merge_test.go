@@ -3,6 +3,7 @@ package tasks
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -42,4 +43,20 @@ func TestSlowTablesMerge(t *testing.T) {
 	if len(m.subtasks) != 2 || len(m.subtasks[0].Replaces) != 5 || len(m.subtasks[1].Replaces) != 5 {
 		t.Errorf("want two merges of five segments, which span a day; the rest waits: %+v, %v", m.subtasks, m.err)
 	}
+}
+
+func TestWorthReclaiming(t *testing.T) {
+	quietSince := time.UnixMicro(day(2))
+	f := func(want bool, rows uint64, deletes ...*pb.DeleteBitmap) {
+		t.Helper()
+		if got := worthReclaiming(&pb.Segment{Rows: rows, DeleteBitmaps: deletes}, quietSince); got != want {
+			t.Errorf("%d rows with the deletes %v: %v, want %v", rows, deletes, got, want)
+		}
+	}
+	old := &pb.DeleteBitmap{Count: 20, TimeMicros: day(1)}
+	f(false, 0)
+	f(false, 100, old)
+	f(true, 100, old, old)
+	f(true, 20, old)
+	f(false, 100, old, old, &pb.DeleteBitmap{Count: 1, TimeMicros: day(3)})
 }

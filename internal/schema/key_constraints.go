@@ -61,6 +61,14 @@ func (s *Schema) KeysOf(table string, primary bool) []Unique {
 	return append([]Unique{{Name: PrimaryKeyName(table), Columns: s.PrimaryKey}}, s.Uniques...)
 }
 
+// LooksUp reports whether writes look up values in column f to enforce a unique key, and f has a
+// type whose values can be found in a dictionary. Segments keep such a column searchable.
+func (t *Table) LooksUp(f *Field) bool {
+	kind := f.Type.Kind()
+	return t.Config != nil && (kind == KindBytes || kind == KindInt32 || kind == KindInt64) && f.Type.ID != TypeJSON && f.Type.ID != TypeJSONB &&
+		slices.ContainsFunc(t.Keys(), func(u Unique) bool { return slices.Contains(u.Columns, f.Name) })
+}
+
 // HasKeyConstraints reports whether the table has unique or foreign keys, and so must be written
 // through SQL.
 func (t *Table) HasKeyConstraints() bool {

@@ -62,3 +62,28 @@ func TestJoinRuntimeFilters(t *testing.T) {
 			merged(t, parallelEngine(), leaf, []segment.Segment{testseg.New("s", 100, cols...)}), []string{strconv.Itoa(want)})
 	}
 }
+
+// TestJoinSearchesKeyDictionary joins a few keys to a large column that has each value twice.
+func TestJoinSearchesKeyDictionary(t *testing.T) {
+	const rows = 4000
+	stored := column.New(schema.Text, rows)
+	for i := range rows {
+		stored.Append(column.TextValue(strconv.Itoa(i * 7919 % (rows / 2))))
+	}
+	for want, keys := range map[string][]string{"0": {"x", ""}, "2": {"5"}, "6": {"0", "x", "1999", "77", "77"}} {
+		v := column.New(schema.Text, 0)
+		v.AppendNull()
+		for _, k := range keys {
+			v.Append(column.TextValue(k))
+		}
+		leaf := &plan.Leaf{Aggregate: true, Limit: -1, Aggs: []plan.AggCall{aggOf(t, "count")}, Cols: []plan.LeafCol{{ID: 1, Type: schema.Text}}}
+		leaf.Joins = []plan.LeafJoin{{
+			Kind: plan.JoinSemi, BuildKeys: []int{0}, Keys: []plan.Expr{&plan.ColRef{Typ: schema.Text}},
+			Table: join.Build(&column.Batch{N: v.N, Cols: []*column.Vector{v}}, []int{0}),
+		}}
+		for _, sorted := range []bool{false, true} {
+			seg := testseg.New("s", rows, testseg.Col{ID: 1, Vec: stored, Dict: true, Sorted: sorted})
+			compareTexts(t, fmt.Sprint(keys), merged(t, parallelEngine(), leaf, []segment.Segment{seg}), []string{want})
+		}
+	}
+}

@@ -464,3 +464,23 @@ func TestTimeRangeOfInfiniteDates(t *testing.T) {
 		t.Errorf("time range is %d to %d", m.MinTime, m.MaxTime)
 	}
 }
+
+// Key checks must be able to search a key column without scanning it.
+func TestKeyColumnEncoding(t *testing.T) {
+	const n = 20_000
+	for step, want := range map[int]segment.Encoding{1: segment.EncodingDelta, 7919: segment.EncodingDict} {
+		v := column.New(schema.Int64, n)
+		for i := range n {
+			v.Append(column.IntValue(schema.Int64, int64(i*step%n)*1_000_000))
+		}
+		s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "c", Type: v.Type}}, Uniques: []schema.Unique{{Name: "u", Columns: []string{"c"}}}}
+		cfg := Config{Table: &schema.Table{Schema: s, Config: &schema.TableConfig{}}}
+		res, err := FromBatches(ctx, vfs.NewMem(), "a", []*column.Batch{{N: n, Cols: []*column.Vector{v}}}, cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := res.Metadata.Columns[0].Encoding; got != want {
+			t.Errorf("step %d: encoding %d, want %d", step, got, want)
+		}
+	}
+}

@@ -18,6 +18,12 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		d.materialise()
 		return false, nil
 	}
+	if p.lookedUp && !p.dict && !d.allNull && !d.ascendingIntegers() {
+		// A key check searches the dictionary instead of scanning the column.
+		forced := *p
+		forced.dict, d.manyValues = true, false
+		p = &forced
+	}
 	if d.dict == nil && !d.manyValues {
 		if needless, err := d.skipDictionary(p); needless || err != nil {
 			return false, err
@@ -48,6 +54,20 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		return false, nil
 	}
 	return preferDictionary(d, p, size+d.idBytes())
+}
+
+// ascendingIntegers reports whether d holds integers in ascending order and no NULL. Such a column
+// can be searched without a dictionary.
+func (d *data) ascendingIntegers() bool {
+	if d.typ.Kind() == schema.KindBytes || d.nulls != nil {
+		return false
+	}
+	rows := *d
+	rows.materialise()
+	if d.typ.Kind() == schema.KindInt32 {
+		return slices.IsSorted(rows.values.Int32s[:d.n])
+	}
+	return slices.IsSorted(rows.values.Int64s[:d.n])
 }
 
 // idBytes returns the size of the ids as they will be stored.

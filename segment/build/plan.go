@@ -21,6 +21,7 @@ type plan struct {
 	inverted      bool
 	dict          bool // force a dictionary
 	noDict        bool
+	lookedUp      bool // the column is part of a unique key; see schema.Table.LooksUp
 	ranges        bool
 	granularities []schema.Granularity
 	pruning       []pruningPlan
@@ -66,6 +67,7 @@ func planColumns(t *schema.Table) ([]plan, error) {
 		}
 		ids[f.ID] = true
 		p, err := planColumn(f, &ix)
+		p.lookedUp = t.LooksUp(f)
 		plans[i], errs = p, append(errs, err)
 	}
 	return plans, errors.Join(errs...)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -112,7 +113,7 @@ func (w *columnWriter) wantsDictionary() bool {
 	case w.storage.noDictionary:
 		return false
 	}
-	return w.typ.ID != schema.TypeJSON && w.typ.ID != schema.TypeJSONB && w.typ.ID != schema.TypeBytea
+	return w.storage.lookedUp || w.typ.ID != schema.TypeJSON && w.typ.ID != schema.TypeJSONB && w.typ.ID != schema.TypeBytea
 }
 
 // newDict returns an empty dictionary for a type, or nil if the type is never dictionary-encoded.
@@ -390,6 +391,7 @@ const warmUpBlocks = 16
 
 // chooseEncoding switches to raw encoding if more than half of the last block's values were new, or
 // the dictionary is too large. Columns with an inverted index or a forced dictionary never switch.
+// A key column keeps its dictionary for key checks, unless zone maps serve them as well.
 func (w *columnWriter) chooseEncoding(last *part) {
 	if w.raw != nil {
 		return
@@ -404,11 +406,22 @@ func (w *columnWriter) chooseEncoding(last *part) {
 	if w.storage.warmsUp {
 		allowed = max(allowed, given-given*len(w.closed)/(2*warmUpBlocks))
 	}
-	if fresh <= allowed && w.dict.packedBytes() <= maxDictBytes {
+	if (fresh <= allowed || w.storage.lookedUp && !w.dictAscends(fresh)) && w.dict.packedBytes() <= maxDictBytes {
 		return
 	}
 	w.raw = w.newRaw()
 	w.ids16, w.ids32 = nil, nil
+}
+
+// dictAscends reports whether the last n values of the dictionary are integers in ascending order.
+func (w *columnWriter) dictAscends(n int) bool {
+	switch v := w.dict.view().Values(); v.Kind() {
+	case schema.KindInt32:
+		return slices.IsSorted(v.Whole().Int32s[v.N-n : v.N])
+	case schema.KindInt64:
+		return slices.IsSorted(v.Whole().Int64s[v.N-n : v.N])
+	}
+	return false
 }
 
 // state returns a snapshot of the column. It reuses the open block's reader unless an array was

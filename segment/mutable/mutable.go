@@ -161,6 +161,7 @@ func timeColumn(t *schema.Table) uint32 {
 type storage struct {
 	dictionary   bool // always use a dictionary, regardless of cardinality
 	noDictionary bool
+	lookedUp     bool // the column is part of a unique key; see schema.Table.LooksUp
 	// warmsUp keeps dictionary encoding during the first blocks even if most of their values are
 	// new. See warmUpBlocks.
 	warmsUp  bool
@@ -182,6 +183,7 @@ func storageOf(t *schema.Table, f *schema.Field) storage {
 		pages:        document,
 		dictionary:   slices.Contains(ix.Dictionary, f.Name) || f.Type.ID == schema.TypeSymbol,
 		noDictionary: slices.Contains(ix.NoDictionary, f.Name),
+		lookedUp:     t.LooksUp(f),
 		inverted:     slices.Contains(ix.Inverted, f.Name),
 		sorted:       ix.SortedColumn == f.Name,
 		codec:        ix.Compression[f.Name],

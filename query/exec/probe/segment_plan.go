@@ -47,6 +47,10 @@ func (j *Joins) Open(seg *scan.Segment, known DocsLookup) (*Segment, []scan.Runt
 	var out []scan.RuntimeFilter
 	for i := range j.steps {
 		st := &j.steps[i]
+		if x := st.dictionaryFilter(seg); x != nil {
+			out, s.all = append(out, *x), false
+			continue
+		}
 		if x, large := st.resolveLarge(seg, i, known); large {
 			s.resolved[i] = true
 			if x != nil {

@@ -1,9 +1,6 @@
 package clusterstate
 
-import (
-	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/schema"
-)
+import "github.com/alluviumdb/alluvium/api/pb"
 
 // NextSegments returns the segments, one per hash bucket, that receive the rows written to a table
 // after seal. A pb.Seal marks the point in time at which a table is captured for a backup or copy.
@@ -27,8 +24,6 @@ func SealedPartitions(seal *pb.Seal) (out []*pb.Partition) {
 			Id: p.Id, Name: p.Name, StartOffset: p.StartOffset, StartOffsetText: p.StartOffsetText, Opened: p.Opened, Stream: p.Stream,
 			Written: p.Written, InlineFrom: p.Written, StreamPositions: p.StreamPositions,
 		})
-		b := schema.BucketOfPartition(p.Id)
-		out[0].KeysFrom += NextSeq(b, p) - b.FirstSeq()
 	}
 	return out
 }

@@ -3619,11 +3619,6 @@ type Partition struct {
 	// The next row sequence number. Set only for a write partition, which holds the rows that SQL
 	// writes to one bucket of the table.
 	Written uint64 `protobuf:"varint,40,opt,name=written,proto3" json:"written,omitempty"`
-	// Bucket 0 only: bookkeeping for the recent key hashes (WrittenKeys) that detect write conflicts.
-	// Hashes are retained for commits made after the table had keys_from written rows. keys_retained
-	// is the number of retained hashes plus a fixed overhead per commit, and triggers eviction.
-	KeysFrom     uint64 `protobuf:"varint,41,opt,name=keys_from,json=keysFrom,proto3" json:"keys_from,omitempty"`
-	KeysRetained uint64 `protobuf:"varint,42,opt,name=keys_retained,json=keysRetained,proto3" json:"keys_retained,omitempty"`
 	// Write partition only: the total size of the blocks stored inline in the cluster state
 	// (WriteBlock.data), the sequence number of the first row that may still be inline, and how far
 	// each server has persisted the inline blocks.
@@ -3765,20 +3760,6 @@ func (x *Partition) GetEnd() *PartitionEnd {
 func (x *Partition) GetWritten() uint64 {
 	if x != nil {
 		return x.Written
-	}
-	return 0
-}
-
-func (x *Partition) GetKeysFrom() uint64 {
-	if x != nil {
-		return x.KeysFrom
-	}
-	return 0
-}
-
-func (x *Partition) GetKeysRetained() uint64 {
-	if x != nil {
-		return x.KeysRetained
 	}
 	return 0
 }
@@ -10502,6 +10483,9 @@ type TableWrites struct {
 	Keys     *KeyWrites             `protobuf:"bytes,5,opt,name=keys,proto3" json:"keys,omitempty"`     // keys of the new rows, if the table has unique or foreign keys
 	// The read set: the commit fails if another transaction has deleted one of these rows.
 	ReadRows []*SegmentRows `protobuf:"bytes,6,rep,name=read_rows,json=readRows,proto3" json:"read_rows,omitempty"`
+	// The rows that the commit's foreign keys reference. They are compared only with row locks:
+	// KeyWrites protects their keys, so the rows may have been updated or compacted since.
+	ReferencedRows []*SegmentRows `protobuf:"bytes,28,rep,name=referenced_rows,json=referencedRows,proto3" json:"referenced_rows,omitempty"`
 	// Log index of the writer's catalog. Deletes fail if a foreign key to the table was added later.
 	CatalogIndex uint64 `protobuf:"varint,7,opt,name=catalog_index,json=catalogIndex,proto3" json:"catalog_index,omitempty"`
 	Rollback     uint64 `protobuf:"varint,50,opt,name=rollback,proto3" json:"rollback,omitempty"` // commit to revert the table to; see TableCommit.rollback
@@ -10584,6 +10568,13 @@ func (x *TableWrites) GetReadRows() []*SegmentRows {
 	return nil
 }
 
+func (x *TableWrites) GetReferencedRows() []*SegmentRows {
+	if x != nil {
+		return x.ReferencedRows
+	}
+	return nil
+}
+
 func (x *TableWrites) GetCatalogIndex() uint64 {
 	if x != nil {
 		return x.CatalogIndex
@@ -10618,14 +10609,18 @@ type KeyWrites struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Written          uint64                 `protobuf:"varint,1,opt,name=written,proto3" json:"written,omitempty"`                                             // rows written to all buckets in the writer's snapshot
 	Hashes           []byte                 `protobuf:"bytes,2,opt,name=hashes,proto3" json:"hashes,omitempty"`                                                // 8 bytes per key, ascending
-	Any              bool                   `protobuf:"varint,3,opt,name=any,proto3" json:"any,omitempty"`                                                     // there are too many keys to list, so the write conflicts with any key
+	Any              bool                   `protobuf:"varint,3,opt,name=any,proto3" json:"any,omitempty"`                                                     // hashes and referenced are too long to list, so they conflict with any key
 	RequireNoInserts bool                   `protobuf:"varint,4,opt,name=require_no_inserts,json=requireNoInserts,proto3" json:"require_no_inserts,omitempty"` // fail if another transaction inserted rows since the snapshot
 	// Foreign key checks. referenced holds the hashes of the parent keys that the new rows reference.
 	// freed holds the hashes of deleted parent keys, which this table must no longer reference.
-	Referenced    []byte `protobuf:"bytes,5,opt,name=referenced,proto3" json:"referenced,omitempty"`
-	Freed         []byte `protobuf:"bytes,6,opt,name=freed,proto3" json:"freed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Referenced []byte `protobuf:"bytes,5,opt,name=referenced,proto3" json:"referenced,omitempty"`
+	Freed      []byte `protobuf:"bytes,6,opt,name=freed,proto3" json:"freed,omitempty"`
+	AnyFreed   bool   `protobuf:"varint,27,opt,name=any_freed,json=anyFreed,proto3" json:"any_freed,omitempty"` // freed is too long to list, so it conflicts with any reference
+	// The lookups of the referenced keys saw all deletes up to this log index. It is 0 if the new
+	// rows have no foreign keys.
+	ReferencedIndex uint64 `protobuf:"varint,28,opt,name=referenced_index,json=referencedIndex,proto3" json:"referenced_index,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *KeyWrites) Reset() {
@@ -10700,14 +10695,34 @@ func (x *KeyWrites) GetFreed() []byte {
 	return nil
 }
 
-// WrittenKeys holds the key hashes of a recent commit.
+func (x *KeyWrites) GetAnyFreed() bool {
+	if x != nil {
+		return x.AnyFreed
+	}
+	return false
+}
+
+func (x *KeyWrites) GetReferencedIndex() uint64 {
+	if x != nil {
+		return x.ReferencedIndex
+	}
+	return 0
+}
+
+// WrittenKeys holds the key hashes of a recent commit: either those of the rows that it added to a
+// table, or those of the parent keys that it freed.
 type WrittenKeys struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
-	FirstSeq      uint64                 `protobuf:"varint,2,opt,name=first_seq,json=firstSeq,proto3" json:"first_seq,omitempty"` // total rows written to the table before these rows
-	Hashes        []byte                 `protobuf:"bytes,3,opt,name=hashes,proto3" json:"hashes,omitempty"`                      // see KeyWrites.hashes
-	Any           bool                   `protobuf:"varint,4,opt,name=any,proto3" json:"any,omitempty"`
-	Referenced    []byte                 `protobuf:"bytes,5,opt,name=referenced,proto3" json:"referenced,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TableId uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	// The commit's place in the table's history. For added rows, it is the number of rows written to
+	// the table before them. For freed keys, it is the log index.
+	Position      uint64 `protobuf:"varint,2,opt,name=position,proto3" json:"position,omitempty"`
+	Hashes        []byte `protobuf:"bytes,3,opt,name=hashes,proto3" json:"hashes,omitempty"` // KeyWrites.hashes, or KeyWrites.freed
+	Any           bool   `protobuf:"varint,4,opt,name=any,proto3" json:"any,omitempty"`
+	Referenced    []byte `protobuf:"bytes,5,opt,name=referenced,proto3" json:"referenced,omitempty"`
+	Freed         bool   `protobuf:"varint,26,opt,name=freed,proto3" json:"freed,omitempty"`
+	TimeMicros    int64  `protobuf:"varint,27,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
+	Evicted       bool   `protobuf:"varint,28,opt,name=evicted,proto3" json:"evicted,omitempty"` // the record has no hashes, and stands for all commits up to position
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10749,9 +10764,9 @@ func (x *WrittenKeys) GetTableId() uint32 {
 	return 0
 }
 
-func (x *WrittenKeys) GetFirstSeq() uint64 {
+func (x *WrittenKeys) GetPosition() uint64 {
 	if x != nil {
-		return x.FirstSeq
+		return x.Position
 	}
 	return 0
 }
@@ -10775,6 +10790,27 @@ func (x *WrittenKeys) GetReferenced() []byte {
 		return x.Referenced
 	}
 	return nil
+}
+
+func (x *WrittenKeys) GetFreed() bool {
+	if x != nil {
+		return x.Freed
+	}
+	return false
+}
+
+func (x *WrittenKeys) GetTimeMicros() int64 {
+	if x != nil {
+		return x.TimeMicros
+	}
+	return 0
+}
+
+func (x *WrittenKeys) GetEvicted() bool {
+	if x != nil {
+		return x.Evicted
+	}
+	return false
 }
 
 // SegmentRows identifies rows of one segment, usually to delete them.
@@ -16748,7 +16784,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vRereadRange\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12#\n" +
 	"\rfrom_sequence\x18\x02 \x01(\x04R\ffromSequence\x12\x1b\n" +
-	"\tfrom_text\x18\x03 \x01(\tR\bfromText\"\xc9\x06\n" +
+	"\tfrom_text\x18\x03 \x01(\tR\bfromText\"\x87\x06\n" +
 	"\tPartition\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x12\n" +
@@ -16766,9 +16802,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04stop\x18\v \x01(\v2\".alluvium.cluster.v1.PartitionStopR\x04stop\x12<\n" +
 	"\x06resume\x18\f \x01(\v2$.alluvium.cluster.v1.PartitionResumeR\x06resume\x123\n" +
 	"\x03end\x18\r \x01(\v2!.alluvium.cluster.v1.PartitionEndR\x03end\x12\x18\n" +
-	"\awritten\x18( \x01(\x04R\awritten\x12\x1b\n" +
-	"\tkeys_from\x18) \x01(\x04R\bkeysFrom\x12#\n" +
-	"\rkeys_retained\x18* \x01(\x04R\fkeysRetained\x12!\n" +
+	"\awritten\x18( \x01(\x04R\awritten\x12!\n" +
 	"\finline_bytes\x18+ \x01(\x04R\vinlineBytes\x12\x1f\n" +
 	"\vinline_from\x18, \x01(\x04R\n" +
 	"inlineFrom\x12B\n" +
@@ -17386,18 +17420,19 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x03run\x18\x01 \x01(\v2\x1e.alluvium.cluster.v1.CommitRunR\x03run\x12\x18\n" +
 	"\arecords\x18\x02 \x01(\fR\arecords\"Y\n" +
 	"\x13MarkWritesPersisted\x12B\n" +
-	"\tpersisted\x18\x01 \x03(\v2$.alluvium.cluster.v1.PersistedWritesR\tpersisted\"\xec\x03\n" +
+	"\tpersisted\x18\x01 \x03(\v2$.alluvium.cluster.v1.PersistedWritesR\tpersisted\"\xb7\x04\n" +
 	"\vTableWrites\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1a\n" +
 	"\btruncate\x18\x02 \x01(\bR\btruncate\x12:\n" +
 	"\adeletes\x18\x03 \x03(\v2 .alluvium.cluster.v1.SegmentRowsR\adeletes\x127\n" +
 	"\x06blocks\x18\x04 \x03(\v2\x1f.alluvium.cluster.v1.WriteBlockR\x06blocks\x122\n" +
 	"\x04keys\x18\x05 \x01(\v2\x1e.alluvium.cluster.v1.KeyWritesR\x04keys\x12=\n" +
-	"\tread_rows\x18\x06 \x03(\v2 .alluvium.cluster.v1.SegmentRowsR\breadRows\x12#\n" +
+	"\tread_rows\x18\x06 \x03(\v2 .alluvium.cluster.v1.SegmentRowsR\breadRows\x12I\n" +
+	"\x0freferenced_rows\x18\x1c \x03(\v2 .alluvium.cluster.v1.SegmentRowsR\x0ereferencedRows\x12#\n" +
 	"\rcatalog_index\x18\a \x01(\x04R\fcatalogIndex\x12\x1a\n" +
 	"\brollback\x182 \x01(\x04R\brollback\x12E\n" +
 	"\roffset_ranges\x183 \x03(\v2 .alluvium.cluster.v1.OffsetRangeR\foffsetRanges\x126\n" +
-	"\ahorizon\x184 \x01(\v2\x1c.alluvium.cluster.v1.HorizonR\ahorizon\"\xb3\x01\n" +
+	"\ahorizon\x184 \x01(\v2\x1c.alluvium.cluster.v1.HorizonR\ahorizon\"\xfb\x01\n" +
 	"\tKeyWrites\x12\x18\n" +
 	"\awritten\x18\x01 \x01(\x04R\awritten\x12\x16\n" +
 	"\x06hashes\x18\x02 \x01(\fR\x06hashes\x12\x10\n" +
@@ -17406,15 +17441,21 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"referenced\x18\x05 \x01(\fR\n" +
 	"referenced\x12\x14\n" +
-	"\x05freed\x18\x06 \x01(\fR\x05freed\"\x8f\x01\n" +
+	"\x05freed\x18\x06 \x01(\fR\x05freed\x12\x1b\n" +
+	"\tany_freed\x18\x1b \x01(\bR\banyFreed\x12)\n" +
+	"\x10referenced_index\x18\x1c \x01(\x04R\x0freferencedIndex\"\xdf\x01\n" +
 	"\vWrittenKeys\x12\x19\n" +
-	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1b\n" +
-	"\tfirst_seq\x18\x02 \x01(\x04R\bfirstSeq\x12\x16\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\x04R\bposition\x12\x16\n" +
 	"\x06hashes\x18\x03 \x01(\fR\x06hashes\x12\x10\n" +
 	"\x03any\x18\x04 \x01(\bR\x03any\x12\x1e\n" +
 	"\n" +
 	"referenced\x18\x05 \x01(\fR\n" +
-	"referenced\"U\n" +
+	"referenced\x12\x14\n" +
+	"\x05freed\x18\x1a \x01(\bR\x05freed\x12\x1f\n" +
+	"\vtime_micros\x18\x1b \x01(\x03R\n" +
+	"timeMicros\x12\x18\n" +
+	"\aevicted\x18\x1c \x01(\bR\aevicted\"U\n" +
 	"\vSegmentRows\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\tR\asegment\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
@@ -18343,133 +18384,134 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	43,  // 161: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
 	106, // 162: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
 	108, // 163: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	41,  // 164: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
-	13,  // 165: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
-	63,  // 166: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
-	8,   // 167: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
-	22,  // 168: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
-	15,  // 169: alluvium.cluster.v1.PutSchema.keys:type_name -> alluvium.cluster.v1.TableKeys
-	11,  // 170: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
-	22,  // 171: alluvium.cluster.v1.CreateTable.schema:type_name -> alluvium.cluster.v1.Schema
-	191, // 172: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
-	15,  // 173: alluvium.cluster.v1.UpdateTable.keys:type_name -> alluvium.cluster.v1.TableKeys
-	192, // 174: alluvium.cluster.v1.ChangeTable.renamed:type_name -> alluvium.cluster.v1.ChangeTable.RenamedEntry
-	193, // 175: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
-	15,  // 176: alluvium.cluster.v1.ChangeTable.keys:type_name -> alluvium.cluster.v1.TableKeys
-	119, // 177: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
-	68,  // 178: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
-	194, // 179: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	19,  // 180: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
-	19,  // 181: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
-	90,  // 182: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
-	128, // 183: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
-	78,  // 184: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
-	129, // 185: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
-	79,  // 186: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
-	129, // 187: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
-	132, // 188: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
-	63,  // 189: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
-	63,  // 190: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
-	2,   // 191: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
-	24,  // 192: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
-	147, // 193: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
-	145, // 194: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
-	9,   // 195: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
-	69,  // 196: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
-	4,   // 197: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
-	4,   // 198: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
-	37,  // 199: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
-	24,  // 200: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
-	157, // 201: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
-	67,  // 202: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
-	138, // 203: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
-	155, // 204: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
-	24,  // 205: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
-	159, // 206: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
-	36,  // 207: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
-	158, // 208: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
-	58,  // 209: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
-	107, // 210: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
-	51,  // 211: alluvium.cluster.v1.SnapshotRecord.commit_records:type_name -> alluvium.cluster.v1.CommitRecords
-	100, // 212: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
-	94,  // 213: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
-	57,  // 214: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	176, // 215: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
-	178, // 216: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
-	181, // 217: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
-	178, // 218: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
-	182, // 219: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
-	26,  // 220: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
-	32,  // 221: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
-	166, // 222: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
-	169, // 223: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
-	11,  // 224: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
-	24,  // 225: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
-	24,  // 226: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
-	11,  // 227: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
-	6,   // 228: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
-	24,  // 229: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
-	90,  // 230: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
-	90,  // 231: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
-	105, // 232: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
-	90,  // 233: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
-	67,  // 234: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
-	7,   // 235: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
-	175, // 236: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
-	176, // 237: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
-	176, // 238: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
-	195, // 239: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
-	181, // 240: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
-	181, // 241: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
-	172, // 242: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
-	71,  // 243: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
-	75,  // 244: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
-	65,  // 245: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
-	78,  // 246: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
-	79,  // 247: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
-	81,  // 248: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
-	82,  // 249: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
-	86,  // 250: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
-	86,  // 251: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
-	88,  // 252: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
-	162, // 253: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
-	164, // 254: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
-	136, // 255: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
-	84,  // 256: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
-	160, // 257: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
-	85,  // 258: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
-	167, // 259: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
-	170, // 260: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
-	174, // 261: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
-	179, // 262: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
-	185, // 263: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
-	173, // 264: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
-	72,  // 265: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
-	77,  // 266: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
-	66,  // 267: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
-	87,  // 268: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
-	80,  // 269: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
-	83,  // 270: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	83,  // 271: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	87,  // 272: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
-	87,  // 273: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
-	89,  // 274: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
-	163, // 275: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
-	165, // 276: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
-	87,  // 277: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	87,  // 278: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
-	161, // 279: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
-	87,  // 280: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	168, // 281: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
-	171, // 282: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
-	51,  // 283: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
-	180, // 284: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
-	186, // 285: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
-	264, // [264:286] is the sub-list for method output_type
-	242, // [242:264] is the sub-list for method input_type
-	242, // [242:242] is the sub-list for extension type_name
-	242, // [242:242] is the sub-list for extension extendee
-	0,   // [0:242] is the sub-list for field type_name
+	108, // 164: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	41,  // 165: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
+	13,  // 166: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
+	63,  // 167: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
+	8,   // 168: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
+	22,  // 169: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
+	15,  // 170: alluvium.cluster.v1.PutSchema.keys:type_name -> alluvium.cluster.v1.TableKeys
+	11,  // 171: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
+	22,  // 172: alluvium.cluster.v1.CreateTable.schema:type_name -> alluvium.cluster.v1.Schema
+	191, // 173: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
+	15,  // 174: alluvium.cluster.v1.UpdateTable.keys:type_name -> alluvium.cluster.v1.TableKeys
+	192, // 175: alluvium.cluster.v1.ChangeTable.renamed:type_name -> alluvium.cluster.v1.ChangeTable.RenamedEntry
+	193, // 176: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
+	15,  // 177: alluvium.cluster.v1.ChangeTable.keys:type_name -> alluvium.cluster.v1.TableKeys
+	119, // 178: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
+	68,  // 179: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
+	194, // 180: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	19,  // 181: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
+	19,  // 182: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
+	90,  // 183: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
+	128, // 184: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
+	78,  // 185: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
+	129, // 186: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
+	79,  // 187: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
+	129, // 188: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
+	132, // 189: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
+	63,  // 190: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
+	63,  // 191: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
+	2,   // 192: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
+	24,  // 193: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
+	147, // 194: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
+	145, // 195: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
+	9,   // 196: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
+	69,  // 197: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
+	4,   // 198: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
+	4,   // 199: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
+	37,  // 200: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
+	24,  // 201: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
+	157, // 202: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
+	67,  // 203: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
+	138, // 204: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
+	155, // 205: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
+	24,  // 206: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
+	159, // 207: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
+	36,  // 208: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
+	158, // 209: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
+	58,  // 210: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
+	107, // 211: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
+	51,  // 212: alluvium.cluster.v1.SnapshotRecord.commit_records:type_name -> alluvium.cluster.v1.CommitRecords
+	100, // 213: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
+	94,  // 214: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
+	57,  // 215: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	176, // 216: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
+	178, // 217: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
+	181, // 218: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
+	178, // 219: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
+	182, // 220: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
+	26,  // 221: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
+	32,  // 222: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
+	166, // 223: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
+	169, // 224: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
+	11,  // 225: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
+	24,  // 226: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
+	24,  // 227: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
+	11,  // 228: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
+	6,   // 229: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
+	24,  // 230: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
+	90,  // 231: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
+	90,  // 232: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
+	105, // 233: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
+	90,  // 234: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
+	67,  // 235: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
+	7,   // 236: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
+	175, // 237: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
+	176, // 238: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
+	176, // 239: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
+	195, // 240: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
+	181, // 241: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
+	181, // 242: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
+	172, // 243: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
+	71,  // 244: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
+	75,  // 245: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
+	65,  // 246: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
+	78,  // 247: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
+	79,  // 248: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
+	81,  // 249: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
+	82,  // 250: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
+	86,  // 251: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
+	86,  // 252: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
+	88,  // 253: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
+	162, // 254: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
+	164, // 255: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
+	136, // 256: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
+	84,  // 257: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
+	160, // 258: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
+	85,  // 259: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
+	167, // 260: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
+	170, // 261: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
+	174, // 262: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
+	179, // 263: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
+	185, // 264: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
+	173, // 265: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
+	72,  // 266: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
+	77,  // 267: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
+	66,  // 268: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
+	87,  // 269: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
+	80,  // 270: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
+	83,  // 271: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	83,  // 272: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	87,  // 273: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
+	87,  // 274: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
+	89,  // 275: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
+	163, // 276: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
+	165, // 277: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
+	87,  // 278: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	87,  // 279: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
+	161, // 280: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
+	87,  // 281: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	168, // 282: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
+	171, // 283: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
+	51,  // 284: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
+	180, // 285: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
+	186, // 286: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
+	265, // [265:287] is the sub-list for method output_type
+	243, // [243:265] is the sub-list for method input_type
+	243, // [243:243] is the sub-list for extension type_name
+	243, // [243:243] is the sub-list for extension extendee
+	0,   // [0:243] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }

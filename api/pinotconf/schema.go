@@ -96,6 +96,8 @@ func readConstraints(s *schema.Schema, o *object) {
 		f.Table, _ = c.str("table")
 		f.OnDelete, _ = c.str("onDelete")
 		f.OnUpdate, _ = c.str("onUpdate")
+		f.InitiallyDeferred = c.boolean("initiallyDeferred", false)
+		f.Deferrable = c.boolean("deferrable", false) || f.InitiallyDeferred
 		c.done()
 		s.ForeignKeys = append(s.ForeignKeys, f)
 	}

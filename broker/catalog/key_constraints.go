@@ -87,14 +87,15 @@ func (e *entry) uniqueIndexes() (out []*index) {
 
 // constraint is the pg_constraint row of a primary, unique or foreign key.
 type constraint struct {
-	oid, index, other uint32
-	name, kind        string
-	columns, keys     []int16
-	onDelete          string // a pg_constraint action code; see actionCodes
-	onUpdate          string
-	definition        string // the constraint's SQL; for a foreign key, only the part before the referenced table's name
-	to                *entry // referenced table, or nil
-	rest              string // text after the referenced table's name
+	oid, index, other    uint32
+	name, kind           string
+	columns, keys        []int16
+	onDelete             string // a pg_constraint action code; see actionCodes
+	onUpdate             string
+	deferrable, deferred bool
+	definition           string // the constraint's SQL; for a foreign key, only the part before the referenced table's name
+	to                   *entry // referenced table, or nil
+	rest                 string // text after the referenced table's name
 }
 
 // text returns the constraint's definition as SQL. It qualifies the referenced table unless that
@@ -138,6 +139,8 @@ func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
 			keys:       attributeNumbers(to.table, f.Keys),
 			onDelete:   actionCodes[f.OnDelete],
 			onUpdate:   actionCodes[f.OnUpdate],
+			deferrable: f.Deferrable,
+			deferred:   f.InitiallyDeferred,
 			definition: "FOREIGN KEY (" + identList(f.Columns) + ") REFERENCES ",
 			to:         to,
 			rest:       "(" + identList(f.Keys) + ")",
@@ -153,6 +156,12 @@ func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
 		}
 		if f.OnDelete != "" {
 			con.rest += " ON DELETE " + strings.ToUpper(f.OnDelete)
+		}
+		if f.Deferrable {
+			con.rest += " DEFERRABLE"
+		}
+		if f.InitiallyDeferred {
+			con.rest += " INITIALLY DEFERRED"
 		}
 		out = append(out, con)
 	}
@@ -171,15 +180,16 @@ func (s *snapshot) allKeyConstraints(e *entry) []constraint {
 var constraintTypes = map[string]string{"p": "PRIMARY KEY", "u": "UNIQUE", "f": "FOREIGN KEY"}
 
 func tableConstraintRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
-	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "constraint_type")
+	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "constraint_type", "is_deferrable", "initially_deferred")
+	yesNo := map[bool]string{true: "YES", false: "NO"}
 	for _, e := range s.entries {
 		for _, con := range s.allKeyConstraints(e) {
-			r.Add(e.namespace, e.namespace, con.name, e.name, constraintTypes[con.kind])
+			r.Add(e.namespace, e.namespace, con.name, e.name, constraintTypes[con.kind], yesNo[con.deferrable], yesNo[con.deferred])
 		}
 	}
 	db := c.src.Database()
 	return r.Done(map[string]any{
-		"constraint_catalog": db, "table_catalog": db, "is_deferrable": "NO", "initially_deferred": "NO", "enforced": "YES",
+		"constraint_catalog": db, "table_catalog": db, "enforced": "YES",
 	})
 }
 

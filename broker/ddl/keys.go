@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -219,6 +220,34 @@ type Reference struct {
 	To   *pg.RangeVar
 }
 
+// withAttributes returns the constraints of a column definition. The parser lists DEFERRABLE and
+// INITIALLY as separate entries, which it applies to the constraints before them.
+func withAttributes(list []*pg.Node) (out []*pg.Constraint, _ error) {
+	notDeferrable := false
+	for _, n := range list {
+		c := n.GetConstraint()
+		switch c.Contype {
+		case pg.ConstrType_CONSTR_ATTR_DEFERRABLE, pg.ConstrType_CONSTR_ATTR_NOT_DEFERRABLE,
+			pg.ConstrType_CONSTR_ATTR_DEFERRED, pg.ConstrType_CONSTR_ATTR_IMMEDIATE:
+		default:
+			out, notDeferrable = append(out, c), false
+			continue
+		}
+		keys := []pg.ConstrType{pg.ConstrType_CONSTR_PRIMARY, pg.ConstrType_CONSTR_UNIQUE, pg.ConstrType_CONSTR_FOREIGN}
+		if len(out) == 0 || !slices.Contains(keys, out[len(out)-1].Contype) {
+			return nil, sqlerr.New(sqlerr.SyntaxError, "misplaced DEFERRABLE or INITIALLY clause").At(int(c.Location))
+		}
+		key := proto.Clone(out[len(out)-1]).(*pg.Constraint)
+		key.Initdeferred = key.Initdeferred || c.Contype == pg.ConstrType_CONSTR_ATTR_DEFERRED
+		key.Deferrable = key.Deferrable || key.Initdeferred || c.Contype == pg.ConstrType_CONSTR_ATTR_DEFERRABLE
+		if notDeferrable = notDeferrable || c.Contype == pg.ConstrType_CONSTR_ATTR_NOT_DEFERRABLE; notDeferrable && key.Deferrable {
+			return nil, sqlerr.New(sqlerr.SyntaxError, "conflicting constraint properties").At(int(c.Location))
+		}
+		out[len(out)-1] = key
+	}
+	return out, nil
+}
+
 var referentialActions = map[string]string{"": "", "a": "", "r": "", "c": "cascade", "n": "set null", "d": "set default"}
 
 // addForeignKey applies a FOREIGN KEY or REFERENCES constraint.
@@ -235,6 +264,7 @@ func (t *Table) addForeignKey(c *pg.Constraint, f *schema.Field) error {
 		return err
 	}
 	k := schema.ForeignKey{Name: c.Conname, Columns: names, OnDelete: referentialActions[c.FkDelAction], OnUpdate: referentialActions[c.FkUpdAction]}
+	k.Deferrable, k.InitiallyDeferred = c.Deferrable, c.Initdeferred
 	for _, n := range c.PkAttrs {
 		k.Keys = append(k.Keys, n.GetString_().GetSval())
 	}

@@ -276,8 +276,12 @@ func (t *Table) Add(c *pg.ColumnDef) error {
 			return sqlerr.Unsupported("collation " + n).At(loc).WithHint(`Strings are sorted in byte order, as in the "C" collation.`)
 		}
 	}
-	for _, n := range c.Constraints {
-		if err := t.constraint(n.GetConstraint(), f); err != nil {
+	constraints, err := withAttributes(c.Constraints)
+	if err != nil {
+		return err
+	}
+	for _, k := range constraints {
+		if err := t.constraint(k, f); err != nil {
 			return err
 		}
 	}
@@ -438,6 +442,10 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported,
 			"WITHOUT OVERLAPS is supported only in a PRIMARY KEY, and only when creating a table with PERIOD FOR").At(loc)
 	}
+	if c.Deferrable && (c.Contype == pg.ConstrType_CONSTR_PRIMARY || c.Contype == pg.ConstrType_CONSTR_UNIQUE) {
+		return sqlerr.Unsupported("a DEFERRABLE primary key or unique constraint").At(loc).
+			WithHint("Omit DEFERRABLE. Unique keys are checked at the end of each statement, so one UPDATE can swap or shift keys.")
+	}
 	switch c.Contype {
 	case pg.ConstrType_CONSTR_NULL:
 		f.NotNull = false
@@ -474,8 +482,6 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 			return nil
 		}
 		return sqlerr.Unsupported("EXCLUDE").At(loc).WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
-	case pg.ConstrType_CONSTR_ATTR_DEFERRABLE, pg.ConstrType_CONSTR_ATTR_NOT_DEFERRABLE,
-		pg.ConstrType_CONSTR_ATTR_DEFERRED, pg.ConstrType_CONSTR_ATTR_IMMEDIATE:
 	default:
 		return sqlerr.Unsupported("this type of constraint").At(loc)
 	}

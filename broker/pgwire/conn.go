@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgproto3/v2"
 
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/security/auth"
@@ -45,7 +46,8 @@ type conn struct {
 
 	// portals by name; the unnamed one is "". Prepared statements live in the
 	// session, which shares them with PREPARE and EXECUTE.
-	portals map[string]*portal
+	portals  map[string]*portal
+	pipeline stmt.Pipeline
 	// skipping is set after an error in the extended protocol: everything up
 	// to the next Sync is discarded.
 	skipping bool
@@ -429,6 +431,7 @@ func (c *conn) statementError(err error, text string) {
 		return // the connection is closing, and reportDisconnect sends the reason
 	}
 	c.session.Fail()
+	c.pipeline = stmt.Pipeline{}
 	if sqlerr.Code(err) == sqlerr.InternalError {
 		c.srv.cfg.Logger.Error("internal error", "sql", c.srv.cfg.Engine.LoggedSQL(text), "err", err, "cause", sqlerr.Cause(err))
 	}

@@ -3,6 +3,7 @@ package pgwire
 import (
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -131,7 +132,11 @@ func (c *conn) execute(m *pgproto3.Execute) (string, error) {
 		po.batch, po.done = nil, false
 		po.result, err = c.session.ReadPortal(po.name)
 	case po.result == nil:
-		err = c.start(po, m.MaxRows > 0)
+		opt := session.ExecuteOptions{Paused: m.MaxRows > 0}
+		if m.Portal == "" && !opt.Paused {
+			opt.Pipeline = c.pipelineFor(po.prepared)
+		}
+		err = c.start(po, opt)
 	default:
 		po.result.Resume()
 	}

@@ -48,9 +48,9 @@ func (c *conn) closeAllPortals() {
 	}
 }
 
-// start executes a portal. paused is true if the client has set a row limit.
-func (c *conn) start(p *portal, paused bool) error {
-	r, err := c.session.Execute(c.ctx, p.prepared, p.params, session.ExecuteOptions{Paused: paused})
+// start executes a portal.
+func (c *conn) start(p *portal, opt session.ExecuteOptions) error {
+	r, err := c.session.Execute(c.ctx, p.prepared, p.params, opt)
 	if err != nil {
 		return err
 	}

@@ -49,29 +49,74 @@ func (b *boundedReader) Next(n int) ([]byte, error) {
 	return b.body[:n], err
 }
 
-// syncFollows reports whether the next message is Sync, apart from Flush and Close messages. It
-// consumes nothing.
+// syncFollows reports whether the next message is Sync, apart from Flush and Close messages.
+func (b *boundedReader) syncFollows() bool {
+	next := lookahead{in: b}
+	kind, size := next.header()
+	for ; kind == 'C'; kind, size = next.header() {
+		next.at += size
+	}
+	return kind == 'S'
+}
+
+// maxLookahead is the number of unread bytes that a lookahead can inspect.
+const maxLookahead = 256 << 10
+
+// lookahead iterates over the unread messages, except for Flush, and consumes nothing.
 //
 // It waits for the next message, which is safe because a client cannot expect a response before it
 // sends Sync or Flush. After a Flush, it only inspects what has already arrived.
-func (b *boundedReader) syncFollows() bool {
-	const headerSize = 5
-	flushed := false
-	for at := 0; ; {
-		if flushed && at+headerSize > b.r.Buffered() {
-			return false
-		}
-		data, err := b.r.Peek(at + headerSize)
-		if err != nil {
-			return false
-		}
-		kind, size := data[at], int(binary.BigEndian.Uint32(data[at+1:]))
-		if kind != 'H' && kind != 'C' || size > b.r.Size() {
-			return kind == 'S'
-		}
-		flushed = flushed || kind == 'H'
-		at += 1 + size
+type lookahead struct {
+	in      *boundedReader
+	at      int // offset of the next message
+	flushed bool
+}
+
+const headerSize = 5
+
+// peek returns the next n bytes, or nil if they are not available.
+func (l *lookahead) peek(n int) []byte {
+	end := l.at + n
+	if end > maxLookahead || l.flushed && end > l.in.r.Buffered() {
+		return nil
 	}
+	if end > l.in.r.Size() { // only connections that send long pipelines get a large buffer
+		l.in.r = bufio.NewReaderSize(l.in.r, maxLookahead)
+	}
+	data, err := l.in.r.Peek(end)
+	if err != nil {
+		return nil
+	}
+	return data[l.at:]
+}
+
+// header returns the type and the total size of the next message. The type is 0 if there is none.
+func (l *lookahead) header() (kind byte, size int) {
+	for {
+		data := l.peek(headerSize)
+		if data == nil {
+			return 0, 0
+		}
+		if kind, size = data[0], 1+int(binary.BigEndian.Uint32(data[1:])); size < headerSize {
+			return 0, 0
+		}
+		if kind != 'H' {
+			return kind, size
+		}
+		l.at, l.flushed = l.at+size, true
+	}
+}
+
+// message advances past the next message. The type is 0 if there is none. The body is valid until
+// the next call.
+func (l *lookahead) message() (kind byte, body []byte) {
+	kind, size := l.header()
+	data := l.peek(size)
+	if kind == 0 || data == nil {
+		return 0, nil
+	}
+	l.at += size
+	return kind, data[headerSize:]
 }
 
 // large reads a body that is too large for the reusable buffer. It allocates as bytes arrive

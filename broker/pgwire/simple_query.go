@@ -3,6 +3,7 @@ package pgwire
 import (
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -43,7 +44,7 @@ func (c *conn) simpleStatement(stmt *sql.Statement, last bool) error {
 		return sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
 	}
 	po := &portal{prepared: p, commits: last}
-	if err := c.start(po, false); err != nil {
+	if err := c.start(po, session.ExecuteOptions{}); err != nil {
 		return err
 	}
 	defer po.close()

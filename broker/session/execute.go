@@ -25,13 +25,15 @@ type ExecuteOptions struct {
 	// Paused is true if the client fetches rows incrementally, with Suspend and Resume in between.
 	// statement_timeout then applies to each fetch, and Config.MaxStatementTime to the total.
 	Paused bool
+	// Pipeline, if not nil, lets the statement run together with its next executions.
+	Pipeline *stmt.Pipeline
 }
 
 // Execute starts a prepared statement. A command completes before Execute returns; the rows of a
 // query are read from the Result. The caller must close the Result.
 func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column.Value, opt ExecuteOptions) (*Result, error) {
 	r := s.newResult(p)
-	r.exec.Paused = opt.Paused
+	r.exec.Paused, r.exec.Pipeline = opt.Paused, opt.Pipeline
 	if p.Parsed == nil {
 		r.empty = true
 		return r, nil
@@ -95,6 +97,17 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 	}
 	if p.IsWrite() {
 		s.txn.WriteIndex = s.txn.CatalogIndex()
+	}
+	if p.Kind == stmt.KindDDL {
+		// The DDL may rename or change what the pending checks refer to.
+		if err := s.checkDeferred(ctx); err != nil {
+			return err
+		}
+	}
+	if r.exec.Pipeline.Ahead() {
+		s.env.Begin(ctx, &r.exec, p.Text())
+		r.exec.Pipeline.Deliver(&r.exec)
+		return nil
 	}
 	if p.Statement != nil {
 		return p.Statement.Execute(ctx, s.env, &r.exec, p, params)

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/stmt/define"
 	"github.com/alluviumdb/alluvium/broker/stmt/dml"
 	"github.com/alluviumdb/alluvium/broker/stmt/grant"
@@ -106,6 +107,9 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 		return p, dml.PrepareMerge(ctx, s.env, p, n.MergeStmt)
 	case *pg.Node_TruncateStmt:
 		return p, define.PrepareTruncate(ctx, s.env, p, n.TruncateStmt)
+	case *pg.Node_ConstraintsSetStmt:
+		p.Statement = constraint.SetConstraints{}
+		return p, nil
 	case *pg.Node_VariableShowStmt:
 		cols, err := s.showColumns(n.VariableShowStmt.Name)
 		p.Columns = cols
@@ -125,7 +129,7 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 		return p, nil
 	case *pg.Node_VariableSetStmt, *pg.Node_TransactionStmt, *pg.Node_DiscardStmt, *pg.Node_PrepareStmt,
 		*pg.Node_DeallocateStmt, *pg.Node_ListenStmt, *pg.Node_UnlistenStmt, *pg.Node_NotifyStmt, *pg.Node_ClosePortalStmt,
-		*pg.Node_ConstraintsSetStmt, *pg.Node_VacuumStmt, *pg.Node_ReindexStmt, *pg.Node_ClusterStmt, *pg.Node_CheckPointStmt,
+		*pg.Node_VacuumStmt, *pg.Node_ReindexStmt, *pg.Node_ClusterStmt, *pg.Node_CheckPointStmt,
 		*pg.Node_CreateExtensionStmt:
 		return p, nil
 	}

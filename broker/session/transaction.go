@@ -7,6 +7,8 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -38,6 +40,7 @@ type savepoint struct {
 	notes    int // number of pending notifications
 	listens  int // number of pending subscription changes
 	locks    int // number of transaction-level advisory locks acquired before the savepoint
+	deferred txn.DeferredChecks
 }
 
 // now returns the value of now() in Unix µs: the start of the open transaction, or the current
@@ -150,6 +153,9 @@ func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) 
 func (s *Session) commitBlock(ctx context.Context, chain bool) error {
 	err := s.cursors.PrepareCommit()
 	if err == nil {
+		err = s.checkDeferred(ctx)
+	}
+	if err == nil {
 		err = s.txn.CommitWrites(ctx)
 	}
 	if err != nil {
@@ -160,6 +166,27 @@ func (s *Session) commitBlock(ctx context.Context, chain bool) error {
 	s.txn.RunOnCommitActions()
 	s.commitNotifications()
 	s.endBlock(s.block.onCommit, chain)
+	return nil
+}
+
+// checkDeferred runs the pending checks of deferred foreign keys, which stay deferred afterwards.
+func (s *Session) checkDeferred(ctx context.Context) error {
+	before := s.txn.Deferred
+	if len(before.Pending) == 0 {
+		return nil
+	}
+	stmts, err := s.Parse("SET CONSTRAINTS ALL IMMEDIATE")
+	if err != nil {
+		return err
+	}
+	p := &stmt.Prepared{Parsed: &stmts[0], Statement: constraint.SetConstraints{}}
+	r := s.newResult(p)
+	defer r.Close()
+	if err := p.Statement.Execute(ctx, s.env, &r.exec, p, nil); err != nil {
+		return r.exec.ClientError(err)
+	}
+	before.Pending = nil
+	s.txn.Deferred = before
 	return nil
 }
 
@@ -202,7 +229,7 @@ func (s *Session) savepoint(ctx context.Context, name string) error {
 		return err
 	}
 	s.block.saves = append(s.block.saves, savepoint{name, s.settings.Clone(), s.block.onCommit.Clone(),
-		s.txn.Savepoint(), len(s.block.notes), len(s.block.on), s.txn.Locks.Load().Savepoint()})
+		s.txn.Savepoint(), len(s.block.notes), len(s.block.on), s.txn.Locks.Load().Savepoint(), s.txn.Deferred})
 	return nil
 }
 
@@ -239,6 +266,7 @@ func (s *Session) rollbackTo(name string) error {
 	s.restore(sp.settings.Clone())
 	s.block.onCommit = sp.onCommit.Clone()
 	s.txn.RollbackTo(sp.writes)
+	s.txn.Deferred = sp.deferred
 	s.block.notes, s.block.on = s.block.notes[:sp.notes], s.block.on[:sp.listens]
 	s.txn.Locks.Load().RollbackTo(sp.locks)
 	s.block.failed = false

@@ -39,8 +39,6 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 		r.exec.Tag, err = s.deallocate(st.DeallocateStmt)
 	case *pg.Node_ListenStmt, *pg.Node_UnlistenStmt, *pg.Node_NotifyStmt:
 		r.exec.Tag, err = s.notification(n)
-	case *pg.Node_ConstraintsSetStmt: // constraints are always immediate
-		r.exec.Tag = "SET CONSTRAINTS"
 	case *pg.Node_ClosePortalStmt:
 		r.exec.Tag, err = s.cursors.Close(st.ClosePortalStmt.Portalname)
 	default:

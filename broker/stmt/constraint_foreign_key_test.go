@@ -48,3 +48,43 @@ func TestNarrowReferencedColumn(t *testing.T) {
 		insert into c (n) values (1.51) => 23503
 	`)
 }
+
+func TestDeferredForeignKey(t *testing.T) {
+	testengine.RunScript(t, `
+		create table u (k int unique deferrable) => 0A000
+		create table u (k int, primary key (k) deferrable initially deferred) => 0A000
+		create table u (k int not null deferrable) => 42601
+		create table p (k int primary key)
+		create table c (k int references p deferrable initially deferred, j int, foreign key (j) references p deferrable)
+		select conname, condeferrable, condeferred from pg_constraint where conname like 'c\_%' order by 1 => c_j_fkey|t|f c_k_fkey|t|t
+		insert into c values (1) => 23503
+		begin
+		insert into c values (1), (2)
+		insert into p values (1)
+		delete from c where k = 2
+		delete from p
+		insert into p values (1)
+		commit => COMMIT
+		begin
+		delete from p
+		commit => 23503
+		begin
+		insert into c values (1, 5) => 23503
+		rollback
+		begin
+		set constraints c_j_fkey deferred
+		insert into c values (1, 5)
+		savepoint s
+		insert into p values (5)
+		set constraints all immediate
+		rollback to s
+		commit => 23503
+		begin
+		insert into c values (7)
+		alter table c rename k to renamed => 23503
+		rollback
+		set constraints missing deferred => 42704
+		set constraints p_pkey deferred => 42809
+		select count(*) from c => 1
+	`)
+}

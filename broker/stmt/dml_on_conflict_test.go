@@ -64,3 +64,16 @@ func TestTableModeImpliesConflictAction(t *testing.T) {
 		select v from earliest => a
 	`)
 }
+
+// Clients assign the returned keys to their objects by position.
+func TestConflictReturnsRowsInInputOrder(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (name text unique, n int)
+		insert into t values ('a', 1), ('b', 1), ('c', 1)
+		insert into t values ('c', 2), ('x', 2), ('a', 2), ('y', 2) on conflict (name) do update set n = 2 returning name, xmax = 0 => c|f x|t a|f y|t
+		insert into t values ('c'), ('b'), ('z'), ('a') on conflict (name) do update set name = t.name || '2' where t.n = 2 returning name => c2 z a2
+		create table u (k int primary key, v text) with (mode = upsert)
+		insert into u values (1, 'a'), (2, 'b')
+		insert into u values (2, 'c'), (3, 'd'), (1, 'e') returning * => 2|c 3|d 1|e
+	`)
+}

@@ -28,7 +28,8 @@ type Execution struct {
 	env      *Env
 	Prepared *Prepared
 	Start    time.Time
-	Paused   bool // the client fetches a few rows at a time
+	Paused   bool      // the client fetches a few rows at a time
+	Pipeline *Pipeline // nil unless the client may have sent further executions
 
 	// Host.Begin sets the following fields. They stay zero for most utility statements.
 	Running *Running

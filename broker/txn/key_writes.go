@@ -7,15 +7,15 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// MaxListedKeys bounds the key hashes in a commit. A commit with more keys conflicts with every
-// concurrent commit that adds rows to the table.
-const MaxListedKeys = 100_000
+// MaxListedKeys bounds the key hashes in a commit, which must fit in one message to a controller. A
+// commit with more keys conflicts with every concurrent commit that adds rows to the table.
+const MaxListedKeys = 4_000_000
 
-// SortedHashes sorts hashes in place and encodes them for pb.KeyWrites.
+// SortedHashes sorts hashes in place and encodes the distinct ones for pb.KeyWrites.
 func SortedHashes(hashes []uint64) []byte {
 	slices.Sort(hashes)
 	out := make([]byte, 0, 8*len(hashes))
-	for _, h := range hashes {
+	for _, h := range slices.Compact(hashes) {
 		out = binary.LittleEndian.AppendUint64(out, h)
 	}
 	return out
@@ -28,18 +28,44 @@ func MergeKeys(list ...*pb.KeyWrites) *pb.KeyWrites {
 	if len(list) < 2 {
 		return append(list, nil)[0]
 	}
-	out, n := &pb.KeyWrites{Written: list[0].Written}, 0
+	out := &pb.KeyWrites{Written: list[0].Written}
 	for _, k := range list {
-		out.Written, out.Any, out.RequireNoInserts = min(out.Written, k.Written), out.Any || k.Any, out.RequireNoInserts || k.RequireNoInserts
-		n += (len(k.Hashes) + len(k.Referenced) + len(k.Freed)) / 8
+		out.Written, out.RequireNoInserts = min(out.Written, k.Written), out.RequireNoInserts || k.RequireNoInserts
+		out.Any, out.AnyFreed = out.Any || k.Any, out.AnyFreed || k.AnyFreed
+		if k.ReferencedIndex > 0 && (out.ReferencedIndex == 0 || k.ReferencedIndex < out.ReferencedIndex) {
+			out.ReferencedIndex = k.ReferencedIndex
+		}
 	}
-	if out.Any = out.Any || n > MaxListedKeys; out.Any {
-		return out
+	if out.Any = out.Any || countKeys(list...) > MaxListedKeys; !out.Any {
+		out.Hashes = mergeHashes(list, (*pb.KeyWrites).GetHashes)
+		out.Referenced = mergeHashes(list, (*pb.KeyWrites).GetReferenced)
 	}
-	out.Hashes = mergeHashes(list, (*pb.KeyWrites).GetHashes)
-	out.Referenced = mergeHashes(list, (*pb.KeyWrites).GetReferenced)
 	out.Freed = mergeHashes(list, (*pb.KeyWrites).GetFreed)
 	return out
+}
+
+// countKeys returns the number of hashes in list.
+func countKeys(list ...*pb.KeyWrites) (n int) {
+	for _, k := range list {
+		n += (len(k.GetHashes()) + len(k.GetReferenced()) + len(k.GetFreed())) / 8
+	}
+	return n
+}
+
+// limitKeys replaces the longest lists of hashes with wildcards, until the tables together list at
+// most MaxListedKeys.
+func limitKeys(tables []*pb.TableWrites) {
+	slices.SortStableFunc(tables, func(a, b *pb.TableWrites) int { return countKeys(a.Keys) - countKeys(b.Keys) })
+	listed := 0
+	for _, w := range tables {
+		if listed += countKeys(w.Keys); listed > MaxListedKeys {
+			k := w.Keys
+			w.Keys = &pb.KeyWrites{
+				Written: k.Written, RequireNoInserts: k.RequireNoInserts, ReferencedIndex: k.ReferencedIndex,
+				Any: k.Any || len(k.Hashes)+len(k.Referenced) > 0, AnyFreed: k.AnyFreed || len(k.Freed) > 0,
+			}
+		}
+	}
 }
 
 func mergeHashes(list []*pb.KeyWrites, of func(*pb.KeyWrites) []byte) []byte {

@@ -119,8 +119,8 @@ func appendSegmentRows(out []*pb.SegmentRows, name string, rows *roaring.Bitmap)
 	return append(out, &pb.SegmentRows{Segment: name, Rows: raw}), nil
 }
 
-// ReadSet holds, by table ID, rows that must be unchanged at commit: those read FOR UPDATE and
-// those that a foreign key references. The zero value is empty.
+// ReadSet holds, by table ID, rows that a transaction depends on: those that it read FOR UPDATE, or
+// those that its foreign keys reference. The zero value is empty.
 type ReadSet map[uint32]*RowSet
 
 // Add adds rows by segment and row number. It skips NULLs, which come from outer joins.
@@ -175,13 +175,32 @@ func (s ReadSet) Changes() (out []Change, err error) {
 	return out, nil
 }
 
+// References is like Changes for referenced rows. The commit fails only if they are locked.
+func (s ReadSet) References() ([]Change, error) {
+	changes, err := s.Changes()
+	for i := range changes {
+		changes[i].ReadRows, changes[i].ReferencedRows = nil, changes[i].ReadRows
+	}
+	return changes, err
+}
+
 // addReadSet adds the read set to the commit. The read set precedes all other changes, because they
 // may alter or drop the tables that it refers to.
 func (tx *Txn) addReadSet() error {
-	if tx.Writes.empty() || len(tx.ReadSet) == 0 {
+	if tx.Writes.empty() || len(tx.ReadSet)+len(tx.Referenced) == 0 {
 		return nil
 	}
+	if len(tx.Writes.definitions()) > 0 {
+		// The transaction may have created a foreign key. Other sessions do not know it yet and
+		// free keys without recording them, so the referenced rows must stay in place.
+		tx.ReadSet.Merge(tx.Referenced)
+		tx.Referenced = nil
+	}
 	readRows, err := tx.ReadSet.Changes()
-	tx.Writes.changes = append(readRows, tx.Writes.changes...)
+	if err != nil {
+		return err
+	}
+	referenced, err := tx.Referenced.References()
+	tx.Writes.changes = slices.Concat(readRows, referenced, tx.Writes.changes)
 	return err
 }

@@ -62,7 +62,10 @@ type current struct {
 	// buffers holds, for each table, the written rows that have not been staged on servers yet.
 	// Buffered rows are newer than all changes in Writes.
 	buffers []*writeBuffer
-	ReadSet ReadSet
+	// ReadSet holds the rows that were read FOR UPDATE, and Referenced those that new rows reference.
+	ReadSet, Referenced ReadSet
+	// Deferred holds the foreign key checks that must run before the commit.
+	Deferred DeferredChecks
 	// TemporalReads are the keys of temporal tables that were read FOR UPDATE.
 	TemporalReads []*TemporalRead
 	readKeyBytes  int64 // total size of the recorded temporal keys, limited by maxReadKeyBytes
@@ -249,7 +252,7 @@ func (tx *Txn) Atomically(ctx context.Context, f func() error) error {
 		err = tx.CommitWrites(ctx)
 	}
 	tx.Writes.rollbackTo(0, tx.Writer)
-	tx.buffers, tx.ReadSet, tx.inAtomic = nil, nil, false
+	tx.buffers, tx.ReadSet, tx.Referenced, tx.inAtomic = nil, nil, nil, false
 	return err
 }
 

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -75,13 +76,16 @@ func (s *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 			}
 		}
 		if k, since := c.Keys, c.checked.written.Load(); since < v.Written &&
-			(k.GetAny() || k.GetRequireNoInserts() || len(k.GetHashes())+len(k.GetFreed()) > 0) {
-			keys = append(keys, &pb.KeyWrites{Written: since, Hashes: k.Hashes, Freed: k.Freed, Any: k.Any, RequireNoInserts: k.RequireNoInserts})
+			(k.GetAny() || k.GetAnyFreed() || k.GetRequireNoInserts() || len(k.GetHashes())+len(k.GetFreed()) > 0) {
+			keys = append(keys, &pb.KeyWrites{
+				Written: since, Hashes: k.Hashes, Freed: k.Freed, Any: k.Any, AnyFreed: k.AnyFreed, RequireNoInserts: k.RequireNoInserts,
+			})
 		}
 	}
 	if w.Keys = MergeKeys(keys...); w.Keys == nil && len(w.Deletes) == 0 {
 		return nil
 	}
+	limitKeys([]*pb.TableWrites{w})
 	// The controller checks against its own cluster state, which includes every commit in table
 	// version v. A successful check therefore rules out conflicts with v.
 	if _, err := controller.ApplyDDL(ctx, &pb.ApplyDDLRequest{Check: true, Uncommitted: []*pb.TableWrites{w}}); err != nil {
@@ -92,6 +96,28 @@ func (s *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 		c.written.Store(max(c.written.Load(), v.Written))
 	}
 	return nil
+}
+
+// CheckDeletes fails with 40001 if another transaction has changed a row of a table that this one
+// has deleted or updated. deleted, which may be nil, adds the rows of the running statement and must
+// not be used afterwards.
+func (tx *Txn) CheckDeletes(ctx context.Context, table uint32, deleted *RowSet) error {
+	own := tx.Writes.Of(table)
+	if deleted != nil {
+		rows, err := deleted.Encode(own.Blocks)
+		if err != nil {
+			return err
+		}
+		own.Deletes = append(own.Deletes, rows...)
+	}
+	committed := slices.DeleteFunc(own.Deletes, func(d *pb.SegmentRows) bool {
+		return slices.ContainsFunc(own.Blocks, func(b *pb.WriteBlock) bool { return b.Id == d.Segment })
+	})
+	if len(committed) == 0 || tx.DDLApplier == nil {
+		return nil
+	}
+	_, err := tx.DDLApplier.ApplyDDL(ctx, &pb.ApplyDDLRequest{Check: true, Uncommitted: []*pb.TableWrites{{TableId: table, Deletes: committed}}})
+	return DDLError(err, sqlerr.SerializationFailure)
 }
 
 // ConflictCheck returns the leaf.Options.CheckConflicts callback for a statement that reads the

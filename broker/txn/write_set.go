@@ -18,7 +18,10 @@ type Change struct {
 	// detect a foreign key that was added since.
 	CatalogIndex uint64
 	ReadRows     []*pb.SegmentRows // rows that must be unchanged at commit
-	Block        *pb.WriteBlock
+	// ReferencedRows are rows that foreign keys reference, which no other session may have locked
+	// FOR UPDATE at commit.
+	ReferencedRows []*pb.SegmentRows
+	Block          *pb.WriteBlock
 	// Keys holds the hashes of the unique and foreign key values of the whole statement, for
 	// conflict detection at commit. It is set on the change with the statement's first Block, or on
 	// a separate change.
@@ -116,6 +119,7 @@ func (s *WriteSet) Renames(table uint32) bool {
 // commands converts the changes to commands, in order. Consecutive row changes share one
 // CommitWrites.
 func (s *WriteSet) commands() (out []*pb.Command) {
+	keys := map[*pb.TableWrites][]*pb.KeyWrites{}
 	for i := range s.changes {
 		c := &s.changes[i]
 		if c.Command != nil {
@@ -136,32 +140,44 @@ func (s *WriteSet) commands() (out []*pb.Command) {
 			out = append(out, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: w}})
 		}
 		if c.Truncate && c.Rollback > 0 {
-			removeWrites(out, c.Table)
+			removeWrites(out, c.Table, keys)
 		}
-		c.addTo(w)
+		if of := c.addTo(w); c.Truncate {
+			delete(keys, of)
+		} else if c.Keys != nil {
+			keys[of] = append(keys[of], c.Keys)
+		}
 	}
+	var tables []*pb.TableWrites
+	for _, cmd := range out {
+		for _, of := range cmd.GetCommitWrites().GetTables() {
+			of.Keys, tables = MergeKeys(keys[of]...), append(tables, of)
+		}
+	}
+	limitKeys(tables)
 	return out
 }
 
 // removeWrites drops from cmds the rows that a transaction wrote to a temporal table before
 // truncating it, so that those rows never appear in the table's history.
-func removeWrites(cmds []*pb.Command, table uint32) {
+func removeWrites(cmds []*pb.Command, table uint32, keys map[*pb.TableWrites][]*pb.KeyWrites) {
 	for _, cmd := range cmds {
 		for _, w := range cmd.GetCommitWrites().GetTables() {
 			if w.TableId == table {
-				w.Blocks, w.Keys = nil, nil
+				w.Blocks = nil
+				delete(keys, w)
 			}
 		}
 	}
 }
 
-// addTo adds a row change to a commit. A TRUNCATE drops the table's earlier changes.
-func (c *Change) addTo(w *pb.CommitWrites) {
+// addTo adds a row change, except for its keys, to a commit, and returns the commit's part for the
+// table. A TRUNCATE drops the table's earlier changes.
+func (c *Change) addTo(w *pb.CommitWrites) (of *pb.TableWrites) {
 	if c.Request != nil {
 		w.Request = c.Request
-		return
+		return nil
 	}
-	var of *pb.TableWrites
 	for _, x := range w.Tables {
 		if x.TableId == c.Table {
 			of = x
@@ -176,16 +192,18 @@ func (c *Change) addTo(w *pb.CommitWrites) {
 	}
 	switch {
 	case c.Truncate:
-		of.Truncate, of.Rollback, of.Deletes, of.Blocks, of.Keys = true, c.Rollback, nil, nil, nil
+		of.Truncate, of.Rollback, of.Deletes, of.Blocks = true, c.Rollback, nil, nil
 	case c.Rollback > 0:
 		of.Rollback = c.Rollback
 	case c.Horizon != nil:
 		of.Horizon = c.Horizon
 	case c.Block != nil:
-		of.Blocks, of.Keys = append(of.Blocks, withoutSchema(c.Block)), MergeKeys(of.Keys, c.Keys)
+		of.Blocks = append(of.Blocks, withoutSchema(c.Block))
 	default:
-		of.Deletes, of.ReadRows, of.Keys = append(of.Deletes, c.Deletes...), append(of.ReadRows, c.ReadRows...), MergeKeys(of.Keys, c.Keys)
+		of.Deletes, of.ReadRows = append(of.Deletes, c.Deletes...), append(of.ReadRows, c.ReadRows...)
+		of.ReferencedRows = append(of.ReferencedRows, c.ReferencedRows...)
 	}
+	return of
 }
 
 // withoutSchema returns a block without its schema, as it is stored in a commit.

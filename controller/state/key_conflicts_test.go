@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"math"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -19,62 +20,95 @@ func keysOf(written uint64, hashes ...uint64) *pb.KeyWrites {
 	return out
 }
 
+// keyHistory commits key hashes to one table.
+type keyHistory struct {
+	*testing.T
+	keys           recentKeys
+	written, index uint64
+	now            time.Duration
+}
+
+func (h *keyHistory) write(rows uint64, keys *pb.KeyWrites, want error) {
+	h.Helper()
+	h.index++
+	if err := h.keys.Check(&pb.Table{Id: 7, Name: "t"}, keys, h.written, h.index); !errors.Is(err, want) {
+		h.Errorf("commit %d after %d rows: %v, want %v", h.index, h.written, err, want)
+	} else if err == nil {
+		w := &pb.TableWrites{TableId: 7, Keys: keys, Blocks: make([]*pb.WriteBlock, min(rows, 1))}
+		h.keys.Record(logEntry{Index: h.index, Command: &pb.Command{TimeMicros: h.now.Microseconds()}}, w, h.written)
+		h.written += rows
+	}
+}
+
 // A commit conflicts if another transaction may have written one of its unique keys since its
 // snapshot.
 func TestKeys(t *testing.T) {
-	m := newMachine(t)
-	tx := newTx(m.st, 9, &pb.Command{})
-	tab, p := &pb.Table{Id: 7, Name: "t"}, &pb.Partition{TableId: 7, Id: clusterstate.WritePartition}
-	write := func(rows uint64, w *pb.KeyWrites, want error) {
-		t.Helper()
-		tx.setPartition(clone(p))
-		if err := tx.keys.Check(tab, tx.Partition(tab.Id, clusterstate.WritePartition), w, p.Written, tx.own[tab.Id]); !errors.Is(err, want) {
-			t.Errorf("%v after %d rows: %v, want %v", w, p.Written, err, want)
-		} else if err == nil {
-			tx.keys.Record(tab, p, w, p.Written)
-			p.Written += rows
-		}
-	}
-	write(2, keysOf(0, 3, 8), nil)
-	write(1, keysOf(2, 8), nil) // no conflict: the snapshot includes the earlier write of key 8
-	write(1, keysOf(0, 1, 8), api.ErrConflict)
-	write(1, keysOf(0, 1, 9), nil)
-	write(5, keysOf(3), api.ErrConflict)
-	write(5, keysOf(4), nil)
-	write(1, keysOf(4, 77), api.ErrConflict)
-	write(1, &pb.KeyWrites{Written: 9, Hashes: make([]byte, 7)}, api.ErrInvalid)
-	write(0, &pb.KeyWrites{Written: 8, RequireNoInserts: true}, api.ErrConflict)
-	write(0, &pb.KeyWrites{Written: 9, RequireNoInserts: true}, nil)
-	tx.own = map[uint32]uint64{7: 5} // a transaction does not conflict with itself
-	write(0, &pb.KeyWrites{Written: 4, RequireNoInserts: true}, nil)
-	write(0, keysOf(4, 77), nil)
-	tx.own = nil
-	refers := keysOf(9, 5)
-	refers.Referenced = keysOf(0, 6).Hashes
-	write(1, refers, nil)
-	write(0, &pb.KeyWrites{Written: 9, Freed: keysOf(0, 5).Hashes}, nil)
-	write(0, &pb.KeyWrites{Written: 9, Freed: keysOf(0, 6).Hashes}, api.ErrConflict)
-	tx.setPartition(p)
+	h := &keyHistory{T: t}
+	h.write(2, keysOf(0, 3, 8), nil)
+	h.write(1, keysOf(2, 8), nil) // no conflict: the snapshot includes the earlier write of key 8
+	h.write(1, keysOf(0, 1, 8), api.ErrConflict)
+	h.write(1, keysOf(0, 1, 9), nil)
+	h.write(5, keysOf(3), api.ErrConflict)
+	h.write(5, keysOf(4), nil)
+	h.write(1, keysOf(4, 77), api.ErrConflict)
+	h.write(1, &pb.KeyWrites{Written: 9, Hashes: make([]byte, 7)}, api.ErrInvalid)
+	h.write(0, &pb.KeyWrites{Written: 8, RequireNoInserts: true}, api.ErrConflict)
+	h.write(0, &pb.KeyWrites{Written: 9, RequireNoInserts: true}, nil)
 
+	st := newTx(newMachine(t).st, 9, &pb.Command{})
+	st.keys = h.keys
 	var buf bytes.Buffer
-	if _, err := tx.State.WriteTo(&buf); err != nil {
+	if _, err := st.State.WriteTo(&buf); err != nil {
 		t.Fatal(err)
 	}
 	back, err := Read(&buf)
-	if err != nil || countRecords(back.keys.Snapshot) != 6 {
+	if err != nil || countRecords(back.keys.Snapshot) != 4 {
 		t.Fatalf("a snapshot keeps %d entries, %v", countRecords(back.keys.Snapshot), err)
 	}
+	back.keys.DropTable(7)
+	if n := countRecords(back.keys.Snapshot) + back.keys.weights.Len(); n != 0 {
+		t.Errorf("%d entries remain for a dropped table", n)
+	}
+}
 
-	many := make([]uint64, maxRecentKeys)
-	for i := range many {
-		many[i] = uint64(100 + i)
+// Of a reference to a key and the deletion of that key, the one that commits second fails.
+func TestFreedKeys(t *testing.T) {
+	h := &keyHistory{T: t, index: 1}
+	references := func(index, hash uint64) *pb.KeyWrites {
+		return &pb.KeyWrites{Written: h.written, ReferencedIndex: index, Referenced: keysOf(0, hash).Hashes}
 	}
-	write(maxRecentKeys, keysOf(9, many...), nil)
-	write(1, keysOf(4, 1), api.ErrConflict) // a conflict is assumed: the key hashes since that snapshot were evicted
-	tx.keys.DropTable(7)
-	if countRecords(tx.keys.Snapshot) != 0 {
-		t.Errorf("%d entries remain for a dropped table", countRecords(tx.keys.Snapshot))
+	h.write(1, references(1, 6), nil)
+	h.write(0, &pb.KeyWrites{Freed: keysOf(0, 6).Hashes}, api.ErrConflict)
+	h.write(0, &pb.KeyWrites{AnyFreed: true}, api.ErrConflict)
+	h.write(0, &pb.KeyWrites{Freed: keysOf(0, 5).Hashes}, nil)
+	freed := h.index
+	h.write(1, references(freed-1, 5), api.ErrConflict)
+	h.write(1, references(freed-1, 6), nil)
+	h.write(1, references(freed, 5), nil) // the lookup saw the deletion, so the key was inserted again
+	h.write(0, &pb.KeyWrites{Written: h.written, AnyFreed: true}, nil)
+	h.write(1, references(freed, 6), api.ErrConflict)
+}
+
+// Large commits stay comparable for keyRetention, and are then evicted by any commit.
+func TestKeyEviction(t *testing.T) {
+	h := &keyHistory{T: t}
+	even, odd := make([]uint64, guaranteedKeys), make([]uint64, guaranteedKeys)
+	for i := range even {
+		even[i], odd[i] = uint64(100+2*i), uint64(101+2*i)
 	}
+	h.write(guaranteedKeys, keysOf(0, even...), nil)
+	h.write(guaranteedKeys, keysOf(0, odd...), nil)
+	for _, hash := range []uint64{even[0], even[777], odd[guaranteedKeys-1]} {
+		h.write(1, keysOf(0, 1, hash), api.ErrConflict)
+	}
+	h.write(1, keysOf(0, 1, math.MaxUint64), nil)
+	h.now += keyRetention
+	h.write(0, nil, nil)
+	if n := countRecords(h.keys.Snapshot); n != 2 || h.keys.oversized.Len() != 0 {
+		t.Errorf("%d records remain, want a marker and the small commit", n)
+	}
+	h.write(1, keysOf(guaranteedKeys, 2), api.ErrConflict) // a conflict is assumed
+	h.write(1, keysOf(2*guaranteedKeys, 2), nil)
 }
 
 // A transaction may delete rows only if its catalog is recent enough to include every foreign key

@@ -160,8 +160,11 @@ func rowsOverlap(a, b []byte) bool {
 }
 
 // CheckCommit fails if a commit updates, deletes or references rows that another session has
-// locked.
-func (ls *lockTable) CheckCommit(e logEntry, c *pb.CommitWrites, tableByID func(uint32) *pb.Table) error {
+// locked. checkUnchanged fails if rows are no longer at their positions. A referenced row that has
+// moved may be any of the table's locked rows.
+func (ls *lockTable) CheckCommit(
+	e logEntry, c *pb.CommitWrites, tableByID func(uint32) *pb.Table, checkUnchanged func(*pb.Table, []*pb.SegmentRows) error,
+) error {
 	if ls.leases.Len() == 0 {
 		return nil
 	}
@@ -173,10 +176,14 @@ func (ls *lockTable) CheckCommit(e logEntry, c *pb.CommitWrites, tableByID func(
 			}
 			locked := func(d *pb.SegmentRows) bool { return d.Segment == l.Segment && rowsOverlap(d.Rows, l.Rows) }
 			for _, w := range c.Tables {
-				if w.TableId == l.TableId &&
-					(w.Truncate || slices.ContainsFunc(w.Deletes, locked) ||
-						l.BlocksReferences && slices.ContainsFunc(w.ReadRows, locked)) {
-					return apierr.Conflict("table %q: another transaction has locked some of the rows", tableByID(w.TableId).GetName())
+				tab := tableByID(w.TableId)
+				if w.TableId != l.TableId || tab == nil {
+					continue
+				}
+				if w.Truncate || slices.ContainsFunc(w.Deletes, locked) ||
+					l.BlocksReferences && (slices.ContainsFunc(w.ReadRows, locked) || slices.ContainsFunc(w.ReferencedRows, locked) ||
+						checkUnchanged(tab, w.ReferencedRows) != nil) {
+					return apierr.Conflict("table %q: another transaction has locked some of the rows", tab.Name)
 				}
 			}
 		}

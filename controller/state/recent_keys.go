@@ -2,6 +2,9 @@ package state
 
 import (
 	"encoding/binary"
+	"iter"
+	"sort"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -11,98 +14,184 @@ import (
 // broker checks a transaction's keys against the rows in its snapshot. At commit, recentKeys checks
 // them against the writes committed after that snapshot. The cluster state contains no rows, so
 // recentKeys stores hashes of recently written keys. A hash collision causes only a retry.
+//
+// A table has two histories: the keys and references of the rows that were added to it, and the
+// parent keys that were freed, which its rows must no longer reference.
 type recentKeys struct {
-	keys sortedMap[*pb.WrittenKeys] // key hashes of each recent write, by table and first row
+	records sortedMap[*pb.WrittenKeys] // by history and position
+	// weights holds the total weight of each history's records, and oversized repeats the entries
+	// that exceed guaranteedKeys. Both are derived from records.
+	weights, oversized sortedMap[uint64]
 }
 
-func commitKey(tableID uint32, firstSeq uint64) string {
-	return key32(tableID) + key64(firstSeq)
-}
+// Limits of the histories, as weights (see weightOfKeys). A transaction whose snapshot is older than
+// a history cannot be checked for conflicts and must retry.
+const (
+	// guaranteedKeys is how much each history retains regardless of its age.
+	guaranteedKeys = 1 << 17
+	// Larger histories retain their records for keyRetention, so that large commits and long
+	// transactions can overlap. Together, they hold at most maxRecentKeys.
+	keyRetention  = 15 * time.Minute
+	maxRecentKeys = 1 << 23
+)
 
-// maxRecentKeys limits the number of key hashes retained per table. A transaction whose snapshot is
-// older than the retained hashes cannot be checked for conflicts and must retry.
-const maxRecentKeys = 1 << 17
-
-// Check returns a conflict if a concurrent commit may have inserted one of the new keys or
-// referenced one of the deleted keys. p is the table's first write partition (bucket 0). written
-// counts the rows ever written to all buckets, and own is how many of those rows the current log
-// entry has added.
-func (r *recentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, written, own uint64) error {
-	if w == nil {
-		return nil
+// historyKey returns the key prefix of one of a table's histories.
+func historyKey(tableID uint32, freed bool) string {
+	if freed {
+		return key32(tableID) + "f"
 	}
+	return key32(tableID) + "a"
+}
+
+func recordKey(k *pb.WrittenKeys) string { return historyKey(k.TableId, k.Freed) + key64(k.Position) }
+
+// between iterates over the records of a history whose position is in [from, to).
+func (r *recentKeys) between(history string, from, to uint64) iter.Seq[*pb.WrittenKeys] {
+	return func(yield func(*pb.WrittenKeys) bool) {
+		end := history + key64(to)
+		for key, k := range entriesFrom(r.records, history+key64(from)) {
+			if key >= end || !yield(k) {
+				return
+			}
+		}
+	}
+}
+
+// Check returns a conflict if a concurrent commit may have inserted one of the new keys, referenced
+// one of the freed keys or freed one of the referenced keys. written counts the rows that other
+// transactions have ever written to the table, and index is the log index of the commit.
+func (r *recentKeys) Check(tab *pb.Table, w *pb.KeyWrites, written, index uint64) error {
 	switch {
+	case w == nil:
+		return nil
 	case len(w.Hashes)%8+len(w.Referenced)%8+len(w.Freed)%8 != 0:
 		return apierr.Invalid("table %q: key hashes must be 8 bytes each", tab.Name)
-	case w.RequireNoInserts && written != w.Written+own:
+	case w.RequireNoInserts && written != w.Written:
 		return apierr.Conflict("table %q: rows were written by a concurrent transaction", tab.Name)
-	case !w.Any && len(w.Hashes)+len(w.Freed) == 0:
-		return nil
 	}
-	taken, others := w.Written < p.GetKeysFrom(), written-own
-	for _, k := range entriesFrom(r.keys, commitKey(tab.Id, w.Written)) {
-		if taken || k.TableId != tab.Id || k.FirstSeq >= others {
-			break
+	if w.Any || w.AnyFreed || len(w.Hashes)+len(w.Freed) > 0 {
+		for k := range r.between(historyKey(tab.Id, false), w.Written, written) {
+			if k.Evicted || k.Any || w.Any || intersect(k.Hashes, w.Hashes) {
+				return apierr.Conflict("table %q: a concurrent transaction wrote rows that may have the same key", tab.Name)
+			}
+			if w.AnyFreed && len(k.Referenced) > 0 || intersect(k.Referenced, w.Freed) {
+				return apierr.Conflict("table %q: a concurrent transaction wrote rows that may reference a deleted key", tab.Name)
+			}
 		}
-		taken = k.Any || w.Any || intersect(k.Hashes, w.Hashes) || intersect(k.Referenced, w.Freed)
 	}
-	if taken {
-		return apierr.Conflict("table %q: a concurrent transaction wrote rows that may have the same key", tab.Name)
+	if w.ReferencedIndex > 0 {
+		for k := range r.between(historyKey(tab.Id, true), w.ReferencedIndex+1, index) {
+			if k.Evicted || k.Any || w.Any || intersect(k.Hashes, w.Referenced) {
+				return apierr.Conflict("table %q: a concurrent transaction may have deleted a key that the new rows reference", tab.Name)
+			}
+		}
 	}
 	return nil
 }
 
-// Record stores the key hashes of new rows for later conflict checks. p is the table's first write
-// partition (bucket 0), whose counters Record updates. written is the number of rows ever written
-// to the table.
-func (r *recentKeys) Record(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, written uint64) {
-	if w != nil {
-		r.add(p, &pb.WrittenKeys{TableId: tab.Id, FirstSeq: written, Hashes: w.Hashes, Any: w.Any, Referenced: w.Referenced})
+// Record stores the key hashes of a commit to a table for later conflict checks. written is the
+// number of rows that were written to the table before.
+func (r *recentKeys) Record(e logEntry, w *pb.TableWrites, written uint64) {
+	now, keys := e.Command.TimeMicros, w.Keys
+	if keys != nil && len(w.Blocks) > 0 {
+		r.Restore(&pb.WrittenKeys{TableId: w.TableId, Position: written, TimeMicros: now, Hashes: keys.Hashes, Any: keys.Any, Referenced: keys.Referenced})
+	}
+	// A referenced table can be truncated only together with the tables that reference it, so a
+	// truncation may have freed any of the parent keys.
+	if all := w.Truncate || keys.GetAnyFreed(); all || len(keys.GetFreed()) > 0 {
+		k := &pb.WrittenKeys{TableId: w.TableId, Freed: true, Position: e.Index, TimeMicros: now, Hashes: keys.GetFreed(), Any: all}
+		if _, ok := r.records.Get(recordKey(k)); ok { // an earlier command of the same transaction has freed keys too
+			k.Hashes, k.Any = nil, true
+		}
+		r.Restore(k)
+	}
+	r.trim(now)
+}
+
+// trim evicts the oldest records of the oversized histories until the limits hold.
+func (r *recentKeys) trim(now int64) {
+	for {
+		var oldest *pb.WrittenKeys
+		var total uint64
+		for history, weight := range entriesWithPrefix(r.oversized, "") {
+			total += weight
+			for k := range valuesWithPrefix(r.records, history) {
+				if k.Evicted {
+					continue
+				}
+				if oldest == nil || k.TimeMicros < oldest.TimeMicros {
+					oldest = k
+				}
+				break
+			}
+		}
+		if oldest == nil || total <= maxRecentKeys && now-oldest.TimeMicros < keyRetention.Microseconds() {
+			return
+		}
+		// The marker of the previous eviction is the only record before oldest.
+		for k := range r.between(historyKey(oldest.TableId, oldest.Freed), 0, oldest.Position+1) {
+			r.remove(k)
+		}
+		r.Restore(&pb.WrittenKeys{TableId: oldest.TableId, Freed: oldest.Freed, Position: oldest.Position, Evicted: true})
 	}
 }
 
-// add stores key hashes and evicts the oldest.
-func (r *recentKeys) add(p *pb.Partition, k *pb.WrittenKeys) {
-	r.keys.Set(commitKey(k.TableId, k.FirstSeq), k)
-	p.KeysRetained += weightOfKeys(k)
-	var gone []*pb.WrittenKeys
-	for _, old := range entriesFrom(r.keys, key32(k.TableId)) {
-		if p.KeysRetained <= maxRecentKeys || old == k {
-			break
-		}
-		p.KeysRetained -= weightOfKeys(old)
-		p.KeysFrom = old.FirstSeq + 1
-		gone = append(gone, old)
+// Restore adds a record, such as one that Snapshot emitted.
+func (r *recentKeys) Restore(k *pb.WrittenKeys) {
+	if old, ok := r.records.Get(recordKey(k)); ok {
+		r.remove(old)
 	}
-	for _, old := range gone {
-		r.keys.Delete(commitKey(old.TableId, old.FirstSeq))
+	r.records.Set(recordKey(k), k)
+	r.addWeight(k, weightOfKeys(k))
+}
+
+func (r *recentKeys) remove(k *pb.WrittenKeys) {
+	r.records.Delete(recordKey(k))
+	r.addWeight(k, -weightOfKeys(k))
+}
+
+// addWeight changes the weight of the history that k belongs to.
+func (r *recentKeys) addWeight(k *pb.WrittenKeys, delta int64) {
+	history := historyKey(k.TableId, k.Freed)
+	weight, _ := r.weights.Get(history)
+	if weight += uint64(delta); weight == 0 {
+		r.weights.Delete(history)
+	} else {
+		r.weights.Set(history, weight)
+	}
+	if weight > guaranteedKeys {
+		r.oversized.Set(history, weight)
+	} else {
+		r.oversized.Delete(history)
 	}
 }
 
 // weightOfKeys returns the number of hashes in k plus a fixed overhead.
-func weightOfKeys(k *pb.WrittenKeys) uint64 { return uint64(len(k.Hashes)+len(k.Referenced))/8 + 8 }
+func weightOfKeys(k *pb.WrittenKeys) int64 { return int64(len(k.Hashes)+len(k.Referenced))/8 + 32 }
 
 // DropTable deletes the key hashes of a dropped table.
 func (r *recentKeys) DropTable(tableID uint32) {
-	var gone []string
-	for key := range entriesWithPrefix(r.keys, key32(tableID)) {
-		gone = append(gone, key)
-	}
-	for _, key := range gone {
-		r.keys.Delete(key)
+	for k := range valuesWithPrefix(r.records, key32(tableID)) {
+		r.remove(k)
 	}
 }
 
-// intersect reports whether two sorted lists of 8-byte hashes share an element.
-func intersect(a, b []byte) bool {
-	for len(a) > 0 && len(b) > 0 {
-		switch x, y := binary.LittleEndian.Uint64(a), binary.LittleEndian.Uint64(b); {
-		case x == y:
+// intersect reports whether two sorted lists of 8-byte hashes share an element. Its cost depends
+// mainly on the shorter list, because a large commit is compared with many small ones.
+func intersect(short, long []byte) bool {
+	if len(short) > len(long) {
+		short, long = long, short
+	}
+	for ; len(short) > 0 && len(long) > 0; short = short[8:] {
+		hash := binary.LittleEndian.Uint64(short)
+		reached := func(i int) bool { return binary.LittleEndian.Uint64(long[8*i:]) >= hash }
+		end := 1 // galloping search
+		for end < len(long)/8 && !reached(end-1) {
+			end *= 2
+		}
+		long = long[8*sort.Search(min(end, len(long)/8), reached):]
+		if len(long) > 0 && binary.LittleEndian.Uint64(long) == hash {
 			return true
-		case x < y:
-			a = a[8:]
-		default:
-			b = b[8:]
 		}
 	}
 	return false
@@ -110,12 +199,7 @@ func intersect(a, b []byte) bool {
 
 // Snapshot emits the snapshot records in a deterministic order.
 func (r *recentKeys) Snapshot(put func(*pb.SnapshotRecord) bool) {
-	for k := range valuesWithPrefix(r.keys, "") {
+	for k := range valuesWithPrefix(r.records, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_WrittenKeys{WrittenKeys: k}})
 	}
-}
-
-// Restore loads a record that Snapshot emitted.
-func (r *recentKeys) Restore(v *pb.WrittenKeys) {
-	r.keys.Set(commitKey(v.GetTableId(), v.GetFirstSeq()), v)
 }

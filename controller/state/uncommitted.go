@@ -1,7 +1,6 @@
 package state
 
 import (
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
@@ -23,5 +22,5 @@ func (s *State) CheckUncommitted(w *pb.TableWrites) error {
 			return err
 		}
 	}
-	return s.keys.Check(tab, s.Partition(tab.Id, clusterstate.WritePartition), w.Keys, s.written(tab.Id), 0)
+	return s.keys.Check(tab, w.Keys, s.written(tab.Id), s.Index+1)
 }

@@ -59,7 +59,7 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	if done, err := t.beginCommit(c); done || err != nil {
 		return err
 	}
-	if err := t.locks.CheckCommit(t.entry(), c, t.Table); err != nil {
+	if err := t.locks.CheckCommit(t.entry(), c, t.Table, t.checkReadSet); err != nil {
 		return err
 	}
 	for _, w := range c.Tables {
@@ -96,9 +96,10 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if err := t.checkReadSet(tab, w.ReadRows); err != nil {
 		return err
 	}
-	if err := t.keys.Check(tab, t.Partition(tab.Id, clusterstate.WritePartition), w.Keys, t.written(tab.Id), t.own[tab.Id]); err != nil {
+	if err := t.keys.Check(tab, w.Keys, t.written(tab.Id)-t.own[tab.Id], t.Index); err != nil {
 		return err
 	}
+	t.keys.Record(t.entry(), w, t.written(tab.Id))
 	if w.Truncate && !tab.Temporal {
 		t.truncate(tab)
 	}
@@ -121,7 +122,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 }
 
 // appendBlocks adds the row blocks in w to a table. It assigns their row sequence numbers, and
-// records their key hashes and stream offsets. fresh lists the rows that the same transaction
+// records their stream offsets. fresh lists the rows that the same transaction
 // deleted from these blocks; appendBlocks sets each element's firstSeq.
 func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDeletes) error {
 	first := t.Partition(tab.Id, clusterstate.WritePartition)
@@ -132,7 +133,6 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 	if err := t.advanceOffsets(tab, first, w.OffsetRanges); err != nil {
 		return err
 	}
-	t.keys.Record(tab, first, w.Keys, t.written(tab.Id))
 	changed := make([]*pb.Partition, clusterstate.Buckets(tab))
 	changed[0] = first
 	for _, in := range w.Blocks {

@@ -41,6 +41,10 @@ type ForeignKey struct {
 	// reject the change.
 	OnDelete string `json:"onDelete,omitempty"`
 	OnUpdate string `json:"onUpdate,omitempty"`
+	// Deferrable lets a transaction postpone the check until it commits. InitiallyDeferred makes
+	// that the default, and implies Deferrable.
+	Deferrable        bool `json:"deferrable,omitempty"`
+	InitiallyDeferred bool `json:"initiallyDeferred,omitempty"`
 }
 
 // PrimaryKeyName returns PostgreSQL's default name for a primary key constraint.

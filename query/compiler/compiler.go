@@ -41,6 +41,9 @@ type Query struct {
 	// functions, whose effects a restart would repeat.
 	Restartable bool
 
+	// Volatile is true if the query calls a volatile function.
+	Volatile bool
+
 	// Exchanges is true if the plan is expected to need exchange operators, which move rows between
 	// servers, once it is distributed.
 	Exchanges bool
@@ -172,12 +175,13 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		Unnested:      inlined || unnested || p.Speculative,
 		Exchanges:     exchanges,
 		Repeated:      rescannedTables(root),
+		Volatile:      logical.IsVolatile(b.Query),
 		Uncacheable:   b.Uncacheable,
 		Written:       readsStreamlessTable(root),
 		NestedLocking: b.NestedLocking,
 	}
 	if p.HasLeafJoins {
-		q.joins, q.Restartable = joinTables(root), !logical.IsVolatile(b.Query) && !b.Uncacheable
+		q.joins, q.Restartable = joinTables(root), !q.Volatile && !b.Uncacheable
 	}
 	if q.Restartable {
 		q.restart = newRestartState(opt.Statistics, q.sizes)

@@ -21,10 +21,9 @@ import (
 )
 
 // A foreign key is enforced from both sides. A statement that writes referencing rows looks up the
-// referenced rows and adds them to its read set, so its commit fails if one of them has been
-// deleted. A statement that deletes referenced keys searches for referencing rows, and the
-// controllers use key hashes to detect references that were committed after that search. Package
-// dml implements the deleting side.
+// referenced keys, and one that deletes referenced keys searches for referencing rows. Both list the
+// hashes of these keys in their commit, and the controllers reject the second of two commits that
+// share one. Package dml implements the deleting side.
 
 // ForeignKeyViolation is the SQLSTATE both for a reference to a missing row and for the deletion of
 // a row that is still referenced.
@@ -46,7 +45,8 @@ func NewForeignKeyChecker(env *stmt.Env, ex *stmt.Execution, t *schema.Table, se
 			continue
 		}
 		if k == nil {
-			k = &ForeignKeyChecker{KeyChecker: KeyChecker{table: t, rows: &column.Batch{}, memory: ex.FnCtx.Memory, Written: env.Txn.Writer.Written(t.ID)}}
+			k = &ForeignKeyChecker{KeyChecker: KeyChecker{table: t, rows: &column.Batch{}, memory: ex.FnCtx.Memory}}
+			k.Written, k.Index = env.Txn.Writer.Written(t.ID), env.Txn.CatalogIndex()
 		}
 		k.AddKey(schema.Unique{Name: f.Name, Columns: f.Columns})
 		k.of = append(k.of, f)
@@ -67,7 +67,7 @@ type KeyRows struct {
 func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Table, names []string) (*KeyRows, error) {
 	cols = slices.Clone(cols)
 	for i, v := range cols {
-		if IgnoresPadding(v.Type, to.Schema.Fields[to.Schema.Index(names[i])].Type) {
+		if ignoresPadding(v.Type, to.Schema.Fields[to.Schema.Index(names[i])].Type) {
 			cols[i] = trimPadding(v)
 		}
 	}
@@ -98,9 +98,9 @@ func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Tabl
 	return out, nil
 }
 
-// IgnoresPadding reports whether a foreign key must trim trailing spaces from the referencing
+// ignoresPadding reports whether a foreign key must trim trailing spaces from the referencing
 // values. As in PostgreSQL, the text 'a ' references the char(3) value 'a'.
-func IgnoresPadding(referencing, referenced schema.Type) bool {
+func ignoresPadding(referencing, referenced schema.Type) bool {
 	return referenced.ID == schema.TypeChar && referencing.ID != schema.TypeChar
 }
 
@@ -194,7 +194,7 @@ func (k *ForeignKeyChecker) ReferencesAny(ctx *fn.Context, name string, keys *Ke
 }
 
 // Check rejects new rows whose referenced row does not exist. It returns the key hashes and the
-// referenced rows, which the commit validates. own holds the unique keys of the new rows, because
+// referenced rows for the commit to validate. own holds the unique keys of the new rows, because
 // in a self-referencing table they may reference each other. deleted holds the rows that the
 // statement replaces. k, own and deleted may be nil.
 func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChecker, deleted *txn.RowSet) (*pb.KeyWrites, txn.ReadSet, error) {
@@ -233,22 +233,71 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 		if err != nil {
 			return nil, nil, err
 		}
-		if at := slices.Index(found, false); at >= 0 {
-			return nil, nil, sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q",
-				catalog.BaseName(k.table.Name), f.Name).
-				WithDetail("%s is not present in table %q.",
-					DescribeKey(ex.FnCtx, f.Columns, k.Keys[i].cols, values.First[at]), catalog.BaseName(to.Name)).
-				On(ErrorFields(k.table, "", f.Name))
+		switch at := slices.Index(found, false); {
+		case at < 0:
+		case env.Txn.Defers(f):
+			// A value that the referenced column cannot hold has become NULL. It can never be valid,
+			// and could not be found again later.
+			if at = values.firstNull(); at < 0 {
+				Defer(env, catalog.Referrer{Table: k.table, Key: *f}, values.Where(func(i int) bool { return !found[i] }))
+				break
+			}
+			fallthrough
+		default:
+			return nil, nil, missingKeyError(k.table, to, f, DescribeKey(ex.FnCtx, f.Columns, k.Keys[i].cols, values.First[at]))
 		}
 		for _, text := range values.Encoded {
 			hashes = append(hashes, ReferenceHash(f, text))
 		}
 	}
-	claim := &pb.KeyWrites{Written: k.Written, Any: len(hashes) > txn.MaxListedKeys}
-	if !claim.Any {
-		claim.Referenced = txn.SortedHashes(hashes)
+	claim := &pb.KeyWrites{Written: k.Written, Referenced: txn.SortedHashes(hashes)}
+	if len(hashes) > 0 {
+		claim.ReferencedIndex = k.Index
 	}
 	return claim, held, nil
+}
+
+// missingKeyError reports that a row of t references a key that is not in the table to. key is a
+// result of DescribeKey.
+func missingKeyError(t, to *schema.Table, f *schema.ForeignKey, key string) error {
+	return sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", catalog.BaseName(t.Name), f.Name).
+		WithDetail("%s is not present in table %q.", key, catalog.BaseName(to.Name)).On(ErrorFields(t, "", f.Name))
+}
+
+// PaddedColumns returns the columns of a foreign key whose trailing spaces are ignored. to is the
+// referenced table.
+func PaddedColumns(ref catalog.Referrer, to *schema.Table) (names []string) {
+	child, parent := ref.Table.Schema, to.Schema
+	for i, name := range ref.Key.Columns {
+		if ignoresPadding(child.Fields[child.Index(name)].Type, parent.Fields[parent.Index(ref.Key.Keys[i])].Type) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// FindReferenced returns the index of a key that some row references in the latest data, or -1. It
+// ignores the rows for which skip, which may be nil, returns true. padded is a result of
+// PaddedColumns.
+func FindReferenced(
+	env *stmt.Env, ex *stmt.Execution, ref catalog.Referrer, padded []string, values *KeyRows, skip func(segment []byte, row int64) bool,
+) (found int, err error) {
+	defer env.ReadLatest(ex)()
+	if err := env.Txn.FlushWrites(ex.Ctx); err != nil {
+		return -1, err
+	}
+	cols, err := CastKeys(ex.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
+	if err != nil {
+		return -1, err
+	}
+	found = -1
+	err = env.LookUpKeys(ex, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
+		if skip == nil || !skip(segment, row) {
+			found = place
+		}
+		return nil
+	}, padded...)
+	return found, err
 }
 
 // ReferenceHash hashes an encoded value of the foreign key f. The controllers compare these hashes
@@ -288,6 +337,16 @@ func referencedTable(ctx context.Context, env *stmt.Env, of *schema.Table, f *sc
 		return nil, err
 	}
 	return rel.Table, nil
+}
+
+// firstNull returns the position of the first key that contains a NULL, or -1.
+func (k *KeyRows) firstNull() int {
+	for i := range k.N {
+		if slices.ContainsFunc(k.Cols, func(v *column.Vector) bool { return v.IsNull(i) }) {
+			return i
+		}
+	}
+	return -1
 }
 
 // Where returns the subset of keys for which keep(i) is true, where i is the key's position in k.

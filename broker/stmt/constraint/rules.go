@@ -294,3 +294,6 @@ func checkSideEffects(env *stmt.Env, r *Rules, t *schema.Table) error {
 	}
 	return env.Authz.CheckTableSideEffects(t, effects)
 }
+
+// HasPolicy reports whether new rows must pass a row-level security condition.
+func (r *Rules) HasPolicy() bool { return r != nil && r.policy != nil }

@@ -1,6 +1,7 @@
 package constraint
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -36,6 +37,8 @@ type KeyChecker struct {
 	// first read. The statement's key lookups see at least these rows, so the commit only needs to
 	// be validated against later ones.
 	Written uint64
+	// Index is a log index up to which the statement's lookups see all deletes.
+	Index uint64
 	// Checked names the unique constraints that ON CONFLICT has already checked against stored
 	// rows, so that Check need not do so again. The first Fresh rows are inserts, which add new
 	// values for these constraints. The remaining rows are updates, which keep the key of the
@@ -76,7 +79,7 @@ func NewKeyChecker(env *stmt.Env, ex *stmt.Execution, t *schema.Table, set []str
 	if len(k.Keys) == 0 {
 		return nil
 	}
-	k.Written = env.Txn.Writer.Written(t.ID)
+	k.Written, k.Index = env.Txn.Writer.Written(t.ID), env.Txn.CatalogIndex()
 	return k
 }
 
@@ -287,7 +290,13 @@ func (k *KeyChecker) Check(env *stmt.Env, ex *stmt.Execution, deleted *txn.RowSe
 		if slices.Contains(k.Checked, key.Name) {
 			continue
 		}
-		if err := k.Find(env, ex, key, deleted, func(row int, _ []byte) error { return taken(key, row) }); err != nil {
+		err := k.Find(env, ex, key, deleted, func(row int, _ []byte) error { return taken(key, row) })
+		if sqlerr.Code(err) == sqlerr.UniqueViolation && env.Txn.ReadsSnapshot() && env.Txn.Temps.Of(k.table) == nil {
+			// The stored row may be a newer version of a row that the transaction has replaced in
+			// its snapshot. That is a write conflict, after which a retry can succeed.
+			err = cmp.Or(env.Txn.CheckDeletes(ex.Ctx, k.table.ID, deleted), err)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -46,6 +46,7 @@ type insertPlan struct {
 	returning *returning        // the plan of the RETURNING clause, or nil
 	conflict  conflictHandler
 	action    conflictAction // how an append-only (temporal or upsert) table handles conflicting rows
+	batchable bool           // consecutive executions can run as one; see canBatch
 }
 
 // PrepareInsert prepares INSERT or PUT INTO.
@@ -116,6 +117,7 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	if exprs := n.ReturningClause.GetExprs(); len(exprs) > 0 {
 		ins.returning, err = prepareReturning(ctx, env, p, t, n.Relation, exprs)
 	}
+	ins.batchable = err == nil && ins.canBatch(env, n)
 	return err
 }
 
@@ -240,47 +242,62 @@ func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Exec
 	if _, ok := ins.conflict.(*onConflict); ok { // allow more attempts, because conflicts on hot keys can recur
 		times = maxConflictAttempts
 	}
-	return env.Retry(ex, p, times, func(w stmt.Statement) error { return w.(*insertPlan).once(env, ex, params) })
+	return env.Retry(ex, p, times, func(w stmt.Statement) error {
+		ins := w.(*insertPlan)
+		if done, err := ins.runBatch(env, ex, p, params); done {
+			return err
+		}
+		return ins.once(env, ex, params)
+	})
 }
 
 func (ins *insertPlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Value) error {
+	_, err := ins.run(env, ex, params)
+	return err
+}
+
+// run executes the statement for each list of parameters, of which there are several only in a
+// batch. It returns the origins of the written rows, or nil if all input rows were inserted.
+func (ins *insertPlan) run(env *stmt.Env, ex *stmt.Execution, executions ...[]column.Value) ([]origin, error) {
 	if ins.action != noConflictAction {
 		if err := env.Txn.CheckNoTimeTravel("INSERT"); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	w := newTableWriter(ex.Ctx, env, ins.table)
+	w, params := newTableWriter(ex.Ctx, env, ins.table), executions[0]
 	defer w.close()
-	if ins.returning != nil {
+	if w.batched = len(executions) > 1; ins.returning != nil {
 		w.retained = emptyRows(ins.table)
 	}
 	ins.conflict.begin(ex, w)
 	var err error
 	if ins.values != nil {
-		err = ins.writeValues(env, ex, w, params)
+		err = ins.writeValues(env, ex, w, executions)
 	} else {
 		err = ins.writeQuery(env, ex, w, params)
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = ins.conflict.resolve(ex, w, params)
 	}
-	fresh, err := ins.conflict.resolve(ex, w, params)
 	// Evaluate RETURNING before the commit, so that nothing is written if it fails.
 	if err == nil && ins.returning != nil {
-		ex.Batches, err = ins.returning.compute(env, ex, w.retained, fresh, params)
+		w.inInputOrder()
+		ex.Batches, err = ins.returning.compute(env, ex, w, params)
+	}
+	if err == nil {
+		err = w.withSplitChecks(ex, w.finish)
 	}
 	if err != nil {
-		return err
-	}
-	if err := w.withSplitChecks(ex, w.finish); err != nil {
-		return err
+		return nil, err
 	}
 	if w.spare != nil && w.spare.N < 1000 {
 		env.Spare.Put(ins, w.spare)
 	}
-	ex.Tag = "INSERT 0 " + strconv.FormatInt(w.n, 10)
-	return nil
+	ex.Tag = insertTag(w.n)
+	return w.origins, nil
 }
+
+func insertTag(rows int64) string { return "INSERT 0 " + strconv.FormatInt(rows, 10) }
 
 // writeQuery inserts the rows of a query.
 func (ins *insertPlan) writeQuery(env *stmt.Env, ex *stmt.Execution, w *tableWriter, params []column.Value) error {

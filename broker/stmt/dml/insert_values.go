@@ -189,24 +189,29 @@ func withPosition(err error, loc int) error {
 	return err
 }
 
-// writeValues inserts the rows of VALUES.
-func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWriter, params []column.Value) error {
-	computed, err := ins.values.compute(env, ex, params)
-	if err != nil {
-		return err
+// writeValues inserts the rows of VALUES for each list of parameters. If there are several, all rows
+// must fit in one block.
+func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWriter, executions [][]column.Value) (err error) {
+	computed := make([][]column.Value, len(executions))
+	for e, params := range executions {
+		if computed[e], err = ins.values.compute(env, ex, params); err != nil {
+			return err
+		}
 	}
 	spare := env.Spare.Take(ins)
 	for from := 0; from < len(ins.values.rows); from += txn.BlockRows {
 		rows := ins.values.rows[from:min(from+txn.BlockRows, len(ins.values.rows))]
-		src := &column.Batch{N: len(rows), Cols: make([]*column.Vector, len(rows[0]))}
+		src := &column.Batch{N: len(rows) * len(executions), Cols: make([]*column.Vector, len(rows[0]))}
 		for i, c := range ins.from {
 			if c < 0 {
 				continue
 			}
 			f := &ins.table.Schema.Fields[i]
-			src.Cols[c] = VectorFor(spare, i, constraint.UnboundedType(f.Type), len(rows))
-			if err = ins.gatherCells(ex.FnCtx, src.Cols[c], i, rows, c, computed, params); err != nil {
-				return err
+			src.Cols[c] = VectorFor(spare, i, constraint.UnboundedType(f.Type), src.N)
+			for e, params := range executions {
+				if err = ins.gatherCells(ex.FnCtx, src.Cols[c], i, rows, c, computed[e], params); err != nil {
+					return err
+				}
 			}
 		}
 		out, err := ins.buildRows(ex.FnCtx, src)

@@ -126,7 +126,7 @@ func (l *Load) TakeSpare() *column.Batch {
 // Finish checks unique and foreign keys, and then commits the rows or adds them to the open
 // transaction. It returns the row count, which is meaningless after an error.
 func (l *Load) Finish() (n int64, err error) {
-	if _, err := l.conflict.resolve(l.ex, l.w, nil); err != nil {
+	if err := l.conflict.resolve(l.ex, l.w, nil); err != nil {
 		return 0, err
 	}
 	return l.w.n, l.w.withSplitChecks(l.ex, l.w.finish)

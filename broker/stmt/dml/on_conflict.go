@@ -41,8 +41,8 @@ func (rejectDuplicates) begin(ex *stmt.Execution, w *tableWriter) {
 	w.collectKeys(ex, nil)
 }
 
-func (rejectDuplicates) resolve(ex *stmt.Execution, w *tableWriter, _ []column.Value) (int, error) {
-	return int(w.n), w.checkKeys(ex)
+func (rejectDuplicates) resolve(ex *stmt.Execution, w *tableWriter, _ []column.Value) error {
+	return w.checkKeys(ex)
 }
 
 // excluded is the SQL name of the rows proposed for insertion.
@@ -81,7 +81,7 @@ func prepareConflict(
 	if err := rejectSnapshotTarget(p.Parsed, to, "UPDATE"); err != nil {
 		return nil, err
 	}
-	out.update = &updatePlan{extra: excludedRows(t, &out.excluded)}
+	out.update = &updatePlan{extra: excludedRows(t, &out.excluded), onConflict: true}
 	if implicit != nil {
 		out.update.transform = implicit.mergeIntoStored
 	}
@@ -95,13 +95,26 @@ func prepareConflict(
 	return out, nil
 }
 
-// excludedRows returns the EXCLUDED relation, which reads *rows at execution time.
+// excludedRows returns the EXCLUDED relation, which reads *rows at execution time. The rows
+// must come from conflictingRows.
 func excludedRows(t *schema.Table, rows **column.Batch) *plan.Virtual {
-	v := &plan.Virtual{Schema: "pg_temp", Name: excluded, Batches: stmt.OneBatch(rows)}
+	v := &plan.Virtual{Schema: "pg_temp", Name: excluded, Batches: stmt.OneBatch(rows), Numbered: true}
 	for i := range t.Schema.Fields {
 		v.Cols = append(v.Cols, plan.OutCol{Name: t.Schema.Fields[i].Name, Type: t.Schema.Fields[i].Type})
 	}
 	return v
+}
+
+// conflictingRows returns the rows of EXCLUDED: the input rows for which conflicts is true. Their
+// hidden column _row holds their index in the input.
+func conflictingRows(rows *column.Batch, conflicts func(i int) bool) *column.Batch {
+	out, inputs := rows.Where(conflicts), column.New(schema.Int64, 0)
+	for i := range rows.N {
+		if conflicts(i) {
+			inputs.Append(column.IntValue(schema.Int64, int64(i)))
+		}
+	}
+	return &column.Batch{N: out.N, Cols: append(slices.Clip(out.Cols), column.NewConst(column.NullValue(schema.Text), out.N), inputs)}
 }
 
 // fromExcluded returns a SELECT from EXCLUDED without output columns.
@@ -175,43 +188,51 @@ func (c *onConflict) begin(ex *stmt.Execution, w *tableWriter) {
 
 // resolve applies the conflict action to the rows that w has buffered. Rows with new keys are
 // inserted, and the others are skipped or update the stored rows.
-func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column.Value) (int, error) {
+func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column.Value) error {
 	env, rows, keys := w.env, w.rows, w.keys
 	w.rows, w.bufferOnly = nil, false
 	defer func() { keys.Release() }()
 	if w.keys = constraint.NewKeyChecker(env, ex, w.table, nil); rows == nil {
-		return 0, nil
+		return nil
 	}
 	w.keys.Written = keys.Written
 	if w.refs = constraint.NewForeignKeyChecker(env, ex, w.table, nil); w.refs != nil {
-		w.refs.Written = keys.Written
+		w.refs.Written, w.refs.Index = keys.Written, keys.Index
 	}
 	if err := keys.CheckNotNull(); err != nil {
-		return 0, err
+		return err
 	}
 	if one := c.implicit.latest(rows); one != rows {
+		if w.batched {
+			return errUpdatedTwice // each statement needs its own outcome
+		}
 		again := constraint.NewKeyChecker(env, ex, w.table, nil)
 		again.Written = keys.Written
 		keys.Release()
 		rows, keys = one, again
 		if err := keys.Add(rows); err != nil {
-			return 0, err
+			return err
 		}
 	}
 	taken, duplicate, err := c.classify(env, ex, keys)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	fresh := rows.Where(func(i int) bool { return !taken[i] && !duplicate[i] })
 	if fresh.N > 0 {
 		if err := w.add(fresh); err != nil {
-			return 0, err
+			return err
 		}
 	}
-	w.keys.Fresh = fresh.N
+	w.keys.Fresh, w.origins = fresh.N, make([]origin, 0, rows.N)
+	for i := range rows.N {
+		if !taken[i] && !duplicate[i] {
+			w.origins = append(w.origins, origin{input: i})
+		}
+	}
 	if c.update != nil {
-		if err := c.replace(env, ex, w, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
-			return 0, err
+		if err := c.replace(env, ex, w, params, conflictingRows(rows, func(i int) bool { return taken[i] })); err != nil {
+			return err
 		}
 	}
 	for _, u := range c.keys {
@@ -219,7 +240,7 @@ func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column
 			w.keys.Checked = append(w.keys.Checked, u.Name)
 		}
 	}
-	return fresh.N, w.checkKeys(ex)
+	return w.checkKeys(ex)
 }
 
 // classify reports for each row whether it conflicts with a stored row (taken) or with an earlier

@@ -114,12 +114,17 @@ func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 		if at < 0 {
 			return false
 		}
-		from := set[at].GetResTarget().GetVal().GetColumnRef().GetFields()
-		if len(from) != 2 || from[0].GetString_().GetSval() != excluded || from[1].GetString_().GetSval() != set[at].GetResTarget().Name {
+		if !copiesExcluded(set[at].GetResTarget()) {
 			return false
 		}
 	}
 	return true
+}
+
+// copiesExcluded reports whether an assignment has the form c = EXCLUDED.c.
+func copiesExcluded(set *pg.ResTarget) bool {
+	from := set.GetVal().GetColumnRef().GetFields()
+	return len(from) == 2 && from[0].GetString_().GetSval() == excluded && from[1].GetString_().GetSval() == set.Name
 }
 
 // eachConflict joins rows to the stored versions that they overlap. f receives three columns: the
@@ -192,7 +197,7 @@ func (s versionedStrategy) prepareConflict(ctx context.Context, env *stmt.Env, p
 	if _, err := ResolveTarget(ctx, env, p, to, access.Update, c.TargetList); err != nil {
 		return nil, err
 	}
-	vc.update = &updatePlan{verb: "UPDATE", table: t, extra: excludedRows(t, &vc.excluded)}
+	vc.update = &updatePlan{verb: "UPDATE", table: t, extra: excludedRows(t, &vc.excluded), onConflict: true}
 	values, err := vc.update.assign(p.Parsed, c.TargetList)
 	if err != nil {
 		return nil, err
@@ -235,13 +240,11 @@ func (vc *versionedConflict) begin(ex *stmt.Execution, w *tableWriter) {
 	}
 }
 
-func (vc *versionedConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column.Value) (_ int, err error) {
+func (vc *versionedConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column.Value) error {
 	if vc.action == rejectOverlaps {
-		err = checkNoOverlap(w.env, ex, w.table, w.retained)
-	} else {
-		err = vc.applyAction(w.env, ex, w, params)
+		return checkNoOverlap(w.env, ex, w.table, w.retained)
 	}
-	return int(w.n), err
+	return vc.applyAction(w.env, ex, w, params)
 }
 
 // applyAction decides which of the rows that w has buffered are written.
@@ -294,7 +297,7 @@ func (vc *versionedConflict) write(ex *stmt.Execution, w *tableWriter, rows *col
 		}
 		times.add(i)
 	}
-	vc.excluded = rows.Where(func(i int) bool { return len(overlaps[i]) > 0 })
+	vc.excluded = conflictingRows(rows, func(i int) bool { return len(overlaps[i]) > 0 })
 	defer func() { vc.excluded = nil }()
 	if vc.excluded.N > 0 {
 		if _, err := vc.update.collect(ex, strategyOf(w.table).newApplier(ex, w), w, params, nil); err != nil {
@@ -306,6 +309,7 @@ func (vc *versionedConflict) write(ex *stmt.Execution, w *tableWriter, rows *col
 		from, to := times.of(i)
 		for _, gap := range overlaps[i].gaps(from, to) {
 			times.appendCut(w.table, rest, rows, i, gap)
+			w.origins = append(w.origins, origin{input: i})
 		}
 	}
 	if rest.N == 0 {

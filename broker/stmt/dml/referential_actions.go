@@ -68,13 +68,9 @@ func (up *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.S
 		if up.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Keys, func(c string) bool { return slices.Contains(up.set, c) }) {
 			continue
 		}
-		key := freedKey{Referrer: ref, from: len(sel.TargetList) + 2}
-		child, parent := ref.Table.Schema, up.table.Schema
-		for i, c := range ref.Key.Keys {
+		key := freedKey{Referrer: ref, from: len(sel.TargetList) + 2, trimmed: constraint.PaddedColumns(ref, up.table)}
+		for _, c := range ref.Key.Keys {
 			sel.TargetList = append(sel.TargetList, syntax.ResTarget(syntax.InternalColumn(name, c)))
-			if f := &child.Fields[child.Index(ref.Key.Columns[i])]; constraint.IgnoresPadding(f.Type, parent.Fields[parent.Index(c)].Type) {
-				key.trimmed = append(key.trimmed, f.Name)
-			}
 		}
 		up.frees = append(up.frees, key)
 	}
@@ -192,7 +188,8 @@ func (f *freedKeys) enforce(env *stmt.Env, ex *stmt.Execution, up *updatePlan, w
 			// deleted.
 			others = up.except
 		}
-		found, err := findReferencedKey(env, ex, ref, values, others)
+		found, err := constraint.FindReferenced(env, ex, ref.Referrer, ref.trimmed, values,
+			func(segment []byte, row int64) bool { return others.has(ref.Table.ID, segment, row) })
 		if err != nil {
 			return nil, err
 		}
@@ -205,6 +202,8 @@ func (f *freedKeys) enforce(env *stmt.Env, ex *stmt.Execution, up *updatePlan, w
 		}
 		switch {
 		case !referenced:
+		case action == "" && env.Txn.Defers(&ref.Key):
+			constraint.Defer(env, ref.Referrer, values)
 		case action == "":
 			return nil, f.stillReferencedError(ex, up.table, ref, values, found)
 		case up.verb == "UPDATE":
@@ -236,27 +235,6 @@ func (f *freedKeys) enforce(env *stmt.Env, ex *stmt.Execution, up *updatePlan, w
 // references.
 func (f *freedKeys) changes(i, row int) bool {
 	return string(rel.AppendRowKey(nil, f.rows[i].Cols, row)) != string(rel.AppendRowKey(nil, f.next[i].Cols, row))
-}
-
-// findReferencedKey returns the index of a key that some row references, or -1. It ignores the rows
-// in deleted.
-func findReferencedKey(env *stmt.Env, ex *stmt.Execution, ref *freedKey, values *constraint.KeyRows, deleted *pendingDeletes) (found int, err error) {
-	defer env.ReadLatest(ex)()
-	if err := env.Txn.FlushWrites(ex.Ctx); err != nil {
-		return -1, err
-	}
-	cols, err := constraint.CastKeys(ex.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
-	if err != nil {
-		return -1, err
-	}
-	found = -1
-	err = env.LookUpKeys(ex, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
-		if !deleted.has(ref.Table.ID, segment, row) {
-			found = place
-		}
-		return nil
-	}, ref.trimmed...)
-	return found, err
 }
 
 func (f *freedKeys) stillReferencedError(ex *stmt.Execution, t *schema.Table, ref *freedKey, values *constraint.KeyRows, at int) error {

@@ -66,13 +66,38 @@ func prepareReturning(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *s
 	return ret, nil
 }
 
-// compute evaluates RETURNING. fresh is the number of leading rows that were inserted; the
-// remaining rows were updated by ON CONFLICT. Clients distinguish the two by xmax, which is 0 only
-// for inserted rows.
-func (ret *returning) compute(env *stmt.Env, ex *stmt.Execution, rows *column.Batch, fresh int, params []column.Value) ([]*column.Batch, error) {
+// origin describes a row that INSERT has written.
+type origin struct {
+	input   int  // the index of the input row that caused the write
+	updated bool // ON CONFLICT has updated a stored row
+}
+
+// inInputOrder sorts the rows that w has retained, and their origins, by their input rows. Clients
+// assign the keys that an INSERT returns to their objects by position.
+func (w *tableWriter) inInputOrder() {
+	if w.origins == nil {
+		return
+	}
+	order := make([]int, len(w.origins))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return w.origins[a].input - w.origins[b].input })
+	slices.SortStableFunc(w.origins, func(a, b origin) int { return a.input - b.input })
+	for i, v := range w.retained.Cols {
+		w.retained.Cols[i] = v.Gather(order)
+	}
+}
+
+// compute evaluates RETURNING for the rows that w has retained. Clients recognize the rows that ON
+// CONFLICT has updated by xmax, which is 0 only for inserted rows.
+func (ret *returning) compute(env *stmt.Env, ex *stmt.Execution, w *tableWriter, params []column.Value) ([]*column.Batch, error) {
+	rows := w.retained
 	xmax := &column.Vector{Type: schema.Type{ID: schema.TypeXID}, N: rows.N, Int64s: make([]int64, rows.N)}
-	for i := fresh; i < rows.N; i++ {
-		xmax.Int64s[i] = 2
+	for i, o := range w.origins {
+		if o.updated {
+			xmax.Int64s[i] = 2
+		}
 	}
 	ret.rows = &column.Batch{N: rows.N, Cols: append(slices.Clip(rows.Cols), xmax)}
 	defer func() { ret.rows = nil }()

@@ -62,9 +62,9 @@ type applier interface {
 type conflictHandler interface {
 	// begin sets up w before it receives rows.
 	begin(ex *stmt.Execution, w *tableWriter)
-	// resolve rejects, skips or applies the conflicting rows. It returns the number of rows, at the
-	// start of w, that RETURNING must report as inserted rather than updated.
-	resolve(ex *stmt.Execution, w *tableWriter, params []column.Value) (inserted int, err error)
+	// resolve rejects, skips or applies the conflicting rows. If it skips or reorders rows, it
+	// records in w.origins where each written row comes from.
+	resolve(ex *stmt.Execution, w *tableWriter, params []column.Value) error
 }
 
 func strategyOf(t *schema.Table) strategy {

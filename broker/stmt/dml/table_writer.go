@@ -36,6 +36,11 @@ type tableWriter struct {
 	n        int64
 	// retained, if not nil, collects all rows for RETURNING or an overlap check.
 	retained *column.Batch
+	// origins has one element for each row that a conflict action has written. It is nil if the rows
+	// are those of the input, in order.
+	origins []origin
+	// batched is true if the rows come from several executions of a statement (see stmt.Pipeline).
+	batched bool
 	// keys collects the unique keys of the rows, and is nil if the table has none. keyWrites holds
 	// the key hashes for the commit to validate, and is set by checkKeys.
 	keys      *constraint.KeyChecker
@@ -327,11 +332,11 @@ func (w *tableWriter) checkKeys(ex *stmt.Execution) error {
 		return err
 	}
 	w.keyWrites = txn.MergeKeys(claim, refs)
-	if w.env.Txn.IsOpen() {
-		w.env.Txn.ReadSet.Merge(held)
+	if w.env.Txn.DefersCommit() {
+		w.env.Txn.Referenced.Merge(held)
 		return nil
 	}
-	changes, err := held.Changes()
+	changes, err := held.References()
 	w.more = append(w.more, changes...)
 	return err
 }

@@ -71,6 +71,9 @@ type updatePlan struct {
 	extra     *plan.Virtual   // an additional relation in scope, such as EXCLUDED, or nil
 	frees     []freedKey      // foreign keys that reference the table
 	except    *pendingDeletes // rows that the enclosing statements delete
+	// onConflict is true if extra is EXCLUDED. The last output of query is then the index of the
+	// input row that causes the update.
+	onConflict bool
 	// transform, if not nil, rewrites and filters the query's rows.
 	transform    func(found *column.Batch) *column.Batch
 	catalogIndex uint64 // Txn.CatalogIndex at prepare time
@@ -218,6 +221,9 @@ func (up *updatePlan) plan(
 		up.selectReferencedKeys(env, name, sel)
 		sel.TargetList = append(position, sel.TargetList...)
 	}
+	if up.onConflict {
+		sel.TargetList = append(sel.TargetList, syntax.ResTarget(syntax.InternalColumn(excluded, "_row")))
+	}
 	up.query, err = planSource(ctx, env, p, sel, types, up.extra, up.rows)
 	return err
 }
@@ -260,7 +266,7 @@ func (up *updatePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Va
 	w.more = append(w.more, changes...)
 	// Evaluate RETURNING before the commit, so that nothing is written if it fails.
 	if up.returning != nil {
-		if ex.Batches, err = up.returning.compute(env, ex, w.retained, w.retained.N, params); err != nil {
+		if ex.Batches, err = up.returning.compute(env, ex, w, params); err != nil {
 			return err
 		}
 	}
@@ -301,6 +307,9 @@ func (up *updatePlan) collect(ex *stmt.Execution, a applier, w *tableWriter, par
 			return nil
 		}
 		frees.addNew(up.table, out)
+		for i := 0; up.onConflict && i < b.N; i++ {
+			w.origins = append(w.origins, origin{input: int(b.Cols[len(b.Cols)-1].Value(i).I), updated: true})
+		}
 		return w.add(out)
 	})
 	return n, err

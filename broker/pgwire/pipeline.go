@@ -1,0 +1,62 @@
+package pgwire
+
+import (
+	"slices"
+
+	"github.com/jackc/pgproto3/v2"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// The bodies of Describe and Execute for the unnamed portal, without a row limit.
+const (
+	describeUnnamed = "P\x00"
+	executeUnnamed  = "\x00\x00\x00\x00\x00"
+)
+
+// pipelineFor returns the connection's pipeline for an execution of the unnamed portal.
+func (c *conn) pipelineFor(p *stmt.Prepared) *stmt.Pipeline {
+	if c.pipeline.Prepared != p {
+		c.pipeline = stmt.Pipeline{Prepared: p, Following: c.following}
+	}
+	return &c.pipeline
+}
+
+// following implements stmt.Pipeline.Following. It inspects the unread messages for repetitions of
+// Bind, an optional Describe, and Execute. It stops before a malformed one, which then fails in its
+// turn.
+func (c *conn) following(limit int) (executions [][]column.Value) {
+	p, next := c.pipeline.Prepared, lookahead{in: c.in}
+	for len(executions) < limit {
+		kind, body := next.message()
+		var bind pgproto3.Bind
+		if kind != 'B' || !decodes(&bind, body) || bind.DestinationPortal != "" {
+			break
+		}
+		if named, err := c.session.Stored(bind.PreparedStatement); err != nil || named != p {
+			break
+		}
+		params, err := c.decodeParams(&bind, p.ParamTypes)
+		// An array with other dimensions needs another plan.
+		if err != nil || !slices.EqualFunc(params, p.ParamTypes, func(v column.Value, t schema.Type) bool { return v.Type.More == t.More }) {
+			break
+		}
+		if kind, body = next.message(); kind == 'D' && string(body) == describeUnnamed {
+			kind, body = next.message()
+		}
+		if kind != 'E' || string(body) != executeUnnamed {
+			break
+		}
+		executions = append(executions, params)
+	}
+	return executions
+}
+
+// decodes reports whether body is a valid Bind message. It recovers because pgproto3 panics on some
+// malformed messages.
+func decodes(m *pgproto3.Bind, body []byte) (ok bool) {
+	defer func() { ok = recover() == nil && ok }()
+	return m.Decode(body) == nil
+}

@@ -1,0 +1,53 @@
+package txn
+
+import (
+	"maps"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// DeferredChecks is the state of a transaction's deferrable foreign keys. Statements check these
+// keys like any others, and record only the values that fail. A savepoint copies and restores it.
+type DeferredChecks struct {
+	// Pending lists the key values to check again. Its elements are immutable. It is empty whenever
+	// the transaction runs DDL, so the definitions in it are current.
+	Pending []PendingKeys
+	// modes holds, by constraint name, what SET CONSTRAINTS has deferred or made immediate. The
+	// empty name stands for ALL. The map is replaced instead of modified.
+	modes map[string]bool
+}
+
+// PendingKeys are values of a foreign key that were referenced but missing after a statement.
+type PendingKeys struct {
+	catalog.Referrer
+	Keys *column.Batch // with the types of the referenced columns
+}
+
+// SetMode defers the named constraints or makes them immediate. An empty list means all of them.
+func (d *DeferredChecks) SetMode(deferred bool, names []string) {
+	modes := map[string]bool{}
+	if len(names) == 0 {
+		names = []string{""}
+	} else {
+		maps.Copy(modes, d.modes)
+	}
+	for _, name := range names {
+		modes[name] = deferred
+	}
+	d.modes = modes
+}
+
+// Defers reports whether a violation of a foreign key is tolerated until the commit.
+func (tx *Txn) Defers(f *schema.ForeignKey) bool {
+	if !f.Deferrable || !tx.open {
+		return false
+	}
+	for _, name := range []string{f.Name, ""} {
+		if deferred, set := tx.Deferred.modes[name]; set {
+			return deferred
+		}
+	}
+	return f.InitiallyDeferred
+}

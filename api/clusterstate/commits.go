@@ -19,6 +19,9 @@ const (
 	// The caller can compare the actual keys and, if there is no conflict, retry based on the newer
 	// commit.
 	CodeKeysMayConflict = http.StatusTooEarly
+	// CodeLockHeld means that another session holds a table lock that excludes writers. The caller
+	// can wait for the lock and send the same commit again.
+	CodeLockHeld = http.StatusNotAcceptable
 	// CodeTokenReused means that the commit's idempotency token was already used for a commit with
 	// different changes.
 	CodeTokenReused = http.StatusLocked

@@ -1692,7 +1692,10 @@ type Schema struct {
 	ColumnIds []*ColumnID            `protobuf:"bytes,4,rep,name=column_ids,json=columnIds,proto3" json:"column_ids,omitempty"` // column IDs of an old schema version; empty means the current IDs
 	// The table config, without secrets, that was in effect for this schema version. It is set only
 	// if the next version changed the ingestion rules.
-	ConfigJson    []byte `protobuf:"bytes,60,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"`
+	ConfigJson []byte `protobuf:"bytes,60,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"`
+	// Log index at which the next version replaced an old schema version. It is 0 for the versions
+	// that a table inherited from a manifest.
+	ReplacedIndex uint64 `protobuf:"varint,76,opt,name=replaced_index,json=replacedIndex,proto3" json:"replaced_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1760,6 +1763,13 @@ func (x *Schema) GetConfigJson() []byte {
 		return x.ConfigJson
 	}
 	return nil
+}
+
+func (x *Schema) GetReplacedIndex() uint64 {
+	if x != nil {
+		return x.ReplacedIndex
+	}
+	return 0
 }
 
 // TableVersion is a current or past definition of a table, with its author.
@@ -1944,9 +1954,12 @@ type Segment struct {
 	// "".
 	FileOf string `protobuf:"bytes,132,opt,name=file_of,json=fileOf,proto3" json:"file_of,omitempty"`
 	// The key used for client-side encryption of the deep store file; "" for none.
-	EncryptedBy   string `protobuf:"bytes,260,opt,name=encrypted_by,json=encryptedBy,proto3" json:"encrypted_by,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	EncryptedBy string `protobuf:"bytes,260,opt,name=encrypted_by,json=encryptedBy,proto3" json:"encrypted_by,omitempty"`
+	// For a segment of a load: the table-wide number of its first row, from which ctid is computed
+	// for rows that have no sequence number. Numbers start at 1, and 0 means none.
+	FirstRowNumber uint64 `protobuf:"varint,276,opt,name=first_row_number,json=firstRowNumber,proto3" json:"first_row_number,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Segment) Reset() {
@@ -2348,6 +2361,13 @@ func (x *Segment) GetEncryptedBy() string {
 		return x.EncryptedBy
 	}
 	return ""
+}
+
+func (x *Segment) GetFirstRowNumber() uint64 {
+	if x != nil {
+		return x.FirstRowNumber
+	}
+	return 0
 }
 
 // Manifest is a point-in-time description of a table's deep store files, sufficient to re-create
@@ -9942,8 +9962,8 @@ func (x *TableRead) GetName() string {
 	return ""
 }
 
-// Lock is an advisory lock (table_id is 0), a lock on rows of one segment, or a lock on a table as
-// a whole (segment is empty).
+// Lock is an advisory lock (table_id is 0), a table lock (table_mode is not 0), a lock on rows of
+// one segment, or a lock on all rows of a table (segment is empty).
 type Lock struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Shared           bool                   `protobuf:"varint,1,opt,name=shared,proto3" json:"shared,omitempty"`
@@ -9953,6 +9973,7 @@ type Lock struct {
 	Segment          string                 `protobuf:"bytes,5,opt,name=segment,proto3" json:"segment,omitempty"`
 	Rows             []byte                 `protobuf:"bytes,6,opt,name=rows,proto3" json:"rows,omitempty"`                                                  // the locked rows, encoded like SegmentRows.rows
 	BlocksReferences bool                   `protobuf:"varint,7,opt,name=blocks_references,json=blocksReferences,proto3" json:"blocks_references,omitempty"` // FOR UPDATE: also blocks new foreign key references to the rows
+	TableMode        uint32                 `protobuf:"varint,23,opt,name=table_mode,json=tableMode,proto3" json:"table_mode,omitempty"`                     // a clusterstate.TableLockMode
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -10034,6 +10055,13 @@ func (x *Lock) GetBlocksReferences() bool {
 		return x.BlocksReferences
 	}
 	return false
+}
+
+func (x *Lock) GetTableMode() uint32 {
+	if x != nil {
+		return x.TableMode
+	}
+	return 0
 }
 
 // LockOwner identifies a session that holds locks.
@@ -16545,7 +16573,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\tkey_state\x18\x85\x02 \x01(\tR\bkeyState\".\n" +
 	"\bColumnID\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\rR\x02id\"\xa9\x01\n" +
+	"\x02id\x18\x02 \x01(\rR\x02id\"\xd0\x01\n" +
 	"\x06Schema\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -16553,7 +16581,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"column_ids\x18\x04 \x03(\v2\x1d.alluvium.cluster.v1.ColumnIDR\tcolumnIds\x12\x1f\n" +
 	"\vconfig_json\x18< \x01(\fR\n" +
-	"configJson\"\xf9\x01\n" +
+	"configJson\x12%\n" +
+	"\x0ereplaced_index\x18L \x01(\x04R\rreplacedIndex\"\xf9\x01\n" +
 	"\fTableVersion\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12%\n" +
@@ -16565,7 +16594,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vschema_json\x18\a \x01(\fR\n" +
 	"schemaJson\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\x8a\r\n" +
+	"configJson\"\xb5\r\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -16629,7 +16658,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"encryption\x12\x18\n" +
 	"\akms_key\x18\x83\x01 \x01(\tR\x06kmsKey\x12\x18\n" +
 	"\afile_of\x18\x84\x01 \x01(\tR\x06fileOf\x12\"\n" +
-	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\"\xe4\x02\n" +
+	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\x12)\n" +
+	"\x10first_row_number\x18\x94\x02 \x01(\x04R\x0efirstRowNumber\"\xe4\x02\n" +
 	"\bManifest\x120\n" +
 	"\x05table\x18\x01 \x01(\v2\x1a.alluvium.cluster.v1.TableR\x05table\x12>\n" +
 	"\n" +
@@ -17347,7 +17377,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
 	"\awritten\x18\x03 \x01(\x04R\awritten\x12\x16\n" +
 	"\x06commit\x18\x04 \x01(\x04R\x06commit\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04name\"\xc1\x01\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\"\xe0\x01\n" +
 	"\x04Lock\x12\x16\n" +
 	"\x06shared\x18\x01 \x01(\bR\x06shared\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\x03R\x03key\x12\x19\n" +
@@ -17355,7 +17385,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\btable_id\x18\x04 \x01(\rR\atableId\x12\x18\n" +
 	"\asegment\x18\x05 \x01(\tR\asegment\x12\x12\n" +
 	"\x04rows\x18\x06 \x01(\fR\x04rows\x12+\n" +
-	"\x11blocks_references\x18\a \x01(\bR\x10blocksReferences\";\n" +
+	"\x11blocks_references\x18\a \x01(\bR\x10blocksReferences\x12\x1d\n" +
+	"\n" +
+	"table_mode\x18\x17 \x01(\rR\ttableMode\";\n" +
 	"\tLockOwner\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\tR\x05lease\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\"\xac\x01\n" +

@@ -11,6 +11,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -40,6 +41,18 @@ type Advisory struct {
 }
 
 func (a Advisory) message() *pb.Lock { return &pb.Lock{Key: a.Key, KeyPair: a.Pair, Shared: a.Shared} }
+
+// Table is a table lock in one mode.
+type Table struct {
+	ID   uint32
+	Mode clusterstate.TableLockMode
+}
+
+func (t Table) message() *pb.Lock { return &pb.Lock{TableId: t.ID, TableMode: uint32(t.Mode)} }
+
+// transactionLock is an Advisory or a Table lock that lasts until its transaction ends or rolls
+// back to an earlier savepoint.
+type transactionLock interface{ message() *pb.Lock }
 
 // RowMode is the strength of a row lock.
 type RowMode int
@@ -93,8 +106,8 @@ type Holder struct {
 	// the session does neither.
 	lease       *lease
 	id          uint64
-	session     map[Advisory]int // number of times that each session-level lock was acquired
-	transaction []Advisory       // transaction-level locks, in order of acquisition
+	session     map[Advisory]int  // number of times that each session-level lock was acquired
+	transaction []transactionLock // in order of acquisition
 	rows        []Rows
 	retrying    bool // a goroutine is retrying a release
 }
@@ -119,7 +132,7 @@ func (h *Holder) Check() error {
 func (h *Holder) LockAdvisory(ctx context.Context, a Advisory, transaction bool, wait *Wait) (bool, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	inTransaction := slices.Contains(h.transaction, a)
+	inTransaction := slices.Contains(h.transaction, transactionLock(a))
 	if h.session[a] == 0 && !inTransaction {
 		if len(h.session)+len(h.transaction) >= maxAdvisoryLocks {
 			return false, sqlerr.New(sqlerr.ConfigLimitExceeded, "a session cannot hold more than %d advisory locks", maxAdvisoryLocks)
@@ -137,6 +150,27 @@ func (h *Holder) LockAdvisory(ctx context.Context, a Advisory, transaction bool,
 	case !inTransaction:
 		h.transaction = append(h.transaction, a)
 	}
+	return true, h.Check()
+}
+
+// LockTables locks tables for the transaction. It acquires all locks or none, and returns false if
+// one is busy and wait is nil.
+func (h *Holder) LockTables(ctx context.Context, tables []Table, wait *Wait) (bool, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var added []transactionLock
+	var wanted []*pb.Lock
+	for _, t := range tables {
+		if !slices.Contains(h.transaction, transactionLock(t)) {
+			added, wanted = append(added, t), append(wanted, t.message())
+		}
+	}
+	if len(wanted) > 0 {
+		if granted, err := h.acquire(ctx, wanted, wait); !granted {
+			return false, err
+		}
+	}
+	h.transaction = append(h.transaction, added...)
 	return true, h.Check()
 }
 
@@ -163,15 +197,15 @@ func (h *Holder) LockRows(ctx context.Context, rows []Rows, wait *Wait) (bool, e
 	return true, h.Check()
 }
 
-// RowOwner returns the session's lock identity, which a commit carries so that it does not conflict
-// with the session's own row locks. It returns nil if the session has no row locks.
-func (h *Holder) RowOwner() *pb.LockOwner {
+// Owner returns the session's lock identity, which a commit carries so that it does not conflict
+// with the session's own row and table locks. It returns nil if the transaction has no locks.
+func (h *Holder) Owner() *pb.LockOwner {
 	if h == nil || h.granted.Load() == nil {
 		return nil
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.rows) == 0 {
+	if len(h.rows)+len(h.transaction) == 0 {
 		return nil
 	}
 	return &pb.LockOwner{Lease: h.lease.id, Session: h.id}
@@ -211,7 +245,7 @@ func (h *Holder) Savepoint() int {
 	return len(h.transaction)
 }
 
-// RollbackTo releases the transaction-level advisory locks that were acquired after a savepoint.
+// RollbackTo releases the table locks and advisory locks that were acquired after a savepoint.
 func (h *Holder) RollbackTo(savepoint int) {
 	h.release(func() bool {
 		changed := len(h.transaction) > savepoint
@@ -220,7 +254,7 @@ func (h *Holder) RollbackTo(savepoint int) {
 	})
 }
 
-// EndTransaction releases all row locks and transaction-level advisory locks.
+// EndTransaction releases all row locks, table locks and transaction-level advisory locks.
 func (h *Holder) EndTransaction() {
 	h.release(func() bool {
 		changed := len(h.transaction)+len(h.rows) > 0

@@ -1,4 +1,4 @@
-// Package locks is the broker's client for advisory locks and row locks, which the controllers
+// Package locks is the broker's client for advisory, table and row locks, which the controllers
 // store in the replicated state.
 //
 // All locks of a broker belong to a lease, which the broker renews while any session uses it. The

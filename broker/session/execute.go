@@ -93,6 +93,9 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 	if s.opt.ReadsOnly && (p.IsWrite() || p.Kind == stmt.KindDDL) {
 		return txn.ErrReadOnlyRequest
 	}
+	if err := s.lockForSchemaChange(ctx, p); err != nil {
+		return err
+	}
 	if p.IsWrite() {
 		s.txn.WriteIndex = s.txn.CatalogIndex()
 	}

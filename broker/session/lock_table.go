@@ -1,33 +1,141 @@
 package session
 
 import (
+	"context"
+	"slices"
+
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
-// rowExclusive is the strongest LOCK TABLE mode that blocks neither readers nor writers.
-const rowExclusive = 3
-
-// lockTables executes LOCK TABLE. It accepts the weak modes without taking a lock, and rejects the
-// modes that would block writers.
-func (s *Session) lockTables(n *pg.LockStmt) error {
+// lockTables executes LOCK TABLE.
+func (s *Session) lockTables(ctx context.Context, n *pg.LockStmt) error {
 	if !s.txn.InBlock() {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "LOCK TABLE can only be used in transaction blocks")
 	}
-	if n.Mode > rowExclusive {
-		return sqlerr.Unsupported("LOCK TABLE in a mode that blocks writers")
+	// A table can be dropped or replaced during the wait, so resolve the names again until they
+	// refer to the tables that are locked.
+	var held []locks.Table
+	for {
+		wanted, err := s.resolveTableLocks(ctx, n)
+		if err != nil || slices.Equal(wanted, held) {
+			return err
+		}
+		granted, err := s.acquireTableLocks(ctx, wanted, !n.Nowait)
+		if err != nil {
+			return err
+		}
+		if !granted {
+			return sqlerr.New(locks.NotAvailable, "could not obtain lock on relation %q", n.Relations[0].GetRangeVar().Relname)
+		}
+		held = wanted
 	}
-	for _, t := range n.Relations {
-		v := t.GetRangeVar()
-		name := pgtype.QuoteIdent(v.Relname)
-		if v.Schemaname != "" {
-			name = pgtype.QuoteIdent(v.Schemaname) + "." + name
+}
+
+// resolveTableLocks returns the locks that LOCK TABLE requests. Temporary tables and system
+// relations need none, because no other session can change them.
+func (s *Session) resolveTableLocks(ctx context.Context, n *pg.LockStmt) (wanted []locks.Table, _ error) {
+	mode := clusterstate.TableLockMode(n.Mode)
+	for _, node := range n.Relations {
+		name := node.GetRangeVar()
+		rel, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
+		switch {
+		case err != nil:
+			return nil, err
+		case rel == nil:
+			return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", name.Relname).At(int(name.Location))
+		case rel.Temporary || rel.System:
+			continue
 		}
-		if _, ok := s.funcs().LookupRegclass(name); !ok {
-			return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", v.Relname).At(int(v.Location))
+		if err := s.checkLockable(rel, mode); err != nil {
+			return nil, err
 		}
+		wanted = append(wanted, locks.Table{ID: rel.ID, Mode: mode})
+	}
+	return wanted, nil
+}
+
+// checkLockable checks that the user may lock a relation in a mode, with PostgreSQL's privileges,
+// and that the lock can keep its promise.
+func (s *Session) checkLockable(rel *catalog.ResolvedRelation, mode clusterstate.TableLockMode) error {
+	sufficient := access.Update | access.Delete | access.Truncate
+	if mode <= clusterstate.RowExclusive {
+		sufficient |= access.Insert
+	}
+	if mode == clusterstate.AccessShare {
+		sufficient |= access.Select
+	}
+	if o, ok := s.txn.Catalog().Protected(catalog.OID(rel.ID)); ok && s.authz.Privileges().On(o, 0)&sufficient == 0 {
+		return authz.Denied(o)
+	}
+	switch {
+	case rel.Table == nil:
+		return sqlerr.Unsupported("LOCK TABLE on a view or sequence").WithHint("Lock the tables that the view reads instead.")
+	case mode.BlocksWriters() && (rel.Offline != nil || rel.Table.Source().HasStream()):
+		return sqlerr.Unsupported("LOCK TABLE on a stream table in a mode that blocks writers").WithHint("Pause the table to stop its ingestion.")
 	}
 	return nil
+}
+
+// lockForSchemaChange makes ALTER TABLE, DROP TABLE and TRUNCATE wait until no other session holds
+// a table lock on their tables. It leaves unknown names for the statement to report.
+func (s *Session) lockForSchemaChange(ctx context.Context, p *stmt.Prepared) error {
+	if s.eng.cfg.Locks == nil || p.Statement == nil || s.txn.CheckWritable() != nil || s.authz.CheckNotReadOnly() != nil {
+		return nil
+	}
+	var wanted []locks.Table
+	for _, name := range alteredRelations(p.Parsed.Node) {
+		rel, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
+		if err == nil && rel != nil && rel.Table != nil && !rel.Temporary {
+			wanted = append(wanted, locks.Table{ID: rel.ID, Mode: clusterstate.SchemaChange})
+		}
+	}
+	if len(wanted) == 0 {
+		return nil
+	}
+	return s.awaitTableLocks(ctx, wanted)
+}
+
+// alteredRelations returns the relations that a statement alters, drops or truncates by name.
+func alteredRelations(n *pg.Node) (names []*pg.RangeVar) {
+	for _, name := range []*pg.RangeVar{n.GetAlterTableStmt().GetRelation(), n.GetRenameStmt().GetRelation(), n.GetAlterObjectSchemaStmt().GetRelation()} {
+		if name != nil {
+			names = append(names, name)
+		}
+	}
+	for _, name := range n.GetTruncateStmt().GetRelations() {
+		names = append(names, name.GetRangeVar())
+	}
+	if drop := n.GetDropStmt(); drop.GetRemoveType() == pg.ObjectType_OBJECT_TABLE {
+		for _, object := range drop.Objects {
+			parts := append([]string{""}, sqltree.NameParts(object.GetList().GetItems())...)
+			names = append(names, &pg.RangeVar{Schemaname: parts[len(parts)-2], Relname: parts[len(parts)-1]})
+		}
+	}
+	return names
+}
+
+// awaitTableLocks implements txn.Txn.AwaitTableLocks.
+func (s *Session) awaitTableLocks(ctx context.Context, tables []locks.Table) error {
+	_, err := s.acquireTableLocks(ctx, tables, true)
+	return err
+}
+
+// acquireTableLocks locks tables for the transaction. It may be called before a statement has begun
+// or during COMMIT, so it applies statement_timeout and cancel requests in the way that planning does.
+func (s *Session) acquireTableLocks(ctx context.Context, tables []locks.Table, wait bool) (bool, error) {
+	ctx, done, err := s.beginPlanning(ctx, "")
+	if err != nil {
+		return false, err
+	}
+	defer done()
+	return s.acquireLock(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) { return h.LockTables(ctx, tables, w) })
 }

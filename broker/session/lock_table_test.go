@@ -18,10 +18,7 @@ func TestLockTable(t *testing.T) {
 	}
 	f("lock table events in access share mode", sqlerr.NoActiveTransaction)
 	f("begin", "")
-	f("lock table public.events, numbers in access share mode", "")
-	f("lock table events in exclusive mode", sqlerr.FeatureNotSupported)
-	f("rollback", "")
-	f("begin", "")
+	f("lock table pg_catalog.pg_class in access share mode", "")
 	f("lock nowhere in row share mode", sqlerr.UndefinedTable)
 	f("rollback", "")
 }

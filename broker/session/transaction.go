@@ -37,7 +37,7 @@ type savepoint struct {
 	writes   int // position in the write set
 	notes    int // number of pending notifications
 	listens  int // number of pending subscription changes
-	locks    int // number of transaction-level advisory locks acquired before the savepoint
+	locks    int // number of table locks and advisory locks acquired before the savepoint
 }
 
 // now returns the value of now() in Unix µs: the start of the open transaction, or the current

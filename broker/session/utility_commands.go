@@ -17,7 +17,7 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 	case *pg.Node_TransactionStmt:
 		r.exec.Tag, err = s.transaction(ctx, st.TransactionStmt, r)
 	case *pg.Node_LockStmt:
-		r.exec.Tag, err = "LOCK TABLE", s.lockTables(st.LockStmt)
+		r.exec.Tag, err = "LOCK TABLE", s.lockTables(ctx, st.LockStmt)
 	case *pg.Node_VacuumStmt:
 		r.exec.Tag, err = s.vacuumOrAnalyze(ctx, st.VacuumStmt)
 	case *pg.Node_ReindexStmt:

@@ -87,7 +87,7 @@ func (tx *Txn) commit(ctx context.Context, s *WriteSet) error {
 	if s.empty() {
 		return nil
 	}
-	err := tx.sendCommitWithRebases(ctx, s)
+	err := tx.WhenUnlocked(ctx, s.writtenTables, func() error { return tx.sendCommitWithRebases(ctx, s) })
 	switch {
 	case err == nil:
 		s.changes = nil
@@ -131,7 +131,7 @@ func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet) error {
 	if err := holder.Check(); err != nil {
 		return err
 	}
-	if owner := holder.RowOwner(); owner != nil {
+	if owner := holder.Owner(); owner != nil {
 		for _, c := range cmds {
 			if w := c.GetCommitWrites(); w != nil {
 				w.LockOwner = owner

@@ -49,6 +49,8 @@ type Txn struct {
 	// SearchKeys finds concurrent writes to the keys that the transaction has read from a temporal
 	// table. It must be set before the first write to a temporal table.
 	SearchKeys KeySearch
+	// AwaitTableLocks acquires table locks for the transaction, waiting for them if necessary.
+	AwaitTableLocks func(ctx context.Context, tables []locks.Table) error
 	// Locks is nil until the session requests a lock. It is atomic because SQL functions can
 	// request locks from other goroutines.
 	Locks atomic.Pointer[locks.Holder]

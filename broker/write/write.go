@@ -330,7 +330,7 @@ func controllerError(err error) error {
 		return sqlerr.New("2BP01", "%w", err)
 	case clusterstate.CodeNoUniqueKey:
 		return sqlerr.New("42830", "%w", err)
-	case http.StatusConflict, http.StatusPreconditionFailed:
+	case http.StatusConflict, http.StatusPreconditionFailed, clusterstate.CodeLockHeld:
 		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: %w", err).WithHint("The transaction might succeed if retried.")
 	case http.StatusBadRequest:
 		return sqlerr.New(sqlerr.ObjectNotInState, "%w", err)

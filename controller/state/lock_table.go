@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
-// lockTable holds advisory locks and row locks. They are replicated, so they survive a failover. The
+// lockTable holds advisory, table and row locks. They are replicated, so they survive a failover. The
 // locks of a broker's sessions belong to a lease that the broker renews; see package broker/locks.
 //
 // A command carries all locks that its session holds rather than a difference, and commands are
@@ -139,13 +139,27 @@ func (ls *lockTable) waitsFor(waiter lockOwner, wanted []*pb.Lock, target lockOw
 func anyConflict(held, wanted []*pb.Lock) bool {
 	for _, w := range wanted {
 		for _, h := range held {
-			sameObject := h.TableId == w.TableId && h.Key == w.Key && h.KeyPair == w.KeyPair && h.Segment == w.Segment
-			if sameObject && (!h.Shared || !w.Shared) && (h.Segment == "" || rowsOverlap(h.Rows, w.Rows)) {
+			if h.TableId == w.TableId && locksConflict(h, w) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// locksConflict compares two advisory locks, or two locks of the same table.
+func locksConflict(a, b *pb.Lock) bool {
+	if a.TableMode < b.TableMode {
+		a, b = b, a
+	}
+	switch mode := clusterstate.TableLockMode(a.TableMode); {
+	case b.TableMode != 0:
+		return mode.Conflicts(clusterstate.TableLockMode(b.TableMode))
+	case a.TableMode != 0: // a row lock implies ROW SHARE on its table
+		return mode != clusterstate.SchemaChange && mode.Conflicts(clusterstate.RowShare)
+	}
+	sameObject := a.Key == b.Key && a.KeyPair == b.KeyPair && a.Segment == b.Segment
+	return sameObject && (!a.Shared || !b.Shared) && (a.Segment == "" || rowsOverlap(a.Rows, b.Rows))
 }
 
 // rowsOverlap reports whether two serialized sets of row numbers intersect. A damaged set is
@@ -159,13 +173,34 @@ func rowsOverlap(a, b []byte) bool {
 	return err == nil && x.Intersects(y)
 }
 
-// CheckCommit fails if a commit updates, deletes or references rows that another session has
-// locked.
+// BlocksWriters reports whether a session other than writer holds a table lock that excludes
+// changes to the table's rows. writer may be nil.
+func (ls *lockTable) BlocksWriters(e logEntry, tableID uint32, writer *pb.LockOwner) bool {
+	ls.dropLeases(func(l *pb.LockLease) bool { return leaseExpired(e, l) })
+	blocks := func(l *pb.Lock) bool {
+		return l.TableId == tableID && clusterstate.TableLockMode(l.TableMode).BlocksWriters()
+	}
+	for _, other := range ls.otherSessions(lockOwner{writer.GetLease(), writer.GetSession()}) {
+		if slices.ContainsFunc(other.Held, blocks) {
+			return true
+		}
+	}
+	return false
+}
+
+// CheckCommit fails if a commit writes to a table, or updates, deletes or references rows, that
+// another session has locked.
 func (ls *lockTable) CheckCommit(e logEntry, c *pb.CommitWrites, tableByID func(uint32) *pb.Table) error {
 	if ls.leases.Len() == 0 {
 		return nil
 	}
 	ls.dropLeases(func(l *pb.LockLease) bool { return leaseExpired(e, l) })
+	for _, w := range c.Tables {
+		changesRows := len(w.Blocks)+len(w.Deletes) > 0 || w.Truncate || w.Rollback > 0
+		if changesRows && ls.BlocksWriters(e, w.TableId, c.LockOwner) {
+			return api.Errorf(clusterstate.CodeLockHeld, "another transaction has locked table %q", tableByID(w.TableId).GetName())
+		}
+	}
 	for _, other := range ls.otherSessions(lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}) {
 		for _, l := range other.Held {
 			if l.Segment == "" {

@@ -277,7 +277,8 @@ func (w *tableWriter) finish() error {
 			return w.env.Txn.BufferRows(w.ctx, w.table, w.rows, w.keys.EachEncoded, w.keyWrites)
 		case !w.env.Txn.DefersCommit() && w.keyWrites == nil:
 			w.spare = w.rows
-			return w.env.Txn.Writer.Insert(w.ctx, w.table, w.rows)
+			return w.env.Txn.WhenUnlocked(w.ctx, func() []uint32 { return []uint32{w.table.ID} },
+				func() error { return w.env.Txn.Writer.Insert(w.ctx, w.table, w.rows) })
 		}
 	}
 	if err := w.flush(); err != nil {

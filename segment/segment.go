@@ -132,6 +132,9 @@ type Metadata struct {
 	StartOffset string
 	EndOffset   string
 	SeqMarks    []SeqMark
+	// FirstRowNumber is the table-wide number of the first row of a segment that is not Streamed.
+	// It comes from the cluster state and is not stored in the file.
+	FirstRowNumber uint64
 	// Records and Rejected count the consumed and the rejected records. Errors describes the first
 	// few rejected records.
 	Records  uint64

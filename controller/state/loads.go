@@ -153,7 +153,7 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 		seg.Partition = clusterstate.LoadPartition
 	}
 	seg.Status = pb.SegmentStatus_SEGMENT_DURABLE
-	seg.Sequence = t.Index
+	seg.Sequence, seg.FirstRowNumber = t.Index, t.nextRowNumber(l.TableId)
 	seg.EndReason = "load"
 	seg.CreatedMicros, seg.EndedMicros, seg.CommittedMicros = t.cmd.TimeMicros, t.cmd.TimeMicros, t.cmd.TimeMicros
 	t.setSegment(seg)
@@ -162,6 +162,16 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	l.TouchedMicros = t.cmd.TimeMicros
 	t.work.SetLoad(l)
 	return seg, nil
+}
+
+// nextRowNumber returns the FirstRowNumber for a new segment. The two tables of a hybrid table share
+// their row numbers, because a query reads both.
+func (s *State) nextRowNumber(tableID uint32) uint64 {
+	next := s.totals.NextRowNumber(tableID)
+	if tab := s.Table(tableID); tab != nil && s.Counterpart(tab) != nil {
+		next = max(next, s.totals.NextRowNumber(s.Counterpart(tab).Id))
+	}
+	return next
 }
 
 // checkRange rejects a segment with rows outside the time range that its load replaces. Repeating

@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// SegmentTotals counts the segments and bytes assigned to each server. It is derived from the
-// segments, so snapshots do not store it.
+// SegmentTotals counts the segments and bytes assigned to each server, and the row numbers in use.
+// It is derived from the segments, so snapshots do not store it.
 type SegmentTotals struct {
 	// held is the number and size of the segments assigned to each instance, by table ID and
 	// instance. Table ID 0 holds the sum over all tables.
@@ -16,6 +16,24 @@ type SegmentTotals struct {
 	// unsettled is the set of names of the segments that are moving, have no replica, or are served
 	// by only some of their replicas.
 	unsettled sortedMap[struct{}]
+	// rowNumberEnds holds the end of each segment's range of row numbers, by table ID and then in
+	// descending order.
+	rowNumberEnds sortedMap[uint64]
+}
+
+// NextRowNumber returns a row number that is greater than those of all segments of a table.
+func (t *SegmentTotals) NextRowNumber(tableID uint32) uint64 {
+	for end := range valuesWithPrefix(t.rowNumberEnds, key32(tableID)) {
+		return end
+	}
+	return 1
+}
+
+// rowNumberEnd returns the entry of rowNumberEnds for a segment that has row numbers. An empty
+// segment takes one number, so that no two segments share an entry.
+func rowNumberEnd(seg *pb.Segment) (key string, end uint64) {
+	end = seg.FirstRowNumber + max(seg.Rows, 1)
+	return key32(seg.TableId) + key64(^end), end
 }
 
 // Held totals the segments assigned to an instance.
@@ -70,6 +88,12 @@ func (t *SegmentTotals) Update(old, next *pb.Segment) {
 	} else if was && !is {
 		t.unsettled.Delete(old.Name)
 	}
+	if was, is := old.GetFirstRowNumber() != 0, next.GetFirstRowNumber() != 0; is && !was {
+		t.rowNumberEnds.Set(rowNumberEnd(next))
+	} else if was && !is {
+		key, _ := rowNumberEnd(old)
+		t.rowNumberEnds.Delete(key)
+	}
 	if old != nil && next != nil && slices.Equal(old.Replicas, next.Replicas) && weigh(old) == weigh(next) {
 		return
 	}
@@ -109,6 +133,9 @@ func (t *SegmentTotals) Rebuild(segments iter.Seq[*pb.Segment]) {
 	for seg := range segments {
 		if isUnsettled(seg) {
 			t.unsettled.Set(seg.Name, struct{}{})
+		}
+		if seg.FirstRowNumber != 0 {
+			t.rowNumberEnds.Set(rowNumberEnd(seg))
 		}
 		for _, id := range seg.Replicas {
 			for _, table := range []uint32{seg.TableId, 0} {

@@ -133,7 +133,7 @@ func (t *tx) swapOutput(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segme
 	seg.TableId, seg.Load, seg.Staged, seg.Status = l.TableId, l.Id, true, pb.SegmentStatus_SEGMENT_DURABLE
 	seg.CommittedMicros = t.cmd.TimeMicros
 	seg.CreatedMicros, seg.EndedMicros = cmp.Or(seg.CreatedMicros, t.cmd.TimeMicros), cmp.Or(seg.EndedMicros, t.cmd.TimeMicros)
-	seg.EndReason = "task"
+	seg.EndReason, seg.FirstRowNumber = "task", t.nextRowNumber(l.TableId)
 	if !clusterstate.CoversOffsetRange(t.Table(l.TableId).Type, seg) {
 		seg.Sequence = t.Index
 	}

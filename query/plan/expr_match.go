@@ -18,7 +18,7 @@ func ConstText(e Expr) string {
 // IsRowID reports whether e is the call that computes ctid.
 func IsRowID(e Expr) bool {
 	c, ok := e.(*Call)
-	return ok && c.Fn.Name == sysfn.RowIDName && len(c.Args) == 2
+	return ok && c.Fn.Name == sysfn.RowIDName && len(c.Args) == 3
 }
 
 // IsVolatileCall reports whether the node e is a call of a volatile function.

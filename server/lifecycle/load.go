@@ -145,10 +145,10 @@ func (s *Service) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
 	return file, nil
 }
 
-// checkIdentity verifies that the footer metadata m belongs to seg. If seg shares another segment's
-// file, it first updates m with seg's name.
+// checkIdentity verifies that the footer metadata m belongs to seg, after completing m from the
+// cluster state.
 func checkIdentity(m *segment.Metadata, seg *pb.Segment) error {
-	clusterview.RelabelSharedFile(m, seg)
+	clusterview.CompleteMetadata(m, seg)
 	if m.Name != seg.Name || uint64(m.NumDocs) != seg.Rows {
 		return segment.Corruptf("file does not match the expected segment: it holds segment %s with %d rows", m.Name, m.NumDocs)
 	}

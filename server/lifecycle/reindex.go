@@ -91,6 +91,7 @@ func (s *Service) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Se
 		return nil, err
 	}
 	m := file.Metadata()
+	clusterview.CompleteMetadata(m, seg)
 	if m.Name == seg.Name && uint64(m.NumDocs) == seg.Rows && (seg.RowSum == 0 || m.RowSum == seg.RowSum) && m.Layout == def.Layout() {
 		return file, nil
 	}

@@ -199,7 +199,7 @@ func (w *Work) Open(ctx context.Context, seg *pb.Segment) (*immutable.Segment, e
 	if err != nil {
 		return nil, fmt.Errorf("segment %s: %w", seg.Name, err)
 	}
-	clusterview.RelabelSharedFile(file.Metadata(), seg)
+	clusterview.CompleteMetadata(file.Metadata(), seg)
 	return file, os.Remove(path) // the memory mapping stays valid
 }
 

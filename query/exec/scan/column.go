@@ -53,6 +53,7 @@ const (
 	pseudoPartition = "_partition"
 	pseudoSeq       = "_seq"
 	pseudoRow       = "_row"
+	pseudoLoadedRow = "$loadedRow"
 )
 
 // open opens column lc of a segment; c is a zero Column.
@@ -87,8 +88,8 @@ func (c *Column) openPseudo(seg segment.Segment, lc *plan.LeafCol) error {
 		v := column.IntValue(lc.Type, int64(m.Partition))
 		v.Null = !m.Streamed
 		c.Const = column.NewConst(v, 1)
-	case pseudoSeq, pseudoRow:
-		if !m.Streamed && lc.Pseudo == pseudoSeq {
+	case pseudoSeq, pseudoRow, pseudoLoadedRow:
+		if !m.Streamed && lc.Pseudo == pseudoSeq || m.Streamed && lc.Pseudo == pseudoLoadedRow {
 			c.Const = column.NewConst(column.NullValue(lc.Type), 1)
 			return nil
 		}
@@ -99,8 +100,8 @@ func (c *Column) openPseudo(seg segment.Segment, lc *plan.LeafCol) error {
 	return nil
 }
 
-// openSeq opens _seq or its segment-relative form _row. Sequence numbers are stored if the rows
-// were reordered, and are consecutive otherwise.
+// openSeq opens _seq, its segment-relative form _row, or $loadedRow. Sequence numbers are stored if
+// the rows were reordered, and are consecutive otherwise.
 func (c *Column) openSeq(seg segment.Segment, lc *plan.LeafCol) (err error) {
 	m := seg.Metadata()
 	if c.seqs, err = seg.Column(segment.SeqColumnID); err != nil {
@@ -112,6 +113,8 @@ func (c *Column) openSeq(seg segment.Segment, lc *plan.LeafCol) (err error) {
 		c.first = int64(m.FirstSeq)
 	case lc.Pseudo == pseudoRow && c.seqs != nil:
 		c.first = -int64(m.FirstSeq)
+	case lc.Pseudo == pseudoLoadedRow:
+		c.first = int64(m.FirstRowNumber)
 	}
 	return nil
 }

@@ -20,18 +20,26 @@ func TestRowID(t *testing.T) {
 		}
 		last = id
 	}
-	for _, seq := range []int64{0, 1, 32767, 32768, 1<<45 - 1, schema.FirstUncommittedSeq, schema.FirstUncommittedSeq + 1<<38 - 1} {
+	for _, seq := range []int64{0, 1, 32767, 32768, 1<<44 - 1} {
 		f(schema.WritePartition, seq)
 	}
+	f(NoPartition, 0)
+	f(NoPartition, 1<<44-1)
+	f(schema.WritePartition, schema.FirstUncommittedSeq)
+	f(schema.WritePartition, schema.FirstUncommittedSeq+1<<38-1)
 	for _, b := range []schema.Bucket{1, 2, schema.MaxBuckets - 1} {
 		f(int64(b.Partition()), int64(b.FirstSeq()))
 		f(int64(b.Partition()), int64(b.FirstSeq())+1<<38-1)
 	}
 	for _, p := range []int64{0, 1, 255} {
 		f(p, 0)
-		f(p, 1<<38-1)
+		f(p, 1<<37-1)
 	}
-	for _, r := range [][2]int64{{256, 0}, {0, 1 << 38}, {schema.WritePartition, 1 << 45}} {
+	for _, p := range []int64{256, 1<<14 - 1} {
+		f(p, 0)
+		f(p, 1<<31-1)
+	}
+	for _, r := range [][2]int64{{1 << 14, 0}, {0, 1 << 37}, {256, 1 << 31}, {schema.WritePartition, 1 << 44}, {NoPartition, 1 << 44}} {
 		if id, ok := rowID(r[0], r[1]); ok {
 			t.Errorf("row %d of partition %d has the id %x", r[1], r[0], id)
 		}

@@ -13,8 +13,8 @@ import (
 )
 
 // rowID returns the ctid expression, a stable identifier made of the partition and the sequence
-// number. Temporary tables use their own row numbers. It returns nil for relations without row
-// numbers.
+// number, or of the number of a loaded row. Temporary tables use their own row numbers. It returns
+// nil for relations without row numbers.
 func (r *Relation) rowID(loc int) plan.Expr {
 	var args []plan.Expr
 	switch {
@@ -23,11 +23,14 @@ func (r *Relation) rowID(loc int) plan.Expr {
 		if row < 0 {
 			return nil
 		}
-		args = []plan.Expr{&plan.Const{Value: column.IntValue(schema.Int32, schema.WritePartition)}, r.Ref(row, loc)}
-	case r.Table.Table.Model() == schema.ModelTemporal:
+		args = []plan.Expr{&plan.Const{Value: column.IntValue(schema.Int32, schema.WritePartition)}, r.Ref(row, loc),
+			&plan.Const{Value: column.NullValue(schema.Int64)}}
+	case r.Target && r.Table.Table.Model() == schema.ModelTemporal && r.Table.Table.Temporal().ValidTo != "":
+		// A later write can split a row's period in two. Both parts keep the sequence number, so a
+		// statement that selected its target by ctid would change both.
 		return nil
 	default:
-		for _, name := range []string{"_partition", "_seq"} {
+		for _, name := range []string{"_partition", "_seq", "$loadedRow"} {
 			c, _ := r.PseudoColumn(name)
 			args = append(args, r.Ref(c, loc))
 		}
@@ -68,6 +71,8 @@ var pseudoColumns = map[string]schema.Type{
 	"_partition": schema.Int32,
 	"_seq":       schema.Int64,
 	"_row":       schema.Int64, // row number: _seq, or the position within the segment for a batch-loaded row
+	// $loadedRow is the table-wide number of a row whose _seq is NULL, and NULL for other rows.
+	"$loadedRow": schema.Int64,
 }
 
 // SystemColumn returns one of PostgreSQL's system columns, or nil. The transaction columns are

@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/fn/sysfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
@@ -41,10 +40,15 @@ func (z *Normalizer) OnlyTrue(e plan.Expr) plan.Expr {
 	switch x := e.(type) {
 	case *plan.And:
 		args, changed := plan.RewriteList(x.Args, z.OnlyTrue)
+		if inRange := z.rowsInIDRange(args); inRange != nil {
+			args, changed = inRange, true
+		}
 		if !changed {
 			return e
 		}
 		return plan.FoldLogic(args, false)
+	case *plan.Call:
+		return z.rowWithID(x)
 	case *plan.Case:
 		if c, ok := isTrueTest(x); ok {
 			return z.OnlyTrue(c)
@@ -147,9 +151,6 @@ func (z *Normalizer) binary(e *plan.Call) plan.Expr {
 		if c, ok := z.operator(plan.CommutedOperators[e.Fn.Name], []plan.Expr{e.Args[1], e.Args[0]}).(*plan.Call); ok {
 			e, rconst = c, true
 		}
-	}
-	if k, ok := e.Args[1].(*plan.Const); ok && !k.Value.Null && e.Fn.Name == "=" && plan.IsRowID(e.Args[0]) {
-		return z.rowWithID(e, k.Value.I)
 	}
 	cast, isCast := e.Args[0].(*plan.Cast)
 	if k, ok := e.Args[1].(*plan.Const); ok && rconst && isCast && !k.Value.Null {
@@ -263,18 +264,6 @@ func equalsList(e plan.Expr, op string, neg bool) (arg plan.Expr, values []colum
 		return x.Arg, values, true
 	}
 	return nil, nil, false
-}
-
-// rowWithID rewrites ctid = constant to predicates on the partition and the sequence number.
-func (z *Normalizer) rowWithID(e *plan.Call, id int64) plan.Expr {
-	partition, seq, ok := sysfn.RowOf(id)
-	if !ok {
-		return e
-	}
-	of := e.Args[0].(*plan.Call).Args
-	p := z.operator("=", []plan.Expr{of[0], &plan.Const{Value: column.IntValue(schema.Int32, partition)}})
-	s := z.operator("=", []plan.Expr{of[1], &plan.Const{Value: column.IntValue(schema.Int64, seq)}})
-	return plan.FoldLogic([]plan.Expr{FoldOne(z.Ctx, p, z.Stable), s}, false)
 }
 
 // OnlyTrueOrNil is like OnlyTrue, but returns nil for a predicate that is nil or always true.

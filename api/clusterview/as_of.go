@@ -1,10 +1,14 @@
 package clusterview
 
 import (
+	"slices"
+	"sort"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Past is a table as of an earlier log index, with the segments that were visible then.
@@ -24,6 +28,31 @@ func (t *Table) History() *pb.TableHistory {
 		return nil
 	}
 	return t.history
+}
+
+// SchemaVersionAsOf returns the version of the schema that the table had at a Raft log index.
+func (t *Table) SchemaVersionAsOf(index uint64) uint32 {
+	history := t.msg.GetSchemaHistory()
+	if i := sort.Search(len(history), func(i int) bool { return history[i].ReplacedIndex > index }); i < len(history) {
+		return history[i].Version
+	}
+	return t.msg.GetSchemaVersion()
+}
+
+// DefAsOf returns the table's definition with the columns and constraints that it had at a Raft log
+// index. It returns t.Def if the schema has not changed since.
+func (t *Table) DefAsOf(index uint64) (*schema.Table, error) {
+	version := t.SchemaVersionAsOf(index)
+	if t.Def != nil && t.Def.Schema.Version == version {
+		return t.Def, nil
+	}
+	return clusterstate.DecodeTableAsOf(t.msg, version)
+}
+
+// LacksColumn reports whether a column that the table has had at some time is missing from a
+// version of its schema. It returns false for a column that is not committed yet.
+func (t *Table) LacksColumn(version, id uint32) bool {
+	return id < t.msg.GetNextColumnId() && !slices.ContainsFunc(clusterstate.ColumnIDsAt(t.msg, version), func(c *pb.ColumnID) bool { return c.Id == id })
 }
 
 // AsOf returns a snapshot of the table as of a Raft log index. For partitions whose rows are

@@ -127,6 +127,21 @@ func (c *Catalog) Protected(oid uint32) (access.Object, bool) {
 	return access.Object{}, false
 }
 
+// ProtectedStorage is like Protected, but returns the relation whose rows are stored in the table
+// with the given ID: that table, its hybrid table or a materialized view.
+func (c *Catalog) ProtectedStorage(table uint32) (access.Object, bool) {
+	s := c.snapshot()
+	if e := s.entryByID(table); e != nil {
+		return e.protected()
+	}
+	for _, e := range s.entries {
+		if e.store != nil && e.store.ID == table {
+			return e.protected()
+		}
+	}
+	return access.Object{}, false
+}
+
 // ProtectedTable is like Protected, but looks up a table or view by its name in the cluster state.
 func (c *Catalog) ProtectedTable(raw string) (access.Object, bool) {
 	e, _ := c.snapshot().find(raw, false)

@@ -191,12 +191,13 @@ func (fakeSession) ErasuresSinceTag(string) ([]uint64, error) { return nil, nil 
 
 var _ Viewer = fakeSession{}
 
-func (fakeSession) Privileges() *access.EffectivePrivileges { return nil }
-func (fakeSession) AuthorizeAuditRead() error               { return nil }
-func (fakeSession) CanViewUsageOf(string) bool              { return false }
-func (fakeSession) Cursors() []fn.Cursor                    { return nil }
-func (fakeSession) Statements() []fn.PreparedStatement      { return nil }
-func (fakeSession) ListeningChannels() []string             { return nil }
+func (fakeSession) Privileges() *access.EffectivePrivileges    { return nil }
+func (fakeSession) ExportSnapshot(*fn.Context) (string, error) { return "", nil }
+func (fakeSession) AuthorizeAuditRead() error                  { return nil }
+func (fakeSession) CanViewUsageOf(string) bool                 { return false }
+func (fakeSession) Cursors() []fn.Cursor                       { return nil }
+func (fakeSession) Statements() []fn.PreparedStatement         { return nil }
+func (fakeSession) ListeningChannels() []string                { return nil }
 
 func (s fakeSession) Database() string     { return "alluvium" }
 func (s fakeSession) SearchPath() []string { return []string{"public"} }

@@ -42,6 +42,7 @@ type Reader interface {
 type PrivilegeReader interface {
 	Access() *access.Model
 	Protected(oid uint32) (access.Object, bool)
+	ProtectedStorage(table uint32) (access.Object, bool)
 	ProtectedIn(space string, kind access.Kind) []access.Object
 	Allowed(*access.EffectivePrivileges, fn.PrivilegeCheck) (allowed, known bool)
 	CanViewSize(privileges *access.EffectivePrivileges, oid uint32) bool

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -37,6 +38,8 @@ type Options struct {
 	Settings map[string]string
 	// Snapshot, when not "", names the snapshot that all tables are read as of.
 	Snapshot string
+	// Imported is true if Snapshot is the transaction's own snapshot, to which Writes apply.
+	Imported bool
 	// SystemTime and ValidTime apply to temporal tables that have no time clause. Nil means the
 	// latest commit and all valid time, respectively.
 	SystemTime, ValidTime *plan.TimeClause
@@ -61,6 +64,9 @@ type Runner interface {
 	Stats() Stats
 	// SetRepeatedTables names the tables that several leaves read. These leaves must see the same rows.
 	SetRepeatedTables(tables []uint32)
+	// ExportSnapshot returns the query's snapshot, extended to all tables for whose IDs include
+	// returns true.
+	ExportSnapshot(ctx *fn.Context, include func(table uint32) bool) (*snapshot.Snapshot, error)
 	// Rows estimates how many rows a leaf scans: those of the segments that remain after pruning.
 	Rows(leaf *plan.Leaf) int64
 	// Explain returns the EXPLAIN lines that show how a scan of a hybrid table is split at the time

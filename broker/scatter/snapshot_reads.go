@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -31,12 +32,63 @@ type tableSource struct {
 	at  *snapshot.Table
 	cut []plan.SnapshotMark
 	// explicit is true if the statement or session specified the snapshot, which then excludes
-	// uncommitted writes.
+	// uncommitted writes. A snapshot that the transaction has imported does not count.
 	explicit bool
 }
 
-// source resolves the table version that a leaf reads.
+// source resolves the table version that a leaf reads, and checks that it has the leaf's columns.
 func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State) (*tableSource, error) {
+	src, err := r.tableVersion(ctx, leaf, st)
+	if err != nil {
+		return nil, err
+	}
+	return src, r.checkColumns(leaf, src)
+}
+
+// checkColumns fails if a leaf reads a column that some of its rows were stored without. ALTER TABLE
+// gives a rewritten column a new ID, and servers read a missing column as NULL, so the scan would
+// otherwise lose the column's values. The committed rows have the columns of the version src, and
+// the transaction's own rows have the current ones.
+func (r *runner) checkColumns(leaf *plan.Leaf, src *tableSource) error {
+	t := r.s.view.State().Tables[leaf.Table.ID]
+	if t == nil {
+		return nil
+	}
+	if leaf.Table.Model() == schema.ModelTemporal && (src.at == nil || leaf.Temporal == nil || leaf.Temporal.Clauses.System != nil) {
+		return nil // reads of a temporal table's history choose the columns by commit
+	}
+	if err := checkSchemaVersion(leaf, t, t.SchemaVersionAsOf(src.index), src.explicit); err != nil {
+		return err
+	}
+	if src.at == nil || src.explicit || len(r.opt.Writes.Of(leaf.Table.ID).Blocks) == 0 {
+		return nil
+	}
+	return checkSchemaVersion(leaf, t, t.SchemaVersionAsOf(math.MaxUint64), false)
+}
+
+// checkSchemaVersion fails if a version of t's schema lacks one of the leaf's columns. explicit is
+// true if the statement chose its snapshot, so that a retry would fail too.
+func checkSchemaVersion(leaf *plan.Leaf, t *clusterview.Table, version uint32, explicit bool) error {
+	if version == leaf.Table.Schema.Version {
+		return nil
+	}
+	for _, c := range leaf.Cols {
+		i := leaf.Table.Schema.IndexID(c.ID)
+		if i < 0 || schema.ReservedName(leaf.Table.Schema.Fields[i].Name) || !t.LacksColumn(version, c.ID) {
+			continue
+		}
+		name := leaf.Table.Schema.Fields[i].Name
+		if explicit {
+			return sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: column %q of table %q was added or rewritten after the snapshot", name, leaf.Table.Name)
+		}
+		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent change of column %q of table %q", name, leaf.Table.Name).
+			WithHint("The transaction might succeed if retried.")
+	}
+	return nil
+}
+
+// tableVersion returns the current version of a leaf's table, or the version in its snapshot.
+func (r *runner) tableVersion(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State) (*tableSource, error) {
 	at, named, err := r.tableSnapshot(ctx, leaf, st)
 	if err != nil {
 		return nil, err
@@ -54,7 +106,7 @@ func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State)
 	}
 	src, err := r.s.snapshots.of(r.s.router, st, leaf.Table, at)
 	if src != nil {
-		src.explicit = named
+		src.explicit = named && (leaf.AsOf != "" || !r.opt.Imported)
 	}
 	return src, err
 }
@@ -93,7 +145,8 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 		return at, true, err
 	}
 	id := leaf.Table.ID
-	if r.reading.PinBeforeRead && !r.opt.Writes.Renames(id) && !r.reading.RecordName(id, leaf.Table.Name, r.s.view.State()) {
+	if r.reading.PinBeforeRead && !r.opt.Writes.Renames(id) &&
+		(!r.reading.RecordName(id, leaf.Table.Name, r.s.view.State()) || replacedSince(r.pinned(), leaf.Table)) {
 		return nil, false, sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent replacement of table %q", leaf.Table.Name).
 			WithHint("The transaction might succeed if retried.")
 	}
@@ -105,6 +158,13 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 	}
 	at, err = r.reading.Pin(id, func() (*snapshot.Table, error) { return r.positions(ctx, leaf.Table) })
 	return at, false, err
+}
+
+// replacedSince reports whether t was created after the state then, in which another table had its
+// name.
+func replacedSince(then *clusterview.State, t *schema.Table) bool {
+	known := then.Tables[t.ID]
+	return (known == nil || known.Pending() != nil) && then.TableByName(t.NameWithType()) != nil
 }
 
 // writtenSincePinned reports whether a table scan that is retried in the newer cluster state st
@@ -145,7 +205,7 @@ func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*
 		return &snapshot.Table{ID: t.ID, Index: snap.Index()}, nil
 	}
 	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not cover table %q: the table was not read when the snapshot was taken", t.Name).
-		WithHint("Use a snapshot from a statement or REPEATABLE READ transaction that read all of the required tables.")
+		WithHint("Use pg_export_snapshot(), or a snapshot from a statement that read all of the required tables.")
 }
 
 // positions takes a snapshot of a table by determining the end position of each partition. For
@@ -153,9 +213,6 @@ func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*
 // stream partitions, it fetches the current positions from the servers.
 func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, error) {
 	base, st := r.pinned(), r.s.view.State()
-	if base.Tables[t.ID] == nil {
-		base = st // the table was created after the transaction's first read
-	}
 	run := &leafRun{}
 	if hasStreamPartitions(st.Tables[t.ID]) {
 		var err error
@@ -172,7 +229,56 @@ func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, e
 			run.recordReadPosition(p.Id, b.NextSeq())
 		}
 	}
-	return run.buildSnapshot(t.ID, base.Index), nil
+	for b := range st.Tables[t.ID].Buckets() {
+		// A bucket or table that was created after the snapshot is empty in it.
+		if p := b.Partition(); p != nil {
+			run.recordReadPosition(p.Id, b.ID.FirstSeq())
+		}
+	}
+	at := run.buildSnapshot(t.ID, base.Index)
+	if t.Type == schema.Realtime {
+		if b := base.TableByName(t.Name + "_" + string(schema.Offline)).Boundary(); b != nil {
+			at.Boundary = &b.Time
+		}
+	}
+	return at, nil
+}
+
+// exportConcurrency limits the stream tables whose positions an export fetches at a time.
+const exportConcurrency = 16
+
+// ExportSnapshot implements leaf.Runner. It leaves out a stream table whose positions are
+// unavailable, so that an outage of one table fails only the reads of that table.
+func (r *runner) ExportSnapshot(ctx *fn.Context, include func(table uint32) bool) (*snapshot.Snapshot, error) {
+	st := r.pinned()
+	if err := r.reading.CatchUpError(); err != nil {
+		return nil, err
+	}
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(st.Tables)), func(id uint32) bool { return st.Tables[id].Def == nil || !include(id) })
+	versions := make([]*snapshot.Table, len(ids))
+	err := parallel(ctx, exportConcurrency, func(ctx *fn.Context, worker int) error {
+		for i := worker; i < len(ids) && ctx.Err() == nil; i += exportConcurrency {
+			versions[i], _ = r.reading.PinForExport(ids[i], func() (*snapshot.Table, error) { return r.positions(ctx, st.Tables[ids[i]].Def) })
+		}
+		return ctx.Canceled()
+	})
+	if err != nil {
+		return nil, err
+	}
+	// Leave out both tables of a hybrid table, or the other would pass for the whole.
+	unavailable := map[string]bool{}
+	for i, t := range versions {
+		if t == nil {
+			unavailable[st.Tables[ids[i]].Name] = true
+		}
+	}
+	var tables []snapshot.Table
+	for i, t := range versions {
+		if !unavailable[st.Tables[ids[i]].Name] {
+			tables = append(tables, *t)
+		}
+	}
+	return snapshot.New(st.ClusterID, tables...), nil
 }
 
 // recordReadPosition records that the leaf has read a partition up to row position seq.

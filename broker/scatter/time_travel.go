@@ -69,6 +69,9 @@ func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer 
 		if err != nil {
 			return nil, nil, err
 		}
+		if tr.st, err = r.awaitIndex(ctx, tr.st, at.Index); err != nil {
+			return nil, nil, err
+		}
 		tr.now = tr.st.CommitAsOf(at.Index)
 	case system != nil && r.opt.Present == 0:
 		advanced, err := r.s.includePastCommits(&tr, system)

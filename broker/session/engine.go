@@ -19,6 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/cursor"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -50,6 +51,9 @@ type Config struct {
 	// TableAt returns the schema that a temporal table had at a point in time. If it is nil, the
 	// current schema is used.
 	TableAt func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error)
+	// ClusterState returns the broker's current copy of the cluster state. If it is nil, snapshots
+	// see the current definitions.
+	ClusterState func() *clusterview.State
 	// Past supplies past definitions of tables, views and functions for queries as of a tag (a
 	// named commit). If it is nil, the current definitions are used.
 	Past *pastcatalog.Source
@@ -140,7 +144,8 @@ func New(cfg Config) *Engine {
 		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
 	}
 	e.services = &stmt.Services{
-		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
+		ClusterState: cfg.ClusterState,
+		Statistics:   cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
 		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
 		Admission: resource.NewAdmissionQueue(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
 	}

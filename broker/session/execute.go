@@ -96,6 +96,11 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 	if err := s.lockForSchemaChange(ctx, p); err != nil {
 		return err
 	}
+	if p.Statement != nil || p.Query != nil || p.Inner != nil {
+		if err := s.env.TakeSnapshot(&r.exec); err != nil {
+			return err
+		}
+	}
 	if p.IsWrite() {
 		s.txn.WriteIndex = s.txn.CatalogIndex()
 	}

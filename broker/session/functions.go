@@ -60,6 +60,14 @@ func (f sessionFuncs) SequenceState(ctx *fn.Context, oid uint32) (last int64, ca
 	return f.s.sequences.SequenceState(ctx, oid)
 }
 
+func (f sessionFuncs) ExportSnapshot(ctx *fn.Context) (string, error) {
+	q := f.s.running.Load()
+	if q == nil || q.Execution == nil {
+		return "", sqlerr.Unsupported("pg_export_snapshot outside a query")
+	}
+	return f.s.env.ExportSnapshot(ctx, q.Execution)
+}
+
 func (f sessionFuncs) Cursors() []fn.Cursor { return f.s.cursors.List() }
 
 func (f sessionFuncs) Database() string { return f.s.opt.Database }

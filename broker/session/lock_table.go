@@ -82,6 +82,14 @@ func (s *Session) checkLockable(rel *catalog.ResolvedRelation, mode clusterstate
 	case mode.BlocksWriters() && (rel.Offline != nil || rel.Table.Source().HasStream()):
 		return sqlerr.Unsupported("LOCK TABLE on a stream table in a mode that blocks writers").WithHint("Pause the table to stop its ingestion.")
 	}
+	// pg_dump takes its snapshot, locks the tables, and then reads their columns from pg_catalog,
+	// which is always current. The columns must be those of the rows that it will copy.
+	if index := s.txn.DefinitionIndex(""); index != 0 && s.env.ClusterState != nil && !s.txn.Writes.Alters(rel.Table.ID) {
+		if t := s.env.ClusterState().Tables[rel.Table.ID]; t != nil && t.SchemaVersionAsOf(index) != rel.Table.Schema.Version {
+			return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: table %q was altered after the snapshot was taken", rel.Raw).
+				WithHint("The transaction might succeed if retried.")
+		}
+	}
 	return nil
 }
 

@@ -169,14 +169,18 @@ func (s *Session) importSnapshot(args []*pg.Node) error {
 	switch {
 	case !s.txn.Repeatable():
 		return sqlerr.New(sqlerr.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
-	case s.txn.Snapshot != nil:
+	case s.txn.Snapshot != nil || s.txn.Imported != "":
 		return sqlerr.New(sqlerr.ActiveTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
 	}
 	name, err := settings.JoinArguments(args)
 	if err != nil {
 		return err
 	}
-	return s.setScoped("snapshot", name, true)
+	if err := s.setScoped("snapshot", name, true); err != nil {
+		return err
+	}
+	s.txn.Imported = name
+	return nil
 }
 
 // applyStored applies the stored defaults of the database and then of the user. An invalid one is

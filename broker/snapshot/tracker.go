@@ -20,8 +20,22 @@ type Tracker struct {
 	state      *clusterview.State
 	catchUpErr error // failure to catch up with the controllers, so state may be stale
 	tables     map[uint32]*Table
+	exported   map[uint32]*Table // versions that were fixed for an export, whether or not they were read
 	pinning    map[uint32]*sync.Mutex
 	names      map[uint32]string // table ID to the name that the table had when it was first read
+}
+
+// NewTracker returns a Tracker whose reads all see the cluster state st.
+func NewTracker(st *clusterview.State) *Tracker { return &Tracker{PinBeforeRead: true, state: st} }
+
+// Pinned returns the pinned cluster state, or nil if there is none yet. tr may be nil.
+func (tr *Tracker) Pinned() *clusterview.State {
+	if tr == nil {
+		return nil
+	}
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.state
 }
 
 // State returns the pinned cluster state. The first call obtains the state from the callback now.
@@ -113,6 +127,24 @@ func (tr *Tracker) Name(id uint32) string {
 // Pin returns the pinned version of a table, calling find if there is none. Concurrent calls for
 // the same table wait for the first.
 func (tr *Tracker) Pin(id uint32, find func() (*Table, error)) (*Table, error) {
+	return tr.pin(id, find, tr.Note)
+}
+
+// PinForExport is like Pin, but the table does not count as read. An export covers all tables, and
+// must not make a serializable transaction conflict with writes to those that it never reads.
+func (tr *Tracker) PinForExport(id uint32, find func() (*Table, error)) (*Table, error) {
+	return tr.pin(id, find, func(t *Table) {
+		tr.mu.Lock()
+		defer tr.mu.Unlock()
+		if tr.exported == nil {
+			tr.exported = map[uint32]*Table{}
+		}
+		tr.exported[id] = t
+	})
+}
+
+// pin finds the version of a table, and passes it to record before a concurrent call can proceed.
+func (tr *Tracker) pin(id uint32, find func() (*Table, error), record func(*Table)) (*Table, error) {
 	tr.mu.Lock()
 	if tr.pinning == nil {
 		tr.pinning = map[uint32]*sync.Mutex{}
@@ -125,14 +157,17 @@ func (tr *Tracker) Pin(id uint32, find func() (*Table, error)) (*Table, error) {
 	tr.mu.Unlock()
 	one.Lock()
 	defer one.Unlock()
-	if t := tr.Table(id); t != nil {
-		return t, nil
+	tr.mu.Lock()
+	t := cmp.Or(tr.tables[id], tr.exported[id])
+	tr.mu.Unlock()
+	if t == nil {
+		var err error
+		if t, err = find(); err != nil {
+			return nil, err
+		}
 	}
-	t, err := find()
-	if err == nil {
-		tr.Note(t)
-	}
-	return t, err
+	record(t)
+	return t, nil
 }
 
 // Snapshot returns the tables pinned so far, or nil if there are none.

@@ -17,6 +17,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/leaf"
@@ -94,6 +95,7 @@ type Services struct {
 	Statistics          plan.StatisticsOf
 	NewRunner           func(leaf.Options) leaf.Runner
 	TableAt             func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error)
+	ClusterState        func() *clusterview.State
 	Past                *pastcatalog.Source
 	Signer              attestation.Signer
 	Files               Files

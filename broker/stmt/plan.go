@@ -47,7 +47,7 @@ func (env *Env) planWith(
 		Catalog: names, Dialect: env.Settings.Dialect(), SearchPath: env.Settings.SearchPath(),
 		ParamTypes: types, DefaultLimit: env.DefaultLimit(), Statistics: stats, KeepSubqueries: keepSubqueries,
 		SystemTime: env.Settings.Parsed().SystemTime, TableAt: env.TableAt, Pinot: env.Pinot, Guard: env.Authz.Guard(ctx, parsed),
-		DisabledRules: env.Settings.Parsed().DisabledRules,
+		DisabledRules: env.Settings.Parsed().DisabledRules, TableAtSnapshot: env.tableAtSnapshotFunc(parsed),
 	})
 	env.PlanSeconds.Observe(env.Now().Sub(start).Seconds())
 	// Check for cancellation explicitly, because constant folding swallows all errors, including

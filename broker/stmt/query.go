@@ -193,6 +193,7 @@ func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *sn
 		Writes:         writes,
 		CheckConflicts: env.Txn.ConflictCheck(writes),
 		Snapshot:       name,
+		Imported:       name != "" && name == env.Txn.Imported,
 		Reading:        reading,
 		CatchUp:        env.CatchUpFunc(ex),
 		SystemTime:     p.SystemTime,

@@ -28,7 +28,11 @@ const (
 
 // CatchUpFunc returns the function with which a statement waits for changes committed through other
 // brokers, as read_consistency requires. It returns nil if the statement need not wait.
-func (env *Env) CatchUpFunc(ex *Execution) func() error {
+func (env *Env) CatchUpFunc(ex *Execution) func() error { return env.catchUpFunc(ex, false) }
+
+// catchUpFunc is like CatchUpFunc. anyTable is true if the statement fixes a snapshot in which later
+// statements can read tables that it does not read itself.
+func (env *Env) catchUpFunc(ex *Execution, anyTable bool) func() error {
 	if env.CatchUp == nil || ex.caughtUp {
 		return nil
 	}
@@ -42,7 +46,7 @@ func (env *Env) CatchUpFunc(ex *Execution) func() error {
 		if ex.Prepared.IsWrite() {
 			return func() error { return env.CatchUp(CatchUpBeforeWrite) }
 		}
-		if ex.Prepared.readsWritableTables() {
+		if anyTable || ex.Prepared.readsWritableTables() {
 			return func() error { return env.CatchUp(CatchUpWrites) }
 		}
 	}

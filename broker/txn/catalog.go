@@ -49,9 +49,19 @@ func (tx *Txn) NewDDLRequest(cmds ...*pb.Command) *pb.ApplyDDLRequest {
 	return &pb.ApplyDDLRequest{User: tx.User, Key: tx.NewID() + "-" + RandomText(), Commands: cmds}
 }
 
-// CatalogVersion changes whenever the session's plans may be stale, through DDL or a change of
-// role.
-func (tx *Txn) CatalogVersion() uint64 { return tx.Catalog().Version() ^ tx.settings.Parsed().RoleHash }
+// CatalogVersion changes whenever the session's plans may be stale, through DDL, a change of
+// role, or a snapshot that may have other definitions.
+func (tx *Txn) CatalogVersion() uint64 {
+	const spread = 0x9e3779b97f4a7c15 // keeps a small index from cancelling out a small version
+	return tx.Catalog().Version() ^ tx.settings.Parsed().RoleHash ^ tx.DefinitionIndex("")*spread
+}
+
+// Alters reports whether the transaction has changed the definition of a table.
+func (s *WriteSet) Alters(table uint32) bool {
+	return slices.ContainsFunc(s.changes, func(c Change) bool {
+		return slices.ContainsFunc(c.Effects, func(e *pb.Change) bool { return e.GetTable().GetId() == table })
+	})
+}
 
 // SharedVersion is like CatalogVersion, but ignores uncommitted DDL and temporary objects.
 func (tx *Txn) SharedVersion() uint64 {

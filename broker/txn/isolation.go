@@ -1,8 +1,10 @@
 package txn
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -29,6 +31,28 @@ func (tx *Txn) ReadSnapshot(paused bool) *snapshot.Tracker {
 		tx.Snapshot, tx.snapshotHead = &snapshot.Tracker{PinBeforeRead: true}, tx.Head()
 	}
 	return tx.Snapshot
+}
+
+// TakeSnapshot makes st the snapshot of a REPEATABLE READ or SERIALIZABLE transaction.
+func (tx *Txn) TakeSnapshot(st *clusterview.State) {
+	tx.Snapshot, tx.snapshotHead = snapshot.NewTracker(st), st.Head()
+}
+
+// DefinitionIndex returns the log index whose table definitions a query on the named snapshot sees.
+// An empty name stands for the snapshot setting, or else for the transaction's snapshot. It returns
+// 0 if the query sees the current definitions.
+func (tx *Txn) DefinitionIndex(name string) uint64 {
+	if name = cmp.Or(name, tx.settings.Parsed().Snapshot); name != "" {
+		snap, err := snapshot.Parse(name)
+		if err != nil {
+			return 0 // the scan reports the error
+		}
+		return snap.Index()
+	}
+	if st := tx.Snapshot.Pinned(); st != nil && st.TablesVersion != tx.Shared.Version() {
+		return st.Index
+	}
+	return 0
 }
 
 // Repeatable reports whether a REPEATABLE READ or SERIALIZABLE transaction is open.

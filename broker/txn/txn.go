@@ -75,6 +75,8 @@ type current struct {
 	// table when the snapshot was taken.
 	Snapshot     *snapshot.Tracker
 	snapshotHead uint64
+	// Imported is the snapshot ID that was given to SET TRANSACTION SNAPSHOT, or "".
+	Imported string
 	// keyReads lists the tables in which a SERIALIZABLE transaction has looked up a unique key and
 	// found a row. These lookups count as reads when the commit is validated.
 	keyReads []*pb.TableRead

@@ -298,7 +298,10 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	}
 	made, from := t.TableVersion(tab.Id, tab.Version), m.Table
 	tab = clone(tab)
-	tab.SchemaVersion, tab.SchemaHistory, tab.ColumnIds, tab.NextColumnId = from.SchemaVersion, from.SchemaHistory, from.ColumnIds, from.NextColumnId
+	tab.SchemaVersion, tab.SchemaHistory, tab.ColumnIds, tab.NextColumnId = from.SchemaVersion, clone(from).SchemaHistory, from.ColumnIds, from.NextColumnId
+	for _, old := range tab.SchemaHistory {
+		old.ReplacedIndex = 0 // the manifest may come from a cluster with another log
+	}
 	tab.Lineage, tab.Ancestors, tab.Horizon, tab.Boundary, tab.TaskWatermarks = from.Lineage, from.Ancestors, from.Horizon, from.Boundary, from.TaskWatermarks
 	if c.Pause != "" && (tab.Type == "REALTIME" || c.Manifest.Offline == nil) {
 		tab.Pause = &pb.TablePause{Reason: c.Pause, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: PauseByHand}

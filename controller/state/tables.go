@@ -47,7 +47,7 @@ func (s *State) schemaUsers(name string) []*pb.Table {
 // changeSchema adds a schema version, keeping the old one for existing segments. known holds the
 // IDs of renamed or restored columns.
 func (t *tx) changeSchema(tab *pb.Table, json []byte, columns []string, known map[string]uint32) {
-	old := &pb.Schema{Name: tab.Name, Version: tab.SchemaVersion, Json: tab.SchemaJson, ColumnIds: tab.ColumnIds}
+	old := &pb.Schema{Name: tab.Name, Version: tab.SchemaVersion, Json: tab.SchemaJson, ColumnIds: tab.ColumnIds, ReplacedIndex: t.Index}
 	tab.SchemaHistory = append(tab.SchemaHistory, old)
 	tab.SchemaJson = json
 	tab.SchemaVersion++

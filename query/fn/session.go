@@ -54,6 +54,8 @@ type Session interface {
 	// CanViewUsageOf reports whether the session may see the resource usage of a user, or of the
 	// cluster for "".
 	CanViewUsageOf(user string) bool
+	// ExportSnapshot implements pg_export_snapshot.
+	ExportSnapshot(ctx *Context) (string, error)
 	AdvisoryLocker
 	Describer
 	HistoryInfo

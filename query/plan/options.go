@@ -46,6 +46,9 @@ type Options struct {
 	// TableAt is nil, the current schema is used.
 	SystemTime *TimeClause
 	TableAt    func(ctx *fn.Context, t *schema.Table, at TimePoint) (*schema.Table, error)
+	// TableAtSnapshot returns a relation with the definition that it had in the named snapshot, or
+	// in the session's snapshot if the name is "". It may be nil.
+	TableAtSnapshot func(r *Relation, snapshot string) (*Relation, error)
 	// ResolveAtTag returns the definition that a relation had at a tag (a named snapshot), to be
 	// used instead of ref.Current. It is called for every relation that the statement reads outside
 	// of row policies. It may be nil.

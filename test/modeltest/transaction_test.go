@@ -104,7 +104,7 @@ func (r *runner) begin(st step) error {
 		return nil
 	}
 	r.tx.snapshot = new(r.committed)
-	return r.scan(st) // Under REPEATABLE READ, the first read fixes the snapshot.
+	return r.scan(st) // Under REPEATABLE READ, the first statement fixes the snapshot.
 }
 
 // savepoint sets a savepoint, or rolls back to the one that is set.
@@ -196,9 +196,6 @@ func (r *runner) commit(session int, changes ...change) error {
 	for _, c := range changes {
 		r.committed, _ = r.committed.apply(r.hasKey(), c)
 		r.disturb(c)
-		if c.alteration != nil && r.model != temporalModel {
-			r.alterSnapshots(c.alteration)
-		}
 		writesRows = writesRows || len(c.added)+len(c.removed) > 0
 	}
 	if r.model != temporalModel || !writesRows {
@@ -213,18 +210,6 @@ func (r *runner) commit(session int, changes ...change) error {
 	r.remember("FOR SYSTEM_TIME AS OF VERSION " + version)
 	r.remember("FOR SYSTEM_TIME AS OF TIMESTAMPTZ " + quote(now))
 	return err
-}
-
-// alterSnapshots applies a schema change to the recorded past states, because time travel queries
-// use the current columns. If the change rewrites rows, past values are unspecified, so the states
-// are discarded.
-func (r *runner) alterSnapshots(a *alteration) {
-	if a.rewrite != nil {
-		r.history = nil
-	}
-	for i := range r.history {
-		r.history[i].columns = a.columns
-	}
 }
 
 // disturb records a concurrent change in the model of the open transaction, if there is one. From

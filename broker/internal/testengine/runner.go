@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec"
@@ -43,6 +44,11 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 
 // SetRepeatedTables implements leaf.Runner. It does nothing, because the runner takes no snapshots.
 func (r *runner) SetRepeatedTables([]uint32) {}
+
+// ExportSnapshot implements leaf.Runner.
+func (r *runner) ExportSnapshot(*fn.Context, func(uint32) bool) (*snapshot.Snapshot, error) {
+	return nil, sqlerr.Unsupported("exporting a snapshot from the test engine")
+}
 
 // RunLeaf implements rel.Leaves.
 func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {

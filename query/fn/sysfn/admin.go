@@ -48,10 +48,11 @@ func registerAdministration(r *fn.Registry) {
 	r.Row("pg_safe_snapshot_blocking_pids(int4) int4[] stable", func(c *fn.Call, i int) error { return c.EndList() })
 	r.Row("pg_export_snapshot() text volatile", func(c *fn.Call, i int) error {
 		return withSession(c, func(s fn.Session) error {
-			if name, _ := s.Setting("last_snapshot"); name != "" {
-				return c.PutStr(name)
+			name, err := s.ExportSnapshot(c.Ctx)
+			if err != nil {
+				return err
 			}
-			return sqlerr.New(sqlerr.ObjectNotInState, "no snapshot is available because the session has not read a table yet")
+			return c.PutStr(name)
 		})
 	})
 	r.Row("pg_current_wal_lsn() pg_lsn stable", func(c *fn.Call, i int) error { return c.PutInt64(0) })

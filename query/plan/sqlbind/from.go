@@ -93,7 +93,7 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (logical.FromItem, []*scope
 	if found.ReadErr != nil {
 		return nil, nil, typecheck.ErrorAt(found.ReadErr, loc)
 	}
-	rel, err := b.withTimes(found, r, system, sc, func() (*logical.Relation, error) { return b.relationAt(found, r) })
+	rel, err := b.withTimes(found, r, system, sc, func() (*logical.Relation, error) { return b.relationAt(found, r, restriction != nil) })
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)
 	}
@@ -119,14 +119,22 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (logical.FromItem, []*scope
 }
 
 // relationAt builds the range table entry for a catalog relation, and applies the AS OF SNAPSHOT
-// clause of r.
-func (b *binder) relationAt(found *plan.Relation, r *pg.RangeVar) (*logical.Relation, error) {
+// clause of r. restricted is true if column privileges, policies or masks apply to the relation.
+func (b *binder) relationAt(found *plan.Relation, r *pg.RangeVar, restricted bool) (*logical.Relation, error) {
 	outer := b.asOf
 	defer func() { b.asOf = outer }()
 	own := b.stmt.SnapshotOf(r)
 	b.asOf = cmp.Or(own, outer)
 	if found.View != nil {
 		return b.view(found.View)
+	}
+	// Views and restrictions refer to the current columns, and writes must produce them. Those keep
+	// the current definition, and the scan fails if the snapshot lacks a column that it needs.
+	if b.opt.TableAtSnapshot != nil && found.Table != nil && b.nested == 0 && !restricted && r != b.stmt.Target {
+		var err error
+		if found, err = b.opt.TableAtSnapshot(found, b.asOf); err != nil {
+			return nil, err
+		}
 	}
 	found, err := b.historicalSchema(found)
 	if err != nil {

@@ -39,7 +39,7 @@ func (b *binder) rowTypeNamed(tn *pg.TypeName) (*rowType, error) {
 	if err != nil || found == nil || found.ReadErr != nil {
 		return nil, err
 	}
-	rel, err := b.relationAt(found, &pg.RangeVar{Location: -1})
+	rel, err := b.relationAt(found, &pg.RangeVar{Location: -1}, true)
 	if err != nil {
 		return nil, err
 	}

@@ -48,12 +48,14 @@ func (t *Table) keyFields(names []*pg.Node, f *schema.Field, what string, loc in
 // primaryKey applies a PRIMARY KEY constraint.
 func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
-	if len(t.Schema.PrimaryKey) > 0 {
-		return sqlerr.New(invalidDefinition, "multiple primary keys for table %q are not allowed", t.Schema.Name).At(loc)
-	}
 	names, err := t.keyFields(c.Keys, f, "a primary key", loc)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case t.isUpsertOrDedup() && slices.Equal(names, t.Schema.PrimaryKey):
+		return nil // a dump declares the key again, after the option primary_key has set it
+	case len(t.Schema.PrimaryKey) > 0:
+		return sqlerr.New(invalidDefinition, "multiple primary keys for table %q are not allowed", t.Schema.Name).At(loc)
 	}
 	for _, name := range names {
 		f := &t.Schema.Fields[t.Schema.Index(name)]

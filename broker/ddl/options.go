@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
@@ -60,6 +62,7 @@ var options = withListOptions(map[string]func(t *Table, value string) error{
 	"stream":         (*Table).setStream,
 	"paths":          (*Table).setPaths,
 	"mode":           (*Table).setMode,
+	"primary_key":    (*Table).setPrimaryKey,
 	"compare_by":     keyOption("compare_by", "comparisonColumn"),
 	"deleted_by":     keyOption("deleted_by", "deleteRecordColumn"),
 	"encryption":     (*Table).setEncryption,
@@ -405,6 +408,33 @@ func (t *Table) setMode(mode string) error {
 	default:
 		t.config["upsertConfig"] = map[string]any{"mode": how}
 	}
+	return nil
+}
+
+// setPrimaryKey names the key columns without a PRIMARY KEY constraint. pg_dump adds constraints
+// only after the rows, but a mode needs its key when the table is created. The list is a CSV record,
+// so that it can hold any column name.
+func (t *Table) setPrimaryKey(list string) error {
+	r := csv.NewReader(strings.NewReader(list))
+	r.TrimLeadingSpace = true
+	record, err := r.Read()
+	if err != nil {
+		return badOption("primary_key", list, "a list of columns")
+	}
+	var names []*pg.Node
+	for _, name := range record {
+		names = append(names, sqltree.StringNode(name))
+	}
+	key, err := t.keyFields(names, nil, "a primary key", -1)
+	switch {
+	case err != nil || slices.Equal(key, t.Schema.PrimaryKey):
+		return err
+	case len(t.Schema.PrimaryKey) > 0:
+		return sqlerr.New(invalidDefinition, "multiple primary keys for table %q are not allowed", t.Schema.Name)
+	case t.exists:
+		return sqlerr.New(sqlerr.InvalidParameter, `option "primary_key" can only be set when the table is created`).WithHint("Use ADD PRIMARY KEY instead.")
+	}
+	t.Schema.PrimaryKey = key
 	return nil
 }
 

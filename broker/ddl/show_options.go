@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"encoding/csv"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -24,6 +25,9 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	def.takeSegments(found)
 	if delete(def.config, "buckets"); t.Buckets() > 1 {
 		found["buckets"] = strconv.Itoa(int(t.Buckets()))
+	}
+	if def.isUpsertOrDedup() || !t.Config.UniqueKey {
+		found["primary_key"] = csvRecord(t.Schema.PrimaryKey)
 	}
 	def.takeTenants(found)
 	def.takeLists(found)
@@ -147,4 +151,11 @@ func pruned(v any) any {
 		}
 	}
 	return v
+}
+
+// csvRecord joins names with commas, and quotes those that need it.
+func csvRecord(names []string) string {
+	var b strings.Builder
+	_ = csv.NewWriter(&b).WriteAll([][]string{names}) // writes to a strings.Builder cannot fail
+	return strings.TrimSuffix(b.String(), "\n")
 }

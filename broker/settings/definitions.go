@@ -313,6 +313,7 @@ var ownSettings = []setting{
 		follows: "default_transaction_read_only",
 		doc:     "Whether the current transaction is read-only.",
 	},
+	{name: "transaction_timeout", kind: settingFixed, def: "0", doc: "Always 0, which disables the timeout. Dumps from pg_dump 17 and later set it."},
 	{
 		name: "valid_time",
 		kind: settingTimePoint,

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests PostgreSQL clients against a temporary standalone instance: a pg_dump round trip, the
 # project's sqllogictest files, drivers for four languages, PostGraphile, pandas, Ibis, pgcli, dbt,
-# Superset and postgres_fdw. Skips clients that cannot be installed.
+# DuckDB, Superset and postgres_fdw. Skips clients that cannot be installed.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -86,6 +86,13 @@ $python -c 'import ibis, packaging, psycopg, sqlalchemy, psycopg2, asyncpg, pgcl
 $python $dir/frames.py "$source"
 $python $dir/drivers.py "$source"
 $python $dir/pgcli_check.py "$source"
+
+# The extension must have DuckDB's version. DuckDB checks its signature when it loads it.
+if $python -c 'import duckdb_extension_postgres_scanner' 2> /dev/null || $python -m pip install -q duckdb{,-extension-postgres-scanner}==1.5.5; then
+  $python $dir/table_models.py "$port" "$((port + 2))" bin/alluvium
+else
+  echo "skipping DuckDB: installation failed"
+fi
 
 # Build twice, changing a seed in between, so that incremental models and snapshots see existing rows.
 cp -r $dir/dbt "$work/dbt"

@@ -87,7 +87,7 @@ func (tx *Txn) commit(ctx context.Context, s *WriteSet) error {
 	if s.empty() {
 		return nil
 	}
-	err := tx.sendCommitWithRebases(ctx, s)
+	err := tx.WhenUnlocked(ctx, s.writtenTables, func() error { return tx.sendCommitWithRebases(ctx, s) })
 	if err != nil && sqlerr.Code(err) != sqlerr.TransactionUnknown {
 		s.rollbackTo(0, tx.Writer)
 		return err
@@ -129,7 +129,7 @@ func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet) error {
 	if err := holder.Check(); err != nil {
 		return err
 	}
-	if owner := holder.RowOwner(); owner != nil {
+	if owner := holder.Owner(); owner != nil {
 		for _, c := range cmds {
 			if w := c.GetCommitWrites(); w != nil {
 				w.LockOwner = owner

@@ -3,7 +3,6 @@ package regex
 import (
 	"regexp/syntax"
 	"sync"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -16,7 +15,18 @@ type automaton struct {
 	dfa  *dfa // built on first use by determinize
 }
 
-// newAutomaton compiles a subexpression in Go's syntax. If left is true, it scans backward.
+// Go's syntax has no assertions for the start and the end of a word. node.write marks them with empty
+// groups of these names, which newAutomaton turns into assertions with two otherwise unused flags.
+const (
+	wordStart = "start"
+	wordEnd   = "end"
+
+	emptyWordStart = syntax.EmptyNoWordBoundary << 1
+	emptyWordEnd   = syntax.EmptyNoWordBoundary << 2
+)
+
+// newAutomaton compiles a subexpression in Go's syntax, without its capture groups. If left is true,
+// it scans backward.
 func newAutomaton(text string, left bool) *automaton {
 	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
@@ -27,6 +37,16 @@ func newAutomaton(text string, left bool) *automaton {
 	prog, err := syntax.Compile(tree.Simplify())
 	if err != nil {
 		prog = &syntax.Prog{Inst: []syntax.Inst{{Op: syntax.InstFail}}}
+	}
+	names := tree.CapNames()
+	for pc := range prog.Inst {
+		if i := &prog.Inst[pc]; i.Op == syntax.InstCapture {
+			edge := emptyWordStart
+			if names[i.Arg/2] == wordEnd {
+				edge = emptyWordEnd
+			}
+			i.Op, i.Arg = syntax.InstEmptyWidth, uint32(edge)
+		}
 	}
 	return &automaton{prog: prog, left: left}
 }
@@ -112,13 +132,14 @@ func anchorsAt(src []byte, at int) syntax.EmptyOp {
 		after, _ = utf8.DecodeRune(src[at:])
 	}
 	flags := syntax.EmptyOpContext(before, after) &^ (syntax.EmptyWordBoundary | syntax.EmptyNoWordBoundary)
-	if isWord(before) != isWord(after) {
-		return flags | syntax.EmptyWordBoundary
+	switch inWord := isWord(after); {
+	case inWord == isWord(before):
+		return flags | syntax.EmptyNoWordBoundary
+	case inWord:
+		return flags | syntax.EmptyWordBoundary | emptyWordStart
 	}
-	return flags | syntax.EmptyNoWordBoundary
+	return flags | syntax.EmptyWordBoundary | emptyWordEnd
 }
-
-func isWord(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r) }
 
 // follow adds the epsilon closure of pc to s and reports whether it reached the accepting state.
 func (a *automaton) follow(s *states, pc uint32, flags syntax.EmptyOp) bool {
@@ -133,7 +154,7 @@ func (a *automaton) follow(s *states, pc uint32, flags syntax.EmptyOp) bool {
 		switch i := &a.prog.Inst[pc]; i.Op {
 		case syntax.InstAlt, syntax.InstAltMatch:
 			stack = append(stack, i.Arg, i.Out)
-		case syntax.InstCapture, syntax.InstNop:
+		case syntax.InstNop:
 			stack = append(stack, i.Out)
 		case syntax.InstEmptyWidth:
 			if syntax.EmptyOp(i.Arg)&^flags == 0 {

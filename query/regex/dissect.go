@@ -57,7 +57,8 @@ func (r *run) repeated(n *node, i, j int) {
 	for r.err == nil {
 		r.clearGroups(child)
 		if i == j {
-			if r.matches(child, i, j) {
+			// As in PostgreSQL, a non-greedy operand prefers no iteration to an empty one.
+			if child.preference() != lazy && r.matches(child, i, j) {
 				r.dissect(child, i, j)
 			}
 			return

@@ -1,153 +1,162 @@
 package regex
 
 import (
-	"regexp"
+	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// wordClass lists the Unicode word characters in Go's syntax.
-const wordClass = `\p{L}\p{N}_`
+// shorthands maps the letter of an escape such as \d to its class. The upper-case letter stands for
+// the complement.
+var shorthands = map[rune]string{'d': "digit", 's': "space", 'w': "word"}
 
-var wideClasses = map[string]string{
-	"[:alpha:]": `\p{L}`, "[:alnum:]": `\p{L}\p{N}`, "[:upper:]": `\p{Lu}`, "[:lower:]": `\p{Ll}`, "[:word:]": wordClass,
-	"[:punct:]": `\p{P}\p{S}`,
+// charEscapes maps the letter of an escape such as \t to its character.
+var charEscapes = map[rune]rune{'a': '\a', 'b': '\b', 'B': '\\', 'e': 0x1b, 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
+
+func errEscape() error { return invalid(`invalid escape \ sequence`) }
+
+// next consumes one character.
+func (p *parser) next() rune {
+	c, size := utf8.DecodeRuneInString(p.in[p.pos:])
+	p.pos += size
+	return c
 }
 
-// escape translates a backslash sequence, in a bracket expression or outside.
-func (p *parser) escape(inBracket bool) error {
-	if p.pos+1 == len(p.in) {
-		return sqlerr.New(sqlerr.InvalidRegexp, `invalid regular expression: invalid escape \ sequence`)
+// take consumes prefix if the input starts with it.
+func (p *parser) take(prefix string) bool {
+	found := strings.HasPrefix(p.in[p.pos:], prefix)
+	if found {
+		p.pos += len(prefix)
 	}
-	c := p.in[p.pos+1]
-	p.pos += 2
-	switch {
-	case c == 'w' && inBracket:
-		p.out.WriteString(wordClass)
-	case c == 'w':
-		p.out.WriteString("[" + wordClass + "]")
-	case c == 'W' && !inBracket:
-		p.out.WriteString("[^" + wordClass + "]")
-	case c == 'W' || c == 'D' && inBracket || c == 'S' && inBracket:
-		return invalid(`invalid escape \ sequence`)
-	case strings.IndexByte("dDsSaftvnr", c) >= 0:
-		p.out.WriteString(`\` + string(c))
-	case c == 'm':
-		p.out.WriteString(`\b`)
-	case c == 'M', c == 'y':
-		p.out.WriteString(`\b`)
-	case c == 'Y':
-		p.out.WriteString(`\B`)
-	case c == 'A':
-		p.out.WriteString(`\A`)
-	case c == 'Z':
-		p.out.WriteString(`\z`)
-	case c == 'B' || c == 'e' && inBracket:
-		p.out.WriteString(map[byte]string{'B': `\\`, 'e': `\x1b`}[c])
-	case c == 'e':
-		p.out.WriteString(`\x1b`)
-	case c == 'b':
-		p.out.WriteString(`\x08`)
-	case c == 'u' || c == 'U' || c == 'x':
-		return p.codePoint(c)
-	case c >= '1' && c <= '9':
-		return sqlerr.Unsupported("a back reference in a regular expression")
-	case c == '0':
-		p.out.WriteString(`\x00`)
-	case c < utf8.RuneSelf && (c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'):
-		return sqlerr.New(sqlerr.InvalidRegexp, `invalid regular expression: invalid escape \ sequence`)
-	default:
+	return found
+}
+
+// escape reads what follows a backslash. It returns a class, or else a character.
+func (p *parser) escape() (c rune, class charSet, err error) {
+	if p.pos == len(p.in) {
+		return 0, nil, errEscape()
+	}
+	switch c = p.next(); {
+	case shorthands[c] != "":
+		return 0, classes()[shorthands[c]], nil
+	case shorthands[c+'a'-'A'] != "":
+		return 0, classes()[shorthands[c+'a'-'A']].complement(), nil
+	case charEscapes[c] != 0:
+		c = charEscapes[c]
+	case c == 'c' && p.pos < len(p.in):
+		c = p.next() & 0x1f
+	case c == 'u':
+		c, err = p.codePoint(4, 4)
+	case c == 'U':
+		c, err = p.codePoint(8, 8)
+	case c == 'x':
+		c, err = p.codePoint(1, 255)
+	case c >= '0' && c <= '9':
 		p.pos--
-		r, n := utf8.DecodeRuneInString(p.in[p.pos:])
-		p.pos += n
-		p.out.WriteString(regexp.QuoteMeta(string(r)))
-		if inBracket && strings.ContainsRune("-^&~", r) && regexp.QuoteMeta(string(r)) == string(r) {
-			s := p.out.String()
-			p.out.Reset()
-			p.out.WriteString(s[:len(s)-1] + `\` + string(r))
+		c, err = p.octal()
+	case c < utf8.RuneSelf && unicode.IsLetter(c):
+		err = errEscape()
+	}
+	return c, nil, err
+}
+
+// peekDigits returns at most limit characters of the input, as long as they are among digits.
+func (p *parser) peekDigits(digits string, limit int) string {
+	rest := p.in[p.pos:min(p.pos+limit, len(p.in))]
+	return rest[:len(rest)-len(strings.TrimLeft(rest, digits))]
+}
+
+// codePoint reads between least and most hexadecimal digits.
+func (p *parser) codePoint(least, most int) (rune, error) {
+	digits := p.peekDigits("0123456789abcdefABCDEF", most)
+	c, err := strconv.ParseInt(digits, 16, 32)
+	if err != nil || len(digits) < least || c > unicode.MaxRune {
+		return 0, errEscape()
+	}
+	p.pos += len(digits)
+	return rune(c), nil
+}
+
+// octal reads an octal character code. A single digit other than 0 is a back reference instead, and
+// so is the number of an earlier group.
+func (p *parser) octal() (rune, error) {
+	decimal := p.peekDigits("0123456789", 9)
+	if group, err := strconv.Atoi(decimal); err == nil && decimal[0] != '0' && (len(decimal) == 1 || group <= p.groups) {
+		return 0, sqlerr.Unsupported("a back reference in a regular expression")
+	}
+	digits := p.peekDigits("01234567", 3)
+	if len(digits) == 3 && digits[0] > '3' {
+		digits = digits[:2] // the code must fit a byte
+	}
+	c, err := strconv.ParseInt(digits, 8, 32)
+	if err != nil {
+		return 0, errEscape()
+	}
+	p.pos += len(digits)
+	return rune(c), nil
+}
+
+// bracket reads a bracket expression after its opening bracket.
+func (p *parser) bracket() (charSet, error) {
+	negated := p.take("^")
+	var chars, named charSet
+	for first := true; first || !p.take("]"); first = false {
+		lo, class, err := p.bracketMember()
+		if err != nil {
+			return nil, err
 		}
-	}
-	return nil
-}
-
-func (p *parser) codePoint(c byte) error {
-	n := map[byte]int{'u': 4, 'U': 8, 'x': 6}[c]
-	end := p.pos
-	for end < len(p.in) && end-p.pos < n && strings.IndexByte("0123456789abcdefABCDEF", p.in[end]) >= 0 {
-		end++
-	}
-	if end == p.pos || c != 'x' && end-p.pos != n {
-		return sqlerr.New(sqlerr.InvalidRegexp, `invalid regular expression: invalid escape \ sequence`)
-	}
-	p.out.WriteString(`\x{` + p.in[p.pos:end] + `}`)
-	p.pos = end
-	return nil
-}
-
-// bracket translates a bracket expression [...] to Go's syntax. Inside it, backslash escapes apply,
-// and [ is a literal unless it starts a class such as [:alpha:].
-func (p *parser) bracket() error {
-	if rest := p.in[p.pos:]; strings.HasPrefix(rest, "[[:<:]]") || strings.HasPrefix(rest, "[[:>:]]") {
-		p.out.WriteString(`\b`)
-		p.pos += 7
-		return nil
-	}
-	p.out.WriteByte('[')
-	p.pos++
-	if p.pos < len(p.in) && p.in[p.pos] == '^' {
-		p.out.WriteByte('^')
-		p.pos++
-	}
-	for first := true; p.pos < len(p.in); first = false {
-		c := p.in[p.pos]
-		switch {
-		case c == ']' && !first:
-			p.out.WriteByte(']')
-			p.pos++
-			return nil
-		case c == '\\':
-			if err := p.escape(true); err != nil {
-				return err
-			}
+		if class != nil {
+			named = union(named, class)
 			continue
-		case c == '[':
-			if err := p.class(); err != nil {
-				return err
-			}
-			continue
-		case c == ']':
-			p.out.WriteString(`\]`)
-		case c == '&' || c == '~':
-			p.out.WriteString(`\x` + map[byte]string{'&': "26", '~': "7e"}[c])
-		default:
-			p.out.WriteByte(c)
 		}
-		p.pos++
+		hi := lo
+		if !strings.HasPrefix(p.in[p.pos:], "-]") && p.take("-") {
+			if hi, class, err = p.bracketMember(); err != nil {
+				return nil, err
+			}
+			if class != nil || hi < lo {
+				return nil, invalid("invalid character range")
+			}
+		}
+		chars = append(chars, charRange{lo, hi})
 	}
-	return sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: brackets [] not balanced")
+	if chars = union(chars); p.ignoresCase {
+		chars = chars.withBothCases()
+	}
+	switch {
+	case !negated:
+		return union(chars, named), nil
+	case p.negationSkipsNewline:
+		chars = append(chars, charRange{'\n', '\n'})
+	}
+	return union(chars, named).complement(), nil
 }
 
-// class translates a [ inside a bracket expression, which either starts a class such as [:alpha:]
-// or is a literal.
-func (p *parser) class() error {
-	rest := p.in[p.pos:]
-	if strings.HasPrefix(rest, "[.") || strings.HasPrefix(rest, "[=") {
-		return sqlerr.Unsupported("a collating element in a regular expression")
+// bracketMember reads a character or a class inside a bracket expression.
+func (p *parser) bracketMember() (c rune, class charSet, err error) {
+	switch {
+	case p.pos == len(p.in):
+		return 0, nil, invalid("brackets [] not balanced")
+	case p.take(`\`):
+		return p.escape()
+	case p.take("[."), p.take("[="):
+		return 0, nil, sqlerr.Unsupported("a collating element in a regular expression")
+	case !p.take("[:"):
+		return p.next(), nil, nil
 	}
-	if strings.HasPrefix(rest, "[:") {
-		if end := strings.Index(rest, ":]"); end > 0 {
-			name := rest[:end+2]
-			if wide, ok := wideClasses[name]; ok {
-				name = wide
-			}
-			p.out.WriteString(name)
-			p.pos += end + 2
-			return nil
-		}
+	name, _, closed := strings.Cut(p.in[p.pos:], ":]")
+	if !closed {
+		return 0, nil, invalid("brackets [] not balanced")
 	}
-	p.out.WriteString(`\[`)
-	p.pos++
-	return nil
+	p.pos += len(name) + len(":]")
+	if p.ignoresCase && (name == "upper" || name == "lower") {
+		name = "alpha"
+	}
+	if class = classes()[name]; class == nil {
+		return 0, nil, invalid("invalid character class")
+	}
+	return 0, class, nil
 }

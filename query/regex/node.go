@@ -31,6 +31,7 @@ type node struct {
 	kind     nodeKind
 	goText   string // atom: the pattern in Go's syntax
 	anchor   bool   // atom: a zero-width assertion
+	wordEdge string // atom: wordStart or wordEnd if the assertion is one side of a word boundary
 	number   int    // group: the capture index
 	parts    []*node
 	min, max int // repeated: the bounds; max is -1 if unbounded
@@ -94,6 +95,9 @@ func (n *node) write(b *strings.Builder, groups, mirrored bool) {
 	switch n.kind {
 	case atom:
 		b.WriteString(n.goText)
+		if n.wordEdge != "" && !groups {
+			b.WriteString("(?P<" + n.wordEdge + ">)")
+		}
 	case group:
 		b.WriteString(map[bool]string{true: "(", false: "(?:"}[groups])
 		n.parts[0].write(b, groups, mirrored)

@@ -1,6 +1,7 @@
 package regex
 
 import (
+	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -12,7 +13,7 @@ import (
 // flag says otherwise.
 func parse(pattern, flags string) (*Regexp, error) {
 	p := parser{}
-	literal := false
+	literal, javaMultiline := false, false
 	if rest, ok := strings.CutPrefix(pattern, "***:"); ok {
 		pattern = rest
 	} else if rest, ok := strings.CutPrefix(pattern, "***="); ok {
@@ -21,7 +22,7 @@ func parse(pattern, flags string) (*Regexp, error) {
 	if !literal && !strings.Contains(flags, "q") && strings.HasPrefix(pattern, "(?") {
 		if end := strings.IndexByte(pattern, ')'); end > 2 && strings.Trim(pattern[2:end], "bceimnpqstwx") == "" {
 			embedded := pattern[2:end]
-			if strings.Contains(embedded, "m") {
+			if javaMultiline = strings.Contains(embedded, "m"); javaMultiline {
 				// In PostgreSQL, the flag s overrides an earlier m. Pinot queries pass Java
 				// patterns, in which (?ms) enables both, so use the equivalent flag w.
 				embedded = strings.ReplaceAll(embedded, "s", "w")
@@ -34,6 +35,9 @@ func parse(pattern, flags string) (*Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.ignoresCase = strings.Contains(goFlags, "i")
+	// Java's (?m) changes only the anchors.
+	p.negationSkipsNewline = !strings.Contains(goFlags, "s") && !javaMultiline
 	re := &Regexp{flags: "(?" + goFlags + ")"}
 	if goFlags == "" {
 		re.flags = ""
@@ -83,11 +87,14 @@ func (p *parser) options(flags string) (goFlags string, quoted bool, err error) 
 
 // parser reads a pattern from left to right.
 type parser struct {
-	in       string
-	pos      int
-	out      strings.Builder // the current atom in Go's syntax
-	expanded bool
-	groups   int
+	in         string
+	pos        int
+	groups     int
+	classBytes int // the size of all classes so far in Go's syntax
+
+	expanded, ignoresCase bool
+	// negationSkipsNewline is true if [^x], like the dot, does not match a newline.
+	negationSkipsNewline bool
 }
 
 func invalid(what string) error {
@@ -148,11 +155,16 @@ func (p *parser) branch(depth int) (*node, error) {
 	return out, nil
 }
 
-// skip skips the whitespace and comments that the expanded syntax (flag x) allows.
+// skip skips (?#comments), and the whitespace and comments that the expanded syntax (flag x) allows.
 func (p *parser) skip() {
-	for p.expanded && p.pos < len(p.in) {
+	for p.pos < len(p.in) {
 		switch c := p.in[p.pos]; {
-		case strings.IndexByte(" \t\r\n", c) >= 0:
+		case p.take("(?#"):
+			_, rest, _ := strings.Cut(p.in[p.pos:], ")")
+			p.pos = len(p.in) - len(rest)
+		case !p.expanded:
+			return
+		case strings.IndexByte(" \t\r\n\f\v", c) >= 0:
 			p.pos++
 		case c == '#':
 			for p.pos < len(p.in) && p.in[p.pos] != '\n' {
@@ -164,39 +176,47 @@ func (p *parser) skip() {
 	}
 }
 
-// atom reads a group, a class, an escape or a character.
-func (p *parser) atom(depth int) (*node, error) {
-	p.out.Reset()
-	rest := p.in[p.pos:]
-	switch c := rest[0]; c {
-	case '(':
-		return p.group(depth)
-	case '*', '+', '?':
-		return nil, invalid("quantifier operand invalid")
-	case '\\':
-		anchor := len(rest) > 1 && strings.IndexByte("mMyYAZ", rest[1]) >= 0
-		err := p.escape(false)
-		return &node{kind: atom, goText: p.out.String(), anchor: anchor}, err
-	case '[':
-		anchor := strings.HasPrefix(rest, "[[:<:]]") || strings.HasPrefix(rest, "[[:>:]]")
-		err := p.bracket()
-		return &node{kind: atom, goText: p.out.String(), anchor: anchor}, err
-	case '^', '$', '.':
-		p.pos++
-		return &node{kind: atom, goText: string(c), anchor: c != '.'}, nil
-	}
-	r, n := decodeRune(rest)
-	p.pos += n
-	return &node{kind: atom, goText: r}, nil
+// anchors lists the zero-width assertions with their equivalents in Go's syntax.
+var anchors = []struct{ text, goText, wordEdge string }{
+	{"^", "^", ""}, {"$", "$", ""}, {`\A`, `\A`, ""}, {`\Z`, `\z`, ""}, {`\y`, `\b`, ""}, {`\Y`, `\B`, ""},
+	{`\m`, `\b`, wordStart}, {"[[:<:]]", `\b`, wordStart}, {`\M`, `\b`, wordEnd}, {"[[:>:]]", `\b`, wordEnd},
 }
 
-// decodeRune returns the first character of s, quoted, and its length.
-func decodeRune(s string) (string, int) {
-	n := 1
-	for n < len(s) && s[0] >= 0xC0 && s[n]&0xC0 == 0x80 {
-		n++
+// maxClassBytes bounds parser.classBytes. A Unicode class such as \w takes about 5 kB.
+const maxClassBytes = 4 << 20
+
+// atom reads a group, an anchor, a class or a character.
+func (p *parser) atom(depth int) (_ *node, err error) {
+	for _, a := range anchors {
+		if p.take(a.text) {
+			return &node{kind: atom, goText: a.goText, anchor: true, wordEdge: a.wordEdge}, nil
+		}
 	}
-	return regexp.QuoteMeta(s[:n]), n
+	if p.in[p.pos] == '(' {
+		return p.group(depth)
+	}
+	var class charSet
+	switch c := p.next(); c {
+	case '*', '+', '?':
+		return nil, invalid("quantifier operand invalid")
+	case '.':
+		return &node{kind: atom, goText: "."}, nil
+	case '[':
+		if class, err = p.bracket(); err != nil {
+			return nil, err
+		}
+	case '\\':
+		if c, class, err = p.escape(); class == nil {
+			return &node{kind: atom, goText: fmt.Sprintf(`\x{%x}`, c)}, err
+		}
+	default:
+		return &node{kind: atom, goText: regexp.QuoteMeta(string(c))}, nil
+	}
+	text := class.goText()
+	if p.classBytes += len(text); p.classBytes > maxClassBytes {
+		return nil, invalid("regular expression is too complex")
+	}
+	return &node{kind: atom, goText: text}, nil
 }
 
 // group parses (…) and (?:…) and rejects lookaround.

@@ -132,7 +132,7 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	re.unanchored = sync.OnceValue(func() *dfa {
 		a := re.root.forward(re)
 		if a.prog.StartCond()&syntax.EmptyBeginText == 0 {
-			a = newAutomaton("(?s:.)*(?:"+text+")", false)
+			a = newAutomaton(re.flags+"(?s:.)*(?:"+re.root.text(false)+")", false)
 		}
 		return a.determinize(re)
 	})

@@ -53,10 +53,21 @@ func TestFind(t *testing.T) {
 	f(`\w+`, "é b", "é")
 	f(`\w+\M`, "é b", "é")
 	f("(.*?)(b+)", "aabb", "aab|aa|b")
+	f(`.\m.`, "ab é", " é")
+	f(`(.)\M(.)`, " ab c", "b |b| ")
+	f("[[:print:]]+", "\tZoë 中\n", "Zoë 中")
+	f(`\s+`, "a\u00a0\u2003\vb", "\u2003\v")
+	f(`[\W_]+`, "é, _²b", ", _²")
+	f(`[^\S\n]`, "a\n\t", "\t")
+	f(`[^\s\S]`, "a", "none")
+	f("(?i)[^É]", "éÉx", "x")
+	f("(?n)[^x]+", "a\nb", "a")
+	f(`\141(?#comment)\cI`, "a\t", "a\t")
 }
 
 func TestCompileRejectsInvalidPatterns(t *testing.T) {
-	for _, pattern := range []string{"(a", "a)", "*a", "a**", "a{2", "a{300}", "a{2,1}", "[a", `a\`, "a(?=b)", `(a)\1`, "[[.x.]]", strings.Repeat("(", 600)} {
+	for _, pattern := range []string{"(a", "a)", "*a", "a**", "a{2", "a{300}", "a{2,1}", "[a", `a\`, "a(?=b)", `(a)\1`, "[[.x.]]", "[[:x:]]", "[z-a]", `[a-\d]`, strings.Repeat(`\w`, 2000),
+		strings.Repeat("(", 600)} {
 		if _, err := Compile(pattern, ""); err == nil {
 			t.Errorf("%s was accepted", pattern)
 		}

@@ -1,7 +1,6 @@
 package textfn
 
 import (
-	"regexp"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -239,22 +238,34 @@ func similarPattern(pattern, escape string) (string, error) {
 	}
 	var b strings.Builder
 	b.WriteString("^(?:")
-	after, bracket, quotes := false, false, 0
+	after, quotes := false, 0
+	// depth counts the open brackets, two of them inside [[:alpha:]]. A closing bracket is an ordinary
+	// character as the first member of a bracket expression, which starts at offset firstMember of b.
+	depth, firstMember := 0, 0
 	for _, r := range pattern {
 		switch {
-		case after && r == '"' && !bracket:
+		case after && r == '"' && depth == 0:
 			if quotes++; quotes > 2 {
 				return "", sqlerr.New("2200C", "SQL regular expression may not contain more than two escape-double-quote separators")
 			}
 			b.WriteString([...]string{"){1,1}?(", "){1,1}(?:"}[quotes-1])
 			after = false
 		case after:
-			b.WriteString(regexp.QuoteMeta(string(r)))
+			b.WriteString(`\` + string(r)) // escapes such as \d keep their meaning
 			after = false
 		case r == esc && esc != 0:
 			after = true
-		case bracket:
-			bracket = r != ']'
+		case r == '\\':
+			b.WriteString(`\\`)
+		case r == '[':
+			b.WriteRune(r)
+			if depth++; depth == 1 {
+				firstMember = b.Len()
+			}
+		case depth > 0:
+			if members := b.String()[firstMember:]; r == ']' && members != "" && members != "^" {
+				depth--
+			}
 			b.WriteRune(r)
 		case r == '%':
 			b.WriteString(".*")
@@ -262,10 +273,7 @@ func similarPattern(pattern, escape string) (string, error) {
 			b.WriteByte('.')
 		case r == '(':
 			b.WriteString("(?:")
-		case r == '[':
-			bracket = true
-			b.WriteRune(r)
-		case strings.ContainsRune(`.^$\`, r):
+		case strings.ContainsRune(".^$", r):
 			b.WriteString(`\` + string(r))
 		default:
 			b.WriteRune(r)

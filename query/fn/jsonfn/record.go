@@ -31,13 +31,10 @@ func RecordSet(name string, args []schema.Type, cols []fn.SetCol) *fn.Func {
 	if t == "" || len(args) != 1 {
 		return nil
 	}
-	return &fn.Func{Name: name, Args: []schema.Type{pgtype.MustType(t)}, Ret: setType(cols), Set: true, SetCols: cols, Volatility: fn.Stable,
+	return &fn.Func{Name: name, Args: []schema.Type{pgtype.MustType(t)}, Ret: setType(cols), Set: true, SetCols: cols, Volatility: fn.Stable, NullCall: true,
 		EvalSet: func(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
 			b := emptyRows(cols)
-			if args[0].Null {
-				return b, nil
-			}
-			return b, recordRows(ctx, b, cols, nil, args[0].B, name, many)
+			return b, recordRows(ctx, b, cols, nil, args[0], name, many)
 		}}
 }
 
@@ -51,14 +48,8 @@ func PopulateRecord(name string, doc schema.Type, cols []fn.SetCol) *fn.Func {
 	}
 	many := strings.HasSuffix(name, "set")
 	f.EvalSet = func(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
-		b, doc := emptyRows(cols), args[0].B
-		switch {
-		case args[0].Null && many:
-			return b, nil
-		case args[0].Null:
-			doc = []byte("{}")
-		}
-		return b, recordRows(ctx, b, cols, args[1:], doc, name, many)
+		b := emptyRows(cols)
+		return b, recordRows(ctx, b, cols, args[1:], args[0], name, many)
 	}
 	return f
 }
@@ -80,8 +71,15 @@ func emptyRows(cols []fn.SetCol) *column.Batch {
 }
 
 // recordRows appends one row for an object or, if many is true, one for each object of an array.
-// base, if not nil, supplies the values of missing members.
-func recordRows(ctx *fn.Context, b *column.Batch, cols []fn.SetCol, base []column.Value, doc []byte, name string, many bool) error {
+// base, if not nil, supplies the values of missing members. A NULL document counts as empty.
+func recordRows(ctx *fn.Context, b *column.Batch, cols []fn.SetCol, base []column.Value, document column.Value, name string, many bool) error {
+	doc := document.B
+	switch {
+	case document.Null && many:
+		return nil
+	case document.Null:
+		doc = []byte("{}")
+	}
 	add := func(o []byte) error {
 		if textio.JSONKind(o) != "object" {
 			return sqlerr.New(sqlerr.InvalidParameter, "cannot call %s on %s", name, article(textio.JSONKind(o)))
@@ -111,10 +109,9 @@ func recordRows(ctx *fn.Context, b *column.Batch, cols []fn.SetCol, base []colum
 	return failed
 }
 
-// jsonAs converts a JSON value to type t. A nil b is NULL, and so is JSON null unless t is a JSON
-// type.
+// jsonAs converts a JSON value to type t. A nil b is NULL, and so is JSON null.
 func jsonAs(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error) {
-	if b == nil || textio.JSONKind(b) == "null" && t.ID != schema.TypeJSON && t.ID != schema.TypeJSONB {
+	if b == nil || textio.JSONKind(b) == "null" {
 		return column.NullValue(t), nil
 	}
 	switch {

@@ -13,23 +13,14 @@ import (
 )
 
 func TestJSONPathLimits(t *testing.T) {
-	long := `{"a": [1` + strings.Repeat(",1", 12000) + `], "b": [2` + strings.Repeat(",2", 12000) + "]}"
 	for _, c := range []struct{ document, path, code string }{
 		{"1", "$" + strings.Repeat("+$", textio.MaxJSONPathBytes), sqlerr.StatementTooComplex},
 		{"1", "$" + strings.Repeat("+$", 1000), ""},
 		{"1", "$" + strings.Repeat("[0,0,0,0,0,0,0,0]", 12), sqlerr.OutOfMemory},
 		{"1", "$ ? (-$" + strings.Repeat("[0,0,0,0,0,0,0,0]", 12) + " == 2)", sqlerr.OutOfMemory},
 		{strings.Repeat("[", 50) + "1" + strings.Repeat("]", 50), "$" + strings.Repeat(".**", 12), sqlerr.OutOfMemory},
-		{long, "$.a[*] == $.b[*]", "54000"},
-		{long, "$ ? (!(@.a.abs() == @.keyvalue().value))", "54000"},
-		{long, "$.a[*] ? (@ == $.b[0])", ""},
-		{long, "$.a.size() == $.b[*]", ""},
-		{long, "$.a[last] == $.b[last - 1]", ""},
-		{long, "$.a[0 to 1] == $.b[*]", ""},
-		{long, "$.a[0 to last] == $.b[*]", "54000"},
-		{"1", "$.decimal(1000,1000)", sqlerr.FeatureNotSupported},
-		{"1", "$ + 9223372036854775808", sqlerr.FeatureNotSupported},
-		{"1" + strings.Repeat("0", 400), "$ > 1", sqlerr.FeatureNotSupported},
+		{"1", "$ + 1e20000 + 1e20000", sqlerr.StatementTooComplex},
+		{"1", "$.decimal(1000,1000)", "22036"},
 		{"[1, 2]", "$ ? ($[0,1] == 3" + strings.Repeat(" || $[0,1] == 3", 40) + ")", ""},
 	} {
 		_, err := fntest.Call(t, jsonfn.Register, "jsonb_path_query_array",

@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"strconv"
-
-	"github.com/theory/sqljson/path"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
@@ -98,49 +95,4 @@ func JSONKind(b []byte) string {
 		return "null"
 	}
 	return "number"
-}
-
-// parseJSONPath checks a path and writes it in its canonical form.
-func parseJSONPath(s string) ([]byte, error) {
-	p, err := CompileJSONPath(s)
-	if err != nil {
-		return nil, err
-	}
-	return []byte(p.String()), nil
-}
-
-// MaxJSONPathBytes bounds the text of a jsonpath. The library prints and evaluates a path
-// recursively and has no depth limit of its own; a path is never deeper than it is long.
-const MaxJSONPathBytes = 32 << 10
-
-// CompileJSONPath parses a jsonpath. It fails with 54001 if the path is too long and with 42601
-// if the path is malformed.
-func CompileJSONPath(s string) (_ *path.Path, err error) {
-	defer RecoverNumberRange(&err)
-	if len(s) > MaxJSONPathBytes {
-		return nil, sqlerr.New(sqlerr.StatementTooComplex, "jsonpath expression is too long").
-			WithDetail("A jsonpath expression can have at most %d bytes.", MaxJSONPathBytes)
-	}
-	p, err := path.Parse(s)
-	if err != nil {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "invalid input syntax for type jsonpath: %q", s).WithDetail("%v", err)
-	}
-	return p, nil
-}
-
-// ErrPathNumberRange returns the error for a number that the jsonpath library cannot represent.
-func ErrPathNumberRange() error {
-	return sqlerr.New(sqlerr.FeatureNotSupported, "jsonpath numbers outside the range of bigint or double precision are not supported")
-}
-
-// RecoverNumberRange turns the library's panic for a number beyond int64 or float64 into an error.
-// It must be deferred.
-func RecoverNumberRange(err *error) {
-	switch p := recover().(type) {
-	case nil:
-	case *strconv.NumError:
-		*err = ErrPathNumberRange()
-	default:
-		panic(p)
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -16,7 +17,7 @@ func TestAlterConflictsWithConcurrentWrites(t *testing.T) {
 	const insert = "INSERT INTO altered VALUES (1, '1')"
 	for _, change := range []string{
 		"ALTER TABLE altered ALTER s TYPE int USING s::int",
-		"ALTER TABLE altered ADD c int NOT NULL DEFAULT 7",
+		"ALTER TABLE altered ADD c float8 NOT NULL DEFAULT random()",
 		"ALTER TABLE altered ADD CHECK (id > 0)",
 	} {
 		mustAnswer(t, ddl, "BEGIN; "+change, "BEGIN\nALTER TABLE")
@@ -37,12 +38,69 @@ func TestAlterConflictsWithConcurrentWrites(t *testing.T) {
 	mustAnswer(t, ddl, "SELECT count(*), sum(s) FROM altered", "6|6")
 }
 
+func TestAlterCatchesUpWithWriters(t *testing.T) {
+	n := sharedNode(t)
+	ddl, writer := connect(t, n), connect(t, n)
+	run(t, ddl, "CREATE TABLE busy (id int, s text)", "INSERT INTO busy SELECT -i, '1' FROM generate_series(1, 20000) i")
+	var stop atomic.Bool
+	written, progress := 0, make(chan struct{})
+	go func() {
+		defer close(progress)
+		for ; !stop.Load(); written++ {
+			if _, err := writer.PgConn().Exec(t.Context(), fmt.Sprintf("INSERT INTO busy (id, s) VALUES (%d, '1')", written)).ReadAll(); err != nil {
+				t.Error(err)
+				return
+			}
+			select {
+			case progress <- struct{}{}:
+			default:
+			}
+		}
+	}()
+	for _, change := range []string{
+		"ALTER TABLE busy ADD c int NOT NULL DEFAULT 1",
+		"ALTER TABLE busy ALTER s TYPE int USING s::int, ALTER s SET NOT NULL",
+		"ALTER TABLE busy ADD r float8 NOT NULL DEFAULT random()",
+		"ALTER TABLE busy ADD CHECK (s = 1)",
+		"ALTER TABLE busy ADD CONSTRAINT later CHECK (c = 1) NOT VALID",
+		"ALTER TABLE busy VALIDATE CONSTRAINT later",
+		"CREATE UNIQUE INDEX ON busy (id, s)",
+		"ALTER TABLE busy ADD PRIMARY KEY (id)",
+	} {
+		<-progress // an INSERT is retried only a few times, so it must not meet all of the changes
+		if got := answer(ddl, change); strings.HasPrefix(got, "ERROR") {
+			t.Errorf("%s: %s", change, got)
+		}
+	}
+	stop.Store(true)
+	for range progress {
+	}
+	mustAnswer(t, ddl, "SELECT count(*), sum(s), sum(c), count(r) FROM busy", fmt.Sprintf("%d|%[1]d|%[1]d|%[1]d", 20000+written))
+}
+
+func TestAddColumnBesideOpenTransaction(t *testing.T) {
+	n := sharedNode(t)
+	ddl, writer := connect(t, n), connect(t, n)
+	mustAnswer(t, ddl, "CREATE TABLE extended (id int PRIMARY KEY)", "CREATE TABLE")
+	mustAnswer(t, writer, "BEGIN; INSERT INTO extended VALUES (1)", "BEGIN\nINSERT 0 1")
+	run(t, ddl, "ALTER TABLE extended ADD note text", "ALTER TABLE extended ADD n int NOT NULL DEFAULT 7")
+	mustAnswer(t, writer, "INSERT INTO extended VALUES (2, 'b', 8); SELECT * FROM extended ORDER BY id", "INSERT 0 1\n1|NULL|7\n2|b|8")
+	mustAnswer(t, writer, "COMMIT; SELECT * FROM extended ORDER BY id", "COMMIT\n1|NULL|7\n2|b|8")
+
+	// The open transaction's row has no valid value for these columns.
+	for i, change := range []string{"ADD r float8 DEFAULT random()", "DROP note, ADD note text", "ADD m int DEFAULT 1 CHECK (id < 3)"} {
+		mustAnswer(t, writer, "BEGIN; INSERT INTO extended VALUES (3)", "BEGIN\nINSERT 0 1")
+		run(t, ddl, "ALTER TABLE extended "+change, fmt.Sprintf("ALTER TABLE extended ADD later%d int", i))
+		mustAnswer(t, writer, "COMMIT", "ERROR 40001")
+	}
+}
+
 func TestAlterConflictsWithFileLoads(t *testing.T) {
 	c := sharedCluster(t)
 	conn := c.connect()
 	mustAnswer(t, conn, "CREATE TABLE altered_loaded (id int, s text)", "CREATE TABLE")
 	const rewrite = "ALTER TABLE altered_loaded ALTER s TYPE int USING s::int"
-	for i, change := range []string{rewrite, "ALTER TABLE altered_loaded ADD c int DEFAULT 7", "ALTER TABLE altered_loaded ADD CHECK (id < 0)"} {
+	for i, change := range []string{rewrite, "ALTER TABLE altered_loaded ADD c serial", "ALTER TABLE altered_loaded ADD CHECK (id < 0)"} {
 		mustAnswer(t, conn, "TRUNCATE altered_loaded", "TRUNCATE TABLE")
 		mustAnswer(t, conn, "BEGIN; "+change, "BEGIN\nALTER TABLE")
 		uploadCSV(t, c.Addr("controller-addr"), "altered_loaded_OFFLINE", fmt.Sprintf("id,s\n%d,5\n", i))

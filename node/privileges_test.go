@@ -17,7 +17,8 @@ import (
 )
 
 var postgres = flag.String("postgres", "",
-	"an empty database alluvium of PostgreSQL, as its superuser admin: the answers of testdata/access/postgres.sql are checked there")
+	"an empty database alluvium of PostgreSQL, as its superuser admin: the answers of testdata/access/postgres.sql are checked there, "+
+		"and TestRandomAlters compares with it")
 
 func run(t testing.TB, conn *pgx.Conn, statements ...string) {
 	t.Helper()

@@ -46,3 +46,18 @@ func sameScale(a, b schema.Type) bool {
 	scaled := func(t schema.Type) bool { return t.ID == schema.TypeNumeric && t.Elem().Kind() == schema.KindInt64 }
 	return !scaled(a) && !scaled(b) || a.Scale == b.Scale && scaled(a) == scaled(b)
 }
+
+// MissingValue returns the value that a column of type t has in a segment that lacks the column.
+// encoded is the column's schema.Field.Missing.
+func MissingValue(encoded string, t schema.Type) (column.Value, error) {
+	v, err := column.DecodeMissing(encoded, t)
+	if err != nil || v.Type == t {
+		return v, err
+	}
+	one := column.New(v.Type, 1)
+	one.Append(v)
+	if one, err = Widen(one, t); err != nil {
+		return v, err
+	}
+	return one.Value(0), nil
+}

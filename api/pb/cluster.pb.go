@@ -833,10 +833,13 @@ type Table struct {
 	// contain the same rows. See clusterstate.Lineage.
 	Lineage string `protobuf:"bytes,130,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	// For a copy of a temporal table: the tables whose commits the copy inherits, oldest first.
-	Ancestors     []*Ancestor `protobuf:"bytes,200,rep,name=ancestors,proto3" json:"ancestors,omitempty"`
-	LastBucket    uint32      `protobuf:"varint,231,opt,name=last_bucket,json=lastBucket,proto3" json:"last_bucket,omitempty"` // one less than the number of buckets; see schema.Bucket
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Ancestors  []*Ancestor `protobuf:"bytes,200,rep,name=ancestors,proto3" json:"ancestors,omitempty"`
+	LastBucket uint32      `protobuf:"varint,231,opt,name=last_bucket,json=lastBucket,proto3" json:"last_bucket,omitempty"` // one less than the number of buckets; see schema.Bucket
+	// The number of versions before schema_version whose write blocks can still be committed. See
+	// ChangeTable.appends_columns.
+	WritableOldVersions uint32 `protobuf:"varint,241,opt,name=writable_old_versions,json=writableOldVersions,proto3" json:"writable_old_versions,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Table) Reset() {
@@ -1040,6 +1043,13 @@ func (x *Table) GetAncestors() []*Ancestor {
 func (x *Table) GetLastBucket() uint32 {
 	if x != nil {
 		return x.LastBucket
+	}
+	return 0
+}
+
+func (x *Table) GetWritableOldVersions() uint32 {
+	if x != nil {
+		return x.WritableOldVersions
 	}
 	return 0
 }
@@ -11285,9 +11295,12 @@ type ChangeTable struct {
 	// The ingestion rules changed. The command then also carries a schema, because a new schema
 	// version ends the consuming segments. The replaced schema version keeps the replaced config, so
 	// that every replica decodes the segments of that version with the same rules.
-	NewIngestion  bool `protobuf:"varint,60,opt,name=new_ingestion,json=newIngestion,proto3" json:"new_ingestion,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NewIngestion bool `protobuf:"varint,60,opt,name=new_ingestion,json=newIngestion,proto3" json:"new_ingestion,omitempty"`
+	// The new schema only appends columns for which older rows need no stored value, so transactions
+	// that have written rows with the old schema can still commit.
+	AppendsColumns bool `protobuf:"varint,70,opt,name=appends_columns,json=appendsColumns,proto3" json:"appends_columns,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ChangeTable) Reset() {
@@ -11418,13 +11431,23 @@ func (x *ChangeTable) GetNewIngestion() bool {
 	return false
 }
 
+func (x *ChangeTable) GetAppendsColumns() bool {
+	if x != nil {
+		return x.AppendsColumns
+	}
+	return false
+}
+
 // PutObject creates or updates an object.
 type PutObject struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Object          *SQLObject             `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`                                           // created if its ID is 0 or reserved, and otherwise updated
 	ExpectedVersion uint32                 `protobuf:"varint,2,opt,name=expected_version,json=expectedVersion,proto3" json:"expected_version,omitempty"` // an update fails unless the object has this version
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The new definition of a sequence yields the same values as the old one, so SQLObject.allocated
+	// keeps counting.
+	KeepAllocated bool `protobuf:"varint,13,opt,name=keep_allocated,json=keepAllocated,proto3" json:"keep_allocated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutObject) Reset() {
@@ -11469,6 +11492,13 @@ func (x *PutObject) GetExpectedVersion() uint32 {
 		return x.ExpectedVersion
 	}
 	return 0
+}
+
+func (x *PutObject) GetKeepAllocated() bool {
+	if x != nil {
+		return x.KeepAllocated
+	}
+	return false
 }
 
 type DeleteObject struct {
@@ -16486,7 +16516,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\v2\".alluvium.cluster.v1.InstanceGroupR\x06groups\x12\x14\n" +
 	"\x05fixed\x18\x05 \x01(\bR\x05fixed\"-\n" +
 	"\rInstanceGroup\x12\x1c\n" +
-	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xa4\n" +
+	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xd9\n" +
 	"\n" +
 	"\x05Table\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
@@ -16518,7 +16548,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\alineage\x18\x82\x01 \x01(\tR\alineage\x12<\n" +
 	"\tancestors\x18\xc8\x01 \x03(\v2\x1d.alluvium.cluster.v1.AncestorR\tancestors\x12 \n" +
 	"\vlast_bucket\x18\xe7\x01 \x01(\rR\n" +
-	"lastBucket\x1a:\n" +
+	"lastBucket\x123\n" +
+	"\x15writable_old_versions\x18\xf1\x01 \x01(\rR\x13writableOldVersions\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -17480,7 +17511,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04keys\x18\x05 \x01(\v2\x1e.alluvium.cluster.v1.TableKeysR\x04keys\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdc\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x85\x06\n" +
 	"\vChangeTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\rR\x0fexpectedVersion\x12\x1f\n" +
@@ -17497,16 +17528,18 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vcounterpart\x18\x1e \x01(\v2&.alluvium.cluster.v1.CounterpartConfigR\vcounterpart\x12\x12\n" +
 	"\x04name\x18( \x01(\tR\x04name\x12\x1c\n" +
 	"\tvalidated\x182 \x01(\bR\tvalidated\x12#\n" +
-	"\rnew_ingestion\x18< \x01(\bR\fnewIngestion\x1a:\n" +
+	"\rnew_ingestion\x18< \x01(\bR\fnewIngestion\x12'\n" +
+	"\x0fappends_columns\x18F \x01(\bR\x0eappendsColumns\x1a:\n" +
 	"\fRenamedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x95\x01\n" +
 	"\tPutObject\x126\n" +
 	"\x06object\x18\x01 \x01(\v2\x1e.alluvium.cluster.v1.SQLObjectR\x06object\x12)\n" +
-	"\x10expected_version\x18\x02 \x01(\rR\x0fexpectedVersion\"\x1e\n" +
+	"\x10expected_version\x18\x02 \x01(\rR\x0fexpectedVersion\x12%\n" +
+	"\x0ekeep_allocated\x18\r \x01(\bR\rkeepAllocated\"\x1e\n" +
 	"\fDeleteObject\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\"\xea\x01\n" +
 	"\x11CounterpartConfig\x12)\n" +

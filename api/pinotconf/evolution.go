@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -124,6 +125,8 @@ func CheckField(old, next *schema.Field) error {
 		return refuse("the role", was.Role, is.Role)
 	case was.Format != is.Format:
 		return refuse("the format", was.Format, is.Format)
+	case was.Missing != is.Missing:
+		return refuse("the missingValue", strconv.Quote(was.Missing), strconv.Quote(is.Missing))
 	case !was.NotNull && is.NotNull:
 		return fmt.Errorf("column %q cannot become notNull: existing rows may contain NULL", old.Name)
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -40,6 +41,7 @@ func readSchema(o *object) *schema.Schema {
 		}
 	}
 	s.PrimaryKey = o.names("primaryKeyColumns")
+	s.PrimaryKeyName, _ = o.str("primaryKeyName")
 	if v, ok := o.take("timeFieldSpec"); ok && !isEmpty(v) {
 		o.fail("timeFieldSpec", "is not supported; define the column in dateTimeFieldSpecs")
 	}
@@ -47,7 +49,7 @@ func readSchema(o *object) *schema.Schema {
 	s.ColumnNulls = o.boolean("enableColumnBasedNullHandling", false)
 	reorderFields(s, o.names(keyOrder))
 	for _, c := range o.children(keyChecks) {
-		check := schema.Check{}
+		check := schema.Check{NotValid: c.boolean("notValid", false)}
 		check.Name, _ = c.str("name")
 		if check.Expression, _ = c.str("expression"); check.Expression == "" {
 			c.fail("expression", "is missing")
@@ -91,7 +93,7 @@ func readConstraints(s *schema.Schema, o *object) {
 		s.UniqueIndexes = append(s.UniqueIndexes, x)
 	}
 	for _, c := range o.children(keyForeign) {
-		f := schema.ForeignKey{Columns: c.names("columns"), Keys: c.names("keys")}
+		f := schema.ForeignKey{Columns: c.names("columns"), Keys: c.names("keys"), NotValid: c.boolean("notValid", false)}
 		f.Name, _ = c.str("name")
 		f.Table, _ = c.str("table")
 		f.OnDelete, _ = c.str("onDelete")
@@ -131,6 +133,10 @@ func readField(o *object, role schema.Role) schema.Field {
 	f.Identity, _ = o.str("identity")
 	readFormat(o, role, &f)
 	readDefault(o, &f)
+	f.Missing, _ = o.str("missingValue")
+	if _, err := column.DecodeMissing(f.Missing, f.Type); err != nil {
+		o.fail("missingValue", "%v", err)
+	}
 	f.Transform = o.expression("transformFunction")
 	o.ignore("virtualColumnProvider", "maxLengthExceedStrategy", "allowTrailingZeros")
 	if kind, ok := o.str("fieldType"); ok && !strings.EqualFold(kind, role.String()) {

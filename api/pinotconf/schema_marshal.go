@@ -16,6 +16,7 @@ type fieldSpec struct {
 	NotNull     bool   `json:"notNull,omitempty"`
 	Default     any    `json:"defaultNullValue,omitempty"`
 	Computed    string `json:"defaultExpression,omitempty"`
+	Missing     string `json:"missingValue,omitempty"`
 	Identity    string `json:"identity,omitempty"`
 	MaxLength   int    `json:"maxLength,omitempty"`
 	Precision   *uint8 `json:"timePrecision,omitempty"`
@@ -32,6 +33,7 @@ type schemaDocument struct {
 	Metrics    []fieldSpec    `json:"metricFieldSpecs"`
 	DateTimes  []fieldSpec    `json:"dateTimeFieldSpecs"`
 	PrimaryKey []string       `json:"primaryKeyColumns,omitempty"`
+	KeyName    string         `json:"primaryKeyName,omitempty"`
 	Nulls      bool           `json:"enableColumnBasedNullHandling,omitempty"`
 	Order      []string       `json:"columnOrder,omitempty"`
 	Checks     []schema.Check `json:"checkConstraints,omitempty"`
@@ -71,6 +73,7 @@ func marshalSchema(s *schema.Schema, typeName func(schema.Type) string, order []
 		Order:         order,
 		Checks:        s.Checks,
 		PrimaryKey:    s.PrimaryKey,
+		KeyName:       s.PrimaryKeyName,
 		Nulls:         s.ColumnNulls,
 		Uniques:       s.Uniques,
 		ForeignKeys:   s.ForeignKeys,
@@ -96,7 +99,7 @@ func marshalSchema(s *schema.Schema, typeName func(schema.Type) string, order []
 
 func specOf(f *schema.Field, typeName func(schema.Type) string) fieldSpec {
 	spec := fieldSpec{
-		Name: f.Name, DataType: typeName(f.Type), NotNull: f.NotNull,
+		Name: f.Name, DataType: typeName(f.Type), NotNull: f.NotNull, Missing: f.Missing,
 		Computed: f.Computed, Identity: f.Identity, MaxLength: f.MaxLength, Path: f.Path, Transform: f.Transform, Comment: f.Comment,
 	}
 	if f.Type.List {

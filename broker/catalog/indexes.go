@@ -87,8 +87,12 @@ func (s *snapshot) addIndexes() {
 			s.indexed[x.oid] = e
 		}
 	}
+	s.indexNames = map[string]*index{}
 	for _, e := range s.entries {
 		slices.SortFunc(e.indexes, func(a, b *index) int { return int(int64(a.oid) - int64(b.oid)) })
+		for _, x := range e.indexes {
+			s.indexNames[schema.JoinSchema(e.namespace, x.name)] = x
+		}
 	}
 }
 
@@ -245,18 +249,12 @@ func (e *entry) options() any {
 	return listOrNull(ddl.TableOptions(e.table, made))
 }
 
-// indexNamed looks up an index by schema and name.
-func (s *snapshot) indexNamed(space, name string) *index {
-	for _, o := range s.objects {
-		if o.Kind == KindIndex && o.name == name && o.namespace == space {
-			_, x := s.indexOf(tableOID(o.Id))
-			return x
-		}
+// TableOfIndex returns the ID of the table that has an index or a key with the given name, or 0.
+func (c *Catalog) TableOfIndex(space, name string) uint32 {
+	s := c.snapshot()
+	if x := s.indexNames[schema.JoinSchema(space, name)]; x != nil {
+		e, _ := s.indexOf(x.oid)
+		return e.id()
 	}
-	if table, ok := strings.CutSuffix(name, "_pkey"); ok {
-		if e := s.exact[schema.JoinSchema(space, table)]; e != nil && e.hasPrimaryKey() {
-			return e.indexes[0]
-		}
-	}
-	return nil
+	return 0
 }

@@ -85,11 +85,12 @@ func (e *entry) uniqueIndexes() (out []*index) {
 	return out
 }
 
-// constraint is the pg_constraint row of a primary, unique or foreign key.
+// constraint is the pg_constraint row of a key or a CHECK constraint.
 type constraint struct {
 	oid, index, other uint32
 	name, kind        string
 	columns, keys     []int16
+	notValid          bool
 	onDelete          string // a pg_constraint action code; see actionCodes
 	onUpdate          string
 	definition        string // the constraint's SQL; for a foreign key, only the part before the referenced table's name
@@ -154,6 +155,7 @@ func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
 		if f.OnDelete != "" {
 			con.rest += " ON DELETE " + strings.ToUpper(f.OnDelete)
 		}
+		con.notValid, con.rest = f.NotValid, con.rest+notValidClause(f.NotValid)
 		out = append(out, con)
 	}
 	return out
@@ -168,12 +170,30 @@ func (s *snapshot) allKeyConstraints(e *entry) []constraint {
 	return append([]constraint{{oid: e.constraintOID(), index: e.indexOID(), name: indexName(e), kind: "p", columns: e.keyColumns()}}, rest...)
 }
 
-var constraintTypes = map[string]string{"p": "PRIMARY KEY", "u": "UNIQUE", "f": "FOREIGN KEY"}
+// notValidClause returns the end of a constraint's definition.
+func notValidClause(notValid bool) string {
+	if notValid {
+		return " NOT VALID"
+	}
+	return ""
+}
+
+// allConstraints returns allKeyConstraints, followed by the CHECK constraints.
+func (s *snapshot) allConstraints(e *entry) []constraint {
+	out := s.allKeyConstraints(e)
+	for i := range e.table.Schema.Checks {
+		k := &e.table.Schema.Checks[i]
+		out = append(out, constraint{oid: e.checkOID(i), name: k.Name, kind: "c", columns: checkColumns(e, k)})
+	}
+	return out
+}
+
+var constraintTypes = map[string]string{"p": "PRIMARY KEY", "u": "UNIQUE", "f": "FOREIGN KEY", "c": "CHECK"}
 
 func tableConstraintRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "constraint_type")
 	for _, e := range s.entries {
-		for _, con := range s.allKeyConstraints(e) {
+		for _, con := range s.allConstraints(e) {
 			r.Add(e.namespace, e.namespace, con.name, e.name, constraintTypes[con.kind])
 		}
 	}
@@ -205,7 +225,7 @@ func keyColumnRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 func constraintColumnRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name")
 	for _, e := range s.entries {
-		for _, con := range s.allKeyConstraints(e) {
+		for _, con := range s.allConstraints(e) {
 			of, columns := e, con.columns
 			if con.kind == "f" {
 				of, columns = s.byOID[con.other], con.keys

@@ -47,14 +47,14 @@ func (c *Catalog) lookupIn(schemaName, name string, quoted bool) (uint32, bool) 
 	if e, _ := s.find(schema.JoinSchema(schemaName, name), quoted); e != nil {
 		return e.oid, true
 	}
-	if x := s.indexNamed(schemaName, name); x != nil {
+	if x := s.indexNames[schema.JoinSchema(schemaName, name)]; x != nil {
 		return x.oid, true
 	}
 	return 0, false
 }
 
 // indexName is the name of the index of a primary key.
-func indexName(e *entry) string { return e.name + "_pkey" }
+func indexName(e *entry) string { return e.table.Schema.PrimaryKeyNameOf(e.name) }
 
 // RegclassName returns the SQL name of a relation. It includes the schema only if the unqualified
 // name would not resolve to the relation.
@@ -214,7 +214,7 @@ func (c *Catalog) ConstraintDef(oid uint32) (string, bool) {
 // path.
 func (c *Catalog) ConstraintDefIn(path []string, oid uint32) (string, bool) {
 	if k := c.check(oid); k != nil {
-		return "CHECK ((" + k.Expression + "))", true
+		return "CHECK ((" + k.Expression + "))" + notValidClause(k.NotValid), true
 	}
 	if con := c.keyConstraint(oid); con != nil {
 		return con.text(path), true

@@ -243,23 +243,24 @@ func indexRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 
 func constraintRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "oid", "conname", "connamespace", "contype", "conrelid", "conindid", "conkey", "conbin", "connoinherit",
-		"confrelid", "confkey", "confupdtype", "confdeltype", "confmatchtype")
+		"confrelid", "confkey", "confupdtype", "confdeltype", "confmatchtype", "convalidated")
 	for _, e := range s.entries {
 		namespace, _ := s.namespaceOID(e.namespace)
 		for _, con := range s.allKeyConstraints(e) {
 			if con.kind == "f" {
-				r.Add(con.oid, con.name, namespace, con.kind, e.oid, con.index, con.columns, nil, true, con.other, con.keys, con.onUpdate, con.onDelete, "s")
+				r.Add(con.oid, con.name, namespace, con.kind, e.oid, con.index, con.columns, nil, true,
+					con.other, con.keys, con.onUpdate, con.onDelete, "s", !con.notValid)
 				continue
 			}
-			r.Add(con.oid, con.name, namespace, con.kind, e.oid, con.index, con.columns, nil, true, 0, nil, " ", " ", " ")
+			r.Add(con.oid, con.name, namespace, con.kind, e.oid, con.index, con.columns, nil, true, 0, nil, " ", " ", " ", true)
 		}
 		for i := range e.table.Schema.Checks {
 			c := &e.table.Schema.Checks[i]
-			r.Add(e.checkOID(i), c.Name, namespace, "c", e.oid, 0, checkColumns(e, c), c.Expression, false, 0, nil, " ", " ", " ")
+			r.Add(e.checkOID(i), c.Name, namespace, "c", e.oid, 0, checkColumns(e, c), c.Expression, false, 0, nil, " ", " ", " ", !c.NotValid)
 		}
 	}
 	return r.Done(map[string]any{
-		"condeferrable": false, "condeferred": false, "convalidated": true,
+		"condeferrable": false, "condeferred": false,
 		"contypid": 0, "conparentid": 0,
 		"conislocal": true, "coninhcount": 0,
 	})

@@ -60,6 +60,7 @@ type DefinitionReader interface {
 	Objects() []*pb.SQLObject
 	Object(id uint32) *pb.SQLObject
 	TableID(raw string) uint32
+	TableOfIndex(space, name string) uint32
 	ObjectNamed(kind, raw string) *pb.SQLObject
 	Dependents(id uint32) []*pb.SQLObject
 	TableNames(space string) []string

@@ -66,6 +66,8 @@ type snapshot struct {
 	byPartID map[uint32]*entry     // hybrid tables, by the table IDs of both their OFFLINE and REALTIME parts
 	indexed  map[uint32]*entry     // tables by the OIDs of their indexes other than the primary key's
 	refers   map[string][]Referrer // foreign keys by referenced table
+	// indexNames holds all indexes, including those of keys, by schema.JoinSchema of their names.
+	indexNames map[string]*index
 
 	namespaces []namespace
 	objects    map[uint32]*object

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -16,8 +17,91 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
-// Alter applies one ALTER TABLE subcommand.
-func (t *Table) Alter(c *pg.AlterTableCmd) error {
+// pass is a phase of ALTER TABLE. As in PostgreSQL, the subcommands run pass by pass, and in
+// written order only within a pass. A constraint can therefore use a column that is added after it,
+// and DROP COLUMN c always means the column that existed before the statement.
+type pass int
+
+const (
+	passDrop pass = iota
+	passAlterType
+	passAddColumn
+	passQueueConstraint // puts table constraints behind the constraints of the new columns
+	passSetNotNull
+	passUsingIndex
+	passAddKey
+	passAddOther // CHECK, FOREIGN KEY, defaults and identities
+	passRest
+	numPasses
+)
+
+// Alter applies the subcommands of ALTER TABLE. It changes only the definition. Fills and
+// Unverified tell the caller what must be done to the existing rows.
+func (t *Table) Alter(cmds []*pg.Node) error {
+	for _, n := range cmds {
+		c := n.GetAlterTableCmd()
+		t.schedule(passOf(c), func() error { return t.alter(c) })
+	}
+	for p := range numPasses {
+		for _, step := range t.steps[p] { // a step can schedule others, but only in later passes
+			if err := step(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *Table) schedule(p pass, step func() error) { t.steps[p] = append(t.steps[p], step) }
+
+func passOf(c *pg.AlterTableCmd) pass {
+	switch c.Subtype {
+	case pg.AlterTableType_AT_DropColumn, pg.AlterTableType_AT_DropConstraint, pg.AlterTableType_AT_DropNotNull,
+		pg.AlterTableType_AT_DropIdentity, pg.AlterTableType_AT_DropExpression:
+		return passDrop
+	case pg.AlterTableType_AT_AlterColumnType:
+		return passAlterType
+	case pg.AlterTableType_AT_AddColumn:
+		return passAddColumn
+	case pg.AlterTableType_AT_AddConstraint:
+		return passQueueConstraint
+	case pg.AlterTableType_AT_SetNotNull:
+		return passSetNotNull
+	case pg.AlterTableType_AT_AddIdentity:
+		return passAddOther
+	case pg.AlterTableType_AT_ColumnDefault:
+		if c.Def == nil {
+			return passDrop
+		}
+		return passAddOther
+	}
+	return passRest
+}
+
+// scheduleConstraint adds a constraint in the pass for its kind. column is the new column that
+// declares it, or "" for a table constraint.
+func (t *Table) scheduleConstraint(c *pg.Constraint, column string) {
+	p := passAddOther
+	switch {
+	case c.Indexname != "":
+		p = passUsingIndex
+	case c.Contype == pg.ConstrType_CONSTR_PRIMARY, c.Contype == pg.ConstrType_CONSTR_UNIQUE:
+		p = passAddKey
+	}
+	t.schedule(p, func() error {
+		var f *schema.Field
+		if column != "" {
+			f = &t.Schema.Fields[t.Schema.Index(column)]
+		}
+		if err := t.constraint(c, f); err != nil {
+			return err
+		}
+		return t.checkRules()
+	})
+}
+
+// alter applies one subcommand.
+func (t *Table) alter(c *pg.AlterTableCmd) error {
 	switch c.Subtype {
 	case pg.AlterTableType_AT_AddColumn:
 		return t.addColumn(c)
@@ -42,10 +126,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 				return sqlerr.New(sqlerr.FeatureNotSupported,
 					"cannot set column %q to NOT NULL because rows ingested from the stream may contain null values", f.Name)
 			}
-			if !f.NotNull {
-				f.NotNull = true
-				t.requireNotNull(f)
-			}
+			f.NotNull = true
 			return nil
 		})
 	case pg.AlterTableType_AT_DropNotNull:
@@ -68,29 +149,16 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	case pg.AlterTableType_AT_ResetRelOptions:
 		return t.reset(c.Def.GetList().GetItems())
 	case pg.AlterTableType_AT_AddConstraint:
-		return t.addConstraint(c.Def.GetConstraint())
+		t.scheduleConstraint(c.Def.GetConstraint(), "")
+		return nil
 	case pg.AlterTableType_AT_ValidateConstraint:
-		for _, k := range t.Schema.Checks {
-			if k.Name == c.Name {
-				t.requireCheck(k)
-				return nil
-			}
-		}
-		if t.Foreign(c.Name) != nil { // nothing to do, because foreign keys are always validated when they are added
-			return nil
-		}
-		return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", c.Name, t.Schema.Name)
+		return t.validateConstraint(c.Name)
 	case pg.AlterTableType_AT_DropConstraint:
 		if t.dropConstraint(c.Name) {
 			return nil
 		}
 		if c.MissingOk {
 			t.notice(`constraint "` + c.Name + `" of relation "` + t.Schema.Name + `" does not exist, skipping`)
-			return nil
-		}
-		// Without IF EXISTS, the client expects the constraint to exist, so it may use a former name.
-		if key := schema.PrimaryKeyName(t.Schema.Name); len(t.Schema.PrimaryKey) > 0 && t.mayNamePrimaryKey(c.Name) && t.dropConstraint(key) {
-			t.notice(`assuming that "` + c.Name + `" refers to primary key "` + key + `"`)
 			return nil
 		}
 		return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", c.Name, t.Schema.Name)
@@ -110,54 +178,20 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	return sqlerr.Unsupported("ALTER TABLE … " + strings.TrimPrefix(c.Subtype.String(), "AT_"))
 }
 
-// Validation is a constraint that existing rows must satisfy before a change is applied. If neither
-// Check nor NotNull is set, the table must be empty.
-type Validation struct {
-	Check   string // an expression that must not be false
-	NotNull string // a column that must not be NULL
-	Err     error  // returned if a row violates the constraint
-}
-
-// requireCheck schedules a CHECK constraint to be validated against existing rows before the ALTER
-// TABLE is applied. A constraint on a new or retyped column is validated afterward instead (see
-// Rechecks).
-func (t *Table) requireCheck(k schema.Check) {
-	if !t.usesChangedColumn(k) {
-		t.Validations = append(t.Validations, t.validationOf(k))
+// validateConstraint marks a NOT VALID constraint as valid, so that Unverified lists it.
+func (t *Table) validateConstraint(name string) error {
+	if i := slices.IndexFunc(t.Schema.Checks, func(k schema.Check) bool { return k.Name == name }); i >= 0 {
+		t.Schema.Checks[i].NotValid = false
+		return nil
 	}
-}
-
-func (t *Table) usesChangedColumn(k schema.Check) bool {
-	return slices.ContainsFunc(t.changed, func(column string) bool { return storedexpr.ReferencesColumn(column, k.Expression) })
-}
-
-func (t *Table) validationOf(k schema.Check) Validation {
-	return Validation{Check: k.Expression, Err: sqlerr.New(sqlerr.CheckViolation,
-		"check constraint %q of relation %q is violated by some row", k.Name, t.Schema.Name)}
-}
-
-// Rechecks returns the CHECK constraints that must be validated after the ALTER TABLE is applied,
-// because they reference a column that is new or whose type has changed.
-func (t *Table) Rechecks() (proofs []Validation) {
-	for _, k := range t.Schema.Checks {
-		if t.usesChangedColumn(k) {
-			proofs = append(proofs, t.validationOf(k))
-		}
+	if f := t.Foreign(name); f != nil {
+		f.NotValid = false
+		return nil
 	}
-	return proofs
-}
-
-// addConstraint adds a table constraint. A CHECK is validated against existing rows unless it is
-// NOT VALID.
-func (t *Table) addConstraint(c *pg.Constraint) error {
-	before := len(t.Schema.Checks)
-	if err := t.constraint(c, nil); err != nil {
-		return err
+	if slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return u.Name == name && !u.Index }) {
+		return sqlerr.New(sqlerr.WrongObjectType, "constraint %q of relation %q is not a foreign key or check constraint", name, t.Schema.Name)
 	}
-	if len(t.Schema.Checks) > before && !c.SkipValidation {
-		t.requireCheck(t.Schema.Checks[before])
-	}
-	return t.checkRules()
+	return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", name, t.Schema.Name)
 }
 
 // identity adds, changes or drops GENERATED … AS IDENTITY.
@@ -212,29 +246,17 @@ func (t *Table) addColumn(c *pg.AlterTableCmd) error {
 	if t.Schema.Index(def.Colname) >= 0 {
 		return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", def.Colname, t.Schema.Name)
 	}
-	checks := len(t.Schema.Checks)
+	serials := len(t.SerialColumns)
 	if err := t.Add(def); err != nil {
 		return err
 	}
-	t.changed = append(t.changed, def.Colname)
-	for _, k := range t.Schema.Checks[checks:] {
-		t.requireCheck(k)
-	}
-	if err := t.checkNames(); err != nil {
+	if err := cmp.Or(t.checkNames(), t.checkRules()); err != nil {
 		return err
 	}
-	if err := t.checkGenerated(); err != nil {
-		return err
-	}
-	if t.Type == schema.Realtime { // stream tables cannot be backfilled
-		return t.checkRules()
-	}
-	switch f := &t.Schema.Fields[len(t.Schema.Fields)-1]; {
-	case f.HasDefault || f.Computed != "" || len(t.SerialColumns) > 0 && t.SerialColumns[len(t.SerialColumns)-1].Column == f.Name:
-		t.Backfill = append(t.Backfill, f.Name)
-	case f.NotNull:
-		t.Validations = append(t.Validations, Validation{Err: sqlerr.New(sqlerr.NotNullViolation,
-			"column %q of relation %q contains null values", f.Name, t.Schema.Name)})
+	// The existing rows of a stream table stay NULL, because they cannot be rewritten.
+	f := t.Schema.Fields[len(t.Schema.Fields)-1]
+	if t.Type != schema.Realtime && (f.HasDefault || f.Computed != "" || len(t.SerialColumns) > serials) {
+		t.Fills = append(t.Fills, Fill{Field: f})
 	}
 	return nil
 }
@@ -291,83 +313,105 @@ func generatedOrIdentity(f *schema.Field) string {
 	return "an identity"
 }
 
-// alterType changes a column's type. It schedules a rewrite unless the types are compatible and
-// USING does not transform the values.
+// alterType changes a column's type. It adds a Fill unless the stored values are valid in the new
+// type and USING does not transform them.
 func (t *Table) alterType(c *pg.AlterTableCmd) error {
 	def := c.Def.GetColumnDef()
+	def.Colname = c.Name
 	return t.column(c, func(f *schema.Field) error {
-		def.Colname = c.Name
-		if slices.ContainsFunc(t.Schema.Fields, func(other schema.Field) bool { return DependsOn(&other, f.Name) }) {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a generated column")
-		}
 		next := *f
 		if err := t.setType(&next, def); err != nil {
 			return err
 		}
-		if next.Type.ID != f.Type.ID || def.RawDefault != nil {
-			t.changed = append(t.changed, f.Name)
+		was := t.oldField(f)
+		switch {
+		case slices.ContainsFunc(t.Schema.Fields, func(other schema.Field) bool { return DependsOn(&other, f.Name) }):
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a generated column")
+		case f.Type != was.Type || f.TimeDigits() != was.TimeDigits():
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of column %q twice", f.Name)
+		case Generated(f) && def.RawDefault != nil:
+			return sqlerr.New("42611", "cannot specify USING when altering type of generated column")
+		case f.Identity != "" && !Generated(f) && !next.Type.IsInteger():
+			return sqlerr.New(sqlerr.InvalidParameter, "identity column type must be smallint, integer, or bigint")
 		}
-		err := pinotconf.CheckField(f, &next)
-		if err == nil && (def.RawDefault == nil || t.isIdentityConversion(def.RawDefault, f.Name, next.Type)) {
-			*f = next
-			return nil
-		}
-		if t.config["temporalConfig"] != nil {
-			// This type change requires converting the values into a new column. The earlier row
-			// versions of a temporal table would lack that column, so time travel queries would see
-			// NULL.
-			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: rewriting a temporal table is not supported").
-				WithDetail("The history of column %q cannot be converted.", f.Name).
-				WithHint("Add a column of the new type and fill it with UPDATE.")
-		}
-		if t.Type == schema.Realtime || t.section("segmentsConfig")["timeColumnName"] == f.Name {
-			what := "the table's time column"
-			if t.Type == schema.Realtime {
-				what = "a stream table"
+		// This subcommand overrides an earlier one that kept the type and changed only the values.
+		t.Fills = slices.DeleteFunc(t.Fills, func(x Fill) bool { return x.Replaces == f.ID })
+		next.Missing = was.Missing
+		convertDefault(f, &next)
+		if pinotconf.CheckField(was, &next) != nil || def.RawDefault != nil && !t.isIdentityConversion(def.RawDefault, f.Name, next.Type) {
+			if err := t.convert(&next, def.RawDefault); err != nil {
+				return err
 			}
-			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: rewriting %s is not supported", what).
-				WithDetail("The values of column %q would have to be converted to type %s.", f.Name, next.Type).
-				WithHint("Create a new table from a query that casts the column, then rename the new table.")
 		}
-		if t.isKeyColumn(f.Name) {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: the column is used by a key or a unique index").
-				WithHint("Drop the constraint first, and add it again afterwards.")
-		}
-		return t.rewrite(f, &next, def.RawDefault)
+		*f = next
+		return nil
 	})
 }
 
-// Rewrite is a column type change that must convert the existing rows. A temporary column named
-// Next is added and backfilled, and then replaces the column named Column.
-type Rewrite struct {
-	Column, Next string
-	Using        string // SQL expression over the old columns
+// convertDefault keeps the constant default of f usable after the column has changed to next. If
+// the new type reads the literal differently, the default becomes an expression of the old type,
+// which is cast on assignment.
+func convertDefault(f, next *schema.Field) {
+	if !f.HasDefault || f.Type.List || f.Type.ID == next.Type.ID {
+		return
+	}
+	_, err := textio.ParseText(&fn.Context{}, []byte(f.Default), next.Type)
+	if err != nil || next.Type.IsText() && !f.Type.IsText() {
+		next.Default, next.HasDefault, next.Computed = "", false, sqlquote.Literal(f.Default)+"::"+f.Type.String()
+	}
 }
 
-func (t *Table) rewrite(f, next *schema.Field, using *pg.Node) error {
-	x, source := Rewrite{Column: f.Name, Next: f.Name + "__next"}, sqlquote.Ident(f.Name)
-	for slices.ContainsFunc(t.Schema.Fields, func(other schema.Field) bool { return strings.EqualFold(other.Name, x.Next) }) {
-		x.Next += "_"
+// convert adds the Fill that computes the values of column f, which has its new type. using is the
+// USING expression, or nil.
+func (t *Table) convert(f *schema.Field, using *pg.Node) error {
+	if err := t.checkConvertible(f); err != nil {
+		return err
 	}
+	source := sqlquote.Ident(f.Name)
 	if using != nil {
 		var err error
 		if source, err = t.storedText(using, "transform expression"); err != nil {
 			return err
 		}
-	}
-	x.Using = "(" + source + ")::" + withoutLength(next.Type).String()
-	if next.Type != f.Type || next.TimeDigits() != f.TimeDigits() {
-		t.changed = append(t.changed, f.Name)
-	}
-	if next.HasDefault {
-		if _, err := textio.ParseText(&fn.Context{}, []byte(next.Default), next.Type); err != nil {
-			return sqlerr.New(sqlerr.DatatypeMismatch, "default for column %q cannot be cast automatically to type %s", f.Name, next.Type)
+		// The new columns exist when the rows are converted, but USING reads only the old ones.
+		if name := storedexpr.UnknownColumn(t.old.Schema, source); name != "" {
+			return sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", name)
 		}
 	}
-	next.ID, next.Name = 0, x.Next
-	t.Rewrites = append(t.Rewrites, x)
-	t.Schema.Fields = slices.Insert(t.Schema.Fields, t.Schema.Index(f.Name)+1, *next)
-	return t.checkNames()
+	f.Missing = ""
+	plain := *f
+	plain.Default, plain.HasDefault, plain.Computed, plain.Identity = "", false, "", ""
+	t.Fills = append(t.Fills, Fill{Field: plain, Replaces: f.ID, Using: "(" + source + ")::" + withoutLength(f.Type).String()})
+	return nil
+}
+
+// checkConvertible rejects the type changes that cannot be done by rewriting the rows.
+func (t *Table) checkConvertible(f *schema.Field) error {
+	switch {
+	case t.old.Model() == schema.ModelTemporal:
+		// The converted values go into a new column. The earlier row versions of a temporal table
+		// would lack that column, so time travel queries would see NULL.
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: rewriting a temporal table is not supported").
+			WithDetail("The history of column %q cannot be converted.", f.Name).
+			WithHint("Add a column of the new type and fill it with UPDATE.")
+	case t.Type == schema.Realtime, t.old.Config.TimeColumn == f.Name, slices.Contains(t.old.BucketKey(), f.Name):
+		what := "the table's time column or upsert key"
+		if t.Type == schema.Realtime {
+			what = "a stream table"
+		}
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: rewriting %s is not supported", what).
+			WithDetail("The values of column %q would have to be converted to type %s.", f.Name, f.Type).
+			WithHint("Create a new table from a query that casts the column, then rename the new table.")
+	case slices.ContainsFunc(t.Schema.ForeignKeys, func(k schema.ForeignKey) bool { return slices.Contains(k.Columns, f.Name) }):
+		return ConvertedForeignKey()
+	}
+	return nil
+}
+
+// ConvertedForeignKey returns the error for rewriting a column on either side of a foreign key.
+func ConvertedForeignKey() error {
+	return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: the column is used by a foreign key").
+		WithHint("Drop the foreign key first, and add it again afterwards.")
 }
 
 // withoutLength returns a string type without its length. A cast to varchar(n) truncates silently,
@@ -380,15 +424,6 @@ func withoutLength(typ schema.Type) schema.Type {
 		typ.ID, typ.Length = schema.TypeVarbit, 0
 	}
 	return typ
-}
-
-// Replace completes a column type change after the backfill: it drops the old column and gives its
-// name to the new column.
-func (t *Table) Replace(x Rewrite) {
-	i := t.Schema.Index(x.Column)
-	t.Schema.Fields = slices.Delete(t.Schema.Fields, i, i+1)
-	t.Schema.Fields[t.Schema.Index(x.Next)].Name = x.Column
-	t.Renamed[x.Column] = x.Next
 }
 
 // isIdentityConversion reports whether an expression is the column itself or a cast of the column to its new

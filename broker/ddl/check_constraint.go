@@ -14,7 +14,7 @@ func (t *Table) addCheck(c *pg.Constraint) error {
 	if err != nil {
 		return err
 	}
-	k := schema.Check{Name: c.Conname, Expression: text}
+	k := schema.Check{Name: c.Conname, Expression: text, NotValid: c.SkipValidation && t.old != nil}
 	if k.Name == "" {
 		k.Name = t.checkConstraintName(&k)
 	}
@@ -30,7 +30,7 @@ func (t *Table) addCheck(c *pg.Constraint) error {
 func (t *Table) checkConstraintName(k *schema.Check) string {
 	about := ""
 	if fields := storedexpr.ReferencedFields(t.Schema, k.Expression); len(fields) == 1 {
-		about = t.Schema.Fields[fields[0]].Name + "_"
+		about = t.Schema.Fields[fields[0]].Name
 	}
-	return t.unusedConstraintName(about + "check")
+	return t.unusedConstraintName(about, "check")
 }

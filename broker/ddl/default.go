@@ -2,7 +2,6 @@ package ddl
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -107,7 +106,7 @@ func (t *Table) checkRules() error {
 	}
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
-		if (!t.exists || slices.Contains(t.changed, f.Name)) && t.computedOnRead(f) && (f.NotNull || f.Type.Length > 0) {
+		if !t.keepsMeaning(f) && t.computedOnRead(f) && (f.NotNull || f.Type.Length > 0) {
 			return sqlerr.New(sqlerr.FeatureNotSupported,
 				"NOT NULL and length limits are not supported on this generated column, because it depends on the valid time or system time of a stream table").
 				WithDetail("Stream ingestion cannot check column %q when a new record splits the period of an existing row.", f.Name)

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,88 +52,135 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	if len(t.Schema.PrimaryKey) > 0 {
 		return sqlerr.New(invalidDefinition, "multiple primary keys for table %q are not allowed", t.Schema.Name).At(loc)
 	}
-	names, err := t.keyFields(c.Keys, f, "a primary key", loc)
+	key, err := t.keyOf(c, f, "a primary key")
 	if err != nil {
 		return err
 	}
-	for _, name := range names {
-		f := &t.Schema.Fields[t.Schema.Index(name)]
-		if t.exists && !f.NotNull {
-			// When a key is added to an existing table, its columns stay nullable in the schema.
-			// Existing rows are checked for NULLs now, and each later write checks its own rows.
-			t.requireNotNull(f)
-		} else {
-			f.NotNull = true
+	if key.Name, err = t.keyName(key.Name, "", "pkey"); err != nil {
+		return err
+	}
+	for _, name := range key.Columns {
+		// The existing rows of a stream table cannot be validated, so its columns stay nullable.
+		if t.old == nil || t.Type != schema.Realtime {
+			t.Schema.Fields[t.Schema.Index(name)].NotNull = true
 		}
 	}
-	t.Schema.PrimaryKey = names
+	t.Schema.PrimaryKey, t.Schema.PrimaryKeyName = key.Columns, key.Name
 	t.config["uniqueKey"] = true
 	return nil
 }
 
-func (t *Table) requireNotNull(f *schema.Field) {
-	t.Validations = append(t.Validations, Validation{NotNull: f.Name, Err: sqlerr.New(sqlerr.NotNullViolation,
-		"column %q of relation %q contains null values", f.Name, t.Schema.Name)})
+// keyOf returns the columns and the declared name of a PRIMARY KEY or UNIQUE constraint. For USING
+// INDEX, it removes the index, whose place the constraint takes.
+func (t *Table) keyOf(c *pg.Constraint, f *schema.Field, what string) (schema.Unique, error) {
+	loc := int(c.Location)
+	if c.Indexname == "" {
+		names, err := t.keyFields(c.Keys, f, what, loc)
+		return schema.Unique{Name: c.Conname, Columns: names}, err
+	}
+	keys := t.Keys()
+	i := slices.IndexFunc(keys, func(u schema.Unique) bool { return u.Name == c.Indexname })
+	switch {
+	case t.old == nil:
+		return schema.Unique{}, sqlerr.New(sqlerr.FeatureNotSupported, "cannot use an existing index in CREATE TABLE").At(loc)
+	case i < 0 && (t.isKeyName(c.Indexname) || t.NameTaken != nil && t.NameTaken(c.Indexname)):
+		return schema.Unique{}, sqlerr.New(sqlerr.WrongObjectType, "%q is not a unique index on columns of table %q", c.Indexname, t.Schema.Name).At(loc).
+			WithDetail("Cannot create a primary key or unique constraint using a non-unique, partial or expression index.")
+	case i < 0:
+		return schema.Unique{}, sqlerr.New(sqlerr.UndefinedObject, "index %q does not exist", c.Indexname).At(loc)
+	case !keys[i].Index:
+		return schema.Unique{}, sqlerr.New(sqlerr.ObjectNotInState, "index %q is already associated with a constraint", c.Indexname).At(loc)
+	}
+	key := schema.Unique{Name: cmp.Or(c.Conname, c.Indexname), Columns: keys[i].Columns}
+	t.Schema.Uniques = slices.DeleteFunc(slices.Clone(t.Schema.Uniques), func(u schema.Unique) bool { return u.Name == c.Indexname })
+	t.AdoptedIndexes = append(t.AdoptedIndexes, c.Indexname)
+	return key, nil
 }
 
 // unique applies a UNIQUE constraint.
 func (t *Table) unique(c *pg.Constraint, f *schema.Field) error {
-	loc := int(c.Location)
-	switch {
-	case c.NullsNotDistinct:
-		return sqlerr.Unsupported("UNIQUE NULLS NOT DISTINCT").At(loc)
-	case c.Indexname != "":
-		return sqlerr.Unsupported("UNIQUE USING INDEX").At(loc).WithHint("List the columns in the constraint, then drop the index.")
+	if c.NullsNotDistinct {
+		return sqlerr.Unsupported("UNIQUE NULLS NOT DISTINCT").At(int(c.Location))
 	}
-	names, err := t.keyFields(c.Keys, f, "a unique constraint", loc)
+	key, err := t.keyOf(c, f, "a unique constraint")
 	if err != nil {
 		return err
 	}
-	return t.addUnique(schema.Unique{Name: c.Conname, Columns: names})
+	return t.addUnique(key)
 }
 
-func (t *Table) addUnique(u schema.Unique) error {
-	if u.Name == "" {
-		u.Name = t.unusedConstraintName(strings.Join(u.Columns, "_") + "_key")
-	} else if t.hasConstraint(u.Name) {
-		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", u.Name)
+func (t *Table) addUnique(u schema.Unique) (err error) {
+	if u.Name, err = t.keyName(u.Name, strings.Join(u.Columns, "_"), "key"); err != nil {
+		return err
 	}
 	t.Schema.Uniques = append(t.Schema.Uniques[:len(t.Schema.Uniques):len(t.Schema.Uniques)], u)
 	return nil
 }
 
-// unusedConstraintName generates an unused constraint name as PostgreSQL does.
-func (t *Table) unusedConstraintName(about string) string {
-	_, base := schema.SplitSchema(t.Schema.Name)
-	base += "_" + about
-	name := base
-	for i := 1; t.hasConstraint(name); i++ {
-		name = base + strconv.Itoa(i)
+// keyName checks the declared name of a new key, or generates one if declared is "". A key's name is
+// also that of its index, so a generated name avoids the indexes of other tables too. They can have
+// the table's name in theirs, because indexes keep their names when a table is renamed.
+func (t *Table) keyName(declared, columns, label string) (string, error) {
+	switch {
+	case declared == "":
+		return t.unusedName(columns, label, func(name string) bool { return t.hasConstraint(name) || t.NameTaken != nil && t.NameTaken(name) }), nil
+	case t.isKeyName(declared):
+		return "", sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", declared)
+	case t.hasConstraint(declared):
+		return "", sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", declared, t.Schema.Name)
 	}
-	return name
+	return declared, nil
+}
+
+// unusedConstraintName generates a name for a CHECK constraint or a foreign key.
+func (t *Table) unusedConstraintName(columns, label string) string {
+	return t.unusedName(columns, label, t.hasConstraint)
+}
+
+// unusedName generates a name as PostgreSQL does: table_columns_label, with a number after the label
+// if the name is taken. columns may be "". The longer of the table's name and columns is shortened
+// until the result fits in an identifier.
+func (t *Table) unusedName(columns, label string, taken func(string) bool) string {
+	const maxIdentifier = 63
+	_, table := schema.SplitSchema(t.Schema.Name)
+	if columns != "" {
+		columns = "_" + columns
+	}
+	suffix := "_" + label
+	for i := 1; ; i++ {
+		for len(table)+len(columns)+len(suffix) > maxIdentifier {
+			if len(table) >= len(columns) {
+				table = table[:len(table)-1]
+			} else {
+				columns = columns[:len(columns)-1]
+			}
+		}
+		if name := strings.ToValidUTF8(table+columns+suffix, ""); !taken(name) {
+			return name
+		}
+		suffix = "_" + label + strconv.Itoa(i)
+	}
+}
+
+// isKeyName reports whether a key or a unique index of the table has the given name.
+func (t *Table) isKeyName(name string) bool {
+	return slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return u.Name == name }) ||
+		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return x.Name == name })
 }
 
 func (t *Table) hasConstraint(name string) bool {
-	return slices.ContainsFunc(t.Schema.Checks, func(k schema.Check) bool { return k.Name == name }) ||
-		slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return u.Name == name }) ||
-		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return x.Name == name }) ||
-		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return f.Name == name })
+	return t.isKeyName(name) || t.Foreign(name) != nil || slices.ContainsFunc(t.Schema.Checks, func(k schema.Check) bool { return k.Name == name })
 }
 
-// namesPrimaryKey reports whether name is the name of the table's primary key. It also accepts
-// PostgreSQL's form, which shortens the table name so that the result fits in an identifier.
-func namesPrimaryKey(name, table string) bool {
-	const maxPrefix = 63 - len("_pkey")
-	_, base := schema.SplitSchema(table)
-	short := strings.ToValidUTF8(base[:min(len(base), maxPrefix)], "")
-	return strings.EqualFold(name, schema.PrimaryKeyName(table)) || strings.EqualFold(name, short+"_pkey")
+// namesPrimaryKey reports whether name is the name of the table's primary key. It ignores case,
+// because the default name contains the table's name, which is not folded in Pinot's table configs.
+func (t *Table) namesPrimaryKey(name string) bool {
+	return len(t.Schema.PrimaryKey) > 0 && strings.EqualFold(name, t.Schema.PrimaryKeyNameOf(t.Schema.Name))
 }
 
-// mayNamePrimaryKey reports whether name could be the primary key's name in PostgreSQL, which keeps
-// a declared name and does not rename the key with its table. Alluvium does not store the name.
-func (t *Table) mayNamePrimaryKey(name string) bool {
-	table, ok := strings.CutSuffix(name, "_pkey")
-	return ok && !t.hasConstraint(name) && (t.TableExists == nil || !t.TableExists(table))
+func (t *Table) dropPrimaryKey() {
+	t.Schema.PrimaryKey, t.Schema.PrimaryKeyName = nil, ""
+	delete(t.config, "uniqueKey")
 }
 
 // dropConstraint drops a constraint and reports whether it existed.
@@ -145,9 +193,8 @@ func (t *Table) dropConstraint(name string) (ok bool) {
 	if n > len(s.Checks)+len(s.Uniques)+len(s.ForeignKeys) {
 		return true
 	}
-	if len(s.PrimaryKey) > 0 && namesPrimaryKey(name, s.Name) {
-		s.PrimaryKey = nil
-		delete(t.config, "uniqueKey")
+	if t.namesPrimaryKey(name) {
+		t.dropPrimaryKey()
 		return true
 	}
 	return false
@@ -180,6 +227,9 @@ func (t *Table) RenameConstraint(old, now string) (ok bool, err error) {
 			x.Name, ok = now, true
 		}
 	}
+	if !ok && t.namesPrimaryKey(old) {
+		t.Schema.PrimaryKeyName, ok = now, true
+	}
 	return ok, nil
 }
 
@@ -187,20 +237,13 @@ func (t *Table) RenameConstraint(old, now string) (ok bool, err error) {
 func (t *Table) dropKeysOn(column string) {
 	s := t.Schema
 	if slices.Contains(s.PrimaryKey, column) {
-		s.PrimaryKey = nil
-		delete(t.config, "uniqueKey")
+		t.dropPrimaryKey()
 	}
 	s.Uniques = slices.DeleteFunc(slices.Clone(s.Uniques), func(u schema.Unique) bool { return slices.Contains(u.Columns, column) })
 	s.UniqueIndexes = slices.DeleteFunc(slices.Clone(s.UniqueIndexes), func(x schema.UniqueIndex) bool {
 		return storedexpr.ReferencesColumn(column, x.Expressions()...)
 	})
 	s.ForeignKeys = slices.DeleteFunc(slices.Clone(s.ForeignKeys), func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
-}
-
-func (t *Table) isKeyColumn(column string) bool {
-	return slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return slices.Contains(u.Columns, column) }) ||
-		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return storedexpr.ReferencesColumn(column, x.Expressions()...) }) ||
-		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
 }
 
 // Foreign returns the foreign key of that name, nil for none.
@@ -235,11 +278,12 @@ func (t *Table) addForeignKey(c *pg.Constraint, f *schema.Field) error {
 		return err
 	}
 	k := schema.ForeignKey{Name: c.Conname, Columns: names, OnDelete: referentialActions[c.FkDelAction], OnUpdate: referentialActions[c.FkUpdAction]}
+	k.NotValid = c.SkipValidation && t.old != nil
 	for _, n := range c.PkAttrs {
 		k.Keys = append(k.Keys, n.GetString_().GetSval())
 	}
 	if k.Name == "" {
-		k.Name = t.unusedConstraintName(strings.Join(names, "_") + "_fkey")
+		k.Name = t.unusedConstraintName(strings.Join(names, "_"), "fkey")
 	} else if t.hasConstraint(k.Name) {
 		return sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", k.Name, t.Schema.Name).At(loc)
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
 // SerialColumn is a serial or identity column whose sequence must still be created.
@@ -13,6 +14,9 @@ type SerialColumn struct {
 	Column  string
 	Type    schema.Type
 	Options []*pg.Node
+	// Like, if not nil, is the table whose column of the same name has a sequence to take the
+	// options from.
+	Like *pg.RangeVar
 	// Sequence is the name under which the sequence will be stored in the cluster state.
 	Sequence string
 }
@@ -32,8 +36,37 @@ func (t *Table) addSerial(f *schema.Field, options []*pg.Node) error {
 
 // SetSequence sets a column's default to nextval of a sequence, given by its SQL name.
 func (t *Table) SetSequence(column, sequence string) {
-	f := &t.Schema.Fields[t.Schema.Index(column)]
-	f.Computed = "nextval(" + sqlquote.Literal(sequence) + "::regclass)"
+	// A later subcommand of the same ALTER TABLE may have set another default for new rows.
+	next := "nextval(" + sqlquote.Literal(sequence) + "::regclass)"
+	if f := &t.Schema.Fields[t.Schema.Index(column)]; !f.HasDefault && f.Computed == "" {
+		f.Computed = next
+	}
+	for i := range t.Fills {
+		if x := &t.Fills[i]; x.Field.Name == column && x.Replaces == 0 {
+			x.Field.Computed = next
+		}
+	}
+}
+
+// RenameSequences replaces the name of each sequence in the table's defaults and CHECK constraints
+// by the result of rename.
+func (t *Table) RenameSequences(rename func(name string) (string, error)) (err error) {
+	var texts []*string
+	for i := range t.Schema.Fields {
+		texts = append(texts, &t.Schema.Fields[i].Computed)
+	}
+	for i := range t.Schema.Checks {
+		texts = append(texts, &t.Schema.Checks[i].Expression)
+	}
+	for _, text := range texts {
+		if *text == "" {
+			continue
+		}
+		if *text, err = storedexpr.BindSequences(*text, rename); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 var identities = map[string]string{"a": "always", "d": "default"}

@@ -36,14 +36,15 @@ type Table struct {
 	UnenforcedKeys bool
 	// Versioning holds the temporal clauses of CREATE TABLE, or nil. It must be set before Create.
 	Versioning *sql.Versioning
-	// TableExists, if not nil, reports whether the same SQL schema has a table with the given name.
-	TableExists func(name string) bool
-	// Backfill lists new columns whose default must be written to existing rows.
-	Backfill []string
-	// Rewrites lists type changes that must convert existing rows.
-	Rewrites []Rewrite
-	// Validations lists the constraints to check against existing rows.
-	Validations []Validation
+	// Temporary is true for a temporary table. It must be set before Create.
+	Temporary bool
+	// NameTaken, if not nil, reports whether the SQL schema has an index with the given name, other
+	// than those of this table's keys.
+	NameTaken func(name string) bool
+	// Fills lists the columns whose values must be written to the existing rows.
+	Fills []Fill
+	// AdoptedIndexes names the unique indexes that USING INDEX has turned into constraints.
+	AdoptedIndexes []string
 	// SerialColumns lists the columns that need sequences.
 	SerialColumns []SerialColumn
 	// References are the new foreign keys.
@@ -52,10 +53,10 @@ type Table struct {
 	config map[string]any
 	// temporalKey is the PRIMARY KEY of a new temporal table, without its period.
 	temporalKey []string
-	exists      bool // the table already exists; false during CREATE TABLE
-	// changed names the columns that are new, and those whose type change affects their values or
-	// the behavior of operators.
-	changed []string
+	// old is the table before the change. It is nil during CREATE TABLE.
+	old *schema.Table
+	// steps holds the remaining work of Alter, by pass.
+	steps [numPasses][]func() error
 	// unpadded names the new columns that were declared as bpchar (blank-padded char) without a
 	// length. They are stored as varchar, in which trailing spaces are significant, so they are
 	// rejected in the key of a temporal table.
@@ -78,7 +79,7 @@ func Open(t *schema.Table) (*Table, error) {
 	s := *t.Schema
 	s.Fields, s.PrimaryKey, s.Checks = slices.Clone(s.Fields), slices.Clone(s.PrimaryKey), slices.Clone(s.Checks)
 	s.Uniques, s.UniqueIndexes, s.ForeignKeys = slices.Clone(s.Uniques), slices.Clone(s.UniqueIndexes), slices.Clone(s.ForeignKeys)
-	out := &Table{Schema: &s, Type: t.Type, Renamed: map[string]string{}, exists: true}
+	out := &Table{Schema: &s, Type: t.Type, Renamed: map[string]string{}, old: t}
 	if len(t.Config.Raw) == 0 { // A temporary table has no config document.
 		out.config = map[string]any{"uniqueKey": t.Config.UniqueKey}
 		return out, nil
@@ -217,40 +218,6 @@ func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table,
 	return t.checkRules()
 }
 
-// like copies the columns of another table.
-func (t *Table) like(l *pg.TableLikeClause, find func(*pg.RangeVar) (*schema.Table, error)) error {
-	from, err := find(l.Relation)
-	if err != nil {
-		return err
-	}
-	const constraints, defaults, generatedToo, all = 1 << 2, 1 << 3, 1 << 4, 0x7fffffff // PostgreSQL's CREATE_TABLE_LIKE_* flags
-	for i := range from.Schema.Fields {
-		f := from.Schema.Fields[i]
-		field := schema.Field{
-			Name:             f.Name,
-			Type:             f.Type,
-			NotNull:          f.NotNull,
-			MaxLength:        f.MaxLength,
-			TimePrecision:    f.TimePrecision,
-			HasTimePrecision: f.HasTimePrecision,
-		}
-		if l.Options&defaults != 0 && !Generated(&f) || l.Options&generatedToo != 0 && Generated(&f) {
-			field.Default, field.HasDefault, field.Computed = f.Default, f.HasDefault, f.Computed
-		}
-		if Generated(&f) && field.Computed != "" {
-			field.Identity = f.Identity
-		}
-		t.Schema.Fields = append(t.Schema.Fields, field)
-	}
-	if l.Options&constraints != 0 {
-		t.Schema.Checks = append(t.Schema.Checks, from.Schema.Checks...)
-	}
-	if l.Options == all {
-		t.notice("LIKE … INCLUDING ALL copies only columns and defaults, not indexes or table options")
-	}
-	return nil
-}
-
 // Add appends a column.
 func (t *Table) Add(c *pg.ColumnDef) error {
 	loc := int(c.Location)
@@ -277,7 +244,9 @@ func (t *Table) Add(c *pg.ColumnDef) error {
 		}
 	}
 	for _, n := range c.Constraints {
-		if err := t.constraint(n.GetConstraint(), f); err != nil {
+		if k := n.GetConstraint(); t.old != nil && slices.Contains(tableConstraints, k.Contype) {
+			t.scheduleConstraint(k, f.Name)
+		} else if err := t.constraint(k, f); err != nil {
 			return err
 		}
 	}
@@ -286,6 +255,10 @@ func (t *Table) Add(c *pg.ColumnDef) error {
 	}
 	return nil
 }
+
+// tableConstraints are the kinds of constraints that belong to the table, even if a column declares
+// them.
+var tableConstraints = []pg.ConstrType{pg.ConstrType_CONSTR_CHECK, pg.ConstrType_CONSTR_PRIMARY, pg.ConstrType_CONSTR_UNIQUE, pg.ConstrType_CONSTR_FOREIGN}
 
 // checkColumnClauses rejects a column definition in which one clause would override another.
 func (t *Table) checkColumnClauses(c *pg.ColumnDef) error {

@@ -1,7 +1,6 @@
 package ddl_test
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -57,7 +56,7 @@ func run(t *testing.T, text string) (def *ddl.Table, indexes []*ddl.Index, err e
 		}
 		switch n := list[i].Node.Node.(type) {
 		case *pg.Node_AlterTableStmt:
-			err = def.Alter(n.AlterTableStmt.Cmds[0].GetAlterTableCmd())
+			err = def.Alter(n.AlterTableStmt.Cmds)
 		case *pg.Node_RenameStmt:
 			if r := n.RenameStmt; r.RenameType == pg.ObjectType_OBJECT_COLUMN {
 				err = def.RenameColumn(r.Subname, r.Newname)
@@ -102,17 +101,22 @@ func describe(t *testing.T, def *ddl.Table) string {
 	for _, c := range def.SerialColumns {
 		add("sequence for %s", c.Column)
 	}
-	for _, name := range def.Backfill {
-		add("backfill %s", name)
+	for _, x := range def.Fills {
+		if x.Using == "" {
+			add("backfill %s", x.Field.Name)
+		} else {
+			add("rewrite %s using %s", x.Field.Name, x.Using)
+		}
 	}
-	for _, x := range def.Rewrites {
-		add("rewrite %s using %s", x.Column, x.Using)
+	var unverified ddl.Constraints
+	if len(def.Renamed) == 0 { // RENAME COLUMN reads no rows
+		unverified = def.Unverified()
 	}
-	for _, v := range def.Validations {
-		add("validate %s", cmp.Or(v.Check, v.NotNull, "no rows"))
+	for _, name := range unverified.NotNull {
+		add("validate %s", name)
 	}
-	for _, v := range def.Rechecks() {
-		add("recheck %s", v.Check)
+	for _, k := range unverified.Checks {
+		add("validate %s", k.Expression)
 	}
 	for _, text := range def.Notices {
 		add("notice: %s", text)

@@ -65,7 +65,7 @@ func newBlock(segs []listedSegment, was *block) *block {
 		rows += int64(segs[i].seg.Rows)
 	}
 	return &block{segs, rows, func(c *plan.LeafCol) pruning.Range {
-		if c.ID == 0 {
+		if c.ID == 0 || c.Missing != "" { // the merged ranges take an absent column for NULL
 			return pruning.Unbounded
 		}
 		known := columns()

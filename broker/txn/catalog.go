@@ -31,16 +31,6 @@ func (tx *Txn) Catalog() catalog.Reader {
 	return tx.local.catalog
 }
 
-// PreviewDDL returns the catalog as it would be after commands, without executing them.
-func (tx *Txn) PreviewDDL(ctx context.Context, cmds ...*pb.Command) (catalog.Reader, error) {
-	res, err := tx.DDLApplier.ApplyDDL(ctx, &pb.ApplyDDLRequest{User: tx.User, Check: true, Before: tx.Writes.definitions(), Commands: cmds})
-	if err != nil {
-		return nil, DDLError(err, sqlerr.SerializationFailure)
-	}
-	_, effects := tx.Writes.effects()
-	return tx.DDLApplier.With(append(slices.Clone(effects), res.Changes...), nil), nil
-}
-
 // HasLocalCatalog reports whether the last call of Catalog returned a session-local catalog.
 func (tx *Txn) HasLocalCatalog() bool { return tx.local.catalog != nil }
 

@@ -271,6 +271,13 @@ func (tx *Txn) RedefineTemporary(x *TempTable, t *ddl.Table, blocks []TempBlock)
 	tx.Temps.version++
 }
 
+// RestoreTemporary undoes RedefineTemporary for a statement that has failed. before is a copy of x
+// from before that call.
+func (tx *Txn) RestoreTemporary(x *TempTable, before TempTable) {
+	*x = before
+	tx.Temps.version++
+}
+
 // DiscardTemps drops all temporary tables and views, as DISCARD TEMP does.
 func (tx *Txn) DiscardTemps() {
 	tx.SaveTemps()

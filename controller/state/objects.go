@@ -55,7 +55,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	next.Version = old.GetVersion() + 1
 	switch {
 	case old == nil:
-	case bytes.Equal(old.Definition, next.Definition):
+	case c.KeepAllocated || bytes.Equal(old.Definition, next.Definition):
 		next.Allocated = old.Allocated
 	case next.Allocated != 0 && next.Allocated != old.Allocated:
 		return nil, apierr.Conflict("cannot alter %s %q: another session allocated values from it concurrently", old.Kind, old.Name)

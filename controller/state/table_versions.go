@@ -125,7 +125,11 @@ func (t *tx) applySchema(tab *pb.Table, c *pb.ChangeTable, known map[string]uint
 		tab.SchemaJson = c.SchemaJson
 		return
 	}
+	writable := tab.WritableOldVersions
 	t.changeSchema(tab, c.SchemaJson, c.Columns, known)
+	if c.AppendsColumns {
+		tab.WritableOldVersions = writable + 1
+	}
 	if c.NewIngestion {
 		tab.SchemaHistory[len(tab.SchemaHistory)-1].ConfigJson = tab.ConfigJson
 	}

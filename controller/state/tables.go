@@ -51,6 +51,7 @@ func (t *tx) changeSchema(tab *pb.Table, json []byte, columns []string, known ma
 	tab.SchemaHistory = append(tab.SchemaHistory, old)
 	tab.SchemaJson = json
 	tab.SchemaVersion++
+	tab.WritableOldVersions = 0
 	bindColumns(tab, columns, known)
 }
 

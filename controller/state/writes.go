@@ -176,7 +176,7 @@ func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock, fence int64) error {
 	switch {
 	case b.Bucket > tab.LastBucket || !t.Partition(tab.Id, schema.Bucket(b.Bucket).Partition()).GetOpened():
 		return apierr.Invalid("table %q has no bucket %d", tab.Name, b.Bucket)
-	case b.SchemaVersion != tab.SchemaVersion:
+	case b.SchemaVersion > tab.SchemaVersion || b.SchemaVersion+tab.WritableOldVersions < tab.SchemaVersion:
 		return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
 	case len(b.Data) == 0 && t.cmd.TimeMicros-b.StagedMicros > clusterstate.StagedWriteTTL.Microseconds():
 		return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old",

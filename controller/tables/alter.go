@@ -135,7 +135,11 @@ func (o *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 			next.Name, strings.Join(dropped, ", "), lookup.TypedName(tab))
 	}
 	for i := range next.Fields {
-		if f := &next.Fields[i]; !known[f.Name] && f.NotNull && !o.rowsValidated {
+		switch f := &next.Fields[i]; {
+		case known[f.Name]:
+		case f.Missing != "" && !cfg.AllowsMissingValues():
+			return apierr.Conflict("schema %q: new column %q cannot have a missingValue, because the table has a stream or row versions", next.Name, f.Name)
+		case f.Missing == "" && f.NotNull && !o.rowsValidated:
 			return apierr.Conflict("schema %q: new column %q cannot be notNull, because existing rows have no value for it", next.Name, f.Name)
 		}
 	}
@@ -279,6 +283,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		cmd.SchemaJson = d.SchemaJSON
 	} else if !jsondoc.Equal(tab.SchemaJson, d.SchemaJSON) || len(o.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
 		cmd.SchemaJson, cmd.Columns, cmd.Renamed, cmd.RestoreSchemaVersion = d.SchemaJSON, lookup.ColumnNames(d.Schema), o.Renamed, o.RestoreSchemaVersion
+		cmd.AppendsColumns = !o.rowsValidated && o.RestoreSchemaVersion == 0 && jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) && def.OnlyGainsColumns(d.Schema)
 	}
 	if !jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) || !sameSecrets(tab.GetSecrets(), d.secrets) {
 		cmd.ConfigJson, cmd.Secrets = d.ConfigJSON, d.secrets

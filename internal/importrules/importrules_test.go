@@ -37,7 +37,9 @@ var rules = []rule{
 	{"internal/timetext", nil},
 	{"internal/json/jsonmatch", []string{"internal/json/jsontext"}},
 	{"internal/schema", []string{"internal/json/jsonmatch", "internal/timetext"}},
-	{"api/pinotconf", []string{"segment", "segment/indextype", "internal/schema", "internal/json/jsonmatch", "internal/json/jsontext", "internal/timetext"}},
+	{"api/pinotconf", []string{
+		"segment", "segment/indextype", "internal/schema", "internal/column", "internal/json/jsonmatch", "internal/json/jsontext", "internal/timetext",
+	}},
 	{"security/redact", []string{"segment/indextype", "internal/json/jsontext"}},
 	{"internal/sqlerr", nil},
 	{"internal/crc32c", nil},

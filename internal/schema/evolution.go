@@ -2,6 +2,7 @@ package schema
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -63,4 +64,32 @@ func Widens(from, to Type) bool {
 		return wider && (to.Precision == 0 || from.Precision != 0 && from.Scale == to.Scale && from.Precision <= to.Precision)
 	}
 	return slices.Contains(widenings[from.ID], to.ID) && to.Precision == 0 && to.Length == 0
+}
+
+// OnlyGainsColumns reports whether next differs from the table's schema only by appended columns in
+// which a row that was written for the old schema can take the Field.Missing value. The fields of
+// next need no IDs.
+func (t *Table) OnlyGainsColumns(next *Schema) bool {
+	n := len(t.Schema.Fields)
+	if !t.Config.AllowsMissingValues() || len(next.Fields) <= n {
+		return false
+	}
+	for i := range next.Fields[n:] {
+		if f := &next.Fields[n+i]; f.Transform != "" || f.Missing == "" && (f.NotNull || t.FillsDefault(f)) {
+			return false
+		}
+	}
+	rest := *next
+	rest.Version, rest.NextColumnID, rest.Fields = t.Schema.Version, t.Schema.NextColumnID, slices.Clone(next.Fields[:n])
+	for i := range rest.Fields {
+		rest.Fields[i].ID = t.Schema.Fields[i].ID
+	}
+	return reflect.DeepEqual(&rest, t.Schema)
+}
+
+// AllowsMissingValues reports whether a new column can have a Field.Missing value. Only scans and
+// merges substitute that value, so the table must not resolve row versions, whose readers take an
+// absent column for NULL. A stream's records can be read again, and would then get another value.
+func (c *TableConfig) AllowsMissingValues() bool {
+	return c.Stream == nil && (c.Model() == ModelAppend || c.Model() == ModelKeyed)
 }

@@ -41,10 +41,19 @@ type ForeignKey struct {
 	// reject the change.
 	OnDelete string `json:"onDelete,omitempty"`
 	OnUpdate string `json:"onUpdate,omitempty"`
+	// NotValid is true if rows that are older than the constraint may violate it.
+	NotValid bool `json:"notValid,omitempty"`
 }
 
-// PrimaryKeyName returns PostgreSQL's default name for a primary key constraint.
-func PrimaryKeyName(table string) string {
+// PrimaryKeyName returns the name of the table's primary key constraint.
+func (t *Table) PrimaryKeyName() string { return t.Schema.PrimaryKeyNameOf(t.Name) }
+
+// PrimaryKeyNameOf returns the stored name of the primary key constraint or, if there is none,
+// PostgreSQL's default name for the given table.
+func (s *Schema) PrimaryKeyNameOf(table string) string {
+	if s.PrimaryKeyName != "" {
+		return s.PrimaryKeyName
+	}
 	_, name := SplitSchema(table)
 	return name + "_pkey"
 }
@@ -53,12 +62,12 @@ func PrimaryKeyName(table string) string {
 func (t *Table) Keys() []Unique { return t.Schema.KeysOf(t.Name, t.Config.UniqueKey) }
 
 // KeysOf returns the schema's UNIQUE constraints. If primary is true, the primary key comes first,
-// with a constraint name derived from table. The caller must not modify the result.
+// named by PrimaryKeyNameOf(table). The caller must not modify the result.
 func (s *Schema) KeysOf(table string, primary bool) []Unique {
 	if !primary {
 		return s.Uniques
 	}
-	return append([]Unique{{Name: PrimaryKeyName(table), Columns: s.PrimaryKey}}, s.Uniques...)
+	return append([]Unique{{Name: s.PrimaryKeyNameOf(table), Columns: s.PrimaryKey}}, s.Uniques...)
 }
 
 // HasKeyConstraints reports whether the table has unique or foreign keys, and so must be written

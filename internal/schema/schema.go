@@ -69,6 +69,10 @@ type Field struct {
 	HasDefault bool
 	// Computed is the DEFAULT or generation expression that SQL writes evaluate per row, or "".
 	Computed string `json:",omitempty"`
+	// Missing is the column's value in the segments that were written before the column was added,
+	// as encoded by column.EncodeMissing, or "" for NULL. It never changes, so it can have a type
+	// that the column has since been widened from. PostgreSQL calls it attmissingval.
+	Missing string `json:",omitempty"`
 	// Identity is "always" or "default" for GENERATED … AS IDENTITY, GeneratedStored for a
 	// generated column, or "".
 	Identity string `json:",omitempty"`
@@ -98,6 +102,9 @@ type Schema struct {
 	Version    uint32 // incremented by each schema change
 	Fields     []Field
 	PrimaryKey []string
+	// PrimaryKeyName is the name of the primary key constraint. It is "" if the key was not declared
+	// in SQL; see Table.PrimaryKeyName.
+	PrimaryKeyName string `json:",omitempty"`
 	// ColumnNulls enables column-based null handling: each field's NotNull, rather than the table
 	// config, decides whether NULLs are stored.
 	ColumnNulls bool `json:",omitempty"`
@@ -119,6 +126,8 @@ type Schema struct {
 type Check struct {
 	Name       string `json:"name"`
 	Expression string `json:"expression"`
+	// NotValid is true if rows that are older than the constraint may violate it.
+	NotValid bool `json:"notValid,omitempty"`
 }
 
 // ErrAmbiguousName is returned by Lookup when an unquoted name matches several

@@ -42,6 +42,8 @@ type LeafCol struct {
 	Name   string
 	Type   schema.Type
 	Pseudo string
+	// Missing is the column's schema.Field.Missing: its value in segments that lack it.
+	Missing string
 	// Join, if not 0, means that the column comes from a join instead of the table: it is column
 	// number BuildCol of Leaf.Joins[Join-1].Build. ID is then 0.
 	Join     uint32

@@ -20,8 +20,11 @@ func (s segmentSource) rows() int { return int(s.seg.NumDocs()) }
 
 func (s segmentSource) load(f *schema.Field) (*data, error) {
 	c, err := s.seg.Column(f.ID)
-	if err != nil || c == nil {
+	if err != nil {
 		return nil, err
+	}
+	if c == nil {
+		return s.loadMissing(f)
 	}
 	d, err := s.loadColumn(c)
 	if err != nil {
@@ -30,6 +33,20 @@ func (s segmentSource) load(f *schema.Field) (*data, error) {
 	if err := d.retype(f.Type); err != nil {
 		return nil, fmt.Errorf("column %q: %w", f.Name, err)
 	}
+	d.normalise()
+	return d, nil
+}
+
+// loadMissing returns a column that was added after the segment was written, or nil if it is NULL.
+func (s segmentSource) loadMissing(f *schema.Field) (*data, error) {
+	if f.Missing == "" {
+		return nil, nil
+	}
+	v, err := segment.MissingValue(f.Missing, f.Type)
+	if err != nil {
+		return nil, fmt.Errorf("column %q: %w", f.Name, err)
+	}
+	d := &data{typ: f.Type, n: s.rows(), values: column.NewConst(v, s.rows()).Flatten()}
 	d.normalise()
 	return d, nil
 }

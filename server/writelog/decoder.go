@@ -13,8 +13,8 @@ import (
 )
 
 // Decoder decodes committed write blocks into rows for a consuming segment. A block's columns
-// always match the segment's, because the Raft log accepts only blocks with the current schema, and
-// a schema change ends the segment.
+// match the first columns of the segment, because a schema change ends the segment, and the Raft log
+// accepts a block with an older schema only if columns have merely been appended since.
 type Decoder struct {
 	Fields []schema.Field
 	// Rejected holds the rejected stream records listed in the last decoded block. writeReader
@@ -49,19 +49,26 @@ func (d *Decoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 }
 
 // DecodeBlock returns the columns and row count of a block. It fails unless the column types match
-// d.Fields.
+// d.Fields. The fields that were appended after the block was written get their missing values.
 func (d *Decoder) DecodeBlock(data []byte) ([]column.Encoded, int, error) {
 	runs, n, err := rowblock.Decode(data)
 	if err != nil {
 		return nil, 0, err
 	}
-	if len(runs) != len(d.Fields) {
+	if len(runs) > len(d.Fields) {
 		return nil, 0, fmt.Errorf("cannot append a block of written rows: the block has %d columns, but the segment has %d", len(runs), len(d.Fields))
 	}
 	for i := range runs {
 		if f, t := &d.Fields[i], runs[i].Values.Type; t != f.Type {
 			return nil, 0, fmt.Errorf("column %q of the block has type %s, expected %s", f.Name, t, f.Type)
 		}
+	}
+	for _, f := range d.Fields[len(runs):] {
+		v, err := segment.MissingValue(f.Missing, f.Type)
+		if err != nil {
+			return nil, 0, fmt.Errorf("column %q: %w", f.Name, err)
+		}
+		runs = append(runs, column.Encoded{N: n, Values: column.NewConst(v, n).Flatten()})
 	}
 	return runs, n, nil
 }

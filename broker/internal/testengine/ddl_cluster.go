@@ -94,7 +94,7 @@ func (c *ddlCluster) changeOf(state entities, cmd *pb.Command) (*pb.Change, erro
 		o.Id, o.Version = cmp.Or(o.Id, c.nextID()), body.PutObject.ExpectedVersion+1
 		if old := state.byID(o.Id).GetObject(); old != nil {
 			// A new definition restarts the counter of a sequence.
-			if o.Allocated = 0; bytes.Equal(old.Definition, o.Definition) {
+			if o.Allocated = 0; body.PutObject.KeepAllocated || bytes.Equal(old.Definition, o.Definition) {
 				o.Allocated = old.Allocated
 			}
 		}

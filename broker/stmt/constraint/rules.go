@@ -281,6 +281,46 @@ func (r *Rules) EvalDefault(ctx *fn.Context, i, n int) (v *column.Vector, ok boo
 	return v, true, err
 }
 
+// ConstantDefault evaluates the default of column f of table t, and converts it as an assignment
+// would, except that it allows NULL. ok is false if the value can differ between the rows of one
+// statement.
+func ConstantDefault(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f schema.Field) (v column.Value, ok bool, err error) {
+	switch {
+	case f.Identity != "":
+		return v, false, nil
+	case f.Computed == "":
+		if v, err = DefaultValue(ex.FnCtx, &f); err != nil {
+			return v, false, err
+		}
+	default:
+		alone := &schema.Table{ID: t.ID, Name: t.Name, Schema: &schema.Schema{Fields: []schema.Field{f}}}
+		r, err := CompileRules(ex.Ctx, env, alone)
+		if err == nil {
+			err = checkSideEffects(env, r, t)
+		}
+		if err != nil {
+			return v, false, err
+		}
+		root, err := r.defaults[0].Bind(ex.FnCtx, nil) // evaluates all calls that are not volatile
+		if err != nil {
+			return v, false, err
+		}
+		e, err := onlyExpression(root)
+		c, ok := e.(*plan.Const)
+		if !ok {
+			return v, false, err
+		}
+		v = c.Value
+	}
+	f.NotNull = false
+	out, err := Coerce(ex.FnCtx, t, &f, column.NewConst(v, 1).Flatten())
+	if err != nil {
+		return v, false, err
+	}
+	// Segments cannot hold a wide numeric as it is, so the write path must handle it.
+	return out.Value(0), !out.Wide() && (out.Elems == nil || !out.Elems.Wide()), nil
+}
+
 // checkSideEffects authorizes the side effects, such as nextval, of a table's defaults and CHECK
 // constraints. It runs on every call of RulesOf, because the expressions are planned once for all
 // sessions, without privilege checks.

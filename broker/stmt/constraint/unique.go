@@ -142,7 +142,7 @@ func (k *KeyChecker) Release() {
 
 // keyPrefix returns the prefix of a key's encoded values, which is empty for the primary key.
 func keyPrefix(t *schema.Table, name string) string {
-	if t.Model() == schema.ModelKeyed && name == schema.PrimaryKeyName(t.Name) {
+	if t.Model() == schema.ModelKeyed && name == t.PrimaryKeyName() {
 		return ""
 	}
 	return name + "\x00"

@@ -6,6 +6,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
@@ -15,8 +16,63 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// ValidateUniqueIndex fails if existing rows violate a new unique index.
-func ValidateUniqueIndex(env *stmt.Env, ex *stmt.Execution, t *schema.Table, x *schema.UniqueIndex) error {
+// Validate fails if a row of t violates one of the listed constraints of t. The commit must also
+// require that t is unchanged, because writers do not enforce the constraints before it.
+func Validate(env *stmt.Env, ex *stmt.Execution, t *schema.Table, list *ddl.Constraints) error {
+	for _, name := range list.NotNull {
+		err := sqlerr.New(sqlerr.NotNullViolation, "column %q of relation %q contains null values", name, catalog.BaseName(t.Name))
+		if err := rejectRows(env, ex, t, new(sql.Builder), sql.IsNull(sql.Column(name)), err.On(ErrorFields(t, name, ""))); err != nil {
+			return err
+		}
+	}
+	for _, k := range list.Checks {
+		if err := validateCheck(env, ex, t, k); err != nil {
+			return err
+		}
+	}
+	for _, u := range list.Keys {
+		if err := validateUnique(env, ex, t, u); err != nil {
+			return err
+		}
+	}
+	for i := range list.UniqueIndexes {
+		if err := validateUniqueIndex(env, ex, t, &list.UniqueIndexes[i]); err != nil {
+			return err
+		}
+	}
+	var held txn.ReadSet
+	for i := range list.ForeignKeys {
+		if err := validateForeignKey(env, ex, t, &list.ForeignKeys[i], &held); err != nil {
+			return err
+		}
+	}
+	changes, err := held.Changes()
+	if err != nil || len(changes) == 0 {
+		return err
+	}
+	return env.Txn.Apply(ex.Ctx, changes...)
+}
+
+func validateCheck(env *stmt.Env, ex *stmt.Execution, t *schema.Table, k schema.Check) error {
+	var b sql.Builder
+	check, err := b.Expression(k.Expression)
+	if err != nil {
+		return err
+	}
+	violation := sqlerr.New(sqlerr.CheckViolation, "check constraint %q of relation %q is violated by some row", k.Name, catalog.BaseName(t.Name))
+	return rejectRows(env, ex, t, &b, sql.Not(check), violation.On(ErrorFields(t, "", k.Name)))
+}
+
+// rejectRows returns violation if a row of t satisfies a condition that was built with b.
+func rejectRows(env *stmt.Env, ex *stmt.Execution, t *schema.Table, b *sql.Builder, where *pg.Node, violation error) error {
+	q := sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: sql.From(env.TableRef(t, "")), Where: []*pg.Node{where}, Limit: sql.Int(1)}
+	if row, err := env.FirstRow(ex, b.Statement(q.Node())); err != nil || row == nil {
+		return err
+	}
+	return violation
+}
+
+func validateUniqueIndex(env *stmt.Env, ex *stmt.Execution, t *schema.Table, x *schema.UniqueIndex) error {
 	var b sql.Builder
 	parts, where, err := indexExpressions(&b, x)
 	if err != nil {
@@ -25,11 +81,10 @@ func ValidateUniqueIndex(env *stmt.Env, ex *stmt.Execution, t *schema.Table, x *
 	return rejectDuplicates(env, ex, b.Statement(duplicateKey(env, t, parts, where)), x.Name, x.Parts)
 }
 
-// ValidateForeignKey fails if an existing row violates a new foreign key. It adds the referenced
+// validateForeignKey fails if an existing row violates a new foreign key. It adds the referenced
 // rows to a read set (the argument held), so that the commit fails if they are deleted
-// concurrently. A foreign key on a column that is being added is skipped here and checked during
-// the column's backfill.
-func ValidateForeignKey(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f *schema.ForeignKey, held *txn.ReadSet) error {
+// concurrently.
+func validateForeignKey(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f *schema.ForeignKey, held *txn.ReadSet) error {
 	to := cmp.Or(f.Table, t.Name)
 	var b sql.Builder
 	child, parent := b.Alias("child"), b.Alias("parent")
@@ -37,9 +92,6 @@ func ValidateForeignKey(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f *s
 	orphans := sql.Select{From: children, Limit: sql.Int(1)}
 	var same []*pg.Node
 	for i, c := range f.Columns {
-		if t.Schema.Index(c) < 0 {
-			return nil
-		}
 		value := sql.Column(child, c)
 		orphans.Columns, orphans.Where = append(orphans.Columns, value), append(orphans.Where, sql.IsNotNull(value))
 		same = append(same, sql.Equal(sql.Column(parent, f.Keys[i]), value))
@@ -51,6 +103,9 @@ func ValidateForeignKey(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f *s
 	orphan, err := env.FirstRow(ex, syntax.Unguarded(b.Statement(orphans.Node())))
 	if err != nil {
 		return err
+	}
+	if orphan == nil && f.Table == "" {
+		return nil // the commit requires all rows of t to be unchanged
 	}
 	if orphan == nil {
 		referred := sql.Select{
@@ -80,14 +135,9 @@ func addReferencedRows(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f *sc
 	})
 }
 
-// ValidateUnique fails if existing rows violate a new unique key. A key on a column that is being
-// added is skipped here and checked during the column's backfill.
-func ValidateUnique(env *stmt.Env, ex *stmt.Execution, t *schema.Table, u schema.Unique) error {
+func validateUnique(env *stmt.Env, ex *stmt.Execution, t *schema.Table, u schema.Unique) error {
 	key := make([]*pg.Node, len(u.Columns))
 	for i, k := range u.Columns {
-		if t.Schema.Index(k) < 0 {
-			return nil
-		}
 		key[i] = sql.Column(k)
 	}
 	return rejectDuplicates(env, ex, new(sql.Builder).Statement(duplicateKey(env, t, key, nil)), u.Name, u.Columns)

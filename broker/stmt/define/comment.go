@@ -2,6 +2,7 @@ package define
 
 import (
 	"context"
+	"encoding/json"
 	"strconv"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -30,16 +31,40 @@ func setComment(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "comments on this kind of object are not stored")
 		return tag, nil
 	}
-	raw := itoa(about) + "." + itoa(column)
+	return tag, putComment(ctx, env, ex, about, column, c.Comment)
+}
+
+// commentName returns the name of the object that stores the comment on an object (column 0) or on
+// one of its columns.
+func commentName(about, column uint32) string { return itoa(about) + "." + itoa(column) }
+
+// putComment sets a comment, or removes it if text is "".
+func putComment(ctx context.Context, env *stmt.Env, ex *stmt.Execution, about, column uint32, text string) error {
+	raw := commentName(about, column)
 	old := env.Catalog().ObjectNamed(catalog.KindComment, raw)
-	if c.Comment == "" {
+	if text == "" {
 		if old == nil {
-			return tag, nil
+			return nil
 		}
-		return tag, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, ddl.DropObject(old))
+		return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, ddl.DropObject(old))
 	}
 	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindComment, Name: raw, Uses: []uint32{about}, Owner: env.Authz.User}
-	return tag, object.Put(ctx, env, ex, next, catalog.Definition{Table: about, Column: column, Text: c.Comment}, sqlerr.SerializationFailure)
+	return object.Put(ctx, env, ex, next, catalog.Definition{Table: about, Column: column, Text: text}, sqlerr.SerializationFailure)
+}
+
+// moveComment returns the command that moves the comment on a column to the column that replaces
+// it, or nil if there is no comment.
+func moveComment(env *stmt.Env, table, from, to uint32) (*pb.Command, error) {
+	o := env.Catalog().ObjectNamed(catalog.KindComment, commentName(table, from))
+	if o == nil {
+		return nil, nil
+	}
+	var def catalog.Definition
+	if err := json.Unmarshal(o.Definition, &def); err != nil {
+		return nil, err
+	}
+	def.Column = to
+	return ddl.PutObjectCommand(ddl.CopyObject(o, commentName(table, to)), def)
 }
 
 // commentTarget returns the IDs of the object and the column of COMMENT ON. about is 0 if comments

@@ -7,6 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // createTable executes CREATE TABLE.
@@ -42,14 +44,97 @@ func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	}
 	t := ddl.New(at.Raw)
 	t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
-	t.Versioning = p.Parsed.Versioning()
+	t.Versioning, t.NameTaken = p.Parsed.Versioning(), indexNamesTaken(env, at.Raw, nil)
 	if err := t.Create(c, like); err != nil {
 		return tag, err
 	}
 	if err := resolveForeignKeys(ctx, env, t, at.Raw); err != nil {
 		return tag, err
 	}
-	return tag, createWithSequences(ctx, env, ex, t, at)
+	return tag, createWithAttachments(ctx, env, ex, t, at, likeClauses(c))
+}
+
+// likeClauses returns the LIKE clauses that copy catalog objects.
+func likeClauses(c *pg.CreateStmt) (out []*pg.TableLikeClause) {
+	for _, n := range c.TableElts {
+		if l := n.GetTableLikeClause(); l.GetOptions()&(ddl.LikeComments|ddl.LikeIndexes) != 0 {
+			out = append(out, l)
+		}
+	}
+	return out
+}
+
+// createWithAttachments creates a table together with its sequences, and with the comments and
+// indexes that its LIKE clauses include.
+func createWithAttachments(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name, likes []*pg.TableLikeClause) error {
+	if err := nameSequences(ctx, env, t, at); err != nil {
+		return err
+	}
+	if err := bindDefinition(ctx, env, t, nil); err != nil {
+		return err
+	}
+	if len(t.SerialColumns)+len(likes) == 0 {
+		return addTable(ctx, env, ex, t, at)
+	}
+	// Resolve the sources first, because the new table can hide one of them on the search path.
+	sources := make([]*catalog.ResolvedRelation, len(likes))
+	for i, l := range likes {
+		var err error
+		if sources[i], err = object.RequireRelation(ctx, env, l.Relation); err != nil {
+			return err
+		}
+	}
+	return env.Txn.Atomically(ctx, func() error {
+		if err := addTable(ctx, env, ex, t, at); err != nil {
+			return err
+		}
+		rel, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
+		if err != nil || rel == nil || rel.Table == nil {
+			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.Base, err)
+		}
+		err = createSequences(ctx, env, ex, t, rel.Table, nil)
+		for i, l := range likes {
+			if err == nil && l.Options&ddl.LikeComments != 0 {
+				err = copyComments(ctx, env, ex, sources[i], rel)
+			}
+			if err == nil && l.Options&ddl.LikeIndexes != 0 {
+				err = copyIndexes(ctx, env, ex, sources[i], rel)
+			}
+		}
+		return err
+	})
+}
+
+// copyComments copies the comments on the columns of a relation to the same columns of a new table.
+func copyComments(ctx context.Context, env *stmt.Env, ex *stmt.Execution, from, to *catalog.ResolvedRelation) error {
+	s := to.Table.Schema
+	for i, f := range env.Catalog().Columns(from).Schema.Fields {
+		text, _ := env.Catalog().Description(catalog.OID(from.ID), int32(i+1))
+		if err := putComment(ctx, env, ex, to.ID, s.Fields[s.Index(f.Name)].ID, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyIndexes repeats the CREATE INDEX statements of a relation for a new table, with new names.
+func copyIndexes(ctx context.Context, env *stmt.Env, ex *stmt.Execution, from, to *catalog.ResolvedRelation) error {
+	for o := range indexesOf(env, from.ID) {
+		text, ok := env.Catalog().IndexDef(catalog.OID(o.Id), 0)
+		if !ok {
+			continue // the columns of the index have been dropped
+		}
+		parsed, err := sql.Parse(text, false)
+		if err != nil {
+			return err
+		}
+		x := parsed[0].Node.GetIndexStmt()
+		x.Idxname, x.Relation = "", syntax.PermanentTableRef(to.Raw, "")
+		if err := addIndex(ctx, env, ex, x, false); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addTable creates a table. In a transaction the table must exist immediately to accept writes, so

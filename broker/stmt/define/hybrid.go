@@ -61,8 +61,8 @@ func alterOffline(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelati
 	}
 	return editOffline(env, ex, rel, func(t *ddl.Table) error {
 		for i := range t.Schema.Fields {
-			if name := t.Schema.Fields[i].Name; next.Index(name) < 0 {
-				t.RemoveFromIndexes(name)
+			if f := &t.Schema.Fields[i]; next.IndexID(f.ID) < 0 {
+				t.RemoveFromIndexes(f.Name)
 			}
 		}
 		current := t.Schema

@@ -33,13 +33,14 @@ func indexesOf(env *stmt.Env, table uint32) iter.Seq2[*pb.SQLObject, *ddl.Index]
 	}
 }
 
-// dropOrphanedIndexes returns commands that drop the indexes on dropped columns, and removes these
-// indexes from t's config.
+// dropOrphanedIndexes returns commands that drop the indexes on dropped columns and those that have
+// become constraints, and removes these indexes from t's config.
 func dropOrphanedIndexes(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Table) (cmds []*pb.Command) {
 	all := maps.Collect(indexesOf(env, rel.ID))
 	for o, x := range all {
 		// Drop only the indexes that lose a column in this statement and had not lost one before.
-		if !x.UsesDroppedColumn(t.Schema) || x.UsesDroppedColumn(rel.Table.Schema) {
+		orphaned := x.UsesDroppedColumn(t.Schema) && !x.UsesDroppedColumn(rel.Table.Schema)
+		if !orphaned && !slices.Contains(t.AdoptedIndexes, catalog.BaseName(o.Name)) {
 			continue
 		}
 		delete(all, o)
@@ -49,37 +50,18 @@ func dropOrphanedIndexes(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Ta
 	return cmds
 }
 
-// remapIndexes updates the column IDs in a table's index definitions. A column gets a new ID when
-// ALTER COLUMN TYPE rewrites it.
-func remapIndexes(ctx context.Context, env *stmt.Env, ex *stmt.Execution, table uint32, t *ddl.Table) error {
-	rel := env.Catalog().ByID(table)
-	if rel == nil || rel.Table == nil {
-		return nil
+// searchedSchemas returns the schemas in which to look for an index, given the qualifier of its name
+// or "".
+func searchedSchemas(env *stmt.Env, qualifier string) []string {
+	if qualifier != "" {
+		return []string{qualifier}
 	}
-	now := map[uint32]uint32{}
-	for _, x := range t.Rewrites {
-		if was, at := t.Schema.Index(x.Column), rel.Table.Schema.Index(x.Column); was >= 0 && at >= 0 {
-			now[t.Schema.Fields[was].ID] = rel.Table.Schema.Fields[at].ID
-		}
-	}
-	for o, x := range indexesOf(env, table) {
-		if !x.Renumber(now) {
-			continue
-		}
-		if err := object.Put(ctx, env, ex, ddl.CopyObject(o, o.Name), x, sqlerr.SerializationFailure); err != nil {
-			return err
-		}
-	}
-	return nil
+	return append(env.Settings.SearchPath(), schema.PublicSchema)
 }
 
 // indexNamed finds an index by its name.
 func indexNamed(env *stmt.Env, schemaName, name string) *pb.SQLObject {
-	spaces := []string{schemaName}
-	if schemaName == "" {
-		spaces = append(env.Settings.SearchPath(), schema.PublicSchema)
-	}
-	for _, space := range spaces {
+	for _, space := range searchedSchemas(env, schemaName) {
 		if o := env.Catalog().ObjectNamed(catalog.KindIndex, schema.JoinSchema(space, name)); o != nil {
 			return o
 		}
@@ -89,14 +71,17 @@ func indexNamed(env *stmt.Env, schemaName, name string) *pb.SQLObject {
 
 // createIndex executes CREATE INDEX.
 func createIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
-	const tag = "CREATE INDEX"
 	x := p.Parsed.Node.GetIndexStmt()
+	return "CREATE INDEX", retryChange(ctx, env, ex, func(retried bool) error { return addIndex(ctx, env, ex, x, retried) })
+}
+
+func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.IndexStmt, retried bool) error {
 	rel, err := object.RequireRelation(ctx, env, x.Relation)
 	switch {
 	case err != nil:
-		return tag, err
+		return err
 	case rel.Temporary:
-		return tag, createTemporaryIndex(env, ex, rel, x)
+		return createTemporaryIndex(env, ex, rel, x)
 	case rel.Store != nil:
 		rel = &catalog.ResolvedRelation{ID: rel.Store.ID, Raw: rel.Raw, Table: rel.Store}
 	case rel.Object != nil && rel.Object.Kind == catalog.KindMaterialized:
@@ -105,9 +90,9 @@ func createIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 			text += ", and REFRESH … CONCURRENTLY does not require an index"
 		}
 		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, text)
-		return tag, nil
+		return nil
 	case rel.Object != nil:
-		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", x.Relation.Relname)
+		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", x.Relation.Relname)
 	}
 	name := x.Idxname
 	if name == "" {
@@ -116,43 +101,46 @@ func createIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	space, _ := schema.SplitSchema(rel.Raw)
 	at, err := object.ResolveNewName(env, space, name, -1)
 	if err != nil {
-		return tag, err
+		return err
 	}
 	if env.Catalog().ObjectNamed(catalog.KindIndex, at.Raw) != nil {
 		if x.IfNotExists {
 			ex.NoticeSkipped("relation", name, true)
-			return tag, nil
+			return nil
 		}
-		return tag, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
+		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
 	}
-	var index *ddl.Index
-	var t *ddl.Table
-	cmds, err := editHybrid(env, ex, rel, func(next *ddl.Table) error {
-		t = next
-		if index, err = t.CreateIndex(x, name); err != nil {
+	t, err := object.OpenTable(env, rel.Table)
+	if err != nil {
+		return err
+	}
+	defer object.ReportNotices(ex, t)
+	index, err := t.CreateIndex(x, name)
+	if err != nil {
+		return err
+	}
+	if x.Unique {
+		err = bindUniqueIndexes(ctx, env, t, rel.Table)
+	} else {
+		err = checkIndexExpressions(ctx, env, rel, index)
+	}
+	if err != nil {
+		return err
+	}
+	offline, err := editOffline(env, ex, rel, func(t *ddl.Table) error { _, err := t.CreateIndex(x, name); return err })
+	if err != nil {
+		return err
+	}
+	change := tableChange{env: env, ex: ex, verb: "CREATE UNIQUE INDEX", rel: rel, next: t, retried: retried}
+	return env.Txn.Atomically(ctx, func() error {
+		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, offline...); err != nil {
 			return err
 		}
-		if x.Unique {
-			return bindUniqueIndexes(ctx, env, t, rel.Table)
-		}
-		return checkIndexExpressions(ctx, env, rel, index)
-	})
-	if err != nil {
-		return tag, err
-	}
-	apply := func() error {
-		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...); err != nil {
+		if err := change.apply(ctx); err != nil {
 			return err
 		}
 		return object.Create(ctx, env, ex, catalog.KindIndex, at, index, []uint32{rel.ID}, sqlerr.DuplicateObject)
-	}
-	if !x.Unique {
-		return tag, apply()
-	}
-	if err := checkSeesAllRows(ctx, env, rel, "CREATE UNIQUE INDEX"); err != nil {
-		return tag, err
-	}
-	return tag, addKeys(ctx, env, ex, rel.Table, env.Txn.RequireUnchanged(rel.Table), t, apply)
+	})
 }
 
 // checkIndexExpressions checks that the keys and the predicate of an index are expressions over one
@@ -188,7 +176,7 @@ func indexName(env *stmt.Env, rel *catalog.ResolvedRelation, x *pg.IndexStmt) st
 		name += "_" + cmp.Or(part, "expr")
 	}
 	return unusedName(name+"_idx", func(name string) bool {
-		return env.Catalog().ObjectNamed(catalog.KindIndex, schema.JoinSchema(space, name)) != nil
+		return env.Catalog().TableOfIndex(space, name) != 0
 	})
 }
 

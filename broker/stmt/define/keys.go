@@ -8,59 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
-	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
-
-// newKeysIn returns the unique keys that t adds to old.
-func newKeysIn(t *ddl.Table, old *schema.Table) []schema.Unique {
-	before := old.Keys()
-	return slices.DeleteFunc(slices.Clone(t.Keys()), func(u schema.Unique) bool {
-		return slices.ContainsFunc(before, func(b schema.Unique) bool { return slices.Equal(b.Columns, u.Columns) })
-	})
-}
-
-// addKeys validates existing rows against new unique and foreign keys, and calls apply to change
-// the table's definition in the same commit. unchanged comes from Txn.RequireUnchanged, and makes
-// the commit fail if the table was written to during validation.
-func addKeys(ctx context.Context, env *stmt.Env, ex *stmt.Execution, old *schema.Table, unchanged txn.Change, t *ddl.Table, apply func() error) error {
-	return env.Txn.Atomically(ctx, func() error {
-		for _, u := range newKeysIn(t, old) {
-			if err := constraint.ValidateUnique(env, ex, old, u); err != nil {
-				return err
-			}
-		}
-		for _, x := range newIndexesIn(t, old) {
-			if err := constraint.ValidateUniqueIndex(env, ex, old, &x); err != nil {
-				return err
-			}
-		}
-		var held txn.ReadSet
-		for _, ref := range t.References {
-			if err := constraint.ValidateForeignKey(env, ex, old, t.Foreign(ref.Name), &held); err != nil {
-				return err
-			}
-		}
-		changes, err := held.Changes()
-		if err != nil {
-			return err
-		}
-		if err := env.Txn.Apply(ctx, append(changes, unchanged)...); err != nil {
-			return err
-		}
-		return apply()
-	})
-}
-
-// newIndexesIn returns the unique indexes that t adds to old.
-func newIndexesIn(t *ddl.Table, old *schema.Table) []schema.UniqueIndex {
-	return slices.DeleteFunc(slices.Clone(t.Schema.UniqueIndexes), func(x schema.UniqueIndex) bool {
-		return slices.ContainsFunc(old.Schema.UniqueIndexes, func(o schema.UniqueIndex) bool { return o.Where == x.Where && slices.Equal(o.Parts, x.Parts) })
-	})
-}
 
 // resolveForeignKeys resolves the tables that t's new foreign keys reference, and checks the
 // REFERENCES privilege. raw is the stored name of t, which is needed to recognize self-references.
@@ -122,32 +73,55 @@ func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Sch
 	return sqlerr.New(ddl.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table %q", catalog.BaseName(other.Name))
 }
 
-// checkKeysRemain rejects dropping a unique key that a foreign key references.
+// checkKeysRemain rejects dropping or converting a unique key that a foreign key references. t is the
+// new definition of the table.
 func checkKeysRemain(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Table) error {
-	keys := t.Keys()
-	return checkReferencedKeys(env, rel, func(columns []string) bool {
-		return slices.ContainsFunc(keys, func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) })
-	})
+	old := rel.Table.Schema
+	for _, ref := range env.Catalog().Referring(rel.Raw) {
+		if ref.Key.Table == "" && t.Foreign(ref.Key.Name) == nil {
+			continue // the statement drops the foreign key too
+		}
+		remains := slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return slices.Equal(u.Columns, ref.Key.Keys) })
+		for _, name := range ref.Key.Keys {
+			id := old.Fields[old.Index(name)].ID
+			if t.Converts(id) {
+				return ddl.ConvertedForeignKey()
+			}
+			remains = remains && t.Schema.IndexID(id) >= 0
+		}
+		if !remains {
+			return referencedKeyError(rel, ref)
+		}
+	}
+	return nil
 }
 
 // checkIndexUnreferenced rejects dropping a unique index that a foreign key needs.
 func checkIndexUnreferenced(env *stmt.Env, rel *catalog.ResolvedRelation, index string) error {
-	if rel.Table == nil {
-		return nil
-	}
-	return checkReferencedKeys(env, rel, func(columns []string) bool {
-		return slices.ContainsFunc(rel.Table.Keys(), func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) && !(u.Index && u.Name == index) })
-	})
-}
-
-func checkReferencedKeys(env *stmt.Env, rel *catalog.ResolvedRelation, stays func(columns []string) bool) error {
 	for _, ref := range env.Catalog().Referring(rel.Raw) {
-		if !stays(ref.Key.Keys) {
-			return sqlerr.New(ddl.DependentObjects, "cannot drop a key of table %s because other objects depend on it", rel.Raw).
-				WithDetail("constraint %s on table %s depends on it", ref.Key.Name, ref.Table.Name).WithHint("Drop that constraint first.")
+		other := func(u schema.Unique) bool {
+			return slices.Equal(u.Columns, ref.Key.Keys) && (!u.Index || u.Name != index)
+		}
+		if !slices.ContainsFunc(rel.Table.Keys(), other) {
+			return referencedKeyError(rel, ref)
 		}
 	}
 	return nil
+}
+
+func referencedKeyError(rel *catalog.ResolvedRelation, ref catalog.Referrer) error {
+	return sqlerr.New(ddl.DependentObjects, "cannot drop a key of table %s because other objects depend on it", rel.Raw).
+		WithDetail("constraint %s on table %s depends on it", ref.Key.Name, ref.Table.Name).WithHint("Drop that constraint first.")
+}
+
+// indexNamesTaken returns ddl.Table.NameTaken for the table named raw. old is its definition before
+// the statement, or nil. The names of its own keys are free again if the statement drops them.
+func indexNamesTaken(env *stmt.Env, raw string, old *schema.Table) func(string) bool {
+	space, _ := schema.SplitSchema(raw)
+	return func(name string) bool {
+		own := old != nil && slices.ContainsFunc(old.Keys(), func(u schema.Unique) bool { return u.Name == name })
+		return !own && env.Catalog().TableOfIndex(space, name) != 0
+	}
 }
 
 // editReferencingKeys returns the commands that apply change to every foreign key in another table

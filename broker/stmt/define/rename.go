@@ -169,10 +169,15 @@ func renameRelation(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
 	}
 	if rel.Object != nil {
-		if err := checkRenamable(env, rel.Object); err != nil {
+		users, err := renameInExpressions(env, ex, rel.Object, raw)
+		if err != nil {
 			return err
 		}
-		return object.Put(ctx, env, ex, ddl.CopyObject(rel.Object, raw), json.RawMessage(rel.Object.Definition), sqlerr.DuplicateTable)
+		put, err := ddl.PutObjectCommand(ddl.CopyObject(rel.Object, raw), json.RawMessage(rel.Object.Definition))
+		if err != nil {
+			return err
+		}
+		return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, append(users, put)...)
 	}
 	others, err := editReferencingKeys(env, ex, rel.Raw, func(f *schema.ForeignKey) { f.Table = raw })
 	if err != nil {
@@ -184,11 +189,7 @@ func renameRelation(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 func renameIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.RenameStmt) error {
 	o := indexNamed(env, n.Relation.Schemaname, n.Relation.Relname)
 	if o == nil {
-		if n.MissingOk {
-			ex.NoticeSkipped("relation", n.Relation.Relname, false)
-			return nil
-		}
-		return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", n.Relation.Relname)
+		return renameKeyIndex(ctx, env, ex, n)
 	}
 	space, old := schema.SplitSchema(o.Name)
 	return env.Txn.Atomically(ctx, func() error {
@@ -202,4 +203,20 @@ func renameIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.R
 		}
 		return object.Put(ctx, env, ex, ddl.CopyObject(o, schema.JoinSchema(space, n.Newname)), json.RawMessage(o.Definition), sqlerr.DuplicateTable)
 	})
+}
+
+// renameKeyIndex executes ALTER INDEX … RENAME for the index of a PRIMARY KEY or UNIQUE constraint,
+// which has the name of the constraint.
+func renameKeyIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.RenameStmt) error {
+	name := n.Relation.Relname
+	for _, space := range searchedSchemas(env, n.Relation.Schemaname) {
+		if rel := env.Catalog().ByID(env.Catalog().TableOfIndex(space, name)); rel != nil && rel.Table != nil {
+			return object.EditTable(ctx, env, ex, rel, func(t *ddl.Table) error { _, err := t.RenameConstraint(name, n.Newname); return err })
+		}
+	}
+	if n.MissingOk {
+		ex.NoticeSkipped("relation", name, false)
+		return nil
+	}
+	return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", name)
 }

@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -86,7 +87,11 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 		if err != nil {
 			return nil, txn.AllocationError(err)
 		}
-		if now.Version != o.Version {
+		// The versions also differ if this transaction has renamed the sequence or changed its column.
+		// That leaves the values as they are.
+		if committed, err := catalog.ReadSequence(now); err != nil {
+			return nil, err
+		} else if now.Version > o.Version || committed.Last != def.Last || committed.Set != def.Set || committed.Increment != def.Increment {
 			return nil, txn.DDLError(api.ErrConflict, sqlerr.SerializationFailure)
 		}
 		// Record how many sequence values have been allocated, so that the command fails if a
@@ -257,42 +262,66 @@ func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.N
 	return nil
 }
 
-// createSequences creates the sequences of an existing table's new serial and identity columns.
-func createSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, rel *catalog.ResolvedRelation) error {
+// createSequences creates the sequences of the new serial and identity columns of t. table is the
+// stored table. names maps the columns of t to those of table where their names differ.
+func createSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, table *schema.Table, names map[string]string) error {
 	for _, n := range t.SerialColumns {
-		seq := &catalog.Sequence{Type: n.Type.String(), Increment: 1, Cache: 1}
-		if err := sequenceOptions(ctx, env, seq, n.Options, true); err != nil {
+		seq, err := newSequence(ctx, env, n)
+		if err != nil {
 			return err
 		}
-		seq.Table, seq.Column = rel.ID, rel.Table.Schema.Fields[rel.Table.Schema.Index(n.Column)].ID
+		seq.Table, seq.Column = table.ID, table.Schema.Fields[table.Schema.Index(cmp.Or(names[n.Column], n.Column))].ID
 		if err := object.Create(ctx, env, ex, catalog.KindSequence, object.Name{Raw: n.Sequence},
-			catalog.Definition{Sequence: seq}, []uint32{rel.ID}, sqlerr.DuplicateTable); err != nil {
+			catalog.Definition{Sequence: seq}, []uint32{table.ID}, sqlerr.DuplicateTable); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func createWithSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name) error {
-	if err := nameSequences(ctx, env, t, at); err != nil {
-		return err
-	}
-	if err := bindDefinition(ctx, env, t, nil); err != nil {
-		return err
-	}
-	if len(t.SerialColumns) == 0 {
-		return addTable(ctx, env, ex, t, at)
-	}
-	return env.Txn.Atomically(ctx, func() error {
-		if err := addTable(ctx, env, ex, t, at); err != nil {
-			return err
+// newSequence returns the definition of the sequence for a serial or identity column.
+func newSequence(ctx context.Context, env *stmt.Env, n ddl.SerialColumn) (*catalog.Sequence, error) {
+	if n.Like != nil {
+		rel, err := object.RequireRelation(ctx, env, n.Like)
+		if err != nil {
+			return nil, err
 		}
-		rel, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
-		if err != nil || rel == nil || rel.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.Base, err)
+		s := env.Catalog().Columns(rel).Schema
+		if i := s.Index(n.Column); i >= 0 {
+			if from := env.Catalog().Sequence(env.Catalog().SequenceOf(rel.ID, s.Fields[i].ID)); from != nil {
+				seq := *from.Sequence
+				seq.Last, seq.Called, seq.Set = seq.Start, false, 0
+				return &seq, nil
+			}
 		}
-		return createSequences(ctx, env, ex, t, rel)
-	})
+	}
+	seq := &catalog.Sequence{Type: n.Type.String(), Increment: 1, Cache: 1}
+	return seq, sequenceOptions(ctx, env, seq, n.Options, true)
+}
+
+// followColumn returns the command that makes f, a column whose type has changed, the owner of its
+// sequence again. As in PostgreSQL, the sequence of an identity column takes the new type, and those
+// of its limits that were the limits of the old type change with it.
+func followColumn(seq *catalog.ResolvedSequence, f *schema.Field) (*pb.Command, error) {
+	def := *seq.Sequence
+	def.Column = f.ID
+	if was, ok := pgtype.ParseTypeName(def.Type); ok && f.Identity != "" {
+		wasLeast, wasMost := boundsOf(was)
+		least, most := boundsOf(f.Type)
+		if def.Min == wasLeast {
+			def.Min = least
+		}
+		if def.Max == wasMost {
+			def.Max = most
+		}
+		if min(def.Min, def.Start, def.Last) < least || max(def.Max, def.Start, def.Last) > most {
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "the values of sequence %q are out of range for data type %s", seq.Object.Name, f.Type)
+		}
+		def.Type = f.Type.String()
+	}
+	cmd, err := ddl.PutObjectCommand(ddl.CopyObject(seq.Object, seq.Object.Name), catalog.Definition{Sequence: &def})
+	cmd.GetPutObject().KeepAllocated = true
+	return cmd, err
 }
 
 // boundsOf returns the range of an integer type.

@@ -38,7 +38,7 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 	var added []int
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
-		if f.Computed == "" || slices.ContainsFunc(before, func(b schema.Field) bool { return b.Name == f.Name && b.Computed == f.Computed }) {
+		if f.Computed == "" || slices.ContainsFunc(before, func(b schema.Field) bool { return b.ID == f.ID && b.Computed == f.Computed }) {
 			continue
 		}
 		added = append(added, i)
@@ -90,7 +90,7 @@ func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name stri
 // expressions that depend on the time or on session settings, because such an index could not keep
 // rows unique.
 func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
-	for _, index := range newIndexesIn(t, old) {
+	for _, index := range t.Unverified().UniqueIndexes {
 		for _, text := range index.Expressions() {
 			x, err := constraint.CompileRowExpr(ctx, env, old, text, "a unique index")
 			switch {
@@ -141,12 +141,34 @@ func (dp *dropPlan) drops(o *pb.SQLObject) bool {
 	return false
 }
 
-// checkRenamable rejects renaming or moving an object that a stored expression names.
-func checkRenamable(env *stmt.Env, o *pb.SQLObject) error {
-	if uses := env.Catalog().ExpressionUses()[catalog.OID(o.Id)]; len(uses) > 0 {
-		return referencedError("change", o, uses[0])
+// renameInExpressions returns the commands that make the stored expressions which use a sequence,
+// such as column defaults, refer to it by its new name raw.
+func renameInExpressions(env *stmt.Env, ex *stmt.Execution, seq *pb.SQLObject, raw string) (cmds []*pb.Command, err error) {
+	oid, done := catalog.OID(seq.Id), map[string]bool{}
+	rename := func(name string) (string, error) {
+		if named, _ := env.Catalog().LookupRegclass(nil, name); named == oid {
+			return catalog.QualifiedName(raw), nil
+		}
+		return name, nil
 	}
-	return nil
+	for _, use := range env.Catalog().ExpressionUses()[oid] {
+		if done[use.Table] {
+			continue
+		}
+		done[use.Table] = true
+		rel := env.Catalog().ByTableID(env.Catalog().TableID(use.Table))
+		if rel == nil || rel.Temporary {
+			return nil, referencedError("change", seq, use)
+		}
+		cmd, err := object.EditCommand(env, ex, rel, func(t *ddl.Table) error { return t.RenameSequences(rename) })
+		if err != nil {
+			return nil, err
+		}
+		if cmd != nil {
+			cmds = append(cmds, cmd)
+		}
+	}
+	return cmds, nil
 }
 
 func referencedError(verb string, o *pb.SQLObject, use catalog.ExpressionUse) error {

@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -41,7 +40,7 @@ func createTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c *
 		return err
 	}
 	t := ddl.New(c.Relation.Relname)
-	t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
+	t.Temporary, t.UnenforcedKeys = true, !env.Settings.Bool("enforce_constraints")
 	if err := t.Create(c, like); err != nil {
 		return err
 	}
@@ -124,49 +123,44 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 	if err != nil {
 		return err
 	}
-	for _, n := range a.Cmds {
-		c := n.GetAlterTableCmd()
-		if c.Subtype == pg.AlterTableType_AT_AlterColumnType {
-			return sqlerr.Unsupported("changing the type of a column of a temporary table").
-				WithHint("Use CREATE TEMPORARY TABLE … AS SELECT with a cast instead.")
-		}
-		if err := t.Alter(c); err != nil {
-			return err
-		}
+	if slices.ContainsFunc(a.Cmds, func(n *pg.Node) bool { return n.GetAlterTableCmd().Subtype == pg.AlterTableType_AT_AlterColumnType }) {
+		return sqlerr.Unsupported("changing the type of a column of a temporary table").
+			WithHint("Use CREATE TEMPORARY TABLE … AS SELECT with a cast instead.")
 	}
-	if len(newKeysIn(t, x.Table))+len(t.References)+len(t.SerialColumns) > 0 {
+	if err := t.Alter(a.Cmds); err != nil {
+		return err
+	}
+	if len(t.Unverified().Keys)+len(t.References)+len(t.SerialColumns) > 0 {
 		return sqlerr.Unsupported("adding a key or a sequence to a temporary table").WithHint("Declare keys in CREATE TEMPORARY TABLE.")
-	}
-	fields := t.Schema.Fields
-	// A new column of a non-empty table needs a constant default, because reshape, which converts
-	// the existing rows, does not evaluate expressions.
-	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Backfill, f.Name) })
-	if len(x.Blocks) > 0 && len(t.Rechecks()) > 0 {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot add or alter a column with a CHECK constraint in a temporary table that contains rows")
-	}
-	if len(x.Blocks) > 0 && computed {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot add a column with a non-constant default to a temporary table that contains rows")
 	}
 	if err := bindDefinition(ctx, env, t, x.Table); err != nil {
 		return err
 	}
-	if err := validateRows(ctx, env, &catalog.ResolvedRelation{Raw: schema.JoinSchema(catalog.TempSchema, x.Table.Name)}, t.Validations); err != nil {
+	if err := storeConstantDefaults(env, ex, x.Table, t); err != nil {
 		return err
 	}
+	if len(x.Blocks) > 0 && len(t.Fills) > 0 { // reshape does not evaluate expressions
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot add a column with a non-constant default to a temporary table that contains rows")
+	}
 	object.ReportNotices(ex, t)
+	unverified, fields, before := t.Unverified(), t.Schema.Fields, *x
 	blocks, err := reshape(env, x, fields)
 	if err != nil {
 		return err
 	}
 	for i := range fields {
-		fields[i].ID = uint32(i + 1)
+		fields[i].ID, fields[i].Missing = uint32(i+1), ""
 	}
 	env.Txn.RedefineTemporary(x, t, blocks)
+	if err := constraint.Validate(env, ex, x.Table, &unverified); err != nil {
+		env.Txn.RestoreTemporary(x, before)
+		return err
+	}
 	return nil
 }
 
 // reshape converts the rows of a temporary table to a new list of columns. Existing columns are
-// matched by ID, and new columns get their default value.
+// matched by ID, and new columns get their missing value.
 func reshape(env *stmt.Env, x *txn.TempTable, fields []schema.Field) ([]txn.TempBlock, error) {
 	next := txn.TempTable{Table: x.Table}
 	read := env.Txn.Temps.Rows(x)
@@ -182,18 +176,11 @@ func reshape(env *stmt.Env, x *txn.TempTable, fields []schema.Field) ([]txn.Temp
 				out.Cols = append(out.Cols, b.Cols[x.Table.Schema.IndexID(f.ID)])
 				continue
 			}
-			v := column.NullValue(f.Type)
-			if f.HasDefault {
-				if v, err = textio.ParseText(env.FnContext(context.Background()), []byte(f.Default), f.Type); err != nil {
-					return nil, err
-				}
-				v.Type = f.Type
-			}
-			filled, err := constraint.Coerce(env.FnContext(context.Background()), x.Table, f, column.NewConst(v, b.N).Flatten())
+			v, err := column.DecodeMissing(f.Missing, f.Type)
 			if err != nil {
 				return nil, err
 			}
-			out.Cols = append(out.Cols, filled)
+			out.Cols = append(out.Cols, column.NewConst(v, b.N).Flatten())
 		}
 		if err := env.Txn.Temps.Add(env.Spill, &next, out); err != nil {
 			return nil, err

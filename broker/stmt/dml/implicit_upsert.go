@@ -37,7 +37,7 @@ func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 	}
 	clause := &pg.OnConflictClause{
 		Action:   pg.OnConflictAction_ONCONFLICT_NOTHING,
-		Infer:    &pg.InferClause{Conname: schema.PrimaryKeyName(t.Name), Location: -1},
+		Infer:    &pg.InferClause{Conname: t.PrimaryKeyName(), Location: -1},
 		Location: -1,
 	}
 	u := t.Config.Upsert

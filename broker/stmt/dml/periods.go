@@ -142,7 +142,7 @@ func checkNoOverlap(env *stmt.Env, ex *stmt.Execution, t *schema.Table, rows *co
 func (pi *periodIndex) overlapError(ctx *fn.Context, table *schema.Table, row int) error {
 	key := constraint.DescribeKey(ctx, table.Temporal().Key, pi.keys, row)
 	if pi.from == nil {
-		name := schema.PrimaryKeyName(table.Name)
+		name := table.PrimaryKeyName()
 		return sqlerr.New(sqlerr.UniqueViolation, "duplicate key value violates unique constraint %q", name).
 			WithDetail("%s already exists.", key).On(constraint.ErrorFields(table, "", name))
 	}

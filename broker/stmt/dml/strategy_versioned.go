@@ -70,7 +70,7 @@ func (a *versionApplier) begin(verb string, _ []string) {
 		w.keysUnchecked = true
 		w.keys = constraint.NewKeyCollector(t, a.ex.FnCtx.Memory)
 		w.keys.Written = w.env.Txn.Writer.Written(t.ID)
-		w.keys.AddKey(schema.Unique{Name: schema.PrimaryKeyName(t.Name), Columns: t.Schema.PrimaryKey})
+		w.keys.AddKey(schema.Unique{Name: t.PrimaryKeyName(), Columns: t.Schema.PrimaryKey})
 	}
 	if verb == "MERGE" {
 		a.deletes, a.matched, a.inserted = newTableWriter(w.ctx, w.env, t), newPeriodIndex(t, emptyRows(t)), emptyRows(t)

@@ -221,18 +221,33 @@ func PoliciesWithout(env *stmt.Env, roles []string) (out []*pb.Command, err erro
 
 // CheckPolicyColumns rejects rewriting a column that a policy or mask reads. The column would get a
 // new ID and lose its protection.
-func CheckPolicyColumns(env *stmt.Env, rel *catalog.ResolvedRelation, rewrites []ddl.Rewrite) error {
-	for _, x := range rewrites {
-		i := rel.Table.Schema.Index(x.Column)
+func CheckPolicyColumns(env *stmt.Env, rel *catalog.ResolvedRelation, fills []ddl.Fill) error {
+	for _, x := range fills {
 		for _, p := range env.Authz.Privileges().Model().Policies(rel.ID) {
-			if i >= 0 && p.Reads[rel.Table.Schema.Fields[i].ID] != "" {
+			if x.Replaces != 0 && p.Reads[x.Replaces] != "" {
 				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
-					WithDetail("%s of table %s depends on column %q.", catalog.PolicyTitle(p), rel.Raw, x.Column).
+					WithDetail("%s of table %s depends on column %q.", catalog.PolicyTitle(p), rel.Raw, x.Field.Name).
 					WithHint("Drop it, then create it again for the new type.")
 			}
 		}
 	}
 	return nil
+}
+
+// MoveColumnGrants returns the commands that transfer the privileges on columns of a table to the
+// columns that replace them. ids maps the old column IDs to the new ones.
+func MoveColumnGrants(env *stmt.Env, table uint32, ids map[uint32]uint32) []*pb.Command {
+	o, _ := env.Catalog().Protected(catalog.OID(table))
+	acl, _ := env.Authz.Privileges().Model().ACL(o)
+	if !slices.ContainsFunc(acl.Grants, func(g access.Grant) bool { return ids[g.Column] != 0 }) {
+		return nil
+	}
+	edits := NewACLEdits(env)
+	grants := edits.Of(o).Grants
+	for i := range grants {
+		grants[i].Column = cmp.Or(ids[grants[i].Column], grants[i].Column)
+	}
+	return edits.Commands()
 }
 
 // DropColumnPolicies returns commands that drop the policies which read a dropped column, or fails

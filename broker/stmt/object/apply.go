@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -46,25 +47,43 @@ func ReportNotices(ex *stmt.Execution, t *ddl.Table) {
 	t.Notices = nil
 }
 
-// EditCommand returns the command that applies change to a table, or nil if nothing changes. An
-// unchanged schema is left out of the command, because a new schema version forces servers to start
-// new segments. For a hybrid table, the command changes the shared schema and the config of the
-// REALTIME part.
+// OpenTable returns a copy of a table's definition for the session to change.
+func OpenTable(env *stmt.Env, table *schema.Table) (*ddl.Table, error) {
+	t, err := ddl.Open(table)
+	if err == nil {
+		t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
+	}
+	return t, err
+}
+
+// EditCommand returns the command that applies change to a table, or nil if nothing changes.
 func EditCommand(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, change func(*ddl.Table) error) (*pb.Command, error) {
-	t, err := ddl.Open(rel.Table)
+	t, err := OpenTable(env, rel.Table)
 	if err != nil {
 		return nil, err
 	}
-	t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
-	schemaBefore, configBefore, err := t.Documents()
-	if err == nil {
-		err = change(t)
-	}
+	err = change(t)
 	ReportNotices(ex, t)
 	if err != nil {
 		return nil, err
 	}
-	c := &pb.ChangeTable{TableId: rel.Table.ID, ExpectedVersion: rel.Table.Version, Renamed: t.Renamed, Change: "by SQL"}
+	return ChangeCommand(rel.Table, t)
+}
+
+// ChangeCommand returns the command that gives a table the definition t, or nil if nothing changes.
+// An unchanged schema is left out of the command, because a new schema version forces servers to
+// start new segments. For a hybrid table, the command changes the shared schema and the config of
+// the REALTIME part.
+func ChangeCommand(table *schema.Table, t *ddl.Table) (*pb.Command, error) {
+	before, err := ddl.Open(table)
+	if err != nil {
+		return nil, err
+	}
+	schemaBefore, configBefore, err := before.Documents()
+	if err != nil {
+		return nil, err
+	}
+	c := &pb.ChangeTable{TableId: table.ID, ExpectedVersion: table.Version, Renamed: t.Renamed, Change: "by SQL"}
 	if c.SchemaJson, c.ConfigJson, err = t.Documents(); err != nil {
 		return nil, err
 	}

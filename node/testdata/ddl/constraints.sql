@@ -163,7 +163,7 @@ INSERT INTO keeps_key VALUES (1), (1)
 > ERROR 23505
 ALTER TABLE keeps_key RENAME TO drops_key
 > ALTER TABLE
-ALTER TABLE drops_key DROP CONSTRAINT drops_key_pkey
+ALTER TABLE drops_key DROP CONSTRAINT keeps_key_pkey
 > ALTER TABLE
 DROP TABLE drops_key
 > DROP TABLE

@@ -66,7 +66,11 @@ func (c *Column) open(ctx *fn.Context, seg segment.Segment, lc *plan.LeafCol) er
 		return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, lc.Name, err)
 	}
 	if col == nil {
-		c.Const = column.NewConst(column.NullValue(lc.Type), 1)
+		v, err := segment.MissingValue(lc.Missing, lc.Type)
+		if err != nil {
+			return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, lc.Name, err)
+		}
+		c.Const = column.NewConst(v, 1)
 		return nil
 	}
 	c.Source, c.Meta, c.Dict = col, col.Meta(), col.Dictionary()

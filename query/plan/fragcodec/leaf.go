@@ -144,6 +144,7 @@ func AppendLeaf(dst []byte, l *plan.Leaf) ([]byte, error) {
 		enc.string(c.Name)
 		enc.typ(c.Type)
 		enc.string(c.Pseudo)
+		enc.string(c.Missing)
 	}
 	enc.joins(l)
 	enc.optional(l.Filter)
@@ -169,7 +170,7 @@ func (d *decoder) leaf() *plan.Leaf {
 	l.Table.Name = d.string()
 	l.Table.Type = schema.TableType(d.string())
 	for range d.length(4) {
-		l.Cols = append(l.Cols, plan.LeafCol{ID: d.uint32(), Name: d.string(), Type: d.typ(), Pseudo: d.string()})
+		l.Cols = append(l.Cols, plan.LeafCol{ID: d.uint32(), Name: d.string(), Type: d.typ(), Pseudo: d.string(), Missing: d.string()})
 	}
 	d.cols = l.Cols
 	d.joins(l)

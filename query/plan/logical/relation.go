@@ -400,5 +400,5 @@ func (r *Relation) LeafCol(i int) plan.LeafCol {
 		return plan.LeafCol{Name: c.Pseudo, Type: c.Typ, Pseudo: c.Pseudo}
 	}
 	f := &r.Table.Table.Schema.Fields[c.Source]
-	return plan.LeafCol{ID: f.ID, Name: f.Name, Type: c.Typ}
+	return plan.LeafCol{ID: f.ID, Name: f.Name, Type: c.Typ, Missing: f.Missing}
 }

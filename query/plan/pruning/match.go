@@ -34,6 +34,12 @@ type RangeFunc func(c *plan.LeafCol) Range
 // Unbounded is the Range of a column of which nothing is known.
 var Unbounded = Range{HasNulls: true}
 
+// absentRange returns the Range of a column in a segment that was written before the column was
+// added.
+func absentRange(c *plan.LeafCol) Range {
+	return Range{HasNulls: true, AllNull: c.Missing == ""}
+}
+
 // StatsRanges returns the ranges of a segment's statistics.
 func StatsRanges(s *segment.Stats) RangeFunc {
 	return func(c *plan.LeafCol) Range {
@@ -42,7 +48,7 @@ func StatsRanges(s *segment.Stats) RangeFunc {
 		}
 		m := s.Column(c.ID)
 		if m == nil {
-			return Range{HasNulls: true, AllNull: true}
+			return absentRange(c)
 		}
 		return Range{
 			Type: m.Type, HasRange: m.HasRange, Min: m.Min, Max: m.Max,
@@ -67,7 +73,7 @@ func MetadataRanges(s *segment.Metadata) RangeFunc {
 		}
 		m := s.Column(c.ID)
 		if m == nil {
-			return Range{HasNulls: true, AllNull: true}
+			return absentRange(c)
 		}
 		return Range{
 			Type: m.Type, HasRange: m.HasRange, Min: m.Min, Max: m.Max,

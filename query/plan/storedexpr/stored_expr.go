@@ -82,6 +82,18 @@ func ReferencedFields(s *schema.Schema, texts ...string) []int {
 	return fields
 }
 
+// UnknownColumn returns the name of a column that an expression refers to and s does not have, or ""
+// if there is none.
+func UnknownColumn(s *schema.Schema, text string) string {
+	_, columns, _ := storedColumns(text, schema.ColumnExpression) // a text that does not parse refers to no column
+	for _, c := range columns {
+		if !slices.ContainsFunc(s.Fields, func(f schema.Field) bool { return c.refersTo(f.Name) }) {
+			return c.name.Name
+		}
+	}
+	return ""
+}
+
 // ReferencesColumn reports whether any of the stored expressions in texts references the named
 // column.
 func ReferencesColumn(column string, texts ...string) bool {

@@ -85,7 +85,7 @@ func (e *entry) uniqueIndexes() (out []*index) {
 	return out
 }
 
-// constraint is the pg_constraint row of a primary, unique or foreign key.
+// constraint is the pg_constraint row of a key or a CHECK constraint.
 type constraint struct {
 	oid, index, other    uint32
 	name, kind           string
@@ -93,6 +93,7 @@ type constraint struct {
 	onDelete             string // a pg_constraint action code; see actionCodes
 	onUpdate             string
 	deferrable, deferred bool
+	notValid             bool
 	definition           string // the constraint's SQL; for a foreign key, only the part before the referenced table's name
 	to                   *entry // referenced table, or nil
 	rest                 string // text after the referenced table's name
@@ -163,6 +164,7 @@ func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
 		if f.InitiallyDeferred {
 			con.rest += " INITIALLY DEFERRED"
 		}
+		con.notValid, con.rest = f.NotValid, con.rest+notValidClause(f.NotValid)
 		out = append(out, con)
 	}
 	return out
@@ -177,13 +179,31 @@ func (s *snapshot) allKeyConstraints(e *entry) []constraint {
 	return append([]constraint{{oid: e.constraintOID(), index: e.indexOID(), name: indexName(e), kind: "p", columns: e.keyColumns()}}, rest...)
 }
 
-var constraintTypes = map[string]string{"p": "PRIMARY KEY", "u": "UNIQUE", "f": "FOREIGN KEY"}
+// notValidClause returns the end of a constraint's definition.
+func notValidClause(notValid bool) string {
+	if notValid {
+		return " NOT VALID"
+	}
+	return ""
+}
+
+// allConstraints returns allKeyConstraints, followed by the CHECK constraints.
+func (s *snapshot) allConstraints(e *entry) []constraint {
+	out := s.allKeyConstraints(e)
+	for i := range e.table.Schema.Checks {
+		k := &e.table.Schema.Checks[i]
+		out = append(out, constraint{oid: e.checkOID(i), name: k.Name, kind: "c", columns: checkColumns(e, k)})
+	}
+	return out
+}
+
+var constraintTypes = map[string]string{"p": "PRIMARY KEY", "u": "UNIQUE", "f": "FOREIGN KEY", "c": "CHECK"}
 
 func tableConstraintRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "constraint_type", "is_deferrable", "initially_deferred")
 	yesNo := map[bool]string{true: "YES", false: "NO"}
 	for _, e := range s.entries {
-		for _, con := range s.allKeyConstraints(e) {
+		for _, con := range s.allConstraints(e) {
 			r.Add(e.namespace, e.namespace, con.name, e.name, constraintTypes[con.kind], yesNo[con.deferrable], yesNo[con.deferred])
 		}
 	}
@@ -215,7 +235,7 @@ func keyColumnRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 func constraintColumnRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name")
 	for _, e := range s.entries {
-		for _, con := range s.allKeyConstraints(e) {
+		for _, con := range s.allConstraints(e) {
 			of, columns := e, con.columns
 			if con.kind == "f" {
 				of, columns = s.byOID[con.other], con.keys

@@ -431,7 +431,7 @@ func (t *Table) setPrimaryKey(list string) error {
 		return err
 	case len(t.Schema.PrimaryKey) > 0:
 		return sqlerr.New(invalidDefinition, "multiple primary keys for table %q are not allowed", t.Schema.Name)
-	case t.exists:
+	case t.old != nil:
 		return sqlerr.New(sqlerr.InvalidParameter, `option "primary_key" can only be set when the table is created`).WithHint("Use ADD PRIMARY KEY instead.")
 	}
 	t.Schema.PrimaryKey = key

@@ -68,6 +68,7 @@ type Uploader struct {
 	buffered int                // total size of the objects that are not uploaded yet
 	lastErr  error              // outcome of the latest upload attempt
 	progress chan struct{}      // closed and replaced whenever an attempt ends
+	renewing bool               // runRenewals is running
 	verified string             // the marker that was last found; see CheckMarked
 }
 
@@ -88,7 +89,6 @@ type upload struct {
 func NewUploader(ctx context.Context, cfg UploaderConfig) *Uploader {
 	u := &Uploader{cfg: cfg, held: map[string]*upload{}, progress: make(chan struct{})}
 	u.ctx, u.cancel = context.WithCancel(ctx)
-	safego.Daemon(&u.wg, u.runRenewals)
 	return u
 }
 
@@ -226,6 +226,10 @@ func (u *Uploader) openObject() {
 		wanted: make(chan struct{}, 1), full: make(chan struct{}), cancel: cancel,
 	}
 	u.open = up
+	if !u.renewing {
+		u.renewing = true
+		safego.Daemon(&u.wg, u.runRenewals)
+	}
 	notBefore := u.closedAt.Add(u.cfg.Interval)
 	safego.Daemon(&u.wg, func() {
 		u.gather(ctx, up, notBefore)
@@ -303,7 +307,8 @@ func (u *Uploader) put(ctx context.Context, up *upload) error {
 	return up.object.Put(ctx, store)
 }
 
-// runRenewals renews the leases of the objects that have been held for a while, until Close.
+// runRenewals renews the leases of the objects that have been held for a while. It returns once
+// no block is held.
 func (u *Uploader) runRenewals() {
 	for retry.Sleep(u.ctx, renewInterval) {
 		objects := map[string]bool{}
@@ -313,7 +318,12 @@ func (u *Uploader) runRenewals() {
 				objects[up.object.Key] = true
 			}
 		}
+		idle := len(u.held) == 0
+		u.renewing = !idle
 		u.mu.Unlock()
+		if idle {
+			return
+		}
 		if len(objects) == 0 {
 			continue
 		}

@@ -43,4 +43,6 @@ func (m TableLockMode) Conflicts(o TableLockMode) bool {
 }
 
 // BlocksWriters reports whether a lock in mode m keeps other sessions from changing rows.
-func (m TableLockMode) BlocksWriters() bool { return Share <= m && m <= AccessExclusive || m == CatchUp }
+func (m TableLockMode) BlocksWriters() bool {
+	return Share <= m && m <= AccessExclusive || m == CatchUp
+}

@@ -199,6 +199,11 @@ func (p *parser) atom(depth int) (_ *node, err error) {
 	switch c := p.next(); c {
 	case '*', '+', '?':
 		return nil, invalid("quantifier operand invalid")
+	case '{':
+		if p.peekDigits("0123456789", 1) != "" {
+			return nil, invalid("quantifier operand invalid")
+		}
+		return &node{kind: atom, goText: `\{`}, nil
 	case '.':
 		return &node{kind: atom, goText: "."}, nil
 	case '[':

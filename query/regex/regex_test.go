@@ -66,8 +66,8 @@ func TestFind(t *testing.T) {
 }
 
 func TestCompileRejectsInvalidPatterns(t *testing.T) {
-	for _, pattern := range []string{"(a", "a)", "*a", "a**", "a{2", "a{300}", "a{2,1}", "[a", `a\`, "a(?=b)", `(a)\1`, "[[.x.]]", "[[:x:]]", "[z-a]", `[a-\d]`, strings.Repeat(`\w`, 2000),
-		strings.Repeat("(", 600)} {
+	for _, pattern := range []string{"(a", "a)", "*a", "a**", "a{2", "a{300}", "a{2,1}", "[a", `a\`, "a(?=b)", `(a)\1`, "[[.x.]]",
+		"{2}", "[[:x:]]", "[z-a]", `[a-\d]`, strings.Repeat(`\w`, 2000), strings.Repeat("(", 600)} {
 		if _, err := Compile(pattern, ""); err == nil {
 			t.Errorf("%s was accepted", pattern)
 		}

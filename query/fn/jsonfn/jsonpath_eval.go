@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/big"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -146,6 +147,10 @@ var errFound = errors.New("the sequence is not empty")
 // exists reports whether a chain of steps yields an item. Strict mode reads the whole sequence,
 // because it must report any error.
 func (e *pathEvaluator) exists(s *textio.PathStep, it *item) (found bool, err error) {
+	if s.Op == textio.PathSign && s.Next == nil && !e.path.Strict { // PostgreSQL skips the other operands here
+		operands, err := e.collect(s.Args[0], it, true)
+		return slices.ContainsFunc(operands, func(it *item) bool { return it.kind() == "number" }), err
+	}
 	err = e.eval(s, it, func(*item) error {
 		if found = true; e.path.Strict {
 			return nil

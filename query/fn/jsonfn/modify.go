@@ -107,7 +107,14 @@ func registerJSONModify(r *fn.Registry) {
 		all  bool
 	}{{"?|", false}, {"?&", true}, {"jsonb_exists_any", false}, {"jsonb_exists_all", true}} {
 		r.Row(op.name+"(jsonb,text[]) bool", func(c *fn.Call, i int) error {
-			return c.PutBool(jsonHasKeys(c.Bytes(0, i), stringArrayArg(c, 1, i), op.all))
+			list := c.List(1, i)
+			keys := make([]string, 0, list.N)
+			for k := range list.N {
+				if !list.IsNull(k) { // a NULL key is ignored
+					keys = append(keys, string(list.Bytes(k)))
+				}
+			}
+			return c.PutBool(jsonHasKeys(c.Bytes(0, i), keys, op.all))
 		})
 	}
 	r.Row("jsonb_contains(jsonb,jsonb) bool", func(c *fn.Call, i int) error { return containsRow(c, c.Bytes(0, i), c.Bytes(1, i)) })

@@ -194,7 +194,8 @@ func roundedText(c *fn.Call, i int, f *numFormat) (text string, neg bool, err er
 		return scientific(n, f.fracs), neg, nil
 	}
 	n = kernel.MulNumeric(n, column.Numeric{Coef: column.Pow10(f.shift)})
-	return n.Rescale(f.fracs).String(), neg, nil
+	n = n.Rescale(f.fracs)
+	return n.String(), neg && n.Coef.Sign() != 0, nil // unlike a float, a numeric has no negative zero
 }
 
 // specialText formats NaN and the infinities, which roundedText does not handle.
@@ -217,9 +218,6 @@ func (f *numFormat) print(text string, neg bool) string {
 		return map[bool]string{true: "-", false: map[bool]string{true: "", false: " "}[f.fill]}[neg] + text
 	}
 	whole, frac, _ := strings.Cut(text, ".")
-	if strings.Trim(text, "0.") == "" {
-		neg = false
-	}
 	whole = strings.TrimLeft(whole, "0")
 	if len(whole) > f.ints || f.ints == 0 {
 		hashes := len(frac)
@@ -228,7 +226,7 @@ func (f *numFormat) print(text string, neg bool) string {
 		}
 		whole, frac = strings.Repeat("#", f.ints), strings.Repeat("#", hashes)
 	}
-	if whole == "" && f.zeroFrom == f.ints && (f.fracs == 0 || f.fill && strings.Trim(frac, "0") == "") && f.ints > 0 {
+	if whole == "" && f.zeroFrom == f.ints && (f.fracs == 0 || f.fill && f.lastZero == 0 && strings.Trim(frac, "0") == "") && f.ints > 0 {
 		whole = "0"
 	}
 	p := numPrinter{f: f, whole: whole, frac: frac, neg: neg, pad: f.ints - len(whole)}
@@ -291,7 +289,7 @@ func (p *numPrinter) run() string {
 			}
 		case ".":
 			p.start()
-			if p.frac != "" || p.f.fracs > 0 && strings.HasPrefix(p.whole, "#") {
+			if p.frac != "" || p.f.ints == 0 || strings.HasPrefix(p.whole, "#") {
 				p.out.WriteByte('.')
 			}
 			inFrac = true
@@ -302,7 +300,7 @@ func (p *numPrinter) run() string {
 		case "L":
 			p.out.WriteByte(' ')
 		case "TH", "th":
-			if p.neg || strings.HasPrefix(p.whole, "#") {
+			if p.neg || p.f.point || strings.HasPrefix(p.whole, "#") {
 				continue
 			}
 			end := strings.ToLower(ordinal(p.whole))

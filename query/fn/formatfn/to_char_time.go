@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtime"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // timeParts are the fields of a time that templates print.
@@ -44,7 +45,7 @@ func (p *timeParts) print(tokens []tplToken) string {
 		}
 		text := p.field(t)
 		b.WriteString(text)
-		if t.th != "" {
+		if t.th != "" && takesOrdinal(t.field) {
 			suffix := ordinal(text)
 			if t.th == "TH" {
 				suffix = strings.ToUpper(suffix)
@@ -53,6 +54,15 @@ func (p *timeParts) print(tokens []tplToken) string {
 		}
 	}
 	return b.String()
+}
+
+// takesOrdinal reports whether the suffix TH applies to a field. It is ignored after names and zones.
+func takesOrdinal(field string) bool {
+	switch field {
+	case "MONTH", "MON", "DAY", "DY", "RM", "AM", "PM", "A.M.", "P.M.", "BC", "AD", "B.C.", "A.D.", "TZ", "TZH", "TZM", "OF":
+		return false
+	}
+	return true
 }
 
 func ordinal(number string) string {
@@ -91,6 +101,14 @@ func padNumber(x int64, width int, t tplToken) string {
 	return s
 }
 
+// padSigned is like padNumber, but a minus sign counts toward the width.
+func padSigned(x int64, width int, t tplToken) string {
+	if x < 0 {
+		width--
+	}
+	return padNumber(x, width, t)
+}
+
 func (p *timeParts) field(t tplToken) string {
 	hour := p.us / pgtime.MicrosPerHour
 	half := hour % 12
@@ -101,18 +119,21 @@ func (p *timeParts) field(t tplToken) string {
 	case "HH24":
 		return padNumber(hour, 2, t)
 	case "HH", "HH12":
+		if hour < 0 && half > 0 { // PostgreSQL leaves room for the sign of a negative interval
+			return padNumber(half, 3, t)
+		}
 		return padNumber(half, 2, t)
 	case "MI":
 		return padNumber(p.us/pgtime.MicrosPerMinute%60, 2, t)
 	case "SS":
 		return padNumber(p.us/pgtime.MicrosPerSecond%60, 2, t)
 	case "MS":
-		return padNumber(p.us%pgtime.MicrosPerSecond/1000, 3, t)
+		return padSigned(p.us%pgtime.MicrosPerSecond/1000, 3, tplToken{})
 	case "US":
-		return padNumber(p.us%pgtime.MicrosPerSecond, 6, t)
+		return padSigned(p.us%pgtime.MicrosPerSecond, 6, tplToken{})
 	case "FF1", "FF2", "FF3", "FF4", "FF5", "FF6":
 		n := int(t.field[2] - '0')
-		return padNumber(p.us%pgtime.MicrosPerSecond, 6, tplToken{})[:n]
+		return padSigned(p.us%pgtime.MicrosPerSecond/int64(pgtype.PowersOfTen[6-n]), n, tplToken{})
 	case "SSSS", "SSSSS":
 		return strconv.FormatInt(p.us/pgtime.MicrosPerSecond, 10)
 	case "AM", "PM", "A.M.", "P.M.":
@@ -125,15 +146,19 @@ func (p *timeParts) field(t tplToken) string {
 		}
 		return p.zone
 	case "OF", "TZH", "TZM":
-		return p.zoneField(t.field)
+		return p.zoneField(t)
 	}
 	return p.dateField(t)
 }
 
-func (p *timeParts) zoneField(f string) string {
-	switch f {
+func (p *timeParts) zoneField(t tplToken) string {
+	switch t.field {
 	case "OF":
-		return string(textio.AppendOffset(nil, p.offset))
+		text := string(textio.AppendOffset(nil, p.offset))
+		if t.fill {
+			return text[:1] + strings.TrimPrefix(text[1:], "0")
+		}
+		return text
 	case "TZH":
 		return string(textio.AppendOffset(nil, p.offset/3600*3600))
 	}
@@ -214,7 +239,7 @@ func (p *timeParts) dateField(t tplToken) string {
 	case "MM":
 		return padNumber(int64(p.m), 2, t)
 	case "DD":
-		return padNumber(int64(p.d), 2, t)
+		return padSigned(int64(p.d), 2, t)
 	case "IW":
 		return padNumber(int64(week), 2, t)
 	case "MONTH", "MON", "DAY", "DY", "RM":
@@ -231,7 +256,7 @@ func (p *timeParts) dayNumberField(t tplToken, week int) string {
 	}
 	switch t.field {
 	case "DDD":
-		return padNumber(doy, 3, t)
+		return padSigned(doy, 3, t)
 	case "IDDD":
 		return padNumber(int64(week-1)*7+(wd+6)%7+1, 3, t)
 	case "D":

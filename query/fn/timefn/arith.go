@@ -1,7 +1,6 @@
 package timefn
 
 import (
-	"math"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -177,16 +176,12 @@ func ageToday(c *fn.Call, i int) error {
 
 func registerIntervalArith(r *fn.Registry) {
 	r.Row("+(interval,interval) interval", func(c *fn.Call, i int) error {
-		iv, err := addIntervals(c.Interval(0, i), c.Interval(1, i))
+		iv, err := pgtime.AddIntervals(c.Interval(0, i), c.Interval(1, i))
 		c.PutInterval(iv)
 		return err
 	})
 	r.Row("-(interval,interval) interval", func(c *fn.Call, i int) error {
-		neg, err := pgtime.NegInterval(c.Interval(1, i))
-		if err != nil {
-			return err
-		}
-		iv, err := addIntervals(c.Interval(0, i), neg)
+		iv, err := pgtime.SubIntervals(c.Interval(0, i), c.Interval(1, i))
 		c.PutInterval(iv)
 		return err
 	})
@@ -208,37 +203,11 @@ func registerIntervalArith(r *fn.Registry) {
 	r.Row("interval_to_field(interval,text,int4) interval", intervalToField)
 }
 
-func addIntervals(a, b column.Interval) (column.Interval, error) {
-	months, days := int64(a.Months)+int64(b.Months), int64(a.Days)+int64(b.Days)
-	if months != int64(int32(months)) || days != int64(int32(days)) || pgtype.AddOverflows(a.Micros, b.Micros) {
-		return a, pgtime.ErrIntervalRange
-	}
-	return column.Interval{Months: int32(months), Days: int32(days), Micros: a.Micros + b.Micros}, nil
-}
-
-// putScaledInterval multiplies an interval by f and divides it by d: fractions of months become
-// days, fractions of days become time.
+// putScaledInterval appends iv * f / d.
 func putScaledInterval(c *fn.Call, iv column.Interval, f, d float64) error {
-	months, days := float64(iv.Months)*f/d, float64(iv.Days)*f/d
-	us := float64(iv.Micros) * f / d
-	if math.IsNaN(f/d) || math.Abs(months) > math.MaxInt32 || math.Abs(days) > math.MaxInt32 || math.Abs(us) > 9.2e18 {
-		return pgtime.ErrIntervalRange
-	}
-	out := column.Interval{Months: int32(months), Days: int32(days)}
-	// Convert the fractional months to days, at 30 days a month.
-	monthDays := cleanFraction((months - float64(out.Months)) * 30)
-	seconds := cleanFraction((days - float64(out.Days) + monthDays - math.Trunc(monthDays)) * 86400)
-	if math.Abs(seconds) >= 86400 {
-		out.Days += int32(seconds / 86400)
-		seconds -= math.Trunc(seconds/86400) * 86400
-	}
-	days = float64(out.Days) + math.Trunc(monthDays)
-	if math.Abs(days) > math.MaxInt32 {
-		return pgtime.ErrIntervalRange
-	}
-	out.Days = int32(days)
-	out.Micros = int64(math.RoundToEven(us + seconds*float64(pgtime.MicrosPerSecond)))
-	return c.PutInterval(out)
+	iv, err := pgtime.ScaleInterval(iv, f, d)
+	c.PutInterval(iv)
+	return err
 }
 
 // wideInterval is an interval whose months and days may exceed 32 bits during a computation.
@@ -318,6 +287,3 @@ func intervalToField(c *fn.Call, i int) error {
 	}
 	return c.PutInterval(iv)
 }
-
-// cleanFraction rounds away floating-point error beyond nine decimal places.
-func cleanFraction(f float64) float64 { return math.Round(f*1e9) / 1e9 }

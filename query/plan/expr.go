@@ -136,11 +136,14 @@ const (
 type Subquery struct {
 	Kind SubqueryKind
 	Plan Node
-	// Correlated is true if Plan has outer references and must run once per row.
+	// Correlated is true if Plan must run once per row, usually because it has outer references.
 	Correlated bool
-	Arg        Expr     // left operand of ANY or ALL
-	Op         *fn.Func // compares Arg with the first column of Plan
-	Typ        schema.Type
+	// PerCall is true for the body of a volatile SQL function. No part of its result is reused from
+	// one row to the next. It implies Correlated.
+	PerCall bool
+	Arg     Expr     // left operand of ANY or ALL
+	Op      *fn.Func // compares Arg with the first column of Plan
+	Typ     schema.Type
 }
 
 // AggCall is an aggregation over rows of the input.

@@ -41,7 +41,8 @@ func (b *builder) lateral(n *plan.Join) (operator, error) {
 	if l.left, err = b.Build(n.Left); err != nil {
 		return nil, err
 	}
-	if l.right, err = newSubplan(b.q, b.sub, n.Right, true); err != nil {
+	l.right = &subplan{q: b.q, parent: b.sub, repeats: true}
+	if err = l.right.build(n.Right); err != nil {
 		return nil, err
 	}
 	if l.leftKeys, err = b.CompileAll(n.LeftKeys); err != nil {

@@ -18,13 +18,21 @@ type subplan struct {
 	ctes map[*plan.CTE]*cteState
 	// repeats is true if the plan runs for many outer rows.
 	repeats bool
+	// perCall is true for the body of a volatile SQL function; see plan.Subquery.PerCall.
+	perCall bool
 }
 
-func newSubplan(q *query, parent *subplan, root plan.Node, repeats bool) (*subplan, error) {
-	s := &subplan{q: q, parent: parent, repeats: repeats}
-	var err error
+func (s *subplan) build(root plan.Node) (err error) {
 	s.op, err = s.builder().Build(root)
-	return s, err
+	return err
+}
+
+// enclosingCall returns the innermost body of a volatile SQL function that s is part of, or nil.
+func (s *subplan) enclosingCall() *subplan {
+	for s != nil && !s.perCall {
+		s = s.parent
+	}
+	return s
 }
 
 func (s *subplan) builder() *builder { return &builder{q: s.q, sub: s} }

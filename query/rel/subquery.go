@@ -55,15 +55,17 @@ func newSubquery(h *hooks, sq *plan.Subquery) (*subquery, error) {
 	s := &subquery{q: h.q, node: sq, memo: map[string]*subResult{}}
 	w := walker{}
 	w.node(sq.Plan, 1)
-	s.refs, s.memoizes = w.refs, !w.volatile && len(w.workTables) == 0
+	s.refs, s.memoizes = w.refs, !sq.PerCall && !w.volatile && len(w.workTables) == 0
 	// As in PostgreSQL, even a volatile subquery is rerun only when an outer row that it references
 	// changes.
-	if s.perRow = w.nearest() == 1 || w.nearest() > 1 && s.memoizes; !s.perRow {
+	if s.perRow = sq.PerCall || w.nearest() == 1 || w.nearest() > 1 && s.memoizes; !s.perRow {
 		s.epoch = (&builder{q: h.q, sub: h.sub}).epoch(max(w.nearest()-1, 0), w.workTables)
 	}
-	var err error
-	s.plan, err = newSubplan(h.q, h.sub, sq.Plan, len(s.refs) > 0)
-	return s, err
+	s.plan = &subplan{q: h.q, parent: h.sub, repeats: len(s.refs) > 0 || sq.PerCall, perCall: sq.PerCall}
+	if call := h.sub.enclosingCall(); call != nil && w.volatile {
+		s.epoch = append(s.epoch, &call.runs)
+	}
+	return s, s.plan.build(sq.Plan)
 }
 
 // once returns the result of a subquery that is the same for all rows of the enclosing operator.

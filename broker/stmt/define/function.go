@@ -151,7 +151,7 @@ func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Defin
 }
 
 // functionOptions parses the options and the body of CREATE FUNCTION. Declared volatility is
-// ignored, because the body is inlined.
+// ignored, because the body is inlined: a function is volatile if its body calls a volatile function.
 func functionOptions(c *pg.CreateFunctionStmt, def *catalog.Definition) error {
 	language := ""
 	for _, n := range c.Options {

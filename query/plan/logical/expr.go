@@ -48,6 +48,9 @@ type SubqueryExpr struct {
 	// values, such as tenant IDs, as an array. It must run before the table scan, so that its
 	// result is a constant in the scan's filter; see rls.WithSets.
 	Fetched bool
+	// PerCall is true for the body of a SQL function that calls a volatile function. It runs for
+	// each row, even if it has no outer references.
+	PerCall bool
 }
 
 // GroupRef references a group key of a query with grouping sets. It is NULL in the sets that omit

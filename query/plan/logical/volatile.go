@@ -19,6 +19,19 @@ func IsVolatile(q *Query) bool {
 	return found
 }
 
+// HasVolatileCTE reports whether a query or one of its subqueries defines a volatile CTE.
+func HasVolatileCTE(q *Query) bool {
+	found := slices.ContainsFunc(q.CTEs, func(c *CTEDef) bool { return IsVolatile(c.Query) || c.Step != nil && IsVolatile(c.Step) })
+	q.EachInput(func(in *Query) { found = found || HasVolatileCTE(in) })
+	q.EachSlot(func(e *plan.Expr) {
+		found = found || plan.Contains(*e, func(x plan.Expr) bool {
+			s, ok := x.(*SubqueryExpr)
+			return ok && HasVolatileCTE(s.Query)
+		})
+	})
+	return found
+}
+
 // HasVolatile reports whether e or one of its subqueries calls a volatile function. It ignores
 // plan.ElementOf, the marker for an element of a multi-value column, which is declared volatile
 // only so that rules leave it in place.

@@ -142,7 +142,7 @@ func (p *planner) subquery(s *logical.SubqueryExpr, l *layout) (plan.Expr, error
 		one.Limit = 1
 		n = &one
 	}
-	out := &plan.Subquery{Kind: s.Kind, Plan: n, Correlated: link.used, Typ: s.Typ}
+	out := &plan.Subquery{Kind: s.Kind, Plan: n, Correlated: link.used || s.PerCall, PerCall: s.PerCall, Typ: s.Typ}
 	if s.Arg != nil {
 		if out.Arg, err = p.lower(s.Arg, l); err != nil {
 			return nil, err

@@ -116,7 +116,9 @@ func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr
 			if out, err = body.expr(e); err != nil {
 				return err
 			}
-		} else {
+		}
+		// A volatile subquery in a lone expression would run only once, so it needs the query around it.
+		if out == nil || plan.Contains(out, isCachedVolatile) {
 			q, err := x.binder.query(sel, sc)
 			if err != nil {
 				return err
@@ -128,7 +130,10 @@ func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr
 			if len(q.VisibleCols()) == 0 {
 				return sqlerr.New(codeInvalidFunction, "the body returns no columns")
 			}
-			out = &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: q.VisibleCols()[0].Typ}
+			if logical.HasVolatileCTE(q) {
+				return sqlerr.Unsupported("a volatile function in a WITH query of a scalar SQL function")
+			}
+			out = &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: q.VisibleCols()[0].Typ, PerCall: logical.IsVolatile(q)}
 		}
 		if out, err = x.Coerce(out, f.Returns, true, -1); err != nil {
 			return err
@@ -138,6 +143,12 @@ func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr
 		return x.CheckRepeat(out, 1, -1)
 	})
 	return out, err
+}
+
+// isCachedVolatile reports whether e is a volatile subquery whose result may serve several rows.
+func isCachedVolatile(e plan.Expr) bool {
+	s, ok := e.(*logical.SubqueryExpr)
+	return ok && !s.PerCall && logical.IsVolatile(s.Query)
 }
 
 // userRelation expands a SQL function in FROM to a derived table.

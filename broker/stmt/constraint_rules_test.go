@@ -61,3 +61,13 @@ func TestChecksApplyToSplitPeriods(t *testing.T) {
 		select u - f from t order by f => 9 11
 	`)
 }
+
+func TestGeneratedColumnCannotReadTheClock(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (d date, days int generated always as (date 'today' - d) stored) => 42P17
+		create table t (s timestamp, old bool generated always as (s < 'now') stored) => 42P17
+		create table t (s timestamp, a interval generated always as (age(s)) stored) => 42P17
+		create table t (s timestamp, g timestamp generated always as ('now'::text::timestamp) stored) => 42P17
+		create table t (s text, g bool generated always as (s = 'now') stored)
+	`)
+}

@@ -33,7 +33,7 @@ var layers = map[string][]string{
 		"jsonfn vectorfn netfn geofn", "sysfn pinotfn", "builtins fntest sqltest",
 	},
 	"query/plan": {
-		"optrule sqltree", ".", "pruning storedexpr logical", "norm", "rls typecheck",
+		"optrule sqltree", ".", "pruning logical", "norm", "rls storedexpr typecheck",
 		"sqlbind costmodel", "rewrite fragcodec", "physical finalize", "distribute planprint", "plantest",
 	},
 	"server": {

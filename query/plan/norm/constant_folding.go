@@ -184,6 +184,16 @@ func zoneCast(from, to schema.Type) bool {
 	return (from.ID == schema.TypeTimestampTZ) != (to.ID == schema.TypeTimestampTZ)
 }
 
+// IsRelativeLiteral reports whether the node e is a literal such as 'now'::timestamp.
+func IsRelativeLiteral(e plan.Expr) bool {
+	cast, ok := e.(*plan.Cast)
+	if !ok || !HasClock(cast.Typ) {
+		return false
+	}
+	c, ok := cast.Arg.(*plan.Const)
+	return ok && c.Type().IsText() && RelativeTime(c.Value.B)
+}
+
 // RelativeTime reports whether a literal contains now, today, tomorrow or yesterday.
 func RelativeTime(b []byte) bool {
 	notLetter := func(r rune) bool { return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') }

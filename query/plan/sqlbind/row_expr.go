@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -212,6 +213,10 @@ func (e *RowExpr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node
 // checkDeterministic rejects an expression whose value can differ between evaluations.
 func checkDeterministic(e plan.Expr) (err error) {
 	plan.Walk(e, func(x plan.Expr) bool {
+		if norm.IsRelativeLiteral(x) {
+			err = sqlerr.New("42P17", "cannot use a literal that is relative to the current time; use %srecordTimestamp for the time of a record",
+				schema.MetaPrefix)
+		}
 		c, ok := x.(*plan.Call)
 		if !ok {
 			return true

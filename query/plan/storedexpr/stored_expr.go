@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -187,6 +188,9 @@ func MutableFunction(root plan.Node) (name string) {
 			// Whether || is immutable depends on its argument types: see DependsOnSession.
 			if c, ok := x.(*plan.Call); ok && c.Fn.Name != "||" && (c.Fn.Volatility != fn.Immutable || c.Fn.NeedsSession) {
 				name = c.Fn.Name
+			}
+			if norm.IsRelativeLiteral(x) {
+				name = "a literal that is relative to the current time"
 			}
 			return name == ""
 		})

@@ -30,3 +30,16 @@ func TestAssignmentCasts(t *testing.T) {
 		insert into t (j) values ('{}'::text) => 42804
 	`)
 }
+
+func TestLongFractionsAreRounded(t *testing.T) {
+	testengine.RunScript(t, `
+		create table rates as select (1.0 * 300 / 7000) * (1.0 * 11 / 300) * 100 as percent
+		select round(percent, 10), length(percent::text) from rates => 0.1571428571|40
+		create table t (n numeric unique, a numeric[])
+		insert into t values (1 - 1e-50, array[-1 - 6e-38 - 1e-60, null]) returning n = 1, a[1] + 1 = -1e-37, a[2] is null => t|t|t
+		insert into t values (1 + 1e-50) => 23505
+		update t set n = n * 2 + 1e-60 returning n = 2 => t
+		insert into t values (1e38 + 0.5) => 0A000
+		insert into t values (1e-300) => 0A000
+	`)
+}

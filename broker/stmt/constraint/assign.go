@@ -68,12 +68,42 @@ func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 	if f.RoundsTimes() {
 		v = pgtime.RoundTimes(v, f.TimeDigits())
 	}
+	v = roundWideNumerics(v)
 	if v.Type == f.Type {
 		return v, checkLength(f, v)
 	}
 	own := *v
 	own.Type = f.Type
 	return &own, checkLength(f, &own)
+}
+
+// roundWideNumerics rounds the fraction of each numeric to the number of significant digits that a
+// table can store. A number whose whole part is too long stays as it is, and the write rejects it.
+func roundWideNumerics(v *column.Vector) *column.Vector {
+	if v.Kind() == schema.KindList && v.Elems.Wide() {
+		own := *v
+		own.Elems = roundWideNumerics(v.Elems)
+		return &own
+	}
+	if !v.Wide() {
+		return v
+	}
+	out := column.New(v.Type, v.N)
+	for i := range v.N {
+		x := v.Value(i)
+		if x.Null || !x.D.IsWide() {
+			out.Append(x)
+			continue
+		}
+		n := x.Numeric()
+		for range 2 { // rounding up can add a digit
+			if excess := column.DigitCount(n.Coef) - schema.MaxPrecision; excess > 0 && excess <= n.Scale {
+				n = n.Rescale(n.Scale - excess)
+			}
+		}
+		out.AppendNumeric(n)
+	}
+	return out
 }
 
 // InColumn adds the column's name to an error that has no detail.

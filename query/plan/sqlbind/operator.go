@@ -58,6 +58,11 @@ func (x *exprBinder) operator(e *pg.A_Expr) (plan.Expr, error) {
 	if c := x.stmt.ConstantsOf(e); c != nil {
 		return x.Comparisons(name, left, c, loc)
 	}
+	if name == "/" && x.inAgg && x.Pinot() && x.nested == 0 {
+		// Pinot's multi-stage engine truncates a quotient in a result column, but aggregates exact ones.
+		// Views and functions keep the meaning that they have in PostgreSQL.
+		return x.exactQuotient(left, right, loc)
+	}
 	return x.Binary(name, left, right, loc)
 }
 

@@ -95,11 +95,16 @@ func (x *exprBinder) unitCall(f *pg.FuncCall, name string, loc int) (plan.Expr, 
 
 // divide binds DIVIDE(a, b), which unlike the operator never truncates integers.
 func (x *exprBinder) divide(f *pg.FuncCall) (plan.Expr, error) {
-	loc := int(f.Location)
 	args, err := x.exprs(f.Args)
 	if err != nil {
 		return nil, err
 	}
+	return x.exactQuotient(args[0], args[1], int(f.Location))
+}
+
+// exactQuotient divides integers as doubles.
+func (x *exprBinder) exactQuotient(dividend, divisor plan.Expr, loc int) (_ plan.Expr, err error) {
+	args := []plan.Expr{dividend, divisor}
 	types := []schema.Type{x.ComputedAs(args[0], args[1]), x.ComputedAs(args[1], args[0])}
 	for i := range args {
 		if args[i], err = x.PinotOperand(args[i], typecheck.DividedAs(types[i], types[1-i]), loc); err != nil {

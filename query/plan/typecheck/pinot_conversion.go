@@ -116,6 +116,10 @@ func (tc *Checker) pinotOperands(op string, left, right plan.Expr, loc int) (l, 
 		}
 	case strings.Contains(op, "~") && isNumber(left.Type()):
 		lt, rt = schema.Text, right.Type()
+	case strings.Contains(op, "~") && (left.Type() == schema.JSON || left.Type() == schema.JSONB):
+		// Pinot stores a document as a string without white space, and matches that string.
+		l, err = tc.Call("jsonformat", []plan.Expr{left}, loc)
+		return l, right, err
 	default:
 		return left, right, nil
 	}

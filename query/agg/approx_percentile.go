@@ -74,12 +74,14 @@ func openDigest(limit float64) func(s *Spec) accum.Accumulator {
 	return func(s *Spec) accum.Accumulator {
 		desc := s.descending()
 		return approx.NewTDigest(s.sketchConfig(1, digestCompression), func(d approx.Quantiler) column.Value {
-			return pickAll(s, contResult(s), ranking{}, func(_ ranking, p float64) column.Value {
+			// Reading a quantile cannot fail.
+			v, _ := pickAll(s, contResult(s), ranking{}, func(_ ranking, p float64) (column.Value, error) {
 				if p /= limit; desc {
 					p = 1 - p
 				}
-				return column.FloatValue(schema.Float64, d.Quantile(p))
+				return column.FloatValue(schema.Float64, d.Quantile(p)), nil
 			})
+			return v
 		})
 	}
 }

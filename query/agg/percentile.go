@@ -8,13 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // These aggregates compute exact percentiles from a frequency table. percentile_cont and
 // percentile_disc take a fraction from 0 to 1, or an array of fractions. Pinot's percentile(x, p)
 // takes p from 0 to 100.
 var (
-	percentileContDef = percentileDef(idPercentileCont, "percentile_cont", bindPercentileCont, contResult, percentileCont)
+	percentileContDef = percentileDef(idPercentileCont, "percentile_cont", bindInterpolated, contResult, percentileCont)
 	percentileDiscDef = percentileDef(idPercentileDisc, "percentile_disc", bindOneArg(isRanked), discResult, percentileDisc)
 	percentileDef100  = definition{
 		id:         idPercentile,
@@ -37,8 +38,11 @@ var (
 	}
 )
 
+// pickFunc returns the percentile for a fraction.
+type pickFunc func(ranking, float64) (column.Value, error)
+
 func percentileDef(id accum.ID, name string, bind func([]schema.Type, fn.Dialect) ([]schema.Type, bool),
-	result func(*Spec) schema.Type, pick func(ranking, float64) column.Value,
+	result func(*Spec) schema.Type, pick pickFunc,
 ) definition {
 	return definition{
 		id:         id,
@@ -54,8 +58,11 @@ func percentileDef(id accum.ID, name string, bind func([]schema.Type, fn.Dialect
 			cfg := s.rankConfig(true)
 			cfg.ManyRanks = result(s).List
 			return newRankAccumulator(cfg, func(dst *column.Vector, r ranking) error {
-				dst.Append(pickAll(s, result(s), r, pick))
-				return nil
+				v, err := pickAll(s, result(s), r, pick)
+				if err == nil {
+					dst.Append(v)
+				}
+				return err
 			})
 		},
 	}
@@ -64,7 +71,12 @@ func percentileDef(id accum.ID, name string, bind func([]schema.Type, fn.Dialect
 // discResult returns the argument type, or an array of it for an array of fractions.
 func discResult(s *Spec) schema.Type { return perFraction(s, s.Args[0]) }
 
-func contResult(s *Spec) schema.Type { return perFraction(s, schema.Float64) }
+func contResult(s *Spec) schema.Type {
+	if s.Args[0] == schema.Interval {
+		return discResult(s)
+	}
+	return perFraction(s, schema.Float64)
+}
 
 func perFraction(s *Spec, t schema.Type) schema.Type {
 	t.List = len(s.Params) > 0 && s.Params[0].Type.List
@@ -73,6 +85,14 @@ func perFraction(s *Spec, t schema.Type) schema.Type {
 
 // isRanked reports whether values of a type have an order.
 func isRanked(t schema.Type) bool { return t == schema.Bool || isOrdered(t) }
+
+// bindInterpolated accepts a number or an interval.
+func bindInterpolated(args []schema.Type, d fn.Dialect) ([]schema.Type, bool) {
+	if len(args) == 1 && args[0].ID == schema.TypeInterval && !args[0].List {
+		return []schema.Type{schema.Interval}, true
+	}
+	return bindPercentileCont(args, d)
+}
 
 func bindPercentileCont(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) {
 	return numberTypes(args), len(args) == 1 && args[0].IsNumeric()
@@ -140,11 +160,11 @@ func fractions(s *Spec, v column.Value, limit float64) (column.Value, error) {
 
 // pickAll computes the percentile for the aggregate's fraction, or an array of percentiles for an
 // array of fractions.
-func pickAll(s *Spec, t schema.Type, r ranking, pick func(ranking, float64) column.Value) column.Value {
+func pickAll(s *Spec, t schema.Type, r ranking, pick pickFunc) (column.Value, error) {
 	p := s.Params[0]
 	switch {
 	case p.Null:
-		return column.NullValue(t)
+		return column.NullValue(t), nil
 	case !p.Type.List:
 		return pick(r, p.F)
 	}
@@ -154,22 +174,61 @@ func pickAll(s *Spec, t schema.Type, r ranking, pick func(ranking, float64) colu
 			list.AppendNull()
 			continue
 		}
-		list.Append(pick(r, p.List.Float64s[i]))
+		v, err := pick(r, p.List.Float64s[i])
+		if err != nil {
+			return v, err
+		}
+		list.Append(v)
 	}
-	return column.Value{Type: t, List: list}
+	return column.Value{Type: t, List: list}, nil
 }
 
 // percentileDisc returns the first value whose cumulative distribution is at least p.
-func percentileDisc(r ranking, p float64) column.Value {
-	return r.At(max(int64(math.Ceil(p*float64(r.N))), 1) - 1)
+func percentileDisc(r ranking, p float64) (column.Value, error) {
+	return r.At(max(int64(math.Ceil(p*float64(r.N))), 1) - 1), nil
 }
 
 // percentileCont interpolates between the two values around the fraction.
-func percentileCont(r ranking, p float64) column.Value {
+func percentileCont(r ranking, p float64) (column.Value, error) {
 	at := p * float64(r.N-1)
-	lo, hi := r.Around(int64(math.Floor(at)), int64(math.Ceil(at)))
-	if lo == hi {
-		return column.FloatValue(schema.Float64, lo)
+	below, above := r.Around(int64(math.Floor(at)), int64(math.Ceil(at)))
+	if below.Type == schema.Interval {
+		step, err := pgtime.SubIntervals(above.Iv, below.Iv)
+		if err == nil {
+			step, err = pgtime.ScaleInterval(step, at-math.Floor(at), 1)
+		}
+		if err == nil {
+			below.Iv, err = pgtime.AddIntervals(below.Iv, step)
+		}
+		return below, err
 	}
-	return column.FloatValue(schema.Float64, lo+float64((at-math.Floor(at))*(hi-lo)))
+	lo, hi := numberOf(below), numberOf(above)
+	if lo == hi {
+		return column.FloatValue(schema.Float64, lo), nil
+	}
+	return column.FloatValue(schema.Float64, lo+float64((at-math.Floor(at))*(hi-lo))), nil
+}
+
+// OverArray returns a function that computes the ordered-set aggregate s over the elements of an
+// array. Its other arguments, of the types in params, are the aggregate's parameters, which may thus
+// differ from group to group. The function is not in the registry, so it runs on the broker.
+func (s *Spec) OverArray(params []schema.Type) *fn.Func {
+	f := &fn.Func{Name: s.Name, Args: append([]schema.Type{s.Args[0].AsList()}, params...), Ret: s.ResultType(), Volatility: fn.Immutable}
+	f.Eval = fn.Rowwise(f, func(c *fn.Call, i int) error {
+		values := make([]column.Value, len(params))
+		for k := range values {
+			values[k] = c.Args[1+k].Value(i)
+		}
+		spec := *s
+		if err := spec.SetParams(values); err != nil {
+			return err
+		}
+		acc, elements := spec.New(), c.List(0, i)
+		acc.Grow(1)
+		if err := acc.Update(nil, elements.N, []*column.Vector{elements}); err != nil {
+			return err
+		}
+		return acc.Final(0, 1, c.Out)
+	})
+	return f
 }

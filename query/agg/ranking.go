@@ -66,13 +66,13 @@ func (r ranking) Mode() column.Value {
 func (r ranking) Number(row int64) float64 { return numberOf(r.At(row)) }
 
 // Around returns the values at ranks lo and hi. hi must be lo or lo+1.
-func (r ranking) Around(lo, hi int64) (float64, float64) {
+func (r ranking) Around(lo, hi int64) (column.Value, column.Value) {
 	switch {
 	case lo == hi:
-		x := r.Number(lo)
+		x := r.At(lo)
 		return x, x
 	case r.unsorted == nil:
-		return r.Number(lo), r.Number(hi)
+		return r.At(lo), r.At(hi)
 	case r.desc:
 		r.desc = false
 		y, x := r.Around(r.N-1-hi, r.N-1-lo)
@@ -80,7 +80,7 @@ func (r ranking) Around(lo, hi int64) (float64, float64) {
 	}
 	x := selectWord(r.unsorted, int(lo))
 	y := kernel.NextUint64(r.unsorted, x, int(hi))
-	return numberOf(r.value(x)), numberOf(r.value(y))
+	return r.value(x), r.value(y)
 }
 
 func numberOf(v column.Value) float64 {

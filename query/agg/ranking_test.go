@@ -21,7 +21,8 @@ func TestRanks(t *testing.T) {
 		for want, descending := range map[int]bool{7: false, n - 8: true} {
 			open := func() accum.Accumulator {
 				return newRankAccumulator(rankConfig{Type: typ, Descending: descending, RanksOnly: true}, func(dst *column.Vector, r ranking) error {
-					x, _ := r.Around(7, 8)
+					below, _ := r.Around(7, 8)
+					x := numberOf(below)
 					if typ == schema.Text {
 						x, _ = strconv.ParseFloat(string(r.At(7).B), 64)
 					}

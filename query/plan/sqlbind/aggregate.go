@@ -2,6 +2,7 @@ package sqlbind
 
 import (
 	"slices"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/proto"
@@ -10,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -96,8 +98,7 @@ func ComposedAggregates() []string {
 	return []string{"json_agg", "json_object_agg", "jsonb_agg", "jsonb_object_agg"}
 }
 
-// composedAgg binds one of composedAggs. DISTINCT compares the serialized items and overrides ORDER
-// BY.
+// composedAgg binds one of composedAggs. DISTINCT compares the serialized items.
 func (x *exprBinder) composedAgg(f *pg.FuncCall, name string) (plan.Expr, error) {
 	parts := composedAggs[name]
 	call := func(name string, args ...*pg.Node) *pg.FuncCall {
@@ -105,9 +106,6 @@ func (x *exprBinder) composedAgg(f *pg.FuncCall, name string) (plan.Expr, error)
 	}
 	inner := call("array_agg", &pg.Node{Node: &pg.Node_FuncCall{FuncCall: call(parts.item, f.Args...)}})
 	inner.AggOrder, inner.AggFilter, inner.AggDistinct, inner.Over = f.AggOrder, f.AggFilter, f.AggDistinct, f.Over
-	if f.AggDistinct {
-		inner.AggOrder = nil
-	}
 	return x.funcCall(call(parts.join, &pg.Node{Node: &pg.Node_FuncCall{FuncCall: inner}}))
 }
 
@@ -157,11 +155,58 @@ func (x *exprBinder) aggregate(f *pg.FuncCall, name string) (plan.Expr, error) {
 	if len(f.Args) == 0 && !f.AggStar && !f.AggWithinGroup {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%s(*) must be used to call a parameterless aggregate function", name).At(loc)
 	}
+	if f.AggWithinGroup && len(f.Args) == 1 && (name == "percentile_cont" || name == "percentile_disc") {
+		fraction, err := x.expr(f.Args[0])
+		if err != nil {
+			return nil, err
+		}
+		if !constantAtBind(fraction) {
+			return x.computedPercentile(f, name, fraction)
+		}
+	}
 	call, t, err := x.aggCall(f, name)
 	if err != nil {
 		return nil, err
 	}
 	return x.assignAggregate(&logical.AggExpr{Call: *call, Typ: t, Loc: loc})
+}
+
+// computedPercentile binds a percentile whose fraction can differ from group to group. It collects
+// the values of a group with array_agg, and computes the percentile from the array.
+func (x *exprBinder) computedPercentile(f *pg.FuncCall, name string, fraction plan.Expr) (plan.Expr, error) {
+	loc := int(f.Location)
+	t := schema.Float64
+	t.List = fraction.Type().List
+	fraction, err := x.Coerce(fraction, t, false, loc)
+	if err != nil {
+		return nil, err
+	}
+	// Resolve the aggregate with a placeholder, which is then replaced by the real parameters.
+	placeholder := proto.Clone(f).(*pg.FuncCall)
+	placeholder.Args = []*pg.Node{nodeFactory{loc: f.Location}.number(0)}
+	call, _, err := x.aggCall(placeholder, name)
+	if err != nil {
+		return nil, err
+	}
+	collect, _, err := agg.Resolve("array_agg", plan.ExprTypes(call.Args), false, fn.Postgres)
+	if err != nil {
+		return nil, typecheck.ErrorAt(err, loc)
+	}
+	values, err := x.assignAggregate(&logical.AggExpr{
+		Call: plan.AggCall{Spec: collect, Args: call.Args, Filter: call.Filter}, Typ: collect.ResultType(), Loc: loc,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := call.Spec.SetParams([]column.Value{column.NullValue(t)}); err != nil {
+		return nil, err
+	}
+	params := []plan.Expr{fraction, plan.BoolConst(true)}
+	if !sqltree.IsDesc(f.AggOrder[0].GetSortBy()) {
+		params = params[:1]
+	}
+	overArray := call.Spec.OverArray(plan.ExprTypes(params))
+	return &plan.Call{Fn: overArray, Args: append([]plan.Expr{values}, params...), Typ: overArray.Ret}, nil
 }
 
 // aggCall binds the arguments of a plain or windowed aggregate.
@@ -217,7 +262,7 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*plan.AggCall, schema
 			return nil, schema.Type{}, sqlerr.New(sqlerr.InvalidColumnReference,
 				"in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list").At(sql.NodeLoc(n.GetSortBy().Node))
 		}
-		if !f.AggDistinct {
+		if !f.AggDistinct || isComposedItem(args[0]) {
 			keys = in.OrderedKeys(keys)
 		}
 		call.OrderBy = append(call.OrderBy, keys...)
@@ -225,11 +270,26 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*plan.AggCall, schema
 	return call, spec.ResultType(), nil
 }
 
-// isArgument reports whether args contains e or a cast of e.
+// isComposedItem reports whether e wraps the arguments of one of composedAggs.
+func isComposedItem(e plan.Expr) bool {
+	c, ok := e.(*plan.Call)
+	return ok && strings.HasSuffix(c.Fn.Name, "_agg_item")
+}
+
+// isArgument reports whether e is an argument, possibly before a cast, or a field of a row argument.
 func isArgument(args []plan.Expr, e plan.Expr) bool {
 	return slices.ContainsFunc(args, func(a plan.Expr) bool {
-		c, ok := a.(*plan.Cast)
-		return plan.SameExpr(a, e) || ok && plan.SameExpr(c.Arg, e)
+		switch a := a.(type) {
+		case *plan.Cast:
+			if plan.SameExpr(a.Arg, e) {
+				return true
+			}
+		case *plan.Call:
+			if (a.Fn.Name == "row" || a.Fn.Name == "whole_row" || isComposedItem(a)) && isArgument(a.Args, e) {
+				return true
+			}
+		}
+		return plan.SameExpr(a, e)
 	})
 }
 

@@ -115,6 +115,14 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	})
 }
 
+func infoCollationRows(c *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "collation_name")
+	for _, name := range []string{"default", "C", "POSIX"} {
+		r.Add(name)
+	}
+	return r.Done(map[string]any{"collation_catalog": c.src.Database(), "collation_schema": "pg_catalog", "pad_attribute": "NO PAD"})
+}
+
 func characterSetRows(c *Catalog, _ *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "character_set_name")
 	r.Add("UTF8")

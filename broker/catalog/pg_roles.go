@@ -39,6 +39,23 @@ func memberRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	return r.Done(map[string]any{"grantor": oidOwner})
 }
 
+// groupRows lists the roles that cannot log in, with their members.
+func groupRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	members := map[string][]uint32{}
+	for _, u := range s.roleSet().roles {
+		for _, m := range u.GetMemberOf() {
+			members[m.Role] = append(members[m.Role], u.oid)
+		}
+	}
+	r := newRowset(d, "groname", "grosysid", "grolist")
+	for _, u := range s.roleSet().roles {
+		if u.NoLogin {
+			r.Add(u.Name, u.oid, members[u.Name])
+		}
+	}
+	return r.Done(nil)
+}
+
 func enabledRoleRows(_ *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	r := newRowset(d, "role_name")
 	r.Add(ctx.User)

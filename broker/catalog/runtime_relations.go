@@ -17,6 +17,8 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *relationDef) (*colum
 	"pg_catalog.pg_stat_activity":         activityRows,
 	"pg_catalog.pg_stat_user_tables":      statTableRows,
 	"pg_catalog.pg_stat_all_tables":       statTableRows,
+	"pg_catalog.pg_timezone_names":        timezoneNameRows,
+	"pg_catalog.pg_timezone_abbrevs":      timezoneAbbrevRows,
 	"information_schema.enabled_roles":    enabledRoleRows,
 	"information_schema.applicable_roles": applicableRoleRows,
 	"system.tables":                       systemTables,

@@ -28,3 +28,32 @@ func TestFunctionDefinitions(t *testing.T) {
 		select f(1) => 42883
 	`)
 }
+
+func TestVolatileFunctionRunsForEachRow(t *testing.T) {
+	testengine.RunScript(t, `
+		create table settings (prefix text)
+		insert into settings values ('n')
+		create sequence s
+		create function next_number() returns text language sql volatile as $$ select prefix || nextval('s') from settings $$
+		select next_number() from generate_series(1, 3) => n1 n2 n3
+		select count(distinct next_number()) from numbers where n < 5 => 5
+		select (select next_number()) from generate_series(1, 2) => n9 n9
+		create function lone() returns text language sql as 'select (select next_number())'
+		select lone() from generate_series(1, 2) => n10 n11
+		create function nested() returns bigint language sql as $$ select sum((select nextval('s')))::bigint from generate_series(1, 2) $$
+		select nested() from generate_series(1, 2) => 24 26
+		create table invoices (number text)
+		insert into invoices select next_number() from generate_series(1, 2) returning number => n14 n15
+		update invoices set number = next_number() returning number => n16 n17
+		create function shared() returns bigint language sql as $$ with c as (select nextval('s') n) select n from c $$ => 0A000
+	`)
+}
+
+func TestFunctionsInInformationSchema(t *testing.T) {
+	testengine.RunScript(t, `
+		create function f(a int, text default 'x') returns table (n bigint) language sql as 'select 1'
+		create function g() returns date[] language sql as 'select array[current_date]'
+		select routine_name, data_type, type_udt_name from information_schema.routines order by 1 => f|bigint|int8 g|ARRAY|_date
+		select parameter_mode, udt_name from information_schema.parameters order by ordinal_position => IN|int4 IN|text OUT|int8
+	`)
+}

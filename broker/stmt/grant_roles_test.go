@@ -71,3 +71,11 @@ func TestConflictingRoleOptions(t *testing.T) {
 		create role x login nologin => 42601
 	`)
 }
+
+func TestGroupCatalog(t *testing.T) {
+	testengine.RunScript(t, `
+		create role readers
+		create user ann in role readers
+		select groname, usename from pg_group join pg_user on usesysid = any (grolist) => readers|ann
+	`)
+}

@@ -1,6 +1,7 @@
 package pgtime
 
 import (
+	_ "embed" // for zoneNames
 	"encoding/binary"
 	"regexp"
 	"slices"
@@ -17,6 +18,16 @@ import (
 // zones caches locations by their name and by its lower-case form, so that its
 // size is bounded by the zones that exist.
 var zones sync.Map // string -> *time.Location
+
+//go:embed zone_names.txt
+var zoneNames string
+
+// ZoneNames lists the zones of the IANA database, which package time cannot enumerate. It is
+// read-only. TestZoneNames compares it with the database of the Go distribution.
+var ZoneNames = strings.Fields(zoneNames)
+
+// DaylightAbbreviations lists the Abbreviations that stand for daylight saving time. It is read-only.
+var DaylightAbbreviations = strings.Fields("WEST BST CEST MESZ EEST AEDT NZDT EDT CDT MDT PDT AKDT ADT NDT")
 
 // Abbreviations maps the common zone abbreviations of PostgreSQL's default set to seconds east of
 // UTC. It is read-only.
@@ -131,8 +142,9 @@ func FindZone(name string) (*time.Location, bool) {
 	if l, err := time.LoadLocation(name); err == nil {
 		return l, true
 	}
-	if l, err := time.LoadLocation(titleZone(name)); err == nil {
-		return l, true
+	if i := slices.IndexFunc(ZoneNames, func(known string) bool { return strings.EqualFold(known, name) }); i >= 0 {
+		l, err := time.LoadLocation(ZoneNames[i])
+		return l, err == nil
 	}
 	return posixZone(name)
 }
@@ -153,19 +165,6 @@ func posixZone(name string) (*time.Location, bool) {
 	}
 	secs, ok := ParseOffset(offset)
 	return time.FixedZone(strings.ToUpper(name[:end]), -secs), ok
-}
-
-// titleZone capitalizes a name as the IANA database does: Europe/Paris, America/New_York.
-func titleZone(name string) string {
-	b := []byte(strings.ToLower(name))
-	start := true
-	for i, c := range b {
-		if start && c >= 'a' && c <= 'z' {
-			b[i] = c - 32
-		}
-		start = c == '/' || c == '_' || c == '-'
-	}
-	return string(b)
 }
 
 // ParseOffset parses [+-]hh[:mm[:ss]] or [+-]hhmm.

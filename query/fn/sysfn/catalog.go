@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -248,18 +249,23 @@ func registerLookups(r *fn.Registry) {
 	}
 }
 
+// namedZones loads the zones of pg_timezone_names on first use.
+var namedZones = sync.OnceValue(func() (zones []*time.Location) {
+	for _, name := range pgtime.ZoneNames {
+		if loc, err := time.LoadLocation(name); err == nil {
+			zones = append(zones, loc)
+		}
+	}
+	return zones
+})
+
 func timezoneNames(ctx *fn.Context, _ []column.Value) (*column.Batch, error) {
 	name, abbrev := column.New(schema.Text, 0), column.New(schema.Text, 0)
 	offset, dst := column.New(schema.Interval, 0), column.New(schema.Bool, 0)
-	for _, zone := range []string{"UTC", "Europe/London", "Europe/Paris", "Europe/Berlin", "America/New_York",
-		"America/Chicago", "America/Denver", "America/Los_Angeles", "Asia/Kolkata", "Asia/Tokyo", "Asia/Shanghai", "Australia/Sydney"} {
-		loc, err := pgtime.LoadZone(zone)
-		if err != nil {
-			continue
-		}
+	for _, loc := range namedZones() {
 		now := time.UnixMicro(ctx.NowMicros).In(loc)
 		short, secs := now.Zone()
-		name.AppendString(zone)
+		name.AppendString(loc.String())
 		abbrev.AppendString(short)
 		offset.Append(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: int64(secs) * pgtime.MicrosPerSecond}})
 		dst.Append(column.BoolValue(now.IsDST()))

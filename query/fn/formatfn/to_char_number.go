@@ -303,7 +303,7 @@ func (p *numPrinter) run() string {
 			if p.neg || p.f.point || strings.HasPrefix(p.whole, "#") {
 				continue
 			}
-			end := strings.ToLower(ordinal(p.whole))
+			end := strings.ToLower(ordinal("0" + p.whole))
 			if t == "TH" {
 				end = strings.ToUpper(end)
 			}

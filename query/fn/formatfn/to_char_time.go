@@ -109,6 +109,16 @@ func padSigned(x int64, width int, t tplToken) string {
 	return padNumber(x, width, t)
 }
 
+// lastDigits prints the last digits of a year. If the year of an interval is negative, PostgreSQL
+// leaves room for the sign even if these digits are all zero.
+func lastDigits(year int64, width int, t tplToken) string {
+	digits := year % int64(pgtype.PowersOfTen[width])
+	if year < 0 && digits == 0 {
+		width++
+	}
+	return padNumber(digits, width, t)
+}
+
 func (p *timeParts) field(t tplToken) string {
 	hour := p.us / pgtime.MicrosPerHour
 	half := hour % 12
@@ -218,9 +228,9 @@ func (p *timeParts) dateField(t tplToken) string {
 	case "Y,YYY":
 		return padNumber(y/1000, 1, t) + "," + padNumber(y%1000, 3, tplToken{})
 	case "YYY":
-		return padNumber(y%1000, 3, t)
+		return lastDigits(y, 3, t)
 	case "YY":
-		return padNumber(y%100, 2, t)
+		return lastDigits(y, 2, t)
 	case "Y":
 		return padNumber(y%10, 1, t)
 	case "IYYY":

@@ -21,6 +21,9 @@ func TestJSONPathLimits(t *testing.T) {
 		{strings.Repeat("[", 50) + "1" + strings.Repeat("]", 50), "$" + strings.Repeat(".**", 12), sqlerr.OutOfMemory},
 		{"1", "$ + 1e20000 + 1e20000", sqlerr.StatementTooComplex},
 		{"1", "$.decimal(1000,1000)", "22036"},
+		{"2147483648", "$.integer()", "22036"},
+		{"2147483648", "$.bigint()", ""},
+		{"[1]", "$[2147483648]", "22033"},
 		{"[1, 2]", "$ ? ($[0,1] == 3" + strings.Repeat(" || $[0,1] == 3", 40) + ")", ""},
 	} {
 		_, err := fntest.Call(t, jsonfn.Register, "jsonb_path_query_array",

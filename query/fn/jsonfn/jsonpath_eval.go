@@ -317,7 +317,7 @@ func (e *pathEvaluator) subscript(s *textio.PathStep, it *item, last int) (int, 
 		return 0, err
 	}
 	index, err := pgtype.NumericToInt(column.Numeric{Coef: new(big.Int).Quo(n.Coef, column.Pow10(n.Scale))}, schema.Int32)
-	if err != nil {
+	if err != nil || index != int64(int32(index)) {
 		return 0, sqlerr.New(codeInvalidSubscript, "jsonpath array subscript is out of integer range")
 	}
 	return int(index), nil

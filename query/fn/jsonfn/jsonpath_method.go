@@ -120,12 +120,9 @@ func (e *pathEvaluator) numericMethod(s *textio.PathStep, text []byte, quoted bo
 	case "ceiling":
 		n = pgtype.NegNumeric(floor(pgtype.NegNumeric(n)))
 	case "integer", "bigint":
-		t := schema.Int64
-		if s.Text == "integer" {
-			t = schema.Int32
-		}
-		_, err := pgtype.NumericToInt(n, t)
-		return n.Rescale(0), err == nil && !(quoted && n.Scale > 0)
+		whole, err := pgtype.NumericToInt(n, schema.Int64)
+		inRange := err == nil && (s.Text == "bigint" || whole == int64(int32(whole)))
+		return n.Rescale(0), inRange && (!quoted || n.Scale == 0)
 	case "decimal":
 		return fitDecimal(n, s)
 	}

@@ -183,7 +183,7 @@ func readConstant(text string, t token) (c Constant, ok bool) {
 		c.Kind, c.Text = TextConstant, word[1:n-1]
 		return c, true
 	}
-	if digitsEnd(word) < len(word) || word[0] == '0' && len(word) > 1 {
+	if skipWhile(word, 0, isDigit) < len(word) || word[0] == '0' && len(word) > 1 {
 		return c, false
 	}
 	n, err := strconv.ParseInt(word, 10, 64)

@@ -41,8 +41,8 @@ func (s *scanner) next() token {
 	switch {
 	case isWordStart(c):
 		return s.word(start)
-	case c >= '0' && c <= '9':
-		s.pos = skipWhile(s.text, s.pos, func(c byte) bool { return isWordByte(c) || c == '.' })
+	case isDigit(c):
+		s.pos = endOfNumber(s.text, start)
 		return token{tokNumber, start, s.pos}
 	case c == '\'':
 		s.pos = endOfQuoted(s.text, start, false)
@@ -86,7 +86,7 @@ func (s *scanner) word(start int) token {
 // dollar scans $1, $tag$…$tag$, or a lone dollar sign.
 func (s *scanner) dollar(start int) token {
 	i := start + 1
-	if i < len(s.text) && s.text[i] >= '0' && s.text[i] <= '9' {
+	if i < len(s.text) && isDigit(s.text[i]) {
 		s.pos = skipWhile(s.text, i, isWordByte)
 		return token{tokParam, start, s.pos}
 	}
@@ -167,11 +167,43 @@ func endOfQuoted(text string, i int, escapes bool) int {
 			i++
 		case c == quote && i+1 < len(text) && text[i+1] == quote:
 			i++
+		case c == quote && escapes && continuation(text, i+1) >= 0:
+			// The next part has no E of its own, but its backslashes are escapes too.
+			i = continuation(text, i+1)
 		case c == quote:
 			return i + 1
 		}
 	}
 	return len(text)
+}
+
+// continuation returns the offset of the quote that continues a string literal which ends before
+// i, or -1. Only whitespace and line comments, with at least one newline, may separate the parts.
+func continuation(text string, i int) int {
+	newline := false
+	for i < len(text) {
+		switch c := text[i]; {
+		case c == '\'' && newline:
+			return i
+		case c == ' ' || c >= '\t' && c <= '\r':
+			newline = newline || c == '\n' || c == '\r'
+			i++
+		case strings.HasPrefix(text[i:], "--"):
+			i = endOfLine(text, i)
+		default:
+			return -1
+		}
+	}
+	return -1
+}
+
+// endOfNumber returns the end of a numeric literal, including a signed exponent.
+func endOfNumber(text string, start int) int {
+	i := skipWhile(text, start, func(c byte) bool { return isWordByte(c) || c == '.' })
+	if i+1 < len(text) && text[i-1]|0x20 == 'e' && (text[i] == '-' || text[i] == '+') && isDigit(text[i+1]) && !strings.ContainsAny(text[start:i], "xX") {
+		return skipWhile(text, i+1, isWordByte)
+	}
+	return i
 }
 
 // endOfOperator returns the end of an operator token. The start of a comment also ends the
@@ -198,7 +230,9 @@ func isWordStart(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || c >= 0x80
 }
 
-func isWordByte(c byte) bool { return isWordStart(c) || c >= '0' && c <= '9' || c == '$' }
+func isWordByte(c byte) bool { return isWordStart(c) || isDigit(c) || c == '$' }
+
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
 func isOpByte(c byte) bool { return strings.IndexByte("+-*/<>=~!@#%^&|`?", c) >= 0 }
 

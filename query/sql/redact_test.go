@@ -17,6 +17,7 @@ func TestHide(t *testing.T) {
 	f(true, `CREATE ROLE a LOGIN PASSWORD 'x''y' VALID UNTIL '2030-01-01'`, `CREATE ROLE a LOGIN PASSWORD # VALID UNTIL '2030-01-01'`)
 	f(true, `ALTER ROLE a PASSWORD /* new */ E'x\'y'`, `ALTER ROLE a PASSWORD /* new */ #`)
 	f(true, `ALTER ROLE a PASSWORD $q$x'y$q$`, `ALTER ROLE a PASSWORD #`)
+	f(true, "ALTER ROLE a PASSWORD E'x'\n'y\\' z' LOGIN", "ALTER ROLE a PASSWORD # LOGIN")
 	f(true, `ALTER ROLE a PASSWORD U&'x'`, `ALTER ROLE a PASSWORD #`)
 	f(true, "ALTER ROLE a PASSWORD 'x'\n'y' LOGIN", "ALTER ROLE a PASSWORD #\n# LOGIN")
 	f(true, `WITH (stream.sasl_password = hunter2, "ssl.Password" = "X", topic = t)`, `WITH (stream.sasl_password = #, "ssl.Password" = #, topic = t)`)

@@ -50,11 +50,7 @@ type insertPlan struct {
 
 // PrepareInsert prepares INSERT or PUT INTO.
 func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.InsertStmt) error {
-	need := access.Insert
-	if p.Parsed.IsPut() {
-		need |= access.Update
-	}
-	t, err := ResolveTarget(ctx, env, p, n.Relation, need, n.Cols)
+	t, err := ResolveTarget(ctx, env, p, n.Relation, access.Insert, n.Cols)
 	if err != nil {
 		return err
 	}

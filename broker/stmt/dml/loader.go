@@ -16,7 +16,7 @@ import (
 )
 
 // Loader is an INSERT whose rows the caller supplies, as COPY FROM does. It applies defaults,
-// constraints, row policies and the table's upsert mode.
+// constraints, row policies and the table's upsert mode. In a temporal table, it acts like PUT.
 type Loader struct{ ins insertPlan }
 
 // NewLoader returns a Loader for a table from ResolveTarget. Call SetColumns before using it.
@@ -30,7 +30,7 @@ func NewLoader(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.T
 func (l *Loader) SetColumns(ctx context.Context, env *stmt.Env, p *stmt.Prepared, target *pg.RangeVar, cols []int) (err error) {
 	l.mapColumns(cols)
 	l.ins.nullOmittedColumns()
-	l.ins.conflict, err = prepareImplicitUpsert(ctx, env, p, l.ins.table, target, l.ins.from)
+	l.ins.conflict, err = strategyOf(l.ins.table).prepareConflict(ctx, env, p, &l.ins, &pg.InsertStmt{Relation: target})
 	return err
 }
 

@@ -57,6 +57,12 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	if err != nil {
 		return err
 	}
+	if need.Has(access.Insert) && t.Model() == schema.ModelUpsert {
+		// An inserted row supersedes the stored row with its key, even if ON did not match that row.
+		if t, err = ResolveTarget(ctx, env, p, n.Relation, need|access.Update, nil); err != nil {
+			return err
+		}
+	}
 	if err := checkMerge(t); err != nil {
 		return err
 	}

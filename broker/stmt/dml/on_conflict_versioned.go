@@ -53,6 +53,9 @@ const (
 	doUpdate
 )
 
+// changesStoredRows reports whether an insert with this action can supersede a stored version.
+func (a conflictAction) changesStoredRows() bool { return a != rejectOverlaps && a != doNothing }
+
 // resolveConflictAction sets the conflict handling of an INSERT or PUT into an append-only
 // (temporal or upsert) table. A plain INSERT fails on a conflict only in a temporal table.
 func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.InsertStmt) error {
@@ -182,15 +185,18 @@ type versionedConflict struct {
 }
 
 func (s versionedStrategy) prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, ins *insertPlan, n *pg.InsertStmt) (conflictHandler, error) {
-	if ins.action == noConflictAction {
+	vc, t, to, c := &versionedConflict{action: ins.action}, s.table, n.Relation, n.OnConflictClause
+	if vc.action.changesStoredRows() {
+		// Without a SET list, a new version replaces all columns, including those that it omits.
+		if _, err := ResolveTarget(ctx, env, p, to, access.Update, c.GetTargetList()); err != nil {
+			return nil, err
+		}
+	}
+	if vc.action == noConflictAction {
 		return rejectDuplicates{}, nil
 	}
-	vc, t, to, c := &versionedConflict{action: ins.action}, s.table, n.Relation, n.OnConflictClause
 	if vc.action != doUpdate {
 		return vc, nil
-	}
-	if _, err := ResolveTarget(ctx, env, p, to, access.Update, c.TargetList); err != nil {
-		return nil, err
 	}
 	vc.update = &updatePlan{verb: "UPDATE", table: t, extra: excludedRows(t, &vc.excluded)}
 	values, err := vc.update.assign(p.Parsed, c.TargetList)

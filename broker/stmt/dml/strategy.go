@@ -29,7 +29,8 @@ type strategy interface {
 	// stored row. values has the same form as the result of assignments. It is nil if the table
 	// uses delete bitmaps instead.
 	tombstone() (values []*pg.Node, op schema.Op, err error)
-	// prepareConflict plans what an INSERT does with rows whose key is already stored.
+	// prepareConflict plans what an INSERT does with rows whose key is already stored. If
+	// the INSERT can change stored rows, prepareConflict also checks the UPDATE privilege.
 	prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, ins *insertPlan, n *pg.InsertStmt) (conflictHandler, error)
 	// newApplier returns the applier for one attempt of a statement that writes to w.
 	newApplier(ex *stmt.Execution, w *tableWriter) applier

@@ -152,15 +152,15 @@ func (w *tableWriter) applyPrivacy(b *column.Batch) (_ *column.Batch, err error)
 	return b, w.check(b)
 }
 
-// check rejects values that segments cannot store, before the rows are batched with those of other
-// statements.
+// check rejects values that segments cannot store and tombstones that the user may not write, before
+// the rows are batched with those of other statements.
 func (w *tableWriter) check(b *column.Batch) error {
 	for i, v := range b.Cols {
 		if w.temp == nil && (v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide()) {
 			return sqlerr.Unsupported("storing a numeric of more than 38 digits").WithDetail("The value is in column %q.", w.table.Schema.Fields[i].Name)
 		}
 	}
-	return nil
+	return authorizeTombstones(w.env, w.table, b)
 }
 
 // addOwned is like add, but takes ownership of b to avoid a copy.

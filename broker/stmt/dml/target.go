@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -105,6 +106,26 @@ func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need ac
 		}
 	}
 	return err
+}
+
+// authorizeTombstones checks the DELETE privilege if one of the rows deletes its key from an upsert
+// table, which any statement can do by setting the table's deleted_by column.
+func authorizeTombstones(env *stmt.Env, t *schema.Table, rows *column.Batch) error {
+	if t.Model() != schema.ModelUpsert || t.Config.Upsert.Deleted == "" {
+		return nil
+	}
+	privileges := env.Authz.Privileges()
+	o, ok := env.Catalog().Protected(catalog.OID(t.ID))
+	if !ok || privileges.Key() == "" || privileges.On(o, 0).Has(access.Delete) {
+		return nil
+	}
+	deleted := rows.Cols[t.Schema.Index(t.Config.Upsert.Deleted)]
+	for i := range rows.N {
+		if v := deleted.Value(i); !v.Null && v.I != 0 {
+			return authz.Denied(o).WithHint("Setting column %q to true deletes the row, so it requires DELETE.", t.Config.Upsert.Deleted)
+		}
+	}
+	return nil
 }
 
 // supportsRowSecurity reports whether row-level security can be enforced for a statement. The

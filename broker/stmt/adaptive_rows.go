@@ -19,7 +19,7 @@ var errMisestimated = errors.New("the build side of a join is larger than the pl
 // Optimization", 2004).
 func (env *Env) startAdaptive(ctx context.Context, ex *Execution, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
 	if !p.Query.Restartable || p.Query.Hides || p.locking != nil || p.Names != nil {
-		return env.startWithFallback(ctx, ex, p, root, params, rel.Env{})
+		return env.startWithFallback(ex, p, root, params, rel.Env{})
 	}
 	// Copy p, because another execution can re-plan it before the rows of this execution are
 	// fetched.
@@ -39,9 +39,9 @@ func (env *Env) startAdaptive(ctx context.Context, ex *Execution, p *Prepared, r
 		if err != nil {
 			return nil, err
 		}
-		return env.startWithFallback(ctx, ex, &next, root, params, rel.Env{})
+		return env.startWithFallback(ex, &next, root, params, rel.Env{})
 	}}
-	rows, err := env.startWithFallback(ctx, ex, p, root, params, rel.Env{OnLargeBuild: a.onLargeBuild})
+	rows, err := env.startWithFallback(ex, p, root, params, rel.Env{OnLargeBuild: a.onLargeBuild})
 	if err != nil {
 		if j := a.commit(); j != nil {
 			return a.restart(j)

@@ -59,7 +59,7 @@ func (env *Env) Query(ex *Execution, p *Prepared, params []column.Value) (rel.Ro
 	inner.Ctx, inner.Stop = context.WithCancel(ex.Ctx)
 	ctx.Context = inner.Ctx
 	inner.FnCtx = &ctx
-	rows, err := env.startWithFallback(inner.Ctx, &inner, p, root, params, rel.Env{})
+	rows, err := env.startWithFallback(&inner, p, root, params, rel.Env{})
 	if err != nil {
 		inner.Stop()
 	} else if p.locking != nil {

@@ -12,11 +12,10 @@ import (
 )
 
 // PlanAtCommit plans a query against the catalog definitions as of the given commit, and also
-// returns the IDs of the tables that the query reads. Decorrelation is disabled, because its
-// fallback (see fallbackRows) would re-plan against the current definitions.
+// returns the IDs of the tables that the query reads.
 func (env *Env) PlanAtCommit(ctx context.Context, parsed *sql.Statement, st *clusterview.State, commit uint64) (*Prepared, []uint32, error) {
 	opt := plan.Options{
-		Dialect: fn.Postgres, SearchPath: env.Settings.SearchPath(), Statistics: env.Statistics, KeepSubqueries: true,
+		Dialect: fn.Postgres, SearchPath: env.Settings.SearchPath(), Statistics: env.Statistics,
 		SystemTime: env.Settings.Parsed().SystemTime, TableAt: env.TableAt, Pinot: env.Pinot, Guard: env.Authz.Guard(ctx, parsed),
 	}
 	past := env.Past.Attach(&opt, env.Catalog())

@@ -17,11 +17,10 @@ func TestReplanAfterDDL(t *testing.T) {
 	`)
 }
 
-// The decorrelated plan divides by zero for a key that the outer query does not need. EXPLAIN
-// ANALYZE has no fallback, so it shows that the first plan really fails.
-func TestFallbackAfterDecorrelation(t *testing.T) {
+// The decorrelated plan divides by zero for the key 0, which only the last query needs.
+func TestDecorrelationDefersErrors(t *testing.T) {
 	testengine.RunScript(t, `
-		explain analyze select (select sum(10 / b.n) from numbers b where b.n = a.n) from numbers a where a.n % 10000 = 5 => 22012
+		explain analyze select (select sum(10 / b.n) from numbers b where b.n = a.n) from numbers a where a.n % 10000 = 5
 		select (select sum(10 / b.n) from numbers b where b.n = a.n) from numbers a where a.n % 10000 = 5 => 2
 		select (select sum(10 / b.n) from numbers b where b.n = a.n) from numbers a where a.n % 10000 = 0 => 22012
 	`)

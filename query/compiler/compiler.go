@@ -31,10 +31,6 @@ type Query struct {
 	Root       plan.Node
 	Columns    []plan.OutCol
 	ParamTypes []schema.Type
-	// Unnested is true if the plan may evaluate expressions for rows that the query as written
-	// never reaches, for example after decorrelation. If such a plan fails, the caller retries with
-	// Options.KeepSubqueries to find out whether the error is real.
-	Unnested bool
 
 	// Restartable is true if an execution may be abandoned and restarted with another plan. That
 	// requires a plan with joins pushed down into its table scans (leaves), and without volatile
@@ -117,7 +113,7 @@ func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n plan.Node, err e
 
 func enabledRules(o *plan.Options) optrule.Config {
 	if o.KeepSubqueries {
-		return optrule.Config{Disabled: o.DisabledRules | optrule.Speculative}
+		return optrule.Config{Disabled: o.DisabledRules | optrule.Unnesting}
 	}
 	return optrule.Config{Disabled: o.DisabledRules}
 }
@@ -135,9 +131,11 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		stats = sampling.Start(opt.Statistics, largestTable(b.Query, opt.Statistics))
 	}
 	trials := &physical.TrialPlanner{Ctx: ctx, Statistics: stats, Rules: rules, Sizes: costmodel.TableSizes{}}
-	inlined := rules.Enabled(optrule.InlineSharedCTE) && rewrite.InlineSharedCTEs(b.Query, trials)
+	if rules.Enabled(optrule.InlineSharedCTE) {
+		rewrite.InlineSharedCTEs(b.Query, trials)
+	}
 	rewrite.Simplify(ctx, b.Query, rules)
-	unnested := rewrite.Decorrelate(b.Query, opt.Dialect, stats, trials, rules)
+	rewrite.Decorrelate(b.Query, opt.Dialect, stats, trials, rules)
 	if err := ctx.Canceled(); err != nil {
 		return nil, err
 	}
@@ -169,7 +167,6 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		sizes:         p.Sizes,
 		missing:       sampling.Missing,
 		rules:         rules,
-		Unnested:      inlined || unnested || p.Speculative,
 		Exchanges:     exchanges,
 		Repeated:      rescannedTables(root),
 		Uncacheable:   b.Uncacheable,

@@ -26,6 +26,9 @@ func compileCall(e *plan.Call, h scope) (node, error) {
 	if e.Fn.Set {
 		return nil, sqlerr.Unsupported("set-returning function " + e.Fn.Name + " in this context")
 	}
+	if plan.CatchesErrors(e) {
+		return compileCatch(e, h)
+	}
 	if e.Fn.Fused != nil {
 		if inner, ok := e.Args[0].(*plan.Call); ok && e.Fn.Fused[inner.Fn] != nil {
 			e = &plan.Call{Fn: e.Fn.Fused[inner.Fn], Args: inner.Args, Typ: e.Typ}
@@ -108,16 +111,18 @@ func (x *call) apply(fr *frame, n int) error {
 		// Pass nil to disable the retry, which would repeat a volatile function's side effects.
 		among = nil
 	}
-	if err := evalSelected(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) }); err != nil {
+	err := evalSelected(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) })
+	if x.constant() {
+		// Restore the arguments even after an error, because the caller may catch it.
+		for _, v := range x.vecs {
+			v.N = fr.n
+		}
+	}
+	if err != nil {
 		return err
 	}
 	if err := x.chargeResult(fr.ctx); err != nil {
 		return err
-	}
-	if x.constant() {
-		for _, v := range x.vecs {
-			v.N = fr.n
-		}
 	}
 	x.out.Type = x.typ
 	if !x.fn.NullCall {

@@ -67,7 +67,7 @@ func (x *caseWhen) scaled(fr *frame) (*column.Vector, error) {
 		if !x.rest.Any() {
 			break
 		}
-		if err := truth(cond, x.frame(fr, x.rest), x.hit, x.null); err != nil {
+		if err := trueRows(cond, x.frame(fr, x.rest), x.hit, x.null); err != nil {
 			return nil, err
 		}
 		if err := x.take(fr, x.thens[i]); err != nil {

@@ -132,7 +132,7 @@ func (p *Program) Filter(ctx *fn.Context, in *column.Batch, sel, dst column.Bitm
 	if len(sel) > 0 && len(dst) > 0 && &sel[0] == &dst[0] {
 		t = make(column.Bitmap, len(dst))
 	}
-	err := truth(p.root, &p.fr, t, p.nul)
+	err := trueRows(p.root, &p.fr, t, p.nul)
 	if in.N > 1 && errors.Is(err, fn.ErrWide) {
 		p.wide.rows = in.N
 		return p.filterInSlices(ctx, in, sel, dst)
@@ -159,6 +159,15 @@ func truth(x node, fr *frame, t, null column.Bitmap) error {
 	}
 	vectorTruth(v, fr, t, null)
 	return nil
+}
+
+// trueRows is like truth for a context that treats NULL like FALSE, and uses scratch as a buffer. In
+// x > 0 AND 1 / y > 0, the division then does not see the rows in which x is NULL.
+func trueRows(x node, fr *frame, t, scratch column.Bitmap) error {
+	if a, ok := x.(*and); ok {
+		return a.conjoin(fr, t, scratch, false)
+	}
+	return truth(x, fr, t, scratch)
 }
 
 // vectorTruth splits a boolean vector into TRUE and NULL rows.

@@ -35,14 +35,19 @@ type and struct{ logic }
 
 func (x *and) eval(fr *frame) (*column.Vector, error) { return x.vector(x, fr) }
 
-func (x *and) truth(fr *frame, t, null column.Bitmap) error {
+func (x *and) truth(fr *frame, t, null column.Bitmap) error { return x.conjoin(fr, t, null, true) }
+
+// conjoin implements truth. Unless needNulls is set, it also skips the rows in which an earlier
+// argument was NULL, and leaves null undefined.
+func (x *and) conjoin(fr *frame, t, null column.Bitmap, needNulls bool) error {
 	if err := truth(x.args[0], fr, t, null); err != nil {
 		return err
 	}
 	x.t2, x.null2, x.sel = resizeBitmap(x.t2, fr.n), resizeBitmap(x.null2, fr.n), resizeBitmap(x.sel, fr.n)
 	for _, a := range x.args[1:] {
-		copy(x.sel, t)
-		kernel.Or(x.sel, null)
+		if copy(x.sel, t); needNulls {
+			kernel.Or(x.sel, null)
+		}
 		if !x.sel.Any() {
 			return nil
 		}

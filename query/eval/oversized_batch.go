@@ -43,7 +43,7 @@ func (p *Program) filterInSlices(ctx *fn.Context, in *column.Batch, sel, dst col
 	err := p.wide.each(in, sel, func(part *column.Batch, sel column.Bitmap, from int) error {
 		p.fr = frame{ctx: ctx, in: part, n: part.N, sel: sel}
 		t, null := column.NewBitmap(part.N), column.NewBitmap(part.N)
-		if err := truth(p.root, &p.fr, t, null); err != nil {
+		if err := trueRows(p.root, &p.fr, t, null); err != nil {
 			return err
 		}
 		for i := kernel.FirstSet(t, 0); i >= 0 && i < part.N; i = kernel.FirstSet(t, i+1) {

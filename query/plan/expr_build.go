@@ -110,6 +110,11 @@ func OrElse(e, other Expr) Expr {
 	return &Case{Whens: []When{{Cond: &IsNull{Arg: e}, Then: other}}, Else: e, Typ: e.Type()}
 }
 
+// TrueOrFalse returns cond IS TRUE.
+func TrueOrFalse(cond Expr) Expr {
+	return &Case{Whens: []When{{Cond: cond, Then: BoolConst(true)}}, Else: BoolConst(false), Typ: schema.Bool}
+}
+
 // BoolConst returns a Boolean constant.
 func BoolConst(b bool) *Const { return &Const{Value: column.BoolValue(b)} }
 

@@ -31,6 +31,7 @@ const (
 func isIntrinsic(name string) bool {
 	return name == SubscriptName || name == SliceName || name == slicesName || name == flatName ||
 		strings.HasPrefix(name, VariadicPrefix) || name == singleValueName || name == elementName ||
+		name == onErrorName || name == errorOfName || name == checkErrorName ||
 		strings.HasPrefix(name, FilterMVPrefix) || strings.HasPrefix(name, AnyPrefix) || strings.HasPrefix(name, AllPrefix)
 }
 
@@ -38,6 +39,9 @@ func isIntrinsic(name string) bool {
 // no match.
 func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	if f := multiValueIntrinsic(name, args, d); f != nil {
+		return f
+	}
+	if f := deferredErrorIntrinsic(name, args); f != nil {
 		return f
 	}
 	if of, ok := strings.CutPrefix(name, VariadicPrefix); ok {

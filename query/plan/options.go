@@ -37,7 +37,7 @@ type Options struct {
 	Pinot PinotRules
 	// Statistics provides table statistics. It may be nil.
 	Statistics StatisticsOf
-	// KeepSubqueries disables decorrelation and the other rules that can raise a spurious error.
+	// KeepSubqueries disables the rules in optrule.Unnesting.
 	KeepSubqueries bool
 	// DisabledRules are the optimizer rules that must not run.
 	DisabledRules optrule.Set

@@ -88,6 +88,10 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	var failed error
 	settle := func(e plan.Expr) plan.Expr {
 		v, ok, err := h.constant(e)
+		if failure, isData := plan.DeferError(err); isData {
+			// The subquery ran early. Its error counts only if a row reaches it.
+			return plan.UnlessError(&plan.Const{Value: failure}, &plan.Const{Value: column.NullValue(e.Type())})
+		}
 		if err != nil {
 			failed = err
 		}

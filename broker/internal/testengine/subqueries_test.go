@@ -188,4 +188,45 @@ func TestErrorsOfSubqueries(t *testing.T) {
 	f("SELECT k FROM o WHERE k > 5 AND x = (SELECT x FROM i)", "")
 	f("SELECT k FROM o WHERE k > 2 AND x = (SELECT x FROM i)", "21000")
 	f("SELECT k FROM o WHERE k > 5 AND x > (SELECT max(1 / x) FROM i WHERE i.k = o.k)", "")
+
+	// The first branch returns a row before the subquery runs.
+	f("SELECT 0 UNION ALL SELECT (SELECT sum(10 / x) FROM i WHERE i.k = o.k) FROM o WHERE k = 1", "0 2")
+	for _, sub := range []string{
+		"EXISTS (SELECT FROM i WHERE i.k = o.k AND 10 / i.x = 2)",
+		"o.x + 1 IN (SELECT 10 / i.x FROM i WHERE i.k = o.k)",
+		"o.x < ANY (SELECT 10 / i.x FROM i WHERE i.k = o.k)",
+		"(SELECT count(*) FROM i WHERE i.k = o.k AND 10 / i.x = 2) = 1",
+		"(SELECT count(*) FROM i WHERE i.k = o.k AND 5 / i.x = o.x) = 1",
+		"(SELECT max(x) FILTER (WHERE 10 / x > 0) FROM i WHERE i.k = o.k) = 5",
+		"(SELECT 10 / x FROM i WHERE i.k = o.k ORDER BY x LIMIT 1) = 2",
+		"(SELECT x FROM i WHERE i.k = o.k ORDER BY 10 / x LIMIT 1) = 5",
+		"ARRAY(SELECT 10 / x FROM i WHERE i.k = o.k ORDER BY 10 / x) = '{2}'",
+	} {
+		f("SELECT k FROM o WHERE k <> 2 AND "+sub, "1")
+		f("SELECT k FROM o WHERE CASE WHEN k <> 2 THEN "+sub+" END", "1")
+		f("SELECT "+sub+" FROM o WHERE k = 2", "22012")
+	}
+}
+
+// TestGuardsPrecedeFallibleConditions checks that a condition never fails on a row that another
+// condition removes. Bad rows are rare, so ordering by selectivity would run each guard last.
+func TestGuardsPrecedeFallibleConditions(t *testing.T) {
+	RunScript(t, `
+		CREATE TABLE ads (id int, views int, clicks int, code text)
+		INSERT INTO ads SELECT i, CASE i WHEN 7 THEN 0 ELSE i END, 100, CASE i WHEN 8 THEN 'n/a' ELSE i::text END FROM generate_series(1, 5000) i
+		CREATE TABLE approved (id int)
+		INSERT INTO approved VALUES (1), (2), (200)
+		SELECT count(*) FROM ads WHERE clicks / views > 0 => 22012
+		SELECT count(*) FROM ads WHERE views > 0 AND clicks / views > 0 => 99
+		SELECT count(*) FROM ads WHERE clicks / views > 0 AND views > 0 => 99
+		SELECT count(*) FROM ads WHERE views + clicks > 100 AND clicks / views > 0 => 99
+		SELECT count(*) FROM ads WHERE nullif(views, 0) > 0 AND clicks / views > 0 OR id = 5000 => 100
+		SELECT count(*) FROM ads WHERE code ~ '^\d+$' AND code::int <= 100 => 99
+		SELECT count(*) FILTER (WHERE nullif(views, 0) > 0 AND clicks / views > 0) FROM ads => 99
+		WITH r AS (SELECT clicks / views AS rate FROM ads WHERE views + clicks > 100) SELECT count(*) FROM r WHERE rate > 0 => 99
+		SELECT count(*) FROM (SELECT views FROM ads GROUP BY views HAVING min(id) <> 7) g WHERE 100 / views > 0 => 99
+		SELECT count(*) FROM (SELECT views FROM ads EXCEPT SELECT 0) e WHERE 100 / views > 0 => 99
+		SELECT count(*) FROM ads WHERE id IN (SELECT id FROM approved) AND clicks / views > 0 => 2
+		SELECT count(*) FROM ads a JOIN approved b ON a.id = b.id WHERE b.id = 1 AND 100 / a.views > 0 OR b.id = 2 AND 100 / a.views > 1 => 2
+	`)
 }

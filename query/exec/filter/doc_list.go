@@ -88,8 +88,12 @@ func nodeWork(f filterNode) float64 {
 		}
 		return workOfBitmap
 	case *andNode:
-		if nodeWork(f.parts[0]) == 0 {
-			// The first conjunct is an index result, so assume that few rows reach the others.
+		first := f.parts[0]
+		if docs, ok := first.(*docsNode); ok && stageOf(docs.pred) == stageVisibility && len(f.parts) > 1 {
+			first = f.parts[1]
+		}
+		if nodeWork(first) == 0 {
+			// The first condition is an index result, so assume that few rows reach the others.
 			return workOfBitmap
 		}
 	}

@@ -124,6 +124,7 @@ func (x *orNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
 // candidate is a conjunct with the estimates used for ordering.
 type candidate struct {
 	p     predicate
+	stage stage
 	share float64
 	cost  float64 // estimated cost per row
 }
@@ -144,9 +145,6 @@ func (b *filterBuilder) build(p predicate, rows float64) (filterNode, error) {
 	case *predCached:
 		return &bitmapNode{pred: &IDs{Col: p.col}, share: p.share, dense: p.docs}, nil
 	case *predExpr:
-		if len(p.guards) > 0 {
-			return b.buildGuarded(p, rows)
-		}
 		return b.buildExpr(p), nil
 	case And:
 		return b.buildAnd(p, rows)
@@ -156,20 +154,17 @@ func (b *filterBuilder) build(p predicate, rows float64) (filterNode, error) {
 	return nil, errUnknownPredicate
 }
 
-// buildAnd orders the conjuncts by rank, (selectivity - 1) / cost (Hellerstein and Stonebraker,
-// "Predicate Migration", SIGMOD 1993).
+// buildAnd orders the conjuncts by stage. It orders those that cannot fail by rank, (selectivity - 1) /
+// cost (Hellerstein and Stonebraker, "Predicate Migration", SIGMOD 1993).
 func (b *filterBuilder) buildAnd(parts And, rows float64) (filterNode, error) {
 	cands := make([]candidate, len(parts))
 	for i, p := range parts {
 		share := b.flt.selectivity(p)
-		cands[i] = candidate{p: p, share: share, cost: b.cost(p, rows)}
+		cands[i] = candidate{p: p, stage: stageOf(p), share: share, cost: b.cost(p, rows)}
 	}
 	slices.SortStableFunc(cands, func(x, y candidate) int {
-		// A cast of a JSON path often relies on an earlier condition to exclude values of other
-		// types. If the query reads JSON sub-columns, per-row expressions therefore run last and in
-		// their written order, regardless of selectivity.
-		if b.flt.SubColumns != nil && stage(x.p)+stage(y.p) > 0 {
-			return stage(x.p) - stage(y.p)
+		if x.stage != y.stage || x.stage == stageFallible {
+			return cmp.Compare(x.stage, y.stage)
 		}
 		return cmp.Compare((x.share-1)/x.cost, (y.share-1)/y.cost)
 	})
@@ -185,21 +180,24 @@ func (b *filterBuilder) buildAnd(parts And, rows float64) (filterNode, error) {
 	return x, nil
 }
 
-// stage returns 1 if p evaluates an expression per row, which can fail, and 0 otherwise.
-func stage(p predicate) (n int) {
-	var parts []predicate
-	switch p := p.(type) {
-	case *predExpr:
-		return 1
-	case And:
-		parts = p
-	case predOr:
-		parts = p
+// stage is the position of a conjunct in the order of evaluation. The order ensures that a row that
+// does not count never raises an error.
+type stage uint8
+
+const (
+	stageVisibility stage = iota // hides deleted, superseded and uncommitted rows
+	stageInfallible              // ordered by rank
+	stageFallible                // in written order, because one conjunct may guard the next
+)
+
+func stageOf(p predicate) stage {
+	if docs, ok := p.(*predDocs); ok && docs.method == visibleRows {
+		return stageVisibility
 	}
-	for _, part := range parts {
-		n = max(n, stage(part))
+	if canFail(p) {
+		return stageFallible
 	}
-	return n
+	return stageInfallible
 }
 
 func (b *filterBuilder) buildOr(parts predOr, rows float64) (filterNode, error) {

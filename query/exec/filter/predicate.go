@@ -2,6 +2,7 @@ package filter
 
 import (
 	"math"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -62,14 +63,37 @@ type (
 		x   *scan.Expr
 		src plan.Expr
 		neg bool
-		// guards are further conjuncts that are applied first, so that x is evaluated only for the
-		// rows that pass them. See onlyIf.
-		guards []predicate
+		// fallible is true if x must see only the rows that pass all infallible conjuncts and the
+		// fallible conjuncts before it.
+		fallible bool
 	}
 	// And is a conjunction of predicates.
 	And    []predicate
 	predOr []predicate
 )
+
+// perRow returns the predicate that evaluates x, the form of e or NOT e, for each row.
+func perRow(x *scan.Expr, e plan.Expr, neg bool) *predExpr {
+	return &predExpr{x: x, src: e, neg: neg, fallible: plan.CanFail(e)}
+}
+
+// containsExpr reports whether f returns true for one of the per-row expressions in p.
+func containsExpr(p predicate, f func(*predExpr) bool) bool {
+	var parts []predicate
+	switch p := p.(type) {
+	case *predExpr:
+		return f(p)
+	case And:
+		parts = p
+	case predOr:
+		parts = p
+	}
+	return slices.ContainsFunc(parts, func(part predicate) bool { return containsExpr(part, f) })
+}
+
+// canFail reports whether applying p can raise an error. A condition that was resolved by a dictionary
+// or an index no longer can.
+func canFail(p predicate) bool { return containsExpr(p, func(x *predExpr) bool { return x.fallible }) }
 
 // predicates translates e, or NOT e if neg is set, into a predicate tree.
 func (flt *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate, error) {
@@ -86,6 +110,12 @@ func (flt *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate
 		}
 		if cond, is, ok := truthCompared(e); ok {
 			return flt.predicates(ctx, cond, neg != !is)
+		}
+		if cond, _, ok := plan.AsOnError(e); ok {
+			// If a dictionary or an index resolves the condition, there is no error to catch.
+			if p, err := flt.predicates(ctx, cond, neg); err == nil && !canFail(p) {
+				return p, nil
+			}
 		}
 	}
 	return flt.leafPredicate(ctx, e, neg)
@@ -115,15 +145,11 @@ func (flt *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pr
 	var out []predicate
 	hint, given := flt.rowsHint, flt.given
 	defer func() { flt.rowsHint, flt.given = hint, given }()
-	if and && !neg {
-		flt.given = args
-	}
-	// Conditions on JSON sub-columns keep their written order, because one may guard a cast in the
-	// next.
-	if flt.SubColumns == nil {
-		args = cheapFirst(args)
-	}
+	args = cheapFirst(args)
 	for i, a := range args {
+		if and && !neg {
+			flt.given = args[:i]
+		}
 		p, err := flt.predicates(ctx, a, neg)
 		if err != nil {
 			return nil, err
@@ -163,23 +189,24 @@ func connect(args []predicate, and bool) predicate {
 }
 
 // cheapFirst orders lookups before predicates that may scan a whole dictionary, so that the latter
-// are planned for the rows that remain. Conditions of the same class keep their order.
+// are planned for the rows that remain. Fallible conditions come last, because any other condition may
+// guard them. Conditions of the same class keep their order.
 func cheapFirst(args []plan.Expr) []plan.Expr {
-	out := make([]plan.Expr, 0, len(args))
-	var comparisons, others []plan.Expr
+	lookups := make([]plan.Expr, 0, len(args))
+	var comparisons, others, fallible []plan.Expr
 	for _, e := range args {
 		switch isComparison, isLookup := classify(e); {
+		case plan.CanFail(e):
+			fallible = append(fallible, e)
 		case isLookup:
-			out = append(out, e)
-		// Do not move a comparison with a cast from text ahead of earlier conditions, which may
-		// guard the cast, as in s ~ '^[0-9]+$' AND s::int > 5.
-		case isComparison && (others == nil || !plan.Contains(e, isCastFromText)):
+			lookups = append(lookups, e)
+		case isComparison:
 			comparisons = append(comparisons, e)
 		default:
 			others = append(others, e)
 		}
 	}
-	return append(append(out, comparisons...), others...)
+	return append(append(append(lookups, comparisons...), others...), fallible...)
 }
 
 // classify reports whether e is a comparison, IN or IS NULL, and whether it also has only a bare
@@ -200,11 +227,6 @@ func classify(e plan.Expr) (isComparison, isLookup bool) {
 		return classify(e.Arg)
 	}
 	return false, false
-}
-
-func isCastFromText(e plan.Expr) bool {
-	c, ok := e.(*plan.Cast)
-	return ok && c.Arg.Type().IsText() && !c.Typ.IsText()
 }
 
 // simplifyAnd returns the conjunction of args, or FALSE if one of them is FALSE.
@@ -344,16 +366,9 @@ func (flt *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predic
 	x := scan.NewExpr(negated(e, neg))
 	switch {
 	case x.Volatile:
-		return &predExpr{x: x, src: e, neg: neg}, nil
+		return perRow(x, e, neg), nil
 	case flt.AllConst(x.Cols):
-		p, err := flt.constPredicate(ctx, x)
-		if err != nil && flt.SubColumns != nil {
-			// The condition may be constant only because this segment lacks a JSON path that it
-			// reads. Do not fail during planning. Evaluate it per row, so that the error is raised
-			// only if a row reaches this condition.
-			return &predExpr{x: x, src: e, neg: neg}, nil
-		}
-		return p, err
+		return flt.constPredicate(ctx, x, e, neg), nil
 	case len(x.Cols) == 1:
 		if p, err := flt.indexPredicate(ctx, e, neg, x); p != nil || err != nil {
 			return p, err
@@ -363,7 +378,7 @@ func (flt *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predic
 	if first, then, ok := onlyIf(e); ok && !neg {
 		return flt.onlyIfPredicate(ctx, first, then)
 	}
-	return &predExpr{x: x, src: e, neg: neg}, nil
+	return perRow(x, e, neg), nil
 }
 
 // comparedColumn returns the column index if the expression has the form "column op constant", and
@@ -384,13 +399,14 @@ func comparedColumn(e plan.Expr) int {
 	return ref.Index
 }
 
-// constPredicate evaluates a condition on columns that are constant in the segment.
-func (flt *Filter) constPredicate(ctx *fn.Context, x *scan.Expr) (predicate, error) {
+// constPredicate evaluates a condition on columns that are constant in the segment. If that fails, the
+// condition is evaluated per row, so that the error is raised only if a row reaches it.
+func (flt *Filter) constPredicate(ctx *fn.Context, x *scan.Expr, e plan.Expr, neg bool) predicate {
 	v, err := flt.EvalConst(ctx, x.Expr)
 	if err != nil {
-		return nil, err
+		return &predExpr{x: x, src: e, neg: neg, fallible: true}
 	}
-	return predConst(!v.IsNull(0) && v.Bools[0]), nil
+	return predConst(!v.IsNull(0) && v.Bools[0])
 }
 
 // columnPredicate translates a condition that reads a single column.
@@ -406,7 +422,7 @@ func (flt *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *sc
 		if set, nulls, ok := flt.matchDict(ctx, c, i, e, neg, x); ok {
 			return foldConstant(&IDs{Col: i, set: set, Nulls: nulls && c.HasNulls(), src: e, neg: neg})
 		}
-		return &predExpr{x: x, src: e, neg: neg}
+		return perRow(x, e, neg)
 	}
 	rs, ok := rawRanges(c, e, neg)
 	if !ok {
@@ -418,7 +434,7 @@ func (flt *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *sc
 		}
 		return rangePredicate(i, rs, e, neg)
 	}
-	return &predExpr{x: x, src: e, neg: neg}
+	return perRow(x, e, neg)
 }
 
 func (flt *Filter) nullPredicate(i int, n *plan.IsNull, neg bool) predicate {

@@ -92,7 +92,7 @@ func (r *indexResult) part(docs *roaring.Bitmap, exact bool, e plan.Expr, neg bo
 	if exact {
 		return p
 	}
-	return And{p, &predExpr{x: x, src: e, neg: neg}}
+	return And{p, perRow(x, e, neg)}
 }
 
 func (flt *Filter) docsShare(p *predDocs) float64 {

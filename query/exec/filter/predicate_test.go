@@ -50,7 +50,7 @@ func TestDictionaryIsEvaluatedOnlyForEnoughRows(t *testing.T) {
 		if err := flt.Plan(&view, nil, nil, &plan.Vectors{}); err != nil {
 			t.Fatal(err)
 		}
-		if got := stage(flt.pred) == 1; got != wantPerRow {
+		if got := containsExpr(flt.pred, func(*predExpr) bool { return true }); got != wantPerRow {
 			t.Errorf("evaluated per row: got %v, want %v", got, wantPerRow)
 		}
 	}

@@ -28,72 +28,32 @@ func hasSimilarity(e plan.Expr) bool {
 	return found
 }
 
-// onlyIfPredicate plans the security barrier CASE WHEN first THEN then ELSE FALSE END as a
-// conjunction. Conjuncts of the THEN branch that a dictionary or index has resolved can no longer
-// fail, so they are ordered by cost. The remaining conjuncts run only on rows that satisfy the WHEN
-// condition.
+// onlyIfPredicate plans CASE WHEN first THEN then ELSE FALSE END as a conjunction. All per-row
+// expressions of the THEN branch count as fallible, so they run only on rows that satisfy first.
 func (flt *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predicate, error) {
-	given := flt.given
-	// The WHEN condition guards the THEN branch against rows that it must not see. Plan all of the
-	// condition, even the parts that the enclosing AND (flt.given) also checks.
-	flt.given = nil
-	guard, err := flt.predicates(ctx, first, false)
-	flt.given = given
-	if err != nil || guard == predicate(predConst(false)) {
-		return guard, err
-	}
 	var out []predicate
 	if slices.ContainsFunc(plan.Conjuncts(first), flt.notGiven) {
+		guard, err := flt.predicates(ctx, first, false)
+		if err != nil || guard == predicate(predConst(false)) {
+			return guard, err
+		}
 		out = addPredicate(out, guard, true)
 	}
-	for _, c := range plan.Conjuncts(then) {
+	for _, c := range cheapFirst(plan.Conjuncts(then)) {
 		p, err := flt.predicates(ctx, c, false)
 		if err != nil {
 			// Planning c failed. Evaluate it per row instead, so that the error is raised only for
 			// a row that satisfies the WHEN condition.
-			p = &predExpr{x: scan.NewExpr(c), src: c}
+			p = perRow(scan.NewExpr(c), c, false)
 		}
-		addGuard(p, guard)
+		containsExpr(p, func(x *predExpr) bool { x.fallible = true; return false })
 		out = addPredicate(out, p, true)
 	}
 	return connect(out, true), nil
 }
 
-// notGiven reports whether e is missing from the conjuncts of the enclosing AND, and so must still
-// be checked.
+// notGiven reports whether e is missing from the preceding conjuncts of the enclosing AND, and so
+// must still be checked.
 func (flt *Filter) notGiven(e plan.Expr) bool {
 	return !slices.ContainsFunc(flt.given, func(g plan.Expr) bool { return plan.SameExpr(g, e) })
-}
-
-// addGuard makes every per-row expression in p run after guard.
-func addGuard(p, guard predicate) {
-	if guard == predicate(predConst(true)) {
-		return
-	}
-	switch p := p.(type) {
-	case *predExpr:
-		p.guards = append(p.guards, guard)
-	case And:
-		for _, q := range p {
-			addGuard(q, guard)
-		}
-	case predOr:
-		for _, q := range p {
-			addGuard(q, guard)
-		}
-	}
-}
-
-// buildGuarded applies the guards of an expression, the outermost first, and then the expression.
-func (b *filterBuilder) buildGuarded(p *predExpr, rows float64) (filterNode, error) {
-	x := &andNode{}
-	for _, guard := range slices.Backward(p.guards) {
-		n, err := b.build(guard, rows)
-		if err != nil {
-			return nil, err
-		}
-		x.parts = append(x.parts, n)
-	}
-	x.parts = append(x.parts, b.buildExpr(p))
-	return x, nil
 }

@@ -40,7 +40,7 @@ func readsOnly(p predicate, need func(cols []int) bool) bool {
 	case *IDs:
 		return need([]int{p.Col})
 	case *predExpr:
-		return !p.x.Volatile && need(p.x.Cols) && !slices.ContainsFunc(p.guards, other)
+		return !p.x.Volatile && need(p.x.Cols)
 	case And:
 		return !slices.ContainsFunc(p, other)
 	case predOr:

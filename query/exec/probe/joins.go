@@ -92,7 +92,7 @@ func New(t *scan.Task) *Joins {
 			}
 		}
 		if s.Residual != nil {
-			s.residual, s.band = t.AddExpr(s.Residual), newBand(t, i)
+			s.residual, s.band = addCondition(t, s.Residual), newBand(t, i)
 		}
 		s.none = uint32(s.Table.Rows().N)
 		repeats = repeats || s.HasColumns() && !s.Table.Unique()
@@ -100,7 +100,7 @@ func New(t *scan.Task) *Joins {
 		j.steps = append(j.steps, s)
 	}
 	if t.Leaf.After != nil {
-		j.after = t.AddExpr(t.Leaf.After)
+		j.after = addCondition(t, t.Leaf.After)
 	}
 	return j
 }
@@ -109,4 +109,13 @@ func New(t *scan.Task) *Joins {
 // nil.
 func (j *Joins) Empty() bool {
 	return j != nil && slices.ContainsFunc(j.steps, func(s step) bool { return s.needsMatch() && s.Table.Distinct() == 0 })
+}
+
+// addCondition adds a predicate to the task's expressions and returns its index. As a plain expression,
+// an AND would evaluate a fallible conjunct even for the rows in which its guard is NULL.
+func addCondition(t *scan.Task, cond plan.Expr) int {
+	if _, isAnd := cond.(*plan.And); isAnd && plan.CanFail(cond) {
+		cond = plan.TrueOrFalse(cond)
+	}
+	return t.AddExpr(cond)
 }

@@ -98,6 +98,9 @@ func boundsOf(cond plan.Expr) (lo, hi float64, ok bool) {
 
 // Selectivity estimates the fraction of rows that satisfy a predicate.
 func (e *Estimator) Selectivity(card *Cardinality, cond plan.Expr) float64 {
+	if arg, _, ok := plan.AsOnError(cond); ok {
+		cond = arg
+	}
 	return min(max(selectivityOf(card, cond), minSelectivity), 1)
 }
 

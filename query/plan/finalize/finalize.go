@@ -158,11 +158,11 @@ func (f *finalizer) node(n plan.Node) (plan.Node, error) {
 func (f *finalizer) conditions(n plan.Node) {
 	switch n := n.(type) {
 	case *plan.Filter:
-		n.Cond = f.z.OnlyTrueOrNil(n.Cond)
+		n.Cond = f.condition(n.Cond)
 	case *plan.VirtualScan:
-		n.Filter = f.z.OnlyTrueOrNil(n.Filter)
+		n.Filter = f.condition(n.Filter)
 	case *plan.Join:
-		n.Residual = f.z.OnlyTrueOrNil(n.Residual)
+		n.Residual = f.condition(n.Residual)
 	case *plan.Leaf:
 		n.Filter = f.z.OnlyTrueOrNil(n.Filter)
 		n.CompleteSimilarities()
@@ -170,17 +170,31 @@ func (f *finalizer) conditions(n plan.Node) {
 			n.FillEmptyLists()
 		}
 		for i := range n.Joins {
-			n.Joins[i].Residual = f.z.OnlyTrueOrNil(n.Joins[i].Residual)
+			n.Joins[i].Residual = f.condition(n.Joins[i].Residual)
 		}
-		n.After = f.z.OnlyTrueOrNil(n.After)
+		n.After = f.condition(n.After)
 		for i := range n.Aggs {
-			n.Aggs[i].Filter = f.z.OnlyTrueOrNil(n.Aggs[i].Filter)
+			n.Aggs[i].Filter = f.aggregateFilter(n.Aggs[i].Filter)
 		}
 	case *plan.Aggregate:
 		for i := range n.Aggs {
-			n.Aggs[i].Filter = f.z.OnlyTrueOrNil(n.Aggs[i].Filter)
+			n.Aggs[i].Filter = f.aggregateFilter(n.Aggs[i].Filter)
 		}
 	}
+}
+
+// condition simplifies a predicate whose conjuncts are evaluated from left to right. A leaf's filter
+// is not one of them, because servers order its conjuncts for each segment.
+func (f *finalizer) condition(e plan.Expr) plan.Expr { return plan.FallibleLast(f.z.OnlyTrueOrNil(e)) }
+
+// aggregateFilter simplifies a FILTER clause, which is evaluated as a value. An AND would then evaluate
+// a fallible conjunct even for the rows in which its guard is NULL.
+func (f *finalizer) aggregateFilter(e plan.Expr) plan.Expr {
+	e = f.condition(e)
+	if _, isAnd := e.(*plan.And); isAnd && plan.CanFail(e) {
+		return plan.TrueOrFalse(e)
+	}
+	return e
 }
 
 func (f *finalizer) inputs(n plan.Node) error {

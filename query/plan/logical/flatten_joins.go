@@ -9,32 +9,41 @@ import (
 
 // Flatten merges inner joins and nested groups into one list of items and one list of predicates.
 // It first reduces outer joins under NULL-rejecting predicates.
+// The predicates of an inner query precede those of the query that reads it, which they may guard.
 func Flatten(items []FromItem, where []plan.Expr, rules optrule.Config) ([]FromItem, []plan.Expr) {
-	var out []FromItem
-	conds := slices.Clone(where)
-	for i := 0; i < len(items); i++ {
-		switch it := items[i].(type) {
+	f := flattener{rules: rules}
+	f.add(items, where)
+	return f.items, f.conds
+}
+
+type flattener struct {
+	rules optrule.Config
+	items []FromItem
+	conds []plan.Expr // the predicates of the result; those of a nested item precede its parent's
+	seen  []plan.Expr // all predicates found so far, which can simplify the outer joins that follow
+}
+
+func (f *flattener) add(items []FromItem, where []plan.Expr) {
+	f.seen = append(f.seen, where...)
+	for _, it := range items {
+		switch it := it.(type) {
 		case *FromGroup:
-			items = slices.Concat(items[:i], it.Items, items[i+1:])
-			conds = append(conds, it.Where...)
-			i--
+			f.add(it.Items, it.Where)
 		case *JoinItem:
 			join := *it
-			if rules.Enabled(optrule.ReduceOuterJoin) {
-				join.Kind = reduceJoin(it, conds)
+			if f.rules.Enabled(optrule.ReduceOuterJoin) {
+				join.Kind = reduceJoin(it, f.seen)
 			}
-			if join.canFlatten() && rules.Enabled(optrule.FlattenJoins) {
-				items = slices.Concat(items[:i], []FromItem{it.Left, it.Right}, items[i+1:])
-				conds = append(conds, it.On...)
-				i--
-				continue
+			if join.canFlatten() && f.rules.Enabled(optrule.FlattenJoins) {
+				f.add([]FromItem{it.Left, it.Right}, it.On)
+			} else {
+				f.items = append(f.items, &join)
 			}
-			out = append(out, &join)
 		default:
-			out = append(out, it)
+			f.items = append(f.items, it)
 		}
 	}
-	return out, conds
+	f.conds = append(f.conds, where...)
 }
 
 // canFlatten reports whether j is a plain inner join, which is equivalent to a cross product with a

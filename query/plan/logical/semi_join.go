@@ -19,6 +19,8 @@ type SemiJoinSpec struct {
 	Inner []plan.Expr
 	// NullAware is true for NOT IN.
 	NullAware bool
+	// Correlated is true if the subquery references the outer query.
+	Correlated bool
 }
 
 // MatchSemiJoin matches a predicate that can become a semi or anti join with the relations in
@@ -40,7 +42,8 @@ func MatchSemiJoin(c plan.Expr, local RelSet, rules optrule.Config) (SemiJoinSpe
 	if !s.split(b, local, rules) {
 		return s, false
 	}
-	if len(s.Conds) > 0 && (s.NullAware || slices.ContainsFunc(slices.Concat(s.Conds, s.Inner), HasVolatile)) {
+	s.Correlated = len(s.Conds) > 0
+	if s.Correlated && (s.NullAware || slices.ContainsFunc(slices.Concat(s.Conds, s.Inner), HasVolatile)) {
 		return s, false
 	}
 	if sub.Arg != nil {

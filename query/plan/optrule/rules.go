@@ -39,7 +39,8 @@ const (
 	// are constant within each group and window partition. The subquery has no LIMIT, OFFSET,
 	// DISTINCT ON, grouping sets or gap filling. Only leakproof predicates pass a security barrier.
 	// The predicate grows by at most MaxCopiedNodes. If the subquery matches rows by equality, the
-	// predicate treats equal values, such as 1 and 1.0, alike.
+	// predicate treats equal values, such as 1 and 1.0, alike. A predicate that can fail does not
+	// pass HAVING, QUALIFY, INTERSECT or EXCEPT.
 	PushPredicate
 	// PushImpliedFilter copies into a subquery the filters that the enclosing joins imply for it,
 	// including constant bounds on the other side of an equi-join. The conditions of PushPredicate
@@ -64,12 +65,13 @@ const (
 	// EagerAggregation aggregates the right side of a LEFT JOIN before the join.
 	//
 	// Preconditions: the join is an equi-join, and only count, sum, min and max read the right
-	// side, with arguments that are NULL for a NULL-extended row.
+	// side, with arguments that are NULL for a NULL-extended row and cannot fail.
 	EagerAggregation
 	// EagerKeyAggregation aggregates by a join key before an inner join that adds several text
 	// columns to the group key.
 	//
-	// Preconditions: only count, sum, min and max read the aggregated tables.
+	// Preconditions: only count, sum, min and max read the aggregated tables, with arguments that
+	// cannot fail.
 	EagerKeyAggregation
 	// LateDimensionJoin aggregates before the join with a dimension table that only supplies text
 	// group keys. Unlike EagerKeyAggregation, it applies if the query does not group by the join
@@ -97,7 +99,7 @@ const (
 	// DecorrelateExists turns EXISTS into a left join with the subquery's keys.
 	//
 	// Preconditions: the subquery is not volatile, only filters, and is correlated by equalities
-	// and at most one inequality.
+	// and at most one inequality. With an inequality, its predicates cannot fail.
 	DecorrelateExists
 	// DecorrelateQuantified turns ANY and ALL into left joins.
 	//
@@ -110,14 +112,14 @@ const (
 	// DecorrelateLateral turns a lateral subquery with a small constant LIMIT into a join with a
 	// top-N per key, if that is estimated to be cheaper than a scan per outer row.
 	//
-	// Preconditions: the subquery is not volatile, only filters and sorts one table, and is
-	// correlated only by equalities in WHERE.
+	// Preconditions: the subquery is not volatile, cannot fail, only filters and sorts one table,
+	// and is correlated only by equalities in WHERE.
 	DecorrelateLateral
 	// WrapSubquery moves the query of IN or EXISTS into a derived table, so that the rules for
 	// subqueries that only filter apply.
 	//
-	// Preconditions: the query is uncorrelated, or has only GROUP BY and HAVING and is correlated
-	// by equalities, whose columns are added to the group key.
+	// Preconditions: the query is uncorrelated, or has only GROUP BY and HAVING, cannot fail and is
+	// correlated by equalities, whose columns are added to the group key.
 	WrapSubquery
 	// PushJSONPath evaluates a constant path on a jsonb column in the scan of the column's table.
 	//
@@ -151,7 +153,8 @@ const (
 	// FactorOr extracts the conjuncts that all arms of an OR share, and derives a filter for each
 	// table from the arms.
 	//
-	// Preconditions: the OR is not volatile and has no subquery.
+	// Preconditions: the OR is not volatile and has no subquery. A conjunct that can fail stays in
+	// its arm, unless it is a join key.
 	FactorOr
 	// SemiJoin turns IN, EXISTS and NOT EXISTS in WHERE into a semi or anti join.
 	//
@@ -241,9 +244,9 @@ const (
 	All Set = 1<<iota - 1
 )
 
-// Speculative is the set of rules that may evaluate an expression for rows that the query as
-// written never reaches, and so raise a spurious error. Options.KeepSubqueries disables them.
-const Speculative = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | LateDimensionJoin | PivotAggregation | SplitAggregation |
+// Unnesting is the set of rules that move subqueries and aggregations into joins and scans.
+// Options.KeepSubqueries disables them.
+const Unnesting = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | LateDimensionJoin | PivotAggregation | SplitAggregation |
 	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray | DecorrelateLateral |
 	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan
 

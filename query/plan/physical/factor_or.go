@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // maxOrArms is the maximum number of arms of an OR that is searched for common conjuncts or implied
@@ -36,13 +37,14 @@ func factorOrs(where []plan.Expr, uses logical.UseCounts) []plan.Expr {
 	return out
 }
 
-// commonConditions returns the conjuncts that all arms of an OR share.
+// commonConditions returns the conjuncts that all arms of an OR share. It omits fallible conjuncts,
+// which the rest of an arm may guard, unless they are needed as join keys.
 func commonConditions(c plan.Expr) []plan.Expr {
 	or, ok := c.(*plan.Or)
 	if !ok || len(or.Args) > maxOrArms || plan.Contains(c, computedOnce) {
 		return nil
 	}
-	common := plan.Conjuncts(or.Args[0])
+	common := slices.DeleteFunc(plan.Conjuncts(or.Args[0]), func(e plan.Expr) bool { return norm.CanFail(e) && !norm.IsJoinEquality(e) })
 	for _, a := range or.Args[1:] {
 		arm := plan.Conjuncts(a)
 		common = slices.DeleteFunc(slices.Clone(common), func(e plan.Expr) bool {
@@ -86,7 +88,7 @@ func (j *joiner) deriveOrFilters() {
 			continue
 		}
 		for i, r := range j.rels {
-			if x := impliedFor(or, func(e plan.Expr) bool { return j.onlyOf(e, r) }); x != nil {
+			if x := impliedFor(or, func(e plan.Expr) bool { return j.onlyOf(e, r) && !norm.CanFail(e) }); x != nil {
 				j.own[i] = append(j.own[i], x)
 				j.p.uses.Hold(x)
 			}

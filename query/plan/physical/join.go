@@ -21,7 +21,7 @@ type joiner struct {
 
 	own     [][]plan.Expr // for each FROM item, the predicates that reference only that item
 	joins   []plan.Expr   // predicates on several items
-	tops    []plan.Expr   // predicates that reference no FROM item; applied after all joins
+	tops    []plan.Expr   // predicates that are applied after all joins and semi joins
 	semis   []*plannedSemi
 	classes []*equivalenceClass
 }
@@ -42,23 +42,32 @@ func (p *planner) planFrom(items []logical.FromItem, where []plan.Expr, outer *o
 		j.deps = append(j.deps, logical.DependsOn(it, j.local))
 	}
 	j.own = make([][]plan.Expr, len(items))
-	for _, c := range where {
+	early, late := norm.SplitConjuncts(where, j.local, p.uses, j.followsJoins)
+	for _, c := range early {
 		j.place(c)
+	}
+	for _, c := range late {
+		if s, ok := logical.MatchSemiJoin(c, j.local, p.rules); ok {
+			j.addSemi(s)
+		} else {
+			j.tops = append(j.tops, c)
+		}
 	}
 	return j.plan()
 }
 
-// place classifies a predicate by the items that it references.
+// followsJoins reports whether a predicate is applied after the FROM items are joined: it becomes a
+// semi join, or references none of them.
+func (j *joiner) followsJoins(c plan.Expr) bool {
+	if _, ok := logical.MatchSemiJoin(c, j.local, j.p.rules); ok {
+		return true
+	}
+	return j.local.UnusedBy(c) && (len(j.items) == 0 || !norm.FoldsAtBind(c))
+}
+
+// place assigns a predicate to the item that it references, or to the joins.
 func (j *joiner) place(c plan.Expr) {
-	if s, ok := logical.MatchSemiJoin(c, j.local, j.p.rules); ok {
-		j.semis = append(j.semis, &plannedSemi{SemiJoinSpec: s})
-		return
-	}
 	used := j.local.Used(c)
-	if len(used) == 0 && (len(j.items) == 0 || !norm.FoldsAtBind(c)) {
-		j.tops = append(j.tops, c)
-		return
-	}
 	for i, r := range j.rels {
 		if r.ContainsAll(used) {
 			j.own[i] = append(j.own[i], c)

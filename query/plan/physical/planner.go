@@ -24,15 +24,13 @@ type Plan struct {
 	Sizes costmodel.TableSizes
 	// HasLeafJoins is true if a join was pushed into a leaf.
 	HasLeafJoins bool
-	// Speculative is true if a subquery is precomputed although its value may not be needed.
-	Speculative bool
 }
 
 // Build converts a logical query, which it may modify, to operators in the dialect of ctx.
 func Build(ctx *fn.Context, q *logical.Query, stats plan.StatisticsOf, rules optrule.Config) (Plan, error) {
 	p := newPlanner(ctx, q, stats, rules)
 	root, err := p.query(q, nil)
-	return Plan{Root: root, Sizes: p.est.Sizes, HasLeafJoins: p.fused, Speculative: p.eager}, err
+	return Plan{Root: root, Sizes: p.est.Sizes, HasLeafJoins: p.fused}, err
 }
 
 func newPlanner(ctx *fn.Context, q *logical.Query, stats plan.StatisticsOf, rules optrule.Config) *planner {
@@ -56,8 +54,6 @@ type planner struct {
 	keys       []*plan.CTE // CTEs that supply the join keys for semi-join reductions
 	keyBuilds  []plan.Node // CTE scans of build sides that also supply the keys of a semi-join reduction
 	rules      optrule.Config
-	// eager is true if a subquery is precomputed although its value may not be needed.
-	eager bool
 }
 
 // query plans a query. outer links to the enclosing row, or is nil.

@@ -87,14 +87,11 @@ func (p *planner) scanTable(r *logical.Relation, where []plan.Expr, outer *outer
 		all, read = append(all, &logical.ColumnVar{Rel: r, Col: i, Typ: r.Cols[i].Typ}), append(read, r.ScanColumn(p.ctx, i, place))
 	}
 	scan := newLayout(all, outer)
-	var pushed, rest []plan.Expr
-	for _, c := range where {
-		settles := p.canPrecompute(c)
-		if !settles && !norm.LeafSafe(c, p.dialect) || refersOutside(c, r) && !p.shouldParameterize(leaf) {
-			rest = append(rest, c)
-			continue
-		}
-		p.eager = p.eager || settles
+	inScan, rest := norm.SplitConjuncts(where, logical.RelSet{r: true}, p.uses, func(c plan.Expr) bool {
+		return !norm.LeafSafe(c, p.dialect) && !p.canPrecompute(c) || refersOutside(c, r) && !p.shouldParameterize(leaf)
+	})
+	var pushed []plan.Expr
+	for _, c := range inScan {
 		x, err := p.lower(c, scan)
 		if err != nil {
 			return nil, nil, err

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // plannedSemi is a semi join with the plan of its subquery.
@@ -13,6 +14,32 @@ type plannedSemi struct {
 	logical.SemiJoinSpec
 	node   plan.Node // plan of the subquery; nil until planSemi has run
 	layout *layout
+}
+
+// addSemi records a semi or anti join. As written, a correlated subquery reads only the rows that
+// match an outer row, so its fallible predicates must not see other rows. They become part of the
+// join's residual predicate.
+func (j *joiner) addSemi(s logical.SemiJoinSpec) {
+	semi := &plannedSemi{SemiJoinSpec: s}
+	j.semis = append(j.semis, semi)
+	if !s.Correlated {
+		return
+	}
+	hasSafeKey := slices.ContainsFunc(s.Conds, func(c plan.Expr) bool {
+		_, _, isKey := logical.EquiJoinKeys(c, j.local, s.Rels)
+		return isKey && !norm.CanFail(c)
+	})
+	for i, c := range semi.Conds {
+		if hasSafeKey && norm.IsJoinEquality(c) && norm.CanFail(c) {
+			semi.Conds[i] = plan.TrueOrFalse(c) // not a join key, which is computed for all rows
+		}
+	}
+	for i, c := range semi.Inner {
+		if norm.CanFail(c) && norm.CanCatch(c) && !norm.IsJoinEquality(c) {
+			semi.Inner[i], semi.Conds = norm.Prefilter(c), append(semi.Conds, c)
+			j.p.uses.Hold(c)
+		}
+	}
 }
 
 // planSemi plans the subquery of a semi or anti join, unless it already has a plan.

@@ -65,8 +65,8 @@ func sharedBuildSide(build plan.Node) plan.Node {
 }
 
 // filterUnion pushes cond into each scan of a UNION ALL of plain scans, or returns nil if it
-// cannot. A predicate that can raise an error is not pushed, because servers reorder predicates and
-// might evaluate it on rows that the scan's existing filter rejects.
+// cannot. A predicate that can raise an error is not pushed, because a scan may be subject to a
+// row policy.
 func (p *planner) filterUnion(n plan.Node, cond plan.Expr) plan.Node {
 	if plan.IsPlainScan(n) {
 		return nil

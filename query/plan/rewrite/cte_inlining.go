@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
@@ -15,8 +16,8 @@ const maxCTECopies = 8
 
 // InlineSharedCTEs replaces the references to large, cheap CTEs with copies of their queries, so
 // that filters, joins and aggregations reach the scans. The copies return the same rows, because
-// all scans of a table in one statement read one snapshot. It reports whether anything changed.
-func InlineSharedCTEs(q *logical.Query, est Estimator) (changed bool) {
+// all scans of a table in one statement read one snapshot.
+func InlineSharedCTEs(q *logical.Query, est Estimator) {
 	for _, c := range q.CTEs {
 		if c.Refs > maxCTECopies || !isRewritableShared(c) || copyScans(c.Query) == nil || !c.IsClosed() || !est.CheaperToRepeat(c.Query, c.Refs) {
 			continue
@@ -24,11 +25,9 @@ func InlineSharedCTEs(q *logical.Query, est Estimator) (changed bool) {
 		eachReference(q, c, func(ref *logical.Relation, _ *logical.FromGroup) {
 			ref.Query, ref.CTE = copyScans(c.Query), nil
 			c.Refs--
-			changed = true
 		})
 	}
-	q.EachNested(func(nested *logical.Query) { changed = InlineSharedCTEs(nested, est) || changed })
-	return changed
+	q.EachNested(func(nested *logical.Query) { InlineSharedCTEs(nested, est) })
 }
 
 // copyScans copies an inner join of stored tables with cheap expressions, or a UNION ALL of such
@@ -87,8 +86,11 @@ func isCheap(e plan.Expr) bool {
 			if len(x.Args) == 2 && slices.Contains([]string{"+", "-", "*"}, x.Fn.Name) {
 				return isCheap(x.Args[0]) && isCheap(x.Args[1])
 			}
+			if len(x.Args) == 2 && slices.Contains([]string{"date_trunc", "date_part", "extract"}, x.Fn.Name) {
+				return norm.FoldsAtBind(x.Args[0]) && isCheap(x.Args[1])
+			}
 		}
-		return cannotFail(x)
+		return norm.FoldsAtBind(x)
 	})
 }
 

@@ -3,9 +3,11 @@ package rewrite
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
@@ -18,8 +20,8 @@ import (
 // The derived table has one row per key, so the left join neither drops nor duplicates rows.
 // Expressions over the subquery's aggregates stay where the subquery was.
 //
-// The new plan evaluates expressions for keys that no outer row has. If it fails, the session
-// re-plans with Options.KeepSubqueries, so that no spurious error is reported.
+// The new plan evaluates expressions for keys that no outer row has, so it defers their errors; see
+// decorrelate_errors.go.
 //
 // EXISTS and IN at the top level of WHERE become semi joins in package physical instead.
 type unnester struct {
@@ -28,15 +30,12 @@ type unnester struct {
 	estimator  Estimator
 	rules      optrule.Config
 	seen       map[*logical.Query]bool
-	changed    bool
 }
 
-// Decorrelate applies decorrelation and eager aggregation to q and all nested queries. It reports
-// whether anything changed.
-func Decorrelate(q *logical.Query, d fn.Dialect, s plan.StatisticsOf, est Estimator, rules optrule.Config) bool {
+// Decorrelate applies decorrelation and eager aggregation to q and all nested queries.
+func Decorrelate(q *logical.Query, d fn.Dialect, s plan.StatisticsOf, est Estimator, rules optrule.Config) {
 	u := unnester{dialect: d, statistics: s, estimator: est, rules: rules, seen: map[*logical.Query]bool{}}
 	u.query(q)
-	return u.changed
 }
 
 // query rewrites q and the queries nested in it. It works bottom-up, because decorrelating an inner
@@ -97,6 +96,8 @@ type subJoins struct {
 	local logical.RelSet
 	done  []replacedSub
 	joins []subJoin
+	// failures holds the deferred errors of the subquery that is being decorrelated.
+	failures []plan.Expr
 }
 
 // replacedSub is a subquery and its replacement.
@@ -175,6 +176,7 @@ func (j *subJoins) subquery(s *logical.SubqueryExpr) plan.Expr {
 		}
 	}
 	by := plan.Expr(s)
+	j.failures = nil
 	switch s.Kind {
 	case plan.SubqueryScalar:
 		by = j.scalar(s)
@@ -184,6 +186,9 @@ func (j *subJoins) subquery(s *logical.SubqueryExpr) plan.Expr {
 		by = j.array(s)
 	case plan.SubqueryAny, plan.SubqueryAll:
 		by = j.quantified(s)
+	}
+	if len(j.failures) > 0 {
+		by = plan.UnlessError(logical.CoalesceOf(j.failures, schema.Text), by)
 	}
 	j.done = append(j.done, replacedSub{s, by})
 	return by
@@ -203,20 +208,15 @@ func readsStored(q *logical.Query) bool {
 // canJoin reports whether a subquery can become a join with the relations of this
 // SELECT.
 func (j *subJoins) canJoin(c *correlation) bool {
-	return len(c.residual) == 0 && slices.ContainsFunc(c.keys, func(k keyPair) bool { return len(j.local.Used(k.out)) > 0 })
+	return len(c.residual) == 0 && c.canDeferErrors() && slices.ContainsFunc(c.keys, func(k keyPair) bool { return len(j.local.Used(k.out)) > 0 })
 }
 
-// derive groups the subquery by its correlation keys, computes outputs per group, and records a
-// left join with the result. It returns the derived table and the column index of outputs[0].
-func (j *subJoins) derive(c *correlation, outputs []plan.Expr) (*logical.Relation, int) {
-	rel, on, first := c.grouped(outputs)
-	j.add(subJoin{rel, on})
-	return rel, first
-}
-
-func (j *subJoins) add(s subJoin) {
-	j.joins = append(j.joins, s)
-	j.changed = true
+// derive groups the subquery by its correlation keys, computes the aggregates aggs per group, and
+// records a left join with the result. It returns the derived table and the column index of aggs[0].
+func (j *subJoins) derive(c *correlation, aggs []plan.Expr) (*logical.Relation, int) {
+	safe, errs := j.deferErrors(c)
+	aggs, _ = plan.RewriteList(aggs, errs.catchOperands)
+	return j.joinGroups(&safe, aggs, errs)
 }
 
 // grouped builds a derived table that groups the subquery by its keys. The outputs start at column
@@ -245,23 +245,15 @@ func (c *correlation) grouped(outputs []plan.Expr) (rel *logical.Relation, on []
 }
 
 // install left-joins the decorrelated subqueries to the FROM clause. WHERE predicates that do not
-// reference the subqueries stay below the new joins.
+// reference the subqueries stay below the new joins, unless a subquery guards them.
 func (j *subJoins) install() {
 	b := j.body
 	added := logical.RelSet{}
 	for _, s := range j.joins {
 		added[s.rel] = true
 	}
-	inner := &logical.FromGroup{Items: b.From.Items}
-	var rest []plan.Expr
-	for _, c := range b.From.Where {
-		if added.UnusedBy(c) {
-			inner.Where = append(inner.Where, c)
-		} else {
-			rest = append(rest, c)
-		}
-	}
-	it := logical.FromItem(inner)
+	below, rest := norm.SplitConjuncts(b.From.Where, j.local, logical.UseCounts{}, func(c plan.Expr) bool { return !added.UnusedBy(c) })
+	it := logical.FromItem(&logical.FromGroup{Items: b.From.Items, Where: below})
 	for _, s := range j.joins {
 		it = &logical.JoinItem{Kind: plan.JoinLeft, Left: it, Right: &logical.RelItem{Rel: s.rel}, On: s.on}
 	}

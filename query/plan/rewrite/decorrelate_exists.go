@@ -1,11 +1,14 @@
 package rewrite
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
@@ -41,7 +44,6 @@ func (j *subJoins) wrapSubquery(s *logical.SubqueryExpr) {
 		if s.Kind != plan.SubqueryExists {
 			inner := *s.Query
 			*s.Query = *filterOf(logical.NewQueryRelation("", &inner), nil)
-			j.changed = true
 		}
 		return
 	}
@@ -54,8 +56,11 @@ func (j *subJoins) wrapSubquery(s *logical.SubqueryExpr) {
 	if !ok || !j.canJoin(&c) || b.Having != nil && !c.inside.Covers(b.Having) {
 		return
 	}
+	if c.canFail() || norm.CanFail(b.Having) || slices.ContainsFunc(b.GroupBy, norm.CanFail) || slices.ContainsFunc(b.Aggregates(), aggregateCanFail) {
+		return
+	}
 	for _, t := range b.Targets {
-		if !c.inside.Covers(t.Expr) {
+		if !c.inside.Covers(t.Expr) || norm.CanFail(t.Expr) {
 			return
 		}
 	}
@@ -75,7 +80,6 @@ func (j *subJoins) wrapSubquery(s *logical.SubqueryExpr) {
 		where = append(where, k.with(rel.Ref(first+i, -1)))
 	}
 	*s.Query = *filterOf(rel, where)
-	j.changed = true
 }
 
 // filterOf builds a query that selects the first column of rel, filtered by the predicates in
@@ -100,7 +104,7 @@ func (j *subJoins) groupExists(s *logical.SubqueryExpr) {
 		return
 	}
 	c, ok := j.correlate(s.Query, b)
-	if !ok || len(c.keys) == 0 || len(c.residual) != 1 {
+	if !ok || len(c.keys) == 0 || len(c.residual) != 1 || c.canFail() {
 		return
 	}
 	e, ok := c.extremes(c.residual[0], j.dialect)
@@ -109,7 +113,6 @@ func (j *subJoins) groupExists(s *logical.SubqueryExpr) {
 	}
 	rel, on, first := c.grouped(e.aggs)
 	*s.Query = *filterOf(rel, append(on, e.condition(rel, first)))
-	j.changed = true
 }
 
 // extremes evaluates "any value of the group op outer value" from the group's minimum, maximum, or
@@ -181,7 +184,7 @@ func (x *extremes) overAllRows(c *correlation) plan.Expr {
 		args[x.in] = &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: a.Type()}
 		parts = append(parts, &plan.Call{Fn: x.cmp.Fn, Args: args, Typ: x.cmp.Typ})
 	}
-	return isTrueExpr(plan.FoldLogic(parts, true))
+	return plan.TrueOrFalse(plan.FoldLogic(parts, true))
 }
 
 // exists decorrelates an EXISTS that is nested in an expression, as a left join with the subquery's
@@ -194,28 +197,24 @@ func (j *subJoins) exists(s *logical.SubqueryExpr) plan.Expr {
 	}
 	c, ok := j.correlate(s.Query, b)
 	switch {
-	case !ok:
+	case !ok, len(c.residual) > 0 && c.canFail():
+		// The residual predicate decides which rows of a key count, so one error per key is too coarse.
 		return s
 	case len(c.residual) == 1:
 		x, ok := c.extremes(c.residual[0], j.dialect)
 		if ok && len(c.keys) == 0 {
-			j.changed = true
 			return x.overAllRows(&c)
 		}
 		if c.residual = nil; !ok || !j.canJoin(&c) {
 			return s
 		}
 		rel, first := j.derive(&c, x.aggs)
-		return isTrueExpr(x.condition(rel, first))
+		return plan.TrueOrFalse(x.condition(rel, first))
 	case !j.canJoin(&c):
 		return s
 	}
 	rel, _ := j.derive(&c, nil)
 	return &plan.IsNull{Arg: rel.Ref(0, -1), Negated: true}
-}
-
-func isTrueExpr(e plan.Expr) plan.Expr {
-	return &plan.Case{Whens: []plan.When{{Cond: e, Then: plan.BoolConst(true)}}, Else: plan.BoolConst(false), Typ: schema.Bool}
 }
 
 // quantified decorrelates x op ANY (SELECT y … WHERE k = outer.k). ALL becomes NOT ANY with the
@@ -240,7 +239,7 @@ func (j *subJoins) quantified(s *logical.SubqueryExpr) plan.Expr {
 		name = plan.NegatedOperators[name]
 	}
 	op, err := plan.ResolveExact(name, []schema.Type{s.Arg.Type(), y.Type()}, j.dialect)
-	if err != nil || !c.inside.Covers(y) || !hasColumns(y) || !c.inside.UnusedBy(s.Arg) {
+	if err != nil || !c.inside.Covers(y) || !hasColumns(y) || norm.CanFail(y) && !norm.CanCatch(y) || !c.inside.UnusedBy(s.Arg) {
 		return s
 	}
 	cmp := &plan.Call{Fn: op, Args: []plan.Expr{s.Arg, y}, Typ: schema.Bool}

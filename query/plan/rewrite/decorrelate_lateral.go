@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // The costs that decide between a scan per outer row and one top-N per key, in nanoseconds.
@@ -81,19 +82,19 @@ func readsAllRowsOnce(q *logical.Query) bool {
 	return (q.Limit == nil || b.Grouped || len(b.Order) > 0) && logical.IsClosed(q)
 }
 
-// correlateTopN matches a subquery that filters and sorts one table, and whose only outer references
-// are equalities with the relations in outer.
+// correlateTopN matches a subquery that filters and sorts one table, cannot fail, and whose only outer
+// references are equalities with the relations in outer.
 func (u *unnester) correlateTopN(q *logical.Query, outer logical.RelSet) (c correlation, ok bool) {
 	b := q.SelectWith(logical.ClauseOrderBy | logical.ClauseLimit)
 	if b == nil || len(b.Order) == 0 || len(b.Targets) != len(q.Cols) || logical.IsVolatile(q) || !u.isEstimable(q) {
 		return c, false
 	}
 	c, ok = u.correlate(q, b)
-	b.EachOutput(func(e plan.Expr) { ok = ok && c.inside.Covers(e) })
+	b.EachOutput(func(e plan.Expr) { ok = ok && c.inside.Covers(e) && !norm.CanFail(e) })
 	for _, k := range c.keys {
-		ok = ok && outer.Covers(k.out)
+		ok = ok && outer.Covers(k.out) && !norm.CanFail(k.out)
 	}
-	return c, ok && len(c.inside) == 1 && len(c.keys) > 0 && len(c.residual) == 0
+	return c, ok && len(c.inside) == 1 && len(c.keys) > 0 && len(c.residual) == 0 && !c.canFail()
 }
 
 // isEstimable reports whether q reads only plain tables of known size, also through derived tables.
@@ -159,6 +160,5 @@ func (u *unnester) limitPerKey(rel *logical.Relation, c *correlation, limit int6
 		rel.AddColumns([]logical.OutputColumn{col})
 		on = append(on, k.with(rel.Ref(len(rel.Cols)-1, -1)))
 	}
-	u.changed = true
 	return on
 }

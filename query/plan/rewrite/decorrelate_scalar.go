@@ -1,11 +1,15 @@
 package rewrite
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // scalar decorrelates a scalar subquery.
@@ -50,7 +54,7 @@ func (j *subJoins) aggregated(s *logical.SubqueryExpr, b *logical.SelectBody, c 
 	empty := make([]column.Value, len(aggs))
 	for i, a := range aggs {
 		v, err := emptyResult(a.Call.Spec)
-		if err != nil || !c.inside.Covers(a) || logical.HasSubquery(a) {
+		if err != nil || !c.inside.Covers(a) || logical.HasSubquery(a) || aggregateCanFail(a) {
 			return s
 		}
 		outputs[i], empty[i] = a, v
@@ -141,24 +145,39 @@ func (j *subJoins) first(s *logical.SubqueryExpr, b *logical.SelectBody, c *corr
 			return s
 		}
 	}
-	d := &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}}
+	safe, errs := j.deferErrors(c)
+	d := &logical.SelectBody{From: &logical.FromGroup{Items: safe.items, Where: safe.own}}
 	q := &logical.Query{Body: d}
-	for _, k := range c.keys {
+	output := func(col logical.OutputColumn, e plan.Expr) {
+		d.Targets, q.Cols = append(d.Targets, logical.Target{Name: col.Name, Expr: e}), append(q.Cols, col)
+	}
+	for _, k := range safe.keys {
 		d.DistinctOn = append(d.DistinctOn, k.in)
 		d.Order = append(d.Order, plan.SortKey{Expr: k.in})
-		d.Targets = append(d.Targets, logical.Target{Name: logical.ExprName(k.in), Expr: k.in})
-		q.Cols = append(q.Cols, logical.OutputColumn{Name: logical.ExprName(k.in), Typ: k.in.Type()})
+		output(logical.OutputColumn{Name: logical.ExprName(k.in), Typ: k.in.Type()}, k.in)
 	}
-	d.Order = append(d.Order, b.Order...)
-	d.Targets = append(d.Targets, logical.Target{Name: s.Query.Cols[0].Name, Expr: x})
-	q.Cols = append(q.Cols, s.Query.Cols[0])
+	order := slices.Clone(b.Order)
+	for i := range order {
+		order[i].Expr = errs.catch(order[i].Expr)
+	}
+	if len(errs) > 0 {
+		// A row whose predicate or sort key fails makes the subquery fail, so it must come first.
+		d.Order = append(d.Order, plan.SortKey{Expr: errs.first()})
+	}
+	d.Order = append(d.Order, order...)
+	if output(s.Query.Cols[0], errs.catch(x)); len(errs) > 0 {
+		output(logical.OutputColumn{Name: "error", Typ: schema.Text}, errs.first())
+	}
 	rel := logical.NewQueryRelation("subquery", q)
 	join := subJoin{rel: rel}
-	for i, k := range c.keys {
+	for i, k := range safe.keys {
 		join.on = append(join.on, k.with(rel.Ref(i, -1)))
 	}
-	j.add(join)
-	return rel.Ref(len(c.keys), -1)
+	j.joins = append(j.joins, join)
+	if len(errs) > 0 {
+		j.failures = append(j.failures, rel.Ref(len(safe.keys)+1, -1))
+	}
+	return rel.Ref(len(safe.keys), -1)
 }
 
 // array decorrelates ARRAY(SELECT x … ORDER BY y) into a join with array_agg(x ORDER BY y) per key.
@@ -169,7 +188,7 @@ func (j *subJoins) array(s *logical.SubqueryExpr) plan.Expr {
 	}
 	c, ok := j.correlate(s.Query, b)
 	x := b.Targets[0].Expr
-	if !ok || !j.canJoin(&c) || !c.inside.Covers(x) {
+	if !ok || !j.canJoin(&c) || !c.inside.Covers(x) || norm.CanFail(x) && !norm.CanCatch(x) {
 		return s
 	}
 	for _, k := range b.Order {

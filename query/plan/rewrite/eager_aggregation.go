@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // aggregateBeforeLeftJoin applies eager aggregation (Yan and Larson, 1995) to the right side of a
@@ -77,7 +78,6 @@ func (u *unnester) preAggregate(b *logical.SelectBody, c *correlation, parts []p
 			return parts[i].merged(rel.Ref(first+i, -1), u)
 		})
 	})
-	u.changed = true
 	return rel, on
 }
 
@@ -167,7 +167,8 @@ type partialAgg struct {
 }
 
 // decomposeAggregates returns the aggregates of b if all are decomposable and read only relations
-// in right, and nothing else reads those relations.
+// in right, and nothing else reads those relations. The arguments must be unable to fail, because
+// they will be computed for rows that the join discards.
 func (u *unnester) decomposeAggregates(b *logical.SelectBody, right logical.RelSet) ([]partialAgg, bool) {
 	var out []partialAgg
 	for _, a := range b.Aggregates() {
@@ -178,7 +179,7 @@ func (u *unnester) decomposeAggregates(b *logical.SelectBody, right logical.RelS
 		}
 		if s.Distinct || a.Call.Filter != nil || len(a.Call.OrderBy) > 0 || len(a.Call.Args) != 1 || s.FloatSum() ||
 			!slices.Contains([]string{"count", "sum", "min", "max"}, s.Name) || !right.Covers(a) ||
-			!hasColumns(a) || logical.HasSubquery(a) || logical.HasVolatile(a) {
+			!hasColumns(a) || logical.HasSubquery(a) || logical.HasVolatile(a) || norm.CanFail(a) {
 			return nil, false
 		}
 		if _, err := aggregateOf(name, &plan.Const{Value: column.NullValue(a.Typ)}, -1, u.dialect); err != nil {

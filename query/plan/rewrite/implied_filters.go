@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
-	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
 // impliedFilters maps derived tables and CTE references to predicates on their columns. A row that
@@ -139,7 +138,7 @@ func cannotFailAtSource(cond plan.Expr) bool {
 		return true
 	}
 	safeExpr = func(e plan.Expr) bool {
-		return cannotFail(e) && !plan.Contains(e, func(x plan.Expr) bool {
+		return !norm.CanFail(e) && !plan.Contains(e, func(x plan.Expr) bool {
 			v, ok := x.(*logical.ColumnVar)
 			if !ok || checked[logical.VarKey{Rel: v.Rel, Col: v.Col}] {
 				return false
@@ -153,19 +152,4 @@ func cannotFailAtSource(cond plan.Expr) bool {
 		})
 	}
 	return safeExpr(cond)
-}
-
-// cannotFail reports whether no column value can make e raise an error.
-func cannotFail(e plan.Expr) bool {
-	return rls.Leakproof(e, func(x plan.Expr) bool {
-		if c, ok := x.(*plan.Call); ok && len(c.Args) == 2 {
-			switch c.Fn.Name {
-			case "date_trunc", "date_part", "extract":
-				// These functions fail only for an invalid unit, so with a constant unit no column
-				// value can cause an error.
-				return norm.FoldsAtBind(c.Args[0]) && cannotFail(c.Args[1])
-			}
-		}
-		return norm.FoldsAtBind(x)
-	})
 }

@@ -4,11 +4,11 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 const (
@@ -74,7 +74,7 @@ func (u *unnester) aggregateBeforePivot(q *logical.Query, b *logical.SelectBody)
 	if p.failed || len(p.body.GroupBy) == 0 || min(joined, factRows) < minPivotReduction*u.estimator.Rows(p.groups.Query) {
 		return
 	}
-	*b, u.changed = out, true
+	*b = out
 }
 
 // joinRows estimates the rows of an inner join.
@@ -180,15 +180,8 @@ func (p *pivot) partial(a *logical.AggExpr, args ...plan.Expr) plan.Expr {
 			}
 			return out
 		}
-		p.failed = p.failed || !p.fact.Covers(arg) || !isCheap(arg) || canOverflow(arg) || arg.Type() != a.Call.Args[0].Type()
+		// The argument will be computed for rows that the query's CASE or FILTER excludes.
+		p.failed = p.failed || !p.fact.Covers(arg) || !isCheap(arg) || norm.CanFail(arg) || arg.Type() != a.Call.Args[0].Type()
 	}
 	return p.column(&logical.AggExpr{Call: plan.AggCall{Spec: a.Call.Spec, Args: args}, Typ: a.Typ, Loc: a.Loc})
-}
-
-// canOverflow reports whether e can raise an error, other than an overflow of type numeric.
-// Pre-aggregation would evaluate e for rows that the query's CASE or FILTER excludes, and so could
-// raise a spurious error. Retrying with the unoptimized plan is not a remedy, because the client
-// may already have received rows.
-func canOverflow(e plan.Expr) bool {
-	return plan.Contains(e, func(x plan.Expr) bool { return x.Type() != schema.Numeric && !cannotFail(x) })
 }

@@ -55,6 +55,9 @@ func canPush(q *logical.Query, rel *logical.Relation, cond plan.Expr) bool {
 	if matchesRows(q) && distinguishesEqualValues(cond) {
 		return false
 	}
+	if filtersLate(q) && !cannotFailAtSource(cond) {
+		return false
+	}
 	switch b := q.Body.(type) {
 	case *logical.SetBody:
 		return canPush(b.Left, rel, cond) && canPush(b.Right, rel, cond)
@@ -65,6 +68,18 @@ func canPush(q *logical.Query, rel *logical.Relation, cond plan.Expr) bool {
 		})
 		outputSize := func(v *logical.ColumnVar) int { return logical.NodeCount(b.Targets[v.Col].Expr) }
 		return pushable && logical.SubstitutedSize(cond, outputSize)-logical.NodeCount(cond) <= logical.MaxCopiedNodes
+	}
+	return false
+}
+
+// filtersLate reports whether the query removes rows after its WHERE clause. A predicate that is pushed
+// into that clause would see those rows.
+func filtersLate(q *logical.Query) bool {
+	switch b := q.Body.(type) {
+	case *logical.SetBody:
+		return b.Kind != plan.SetUnion
+	case *logical.SelectBody:
+		return b.Having != nil || b.Qualify != nil
 	}
 	return false
 }

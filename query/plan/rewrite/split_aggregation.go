@@ -61,7 +61,6 @@ func (u *unnester) splitAggregation(b *logical.SelectBody) {
 	})
 	b.From = &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: rel}}, Where: plan.Conjuncts(b.Having)}
 	b.Grouped, b.GroupBy, b.Having = false, nil, nil
-	u.changed = true
 }
 
 // hasSubqueryOverGroups reports whether a correlated subquery occurs above the aggregation.

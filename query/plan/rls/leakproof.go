@@ -18,9 +18,6 @@
 package rls
 
 import (
-	"slices"
-
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -42,7 +39,7 @@ func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
 			return given(e)
 		}
 	case *plan.Cast:
-		if !widens(x.Arg.Type(), x.Typ) {
+		if !plan.Widens(x.Arg.Type(), x.Typ) {
 			return given(e)
 		}
 	default:
@@ -52,18 +49,6 @@ func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
 	// Do not short-circuit, because the callback must see every node.
 	plan.EachChild(e, func(c plan.Expr) { ok = Leakproof(c, given) && ok })
 	return ok
-}
-
-// widening orders the numeric types by range. A cast to a later type may round, but cannot fail.
-var widening = []schema.Type{schema.Int16, schema.Int32, schema.Int64, schema.Float32, schema.Float64}
-
-// widens reports whether a cast succeeds for all values.
-func widens(from, to schema.Type) bool {
-	if from.List || to.List {
-		return false
-	}
-	i := slices.Index(widening, from)
-	return i >= 0 && (slices.Index(widening, to) > i || to == schema.Numeric) || from.IsText() && plan.IsText(to)
 }
 
 // PassesBarrier reports whether a predicate on rel may be pushed into rel's subquery q, which is a

@@ -76,7 +76,7 @@ var setTypes = []schema.TypeID{schema.TypeText, schema.TypeVarchar, schema.TypeI
 
 // widened casts e to the given type if that cast cannot fail, and returns e unchanged otherwise.
 func widened(e plan.Expr, to schema.Type) plan.Expr {
-	if e.Type() == to || !widens(e.Type(), to) {
+	if e.Type() == to || !plan.Widens(e.Type(), to) {
 		return e
 	}
 	return &plan.Cast{Arg: e, Typ: to}

@@ -27,9 +27,10 @@ var (
 		{"k", schema.Int32}, {"v", schema.Int32}, {"w", schema.Int16},
 		{"n", schema.Type{ID: schema.TypeNumeric, Precision: 8, Scale: 3}},
 		{"s", schema.Text}, {"t", schema.Text}, {"u", schema.Text}, {"f", schema.Bool}, {"ts", schema.Timestamp},
-		{"j", schema.JSONB},
+		{"j", schema.JSONB}, {"d", schema.Int32}, {"g", schema.Text}, {"dirty_d", schema.Int32}, {"dirty_g", schema.Text},
 	}
-	datasetKinds = []kind{kInt, kInt, kInt, kNum, kText, kText, kText, kBool, kTime, kJSON}
+	// The last two columns have no kind, because only a guarded expression may read them.
+	datasetKinds = []kind{kInt, kInt, kInt, kNum, kText, kText, kText, kBool, kTime, kJSON, kDivisor, kDigits}
 )
 
 // domains lists, for each type, the values from which columns and literals are drawn. The lists are
@@ -41,6 +42,9 @@ var domains = map[kind][]string{
 	kJSON: {"1", "1.0", "9", "10", `"a"`, "null", `{"a": 9, "l": [9, "a"]}`, `{"a": {"a": "b"}, "l": [10, 10]}`},
 	kBool: {"true", "false"},
 	kTime: {"2024-01-01 00:00:00", "2024-01-01 12:00:00", "2024-01-02 00:00:00", "2024-01-03 06:00:00"},
+
+	kDivisor: {"1", "2", "3"},
+	kDigits:  {"0", "1", "2"},
 }
 
 // NewDataset generates a dataset from a seed. Each table has its own share of NULLs and of
@@ -62,7 +66,7 @@ func NewDataset(seed uint64, views int) *Dataset {
 					row[c] = Null
 				}
 			}
-			t.Rows = append(t.Rows, row)
+			t.Rows = append(t.Rows, append(row, oneOf(r, "1", "2", "3", "1", Null, badDivisor), oneOf(r, "0", "1", "2", "1", Null, badDigits)))
 		}
 		d.Tables = append(d.Tables, t)
 	}
@@ -79,8 +83,8 @@ func (d *Dataset) grammar(r *rand.Rand, budget int) *grammar {
 	g.swarm()
 	for _, t := range d.Tables {
 		table := relation{name: t.Name}
-		for i, c := range t.Cols {
-			table.cols = append(table.cols, col{c.Name, datasetKinds[i]})
+		for i, k := range datasetKinds {
+			table.cols = append(table.cols, col{t.Cols[i].Name, k})
 		}
 		g.tables = append(g.tables, table)
 	}

@@ -38,6 +38,7 @@ const (
 	featureOrder
 	featureVolatile
 	featureComputedOutput
+	featureGuard
 	featureCount
 )
 
@@ -50,7 +51,7 @@ func (g *grammar) swarm() {
 			g.odds[f] = 0.8
 		}
 	}
-	g.focus = oneOf(g.r, kInt, kInt, kInt, kNum, kNum, kText, kTime, kJSON)
+	g.focus = oneOf(g.r, kInt, kInt, kInt, kNum, kNum, kText, kTime, kJSON, kDivisor, kDigits)
 }
 
 func (g *grammar) uses(f feature) bool { return g.r.Float64() < g.odds[f] }
@@ -374,6 +375,9 @@ func (g *grammar) where(s scope) *Syntax {
 	if g.oneIn(2) && g.uses(featureFilter) {
 		conds = append(conds, g.expr(s, kBool, 2))
 	}
+	if alias := g.tableAlias(s); alias != "" && g.oneIn(2) && g.uses(featureGuard) {
+		conds = append(conds, g.guardedCondition(s, alias))
+	}
 	if g.oneIn(2) && g.spend(featureSubquery) {
 		conds = append(conds, g.subquery(s, kBool))
 	}
@@ -455,6 +459,8 @@ func (g *grammar) source(s scope, lateral bool) (*Syntax, []col) {
 		return seq(prefix, "generate_series(1, (", g.leaf(inner, kInt), ")::int % 4) ", alias, "(c0)"), qualified(alias, outputs([]kind{kInt}))
 	case len(g.views) > 0 && g.oneIn(4):
 		return named(oneOf(g.r, g.views...))
+	case g.oneIn(3) && g.uses(featureGuard):
+		return named(g.guardedTable(oneOf(g.r, g.tables...)))
 	}
 	return named(oneOf(g.r, g.tables...))
 }

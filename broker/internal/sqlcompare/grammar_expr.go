@@ -16,8 +16,7 @@ const kJSON kind = "jsonb"
 
 // operators lists the expression patterns of each type. {int} stands for an expression of that
 // type, {=int} for a literal, and {@coin} for one kCoin column that is used throughout the pattern.
-// The patterns avoid overflow and division by zero, because whether a failing row is evaluated
-// depends on the plan.
+// No pattern fails for a row that counts; see grammar_fallible.go.
 var operators = map[kind][]string{
 	kInt: {
 		"({int} + {int})", "({int} + {=int})", "({int} - {int})", "({int} % 2)", "({int} / 2)", "abs({int})",
@@ -25,7 +24,10 @@ var operators = map[kind][]string{
 		"CASE WHEN {bool} THEN {int} ELSE {int} END", "CASE WHEN {bool} THEN {=int} ELSE {=int} END", "CASE {int} WHEN {int} THEN {int} END",
 		"({numeric})::int", "({bool})::int", "({int})::bigint", "length({text})",
 		"CASE {coin} WHEN 0 THEN 1 WHEN 1 THEN 1 END", "coalesce(nullif({coin}, 0), 1)", "({@coin} - {@coin})",
+		"({int} / {int4})", "({int} % {int4})", "({varchar})::int",
 	},
+	kDivisor: {"abs({int4})", "coalesce({int4}, {int4})"},
+	kDigits:  {"btrim({varchar})", "coalesce({varchar}, {varchar})"},
 	kNum: {
 		"({numeric} + {numeric})", "({numeric} * 2)", "coalesce({numeric}, {numeric})", "round({numeric}, 1)", "({int})::numeric",
 		"({numeric})::numeric(10,1)", "({numeric})::numeric(12,2)", "({numeric})::numeric(20,2)", "({numeric})::numeric(38,0)",
@@ -47,6 +49,7 @@ var operators = map[kind][]string{
 		"(NOT {bool})", "(NOT {bool})", "({bool} AND {bool})", "({bool} OR {bool})", "({bool} OR {bool})", "({bool} AND {bool} OR {bool} AND {bool})",
 		"({bool} IS TRUE)", "({bool} IS NOT FALSE)", "coalesce({bool}, {bool})",
 		"({@coin} = {@coin})", "(nullif({coin}, 0) IS DISTINCT FROM 0)", "(({coin}, 0) < (1, 1))",
+		"({int} / {int4} < {=int})", "(6 / {int4} > 2)", "(({varchar})::int <= {int})", "(({varchar})::int = {=int})",
 	},
 }
 
@@ -110,7 +113,7 @@ func (g *grammar) operator(s scope, k kind, depth int) *Syntax {
 func (g *grammar) literal(k kind) *Syntax {
 	value := oneOf(g.r, domains[k]...)
 	switch {
-	case k == kText, k == kJSON:
+	case k == kText, k == kJSON, k == kDigits:
 		return seq("'", value, "'::", string(k))
 	case k == kTime:
 		return seq("timestamp '", value, "'")
@@ -168,6 +171,7 @@ func (g *grammar) volatile(s scope) *Syntax {
 var aggregates = map[kind][]string{
 	kInt: {"count", "count", "sum", "sum", "min", "max"}, kNum: {"sum", "min", "max"},
 	kText: {"min", "max"}, kTime: {"min", "max"}, kBool: {"bool_and", "bool_or"},
+	kDivisor: {"min", "max"}, kDigits: {"min", "max"},
 }
 
 // aggregate returns an aggregate over the rows of s. Its arguments do not read outer columns, which

@@ -81,12 +81,13 @@ func TestOracleStatements(t *testing.T) {
 		space := fmt.Sprint("s", seed)
 		mustRun(t, ours, "CREATE SCHEMA "+space, "SET search_path = "+space)
 		for i, table := range d.Tables {
-			mustRun(t, ours, table.statements()...)
+			mustRun(t, ours, append(table.statements(), table.insertBadRow())...)
 			// Seal about half of the tables, because the planner gets statistics only from sealed
 			// segments.
-			if seed>>i&1 == 1 && len(table.Rows) > 0 {
+			if seed>>i&1 == 1 {
 				seal(t, n, space+"."+table.Name)
 			}
+			mustRun(t, ours, table.deleteBadRow())
 		}
 		for _, v := range d.Views {
 			if res := ours.query("CREATE VIEW " + v.Name + " AS " + v.Query.String()); res.Error != "" {
@@ -102,6 +103,19 @@ func TestOracleStatements(t *testing.T) {
 				statement, table := d.Write(seed<<16 + i)
 				o.check(t, statement, table, seed<<16+i)
 			}
+		}
+		// Servers order conditions by selectivity, so a guard is at risk only if it removes few rows.
+		large := Table{Name: "large"}
+		mustRun(t, ours, append(largeTable(large.Name), large.insertBadRow())...)
+		if seed%2 == 1 {
+			seal(t, n, space+"."+large.Name)
+		}
+		mustRun(t, ours, large.deleteBadRow())
+		if o.theirs != nil {
+			mustRun(t, o.theirs, largeTable(large.Name)...)
+		}
+		for i := range uint64(30) {
+			o.check(t, d.scanQuery(seed<<16+i, large.Name), "", seed<<16+i)
 		}
 		mustRun(t, ours, "DROP SCHEMA "+space+" CASCADE")
 	})
@@ -306,6 +320,8 @@ func disagreement(outcomes []outcome) string {
 			// inequality.
 		case strings.HasPrefix(out.Error, "XX"):
 			return "internal error"
+		case out.Error == sqlerr.DivisionByZero, out.Error == sqlerr.InvalidText:
+			return "error in a row that does not count"
 		case out.Error == sqlerr.FeatureNotSupported && outcomes[0].Error == out.Error:
 		case out.Error == sqlerr.CardinalityViolation, out.Error == sqlerr.QueryCanceled:
 			// These errors are not bugs. The plan determines whether a scalar subquery with several

@@ -16,11 +16,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// fakeWriter records the row counts of the blocks that are committed and discarded.
+// fakeWriter records the row counts of the blocks that are committed and released.
 type fakeWriter struct {
 	txn.Writer
-	err                  error
-	committed, discarded []uint64
+	err                 error
+	committed, released []uint64
 }
 
 func (w *fakeWriter) Stage(_ context.Context, _ *schema.Table, rows *column.Batch, _ int) ([]*pb.WriteBlock, error) {
@@ -39,7 +39,7 @@ func (w *fakeWriter) Publish(_ context.Context, cmds []*pb.Command) error {
 
 func (w *fakeWriter) Release(blocks []*pb.WriteBlock) {
 	for _, b := range blocks {
-		w.discarded = append(w.discarded, b.Rows)
+		w.released = append(w.released, b.Rows)
 	}
 }
 
@@ -70,18 +70,19 @@ func TestWriteBufferAndSavepoints(t *testing.T) {
 	tx.RollbackTo(savepoint)
 	insert("d")
 	must(tx.CommitWrites(t.Context()))
-	if !slices.Equal(w.committed, []uint64{2, 1}) || !slices.Equal(w.discarded, []uint64{7}) {
-		t.Errorf("committed %v and discarded %v, want [2 1] and [7]", w.committed, w.discarded)
+	if !slices.Equal(w.committed, []uint64{2, 1}) || !slices.Equal(w.released, []uint64{7, 2, 1}) {
+		t.Errorf("committed %v and released %v, want [2 1] and [7 2 1]", w.committed, w.released)
 	}
 }
 
-func TestAmbiguousCommitKeepsBlocks(t *testing.T) {
-	for code, discarded := range map[string]int{sqlerr.SerializationFailure: 1, sqlerr.TransactionUnknown: 0} {
+// A block that stayed held after a failed commit would keep its object in the deep store forever.
+func TestFailedCommitReleasesBlocks(t *testing.T) {
+	for _, code := range []string{sqlerr.SerializationFailure, sqlerr.TransactionUnknown} {
 		w := &fakeWriter{err: sqlerr.New(code, "failed")}
 		tx := txn.New(txn.Config{Writer: w}, settings.New())
 		err := tx.Atomically(t.Context(), func() error { return tx.Apply(t.Context(), txn.Change{Table: 1, Block: &pb.WriteBlock{Rows: 1}}) })
-		if sqlerr.Code(err) != code || len(w.discarded) != discarded || tx.DefersCommit() {
-			t.Errorf("%s: error %v, discarded %v", code, err, w.discarded)
+		if sqlerr.Code(err) != code || len(w.released) != 1 || tx.DefersCommit() {
+			t.Errorf("%s: error %v, released %v", code, err, w.released)
 		}
 	}
 }

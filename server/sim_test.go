@@ -278,6 +278,12 @@ func (l *simLine) StopPartition(context.Context, *pb.StopPartitionRequest) (*pb.
 	return &pb.ApplyResponse{}, nil
 }
 
+func (l *simLine) LatestIndex(context.Context) (uint64, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.st.Index, nil
+}
+
 func (l *simLine) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
 	at := r.FromIndex
 	ev := &pb.WatchEvent{Index: at, ClusterId: "sim"}

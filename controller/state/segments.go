@@ -59,7 +59,6 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 		recordFormerReplicas(old, seg)
 		seg.ReadWatermark = max(seg.ReadWatermark, a.ReadWatermark)
 		t.setSegment(seg)
-		t.prunePersisted(seg)
 	}
 	return nil, nil
 }

@@ -12,13 +12,11 @@ import (
 	"net/http"
 	"net/netip"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -62,6 +60,7 @@ func (m *machine) addr(port uint16) string { return netip.AddrPortFrom(m.ip, por
 // cluster implements workload.Cluster.
 type cluster struct {
 	t        *testing.T
+	settings settings
 	rng      *rand.Rand
 	log      *slog.Logger
 	net      *network
@@ -77,7 +76,8 @@ type cluster struct {
 }
 
 func startCluster(t *testing.T, seed uint64, log *slog.Logger) *cluster {
-	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 2)), log: log, net: newNetwork(), deepStore: "file://" + filepath.ToSlash(t.TempDir())}
+	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 2)), log: log, net: newNetwork(), settings: chooseSettings(seed)}
+	c.deepStore = "file://" + filepath.ToSlash(t.TempDir())
 	c.client = c.net.newProcess(clientHost, netip.MustParseAddr("10.0.9.1"))
 	c.http = &http.Client{Transport: &http.Transport{DialContext: c.client.dialContext}, Timeout: requestTimeout}
 	for subnet, role := range []struct {
@@ -95,9 +95,7 @@ func startCluster(t *testing.T, seed uint64, log *slog.Logger) *cluster {
 		c.client.kill()
 		c.exiting.Wait()
 	})
-	for _, m := range c.machines {
-		c.start(m)
-	}
+	c.startAll()
 	return c
 }
 
@@ -138,7 +136,7 @@ func (c *cluster) config(m *machine) node.Config {
 		ControllerAddr: m.addr(httpPort), ControllerGRPCAddr: m.addr(grpcPort), RaftAddr: m.addr(raftPort),
 		BrokerAddr: m.addr(httpPort), PGAddr: m.addr(pgPort),
 		ServerAddr: m.addr(grpcPort), ServerHTTPAddr: m.addr(httpPort), MinionAddr: m.addr(httpPort),
-		SpillBytes: -1, BlockDiskBytes: -1, DrainTime: 5 * time.Second, Logger: c.log.With("node", m.name),
+		SpillBytes: -1, BlockDiskBytes: -1, DrainTime: 5 * time.Second, ScrubInterval: 30 * time.Second, Logger: c.log.With("node", m.name),
 	}
 	if cfg.DataDir == "" {
 		// Use a new directory, because a killed process may still hold the lock on the previous
@@ -158,11 +156,12 @@ func (c *cluster) config(m *machine) node.Config {
 func (c *cluster) start(m *machine) {
 	p, cfg := c.net.newProcess(m.name, m.ip), c.config(m)
 	cfg.Platform = node.Platform{
-		Listen: p.listen, Dial: p.dial, ServerFS: m.disk.mount(p, cfg.DataDir), DisableHedging: !*hedging,
+		Listen: p.listen, Dial: p.dial, ServerFS: m.disk.mount(p, cfg.DataDir), DisableHedging: !c.settings.hedging,
 		OpenSource: func(_ context.Context, cfg *schema.StreamConfig, _ ingest.Events) (ingest.Source, []string, error) {
 			return remoteSource{c.stream(cfg.Topic), p}, nil, nil
 		},
 		DeepStoreHooks: &objstore.Hooks{Before: func(ctx context.Context, _ objstore.Op, _ string) error {
+			time.Sleep(c.settings.deepStoreLatency)
 			if err := p.request(ctx, deepStoreHost); err != nil || !c.deepStoreDown.Load() {
 				return err
 			}
@@ -227,32 +226,10 @@ func (c *cluster) killAll() {
 	}
 }
 
-// restore wipes every machine and restores the cluster from the deep store, following
-// docs/operations/backup-restore.md.
-func (c *cluster) restore(ctx context.Context) error {
+func (c *cluster) startAll() {
 	for _, m := range c.machines {
-		c.wipe(m)
-	}
-	controllers := c.role("controller")
-	restored, err := node.Restore(ctx, c.config(controllers[0]), recovery.RestoreOptions{})
-	if err != nil {
-		return err
-	}
-	for _, table := range restored.Tables {
-		// Ignore the tables of the migrations workload. It drops tables, and DROP TABLE deletes
-		// files immediately, so a restore cannot recover them (docs/known-limitations.md).
-		if missing := table.MissingSegmentRows + table.MissingUnsealedRows; missing > 0 && !strings.HasPrefix(table.Name, "migration_") {
-			return fmt.Errorf("the deep store lacks %d rows of %s that were committed before the recovery point", missing, table.Name)
-		}
-	}
-	for _, m := range c.machines {
-		m.join = m.role == "controller" && m != controllers[0]
 		c.start(m)
 	}
-	for _, m := range controllers[1:] {
-		c.eventually(func() error { return c.Call(ctx, "POST", "/v1/controllers/"+controllerID(m), nil, nil) })
-	}
-	return nil
 }
 
 // eventually waits for at most three minutes until check succeeds.

@@ -4,8 +4,8 @@
 // deep store are in a temporary directory, because their code uses the operating system directly.
 //
 // Package workload supplies the clients, the checkers and the schedule of faults. A seed determines
-// the schedule, but not the interleaving of goroutines, so a failure may need several attempts to
-// recur. CONTRIBUTING.md describes the flags.
+// the settings, the mix of workloads and the schedule, but not the interleaving of goroutines, so a
+// failure may need several attempts to recur. CONTRIBUTING.md describes the flags.
 //
 // The virtual clock stands still while a goroutine waits for a sync.Mutex. Code that holds a mutex
 // across a network call therefore hangs the simulation, which then logs all stacks.

@@ -19,7 +19,7 @@ func (c *cluster) names(role string) []string {
 	return names
 }
 
-// faults returns every fault that the simulation can inject.
+// faults returns the faults that the seed can inject.
 func (c *cluster) faults(ctx context.Context) []workload.Fault {
 	var faults []workload.Fault
 	add := func(role, name string, destructive bool, inject func(*machine) (heal func())) {
@@ -35,8 +35,8 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 	add("minion", "pause", false, c.pause)
 	add("broker", "lost responses of controllers", false, c.loseResponses)
 	add("controller", "wiped disk", true, c.loseDisk)
-	add("server", "wiped disk", true, c.loseDisk)
-	add("server", "stale disk", true, c.revertDisk)
+	add("server", "wiped disk", c.settings.trimsStreams, c.loseDisk)
+	add("server", "stale disk", c.settings.trimsStreams, c.revertDisk)
 	add("server", "power loss", false, c.losePower)
 	add("server", "repeated short pauses", false, c.stutter)
 	add("server", "full disk", false, fillDisk)
@@ -47,20 +47,34 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 			c.deepStoreDown.Store(true)
 			return func() { c.deepStoreDown.Store(false) }
 		}},
-		workload.Fault{Name: "trimmed stream, then wiped disk", Victims: c.names("server"), Exclusive: true, Inject: func(victim string) func() {
-			c.trimStreams(ctx)
-			return c.loseDisk(c.machine(victim))
-		}},
 		workload.Fault{Name: "rolling replacement with empty disks", Victims: []string{"servers"}, Exclusive: true, Inject: func(string) func() {
 			c.replaceServers(ctx)
 			return func() {}
 		}})
+	if c.settings.trimsStreams {
+		faults = append(faults, workload.Fault{Name: "trimmed stream, then wiped disk", Victims: c.names("server"), Exclusive: true,
+			Inject: func(victim string) func() {
+				c.trimStreams(ctx)
+				return c.loseDisk(c.machine(victim))
+			}})
+	} else {
+		faults = append(faults, workload.Fault{Name: "deep store outage, then every disk wiped", Victims: []string{"servers"},
+			Exclusive: true, Outage: true, Inject: func(string) func() { return c.loseUnuploadedSegments() }})
+	}
+	for _, kind := range objectKinds {
+		faults = append(faults, workload.Fault{Name: "damaged " + kind.name, Victims: []string{"bucket"}, Exclusive: true,
+			Inject: func(string) func() { return c.damageObjects(ctx, kind.keys) }})
+	}
+	if !c.settings.linkFaults {
+		return faults
+	}
 	// Double the weight of the faults so far. Otherwise the many link faults below would dominate.
 	faults = append(faults, faults...)
 
 	for _, link := range []struct{ role, peers string }{
 		{"controller", "controller"}, {"controller", "broker"}, {"broker", "controller"}, {"broker", "server"},
 		{"server", "controller"}, {"server", "broker"}, {"server", "server"}, {"server", streamHost}, {"server", deepStoreHost},
+		{"broker", deepStoreHost}, {"controller", deepStoreHost},
 	} {
 		for _, kind := range linkFaultKinds {
 			add(link.role, fmt.Sprintf(kind.name, link.peers), false, func(m *machine) func() {
@@ -193,6 +207,22 @@ func (c *cluster) trimStreams(ctx context.Context) {
 	time.Sleep(5 * time.Second)
 	for _, trim := range trims {
 		trim()
+	}
+}
+
+// loseUnuploadedSegments destroys every copy of the segments that are sealed during a deep store outage.
+// The servers must rebuild them from the streams, the cluster state and the block objects.
+func (c *cluster) loseUnuploadedSegments() (heal func()) {
+	c.deepStoreDown.Store(true)
+	return func() {
+		for _, m := range c.role("server") {
+			c.kill(m)
+			c.wipe(m)
+		}
+		c.deepStoreDown.Store(false)
+		for _, m := range c.role("server") {
+			c.start(m)
+		}
 	}
 }
 

@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
+	"github.com/alluviumdb/alluvium/test/workload"
 )
 
 // Endpoints of the network that are not nodes.
 const (
 	clientHost    = "client"
 	streamHost    = "stream"
-	deepStoreHost = "deep-store"
+	deepStoreHost = workload.DeepStore
 )
 
 // randomLatency returns the latency of a healthy link: 0, 1 or 2 ms. With so few values, many

@@ -29,14 +29,11 @@ var (
 	duration    = flag.Duration("sim-time", 0, "start new random seeds for this long; 0 runs one fixed seed")
 	firstSeed   = flag.Uint64("sim-seed", 0, "run this seed, or with -sim-time start at this seed")
 	rounds      = flag.Int("sim-rounds", 4, "rounds of overlapping faults for each seed")
-	hedging     = flag.Bool("sim-hedging", true, "let brokers hedge slow requests, which can hide a replica that hangs")
+	hedging     = flag.Bool("sim-hedging", true, "let some seeds hedge slow requests, which can hide a replica that hangs")
 	overlap     = flag.Bool("sim-overlap", true, "let faults overlap; availability is checked only in rounds with one fault")
 	faultTime   = flag.Duration("sim-fault-time", time.Minute, "the longest duration of a fault, in virtual time")
 	faultFilter = flag.String("sim-faults", "", "inject only the faults whose \"victim: name\" matches this regular expression")
 )
-
-// recoveryPointObjective is the age after which an acknowledged SQL write must survive a restore.
-const recoveryPointObjective = 10 * time.Second
 
 // Environment variables that TestSimulation passes to the process of a seed.
 const (
@@ -176,9 +173,12 @@ func simulate(t *testing.T, seed uint64, log *slog.Logger) {
 	}
 
 	c := startCluster(t, seed, log)
+	s := c.settings
+	record("settings: %+v", s)
 	runner, err := workload.New(ctx, c, workload.Config{
 		Seed: seed, Brokers: len(c.role("broker")), Interval: 1500 * time.Millisecond,
-		SegmentRows: 50 + c.rng.IntN(300), MaxBuckets: 3, MaxFaultDuration: *faultTime, Logf: record,
+		Workloads: s.workloads, Replication: s.replication, LargeRows: s.largeRows, Settings: s.cluster,
+		SegmentRows: s.segmentRows, MaxBuckets: s.maxBuckets, MaxFaultDuration: *faultTime, Logf: record,
 		Errorf: func(format string, args ...any) {
 			record("VIOLATION: "+format, args...)
 			t.Fail()
@@ -201,22 +201,21 @@ func simulate(t *testing.T, seed uint64, log *slog.Logger) {
 	must(t, runner.Verify(ctx))
 	record("compared %d histories with the temporal model", model.finish())
 
-	loseAndRestore(ctx, c, runner, record)
+	recoverFromDisaster(ctx, c, runner, record)
 	record("simulated %v with %s", time.Since(began).Round(time.Second), runner.Summary())
 }
 
-// loseAndRestore destroys all machines under load and restores the cluster from the deep store.
-func loseAndRestore(ctx context.Context, c *cluster, runner *workload.Runner, record func(string, ...any)) {
+// recoverFromDisaster ends the simulation with the seed's disaster, and checks the restored cluster.
+func recoverFromDisaster(ctx context.Context, c *cluster, runner *workload.Runner, record func(string, ...any)) {
 	runner.Start(ctx)
-	// An earlier fault may have deleted old records from the streams, so a restore could not
-	// re-ingest them. Wait until the segments that hold those records are sealed.
-	time.Sleep(30*time.Second + time.Duration(c.rng.Int64N(int64(5*time.Second))))
-	record("lose every machine, and restore")
-	lostAt := time.Now()
-	runner.ExpectOutage()
-	c.killAll()
-	runner.Stop()
-	must(c.t, c.restore(ctx))
+	time.Sleep(recoveryPointObjective + time.Duration(c.rng.Int64N(int64(5*time.Second))))
+	if c.settings.trimsStreams {
+		// A restore could not re-ingest the records that a fault has deleted from the streams. Wait
+		// until the segments that hold those records are sealed.
+		time.Sleep(20 * time.Second)
+	}
+	record("%s, and restore", c.settings.disaster)
+	lostAt := disasters[c.settings.disaster](ctx, c, runner)
 	must(c.t, runner.VerifyRestoredStreams(ctx))
 	must(c.t, runner.VerifyRestoredTables(ctx, lostAt.Add(-recoveryPointObjective)))
 }

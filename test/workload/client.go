@@ -139,10 +139,11 @@ func (c *client) read(ctx context.Context, format string, args ...any) ([][]int6
 
 // write executes a statement that cannot hit a write conflict, and also checks availability. A
 // failure is a violation if the cluster should accept writes (see phase.promisesWrites), which
-// requires that at most one node is faulty and that the fault is not recent.
-func (c *client) write(ctx context.Context, format string, args ...any) error {
+// requires that at most one node is faulty and that the fault is not recent. A large write also
+// needs the deep store.
+func (c *client) write(ctx context.Context, large bool, format string, args ...any) error {
 	before := c.runner.phase.Load()
-	promised := before.promisesWrites(c.broker)
+	promised := before.promisesWrites(c.broker) && (!large || before.victim != DeepStore)
 	_, err := c.exec(ctx, format, args...)
 	if err != nil && ctx.Err() == nil && promised && c.runner.phase.Load() == before {
 		return violationf("a write failed %v after the fault of one node: %v", time.Since(before.since), err)
@@ -212,32 +213,41 @@ func (c *client) connect(ctx context.Context, key connKey) (Conn, error) {
 	return conn, nil
 }
 
-// transaction runs statements one by one in a transaction block, and passes each result to check.
-func (c *client) transaction(ctx context.Context, statements []string, check func(Result) error) error {
-	err := func() error {
-		if _, err := c.exec(ctx, "BEGIN"); err != nil {
-			return err
-		}
-		c.inTransaction = true
-		defer func() { c.inTransaction = false }()
-		for _, sql := range statements {
-			res, err := c.exec(ctx, "%s", sql)
-			if err != nil {
-				return err
-			}
-			if err := check(res); err != nil {
-				return fmt.Errorf("%s: %w", sql, err)
-			}
-		}
-		_, err := c.exec(ctx, "COMMIT")
-		return err
-	}()
-	if key := (connKey{broker: c.broker}); err != nil && c.conns[key] != nil {
+// transaction runs body in a transaction block with the given isolation level.
+func (c *client) transaction(ctx context.Context, isolation string, body func() error) error {
+	err := c.begin(ctx, isolation)
+	if err == nil {
+		err = body()
+	}
+	if err == nil {
+		err = c.commit(ctx)
+	}
+	if err != nil {
+		c.rollback(ctx)
+	}
+	return err
+}
+
+func (c *client) begin(ctx context.Context, isolation string) error {
+	_, err := c.exec(ctx, "BEGIN ISOLATION LEVEL %s", isolation)
+	c.inTransaction = err == nil
+	return err
+}
+
+func (c *client) commit(ctx context.Context) error {
+	_, err := c.exec(ctx, "COMMIT")
+	c.inTransaction = false
+	return err
+}
+
+// rollback ends the transaction block, if necessary by dropping its connection.
+func (c *client) rollback(ctx context.Context) {
+	c.inTransaction = false
+	if key := (connKey{broker: c.broker}); c.conns[key] != nil {
 		if _, err := c.exec(ctx, "ROLLBACK"); err != nil {
 			c.disconnect(key)
 		}
 	}
-	return err
 }
 
 func (c *client) disconnect(key connKey) {

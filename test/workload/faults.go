@@ -14,12 +14,14 @@ type Fault struct {
 	Name string
 	// Victims are the nodes or services that the fault can affect. Broker i is named "broker-i".
 	Victims []string
-	// Destructive marks a fault that destroys a replica. Tables have two replicas, so at most one
-	// such fault is injected before the cluster has recovered.
+	// Destructive marks a fault that destroys one of the copies of data that the deep store lacks. At
+	// most one such fault is injected before the cluster has recovered.
 	Destructive bool
 	// Exclusive marks a fault that needs an otherwise healthy cluster and is therefore never
 	// combined with other faults.
 	Exclusive bool
+	// Outage marks a fault that affects several nodes, so that any statement may fail.
+	Outage bool
 	// StallsIngestion marks a fault that keeps a server from reading its streams while it still
 	// answers queries.
 	StallsIngestion bool
@@ -27,6 +29,9 @@ type Fault struct {
 	// to recover unless the fault is exclusive, because other faults can prevent that.
 	Inject func(victim string) (heal func())
 }
+
+// DeepStore is the victim of the faults that make the deep store unavailable.
+const DeepStore = "deep-store"
 
 // phase describes the guarantees that the cluster must meet under the currently active faults.
 type phase struct {
@@ -134,8 +139,9 @@ func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 		}})
 	}
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+	available := len(round) == 1 && !round[0].fault.Outage && r.cfg.Replication != 1
 	beginPhase := func() {
-		r.phase.Store(&phase{available: len(round) == 1, victim: round[0].victim,
+		r.phase.Store(&phase{available: available, victim: round[0].victim,
 			ingestionStalled: round[0].fault.StallsIngestion, since: time.Now(), busy: busy})
 	}
 	var elapsed time.Duration

@@ -37,7 +37,7 @@ func (m *migrations) write(ctx context.Context, c *client) error {
 		conn connKey
 		sql  string
 	}{
-		{own, "CREATE TABLE %s (a int) WITH (replication = 2)"},
+		{own, "CREATE TABLE %s (a int)"},
 		{own, "INSERT INTO %s VALUES (1)"},
 		{other, "ALTER TABLE %s ADD COLUMN b int"},
 		{other, "INSERT INTO %s VALUES (2, 3)"},

@@ -13,11 +13,15 @@
 package workload
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,12 +55,48 @@ type Config struct {
 	// SegmentRows is the number of rows at which a stream segment is sealed.
 	SegmentRows int
 	// MaxBuckets, if above 1, gives each table that accepts SQL writes between 1 and MaxBuckets
-	// hash buckets, and adds a temporal stream table.
+	// hash buckets.
 	MaxBuckets int
+	// Workloads holds some of Names. Nil selects those with short transactions and no partial upserts.
+	Workloads []string
+	// Replication is the replication factor of the tables, or 0 for the cluster's default of two. With
+	// one replica, no statement has to succeed during a fault.
+	Replication int
+	// LargeRows is the number of rows in a large write. It is at least minLargeRows.
+	LargeRows int64
+	// Settings are the cluster settings to apply.
+	Settings map[string]string
 	// MaxFaultDuration bounds how long a fault lasts.
 	MaxFaultDuration time.Duration
 	// Logf records the fault history. Errorf reports a violated guarantee.
 	Logf, Errorf func(format string, args ...any)
+}
+
+// minLargeRows is enough for a broker to upload the rows to the deep store. Smaller writes travel
+// through the Raft log.
+const minLargeRows = 100
+
+func (cfg Config) largeRows() int64 { return max(cfg.LargeRows, minLargeRows) }
+
+// withReplication adds the replication factor, if there is one, to table options.
+func (cfg Config) withReplication(options string) string {
+	if cfg.Replication == 0 {
+		return options
+	}
+	return fmt.Sprint(options, ", replication = ", cfg.Replication)
+}
+
+// Names returns the names of all workloads.
+func Names() []string {
+	return []string{"events", "devices", "quotes", "meters", "ledger", "bank", "counters", "queue", "prices", "migrations", "stock", "tickets"}
+}
+
+// selects reports whether the workload with the given name runs.
+func (cfg Config) selects(name string) bool {
+	if cfg.Workloads != nil {
+		return slices.Contains(cfg.Workloads, name)
+	}
+	return !slices.Contains([]string{"meters", "stock", "tickets"}, name) && (name != "quotes" || cfg.MaxBuckets > 1)
 }
 
 // workload is a set of tables with an invariant. Every broker has one client that calls write in a
@@ -88,6 +128,8 @@ type Runner struct {
 	// streams are the workloads that write through a topic, and tables are the workloads that write
 	// with SQL.
 	streams, tables []workload
+	// tableNames holds the tables that each workload in tables has created, by the workload's name.
+	tableNames map[string][]string
 
 	loops []*loop
 	stop  func()
@@ -115,27 +157,42 @@ const maxReportedViolations = 5
 // New creates the topics and tables of all workloads and waits until they are replicated.
 func New(ctx context.Context, cluster Cluster, cfg Config) (*Runner, error) {
 	r := newRunner(cluster, cfg)
-	r.streams = []workload{newEvents(cluster, cfg), newDevices(cluster, cfg)}
-	if cfg.MaxBuckets > 1 {
+	if cfg.selects("events") {
+		r.streams = append(r.streams, newEvents(cluster, cfg))
+	}
+	if cfg.selects("devices") {
+		r.streams = append(r.streams, newDevices(cluster, cfg))
+	}
+	if cfg.selects("quotes") {
 		r.streams = append(r.streams, newQuotes(cluster, cfg))
 	}
-	r.tables = []workload{&ledger{}, bank{}, &counters{}, &queue{}, &prices{}, &migrations{}}
+	if cfg.selects("meters") {
+		r.streams = append(r.streams, newMeters(cluster, cfg))
+	}
+	r.tables = slices.DeleteFunc([]workload{&ledger{}, bank{}, &counters{}, &queue{}, &prices{}, &migrations{}, newStock(cfg), &tickets{}},
+		func(w workload) bool { return !cfg.selects(w.name()) })
 	if err := poll(ctx, func() error { return cluster.Ready(ctx) }); err != nil {
 		return nil, err
 	}
 	// Lower the minimum age for merging segments. With the default, no merge would happen during a
 	// short run.
-	if err := cluster.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.merge.age":"10s"}`), nil); err != nil {
+	settings := map[string]string{"alluvium.merge.age": "10s"}
+	maps.Copy(settings, cfg.Settings)
+	body, err := json.Marshal(settings)
+	if err != nil {
+		return nil, err
+	}
+	if err := cluster.Call(ctx, "POST", "/cluster/configs", body, nil); err != nil {
 		return nil, err
 	}
 	c := r.newClient(0)
 	defer c.close()
 	for _, w := range r.workloads() {
-		options := "replication = 2"
-		if cfg.MaxBuckets > 1 {
-			options += fmt.Sprint(", buckets = ", 1+c.rng.IntN(cfg.MaxBuckets))
-		}
+		options := cfg.withReplication(fmt.Sprint("buckets = ", 1+c.rng.IntN(max(cfg.MaxBuckets, 1))))
 		for _, sql := range w.setup(options) {
+			if table, ok := strings.CutPrefix(sql, "CREATE TABLE "); ok && !strings.Contains(sql, "stream.") {
+				r.tableNames[w.name()] = append(r.tableNames[w.name()], strings.Fields(table)[0])
+			}
 			if _, err := c.exec(ctx, "%s", sql); err != nil {
 				return nil, err
 			}
@@ -145,7 +202,7 @@ func New(ctx context.Context, cluster Cluster, cfg Config) (*Runner, error) {
 }
 
 func newRunner(cluster Cluster, cfg Config) *Runner {
-	r := &Runner{cluster: cluster, cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), stop: func() {}}
+	r := &Runner{cluster: cluster, cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), stop: func() {}, tableNames: map[string][]string{}}
 	r.ExpectOutage()
 	return r
 }
@@ -222,12 +279,11 @@ func (r *Runner) interval(workload string) time.Duration {
 // runSealLoop seals the tables that are written with SQL, which would otherwise take hours to get a
 // sealed segment.
 func (r *Runner) runSealLoop(ctx context.Context, rng *rand.Rand) {
-	for {
-		tables, pause := []string{"ledger", "checking", "savings", "counters", "queue", "prices"}, 6*time.Second
-		if busy := r.phase.Load().busy; slices.Contains(tables, busy) {
-			tables, pause = []string{busy}, 2*time.Second
-		} else if busy == (bank{}).name() {
-			tables, pause = []string{"checking", "savings"}, time.Second
+	all := slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(r.tableNames))...)))
+	for len(all) > 0 {
+		tables, pause := all, 6*time.Second
+		if busy := r.tableNames[r.phase.Load().busy]; len(busy) > 0 {
+			tables, pause = busy, 2*time.Second/time.Duration(len(busy))
 		}
 		if !sleep(ctx, randomDuration(rng, pause)) {
 			return
@@ -248,7 +304,7 @@ func (r *Runner) Summary() string {
 	return fmt.Sprintf("%d checked reads, %d acknowledged writes, %d failed operations", r.reads.Load(), r.writes.Load(), r.failures.Load())
 }
 
-// AwaitConvergence waits until every node is ready, every segment has two replicas, and every
+// AwaitConvergence waits until every node is ready, every segment has all its replicas, and every
 // running client has completed a new operation. From then on, reads must not fail.
 func (r *Runner) AwaitConvergence(ctx context.Context) error {
 	since, c := time.Now(), r.newClient(0)
@@ -266,17 +322,17 @@ func (r *Runner) AwaitConvergence(ctx context.Context) error {
 			return err
 		}
 		res, err := c.execOn(ctx, connKey{broker: c.broker, linearizable: true},
-			`SELECT concat(segment_name, ': ', state, ', ', online_replicas, ' online of ', servers::text)
-			FROM system.segments WHERE online_replicas < 2 AND table_name NOT LIKE 'migration%' AND table_name NOT LIKE 'model%' ORDER BY 1`)
+			fmt.Sprintf(`SELECT concat(segment_name, ': ', state, ', ', online_replicas, ' online of ', servers::text)
+			FROM system.segments WHERE online_replicas < %d AND table_name !~ '^(migration|model)' ORDER BY 1`, cmp.Or(r.cfg.Replication, 2)))
 		if err == nil && len(res.Rows) > 0 {
-			err = fmt.Errorf("%d segments have fewer than two replicas: %q", len(res.Rows), res.Text)
+			err = fmt.Errorf("%d segments have too few replicas: %q", len(res.Rows), res.Text)
 		}
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("the cluster did not converge: %w", err)
 	}
-	r.phase.Store(&phase{available: true, since: time.Now()})
+	r.phase.Store(&phase{available: r.cfg.Replication != 1, since: time.Now()})
 	return nil
 }
 

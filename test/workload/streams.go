@@ -58,8 +58,8 @@ type observation struct {
 }
 
 func newTopic(cluster Cluster, cfg Config, table string, record func(partition int, seq int64) string) *topic {
-	options := fmt.Sprintf("%s, replication = 2, stream.flush_rows = %d, stream.flush_time = '%v'",
-		cluster.CreateTopic(table, cfg.Brokers), cfg.SegmentRows, flushTime)
+	options := cfg.withReplication(fmt.Sprintf("%s, stream.flush_rows = %d, stream.flush_time = '%v'",
+		cluster.CreateTopic(table, cfg.Brokers), cfg.SegmentRows, flushTime))
 	return &topic{cluster: cluster, table: table, options: options, record: record,
 		produced: make([]int64, cfg.Brokers), observed: make([][]observation, cfg.Brokers)}
 }
@@ -213,6 +213,34 @@ func (q quotes) check(ctx context.Context, c *client) error {
 		return err
 	}
 	return q.checkExactlyOnce(ctx, c, fmt.Sprint("id / ", devicesPerPartition), "HISTORY(quotes) GROUP BY 1 WITH SHADOWED")
+}
+
+// meters is a partial upsert table. Like devices, it has the latest record of each key. It also counts
+// the records of each key, so a row depends on all earlier segments of its partition.
+type meters struct{ devices }
+
+func newMeters(cluster Cluster, cfg Config) meters {
+	return meters{devices{newTopic(cluster, cfg, "meters", func(partition int, seq int64) string {
+		return strings.Replace(deviceRecord(partition, seq), "}", `,"readings":1}`, 1)
+	})}}
+}
+
+func (m meters) setup(string) []string {
+	return []string{`CREATE TABLE meters (id int PRIMARY KEY, seq bigint, readings bigint) WITH (mode = partial_upsert, compare_by = seq,
+		config = '{"upsertConfig":{"partialUpsertStrategies":{"readings":"INCREMENT"}}}', ` + m.options + ")"}
+}
+
+func (m meters) check(ctx context.Context, c *client) error {
+	rows, err := c.read(ctx, "SELECT id, seq, readings FROM meters")
+	if err != nil {
+		return err
+	}
+	for _, row := range rows {
+		if want := (row[1]-1)/devicesPerPartition + 1; row[2] != want {
+			return violationf("key %d has counted %d instead of %d records up to record %d", row[0], row[2], want, row[1])
+		}
+	}
+	return m.devices.check(ctx, c)
 }
 
 // byUniqueKey maps the first column of rows to the second. A repeated key is a violation.

@@ -28,13 +28,8 @@ type ledgerBatch struct {
 	aborted   bool
 }
 
-const (
-	// largeBatchRows is enough for a broker to stage the rows on servers. Smaller batches travel
-	// through the Raft log.
-	largeBatchRows = 100
-	// ledgerWindow is the number of batches that a read covers, except in the final check.
-	ledgerWindow = 300
-)
+// ledgerWindow is the number of batches that a read covers, except in the final check.
+const ledgerWindow = 300
 
 func (*ledger) name() string { return "ledger" }
 
@@ -45,13 +40,16 @@ func (*ledger) setup(options string) []string {
 func (l *ledger) write(ctx context.Context, c *client) error {
 	rows := 1 + c.rng.Int64N(3)
 	if c.rng.IntN(5) == 0 {
-		rows = largeBatchRows
+		rows = minLargeRows
+		if c.rng.IntN(10) == 0 {
+			rows = c.runner.cfg.largeRows()
+		}
 	}
 	l.mu.Lock()
 	id := len(l.batches)
 	l.batches = append(l.batches, ledgerBatch{rows: rows})
 	l.mu.Unlock()
-	err := c.write(ctx, "INSERT INTO ledger SELECT %d, n, repeat('x', 200) || n FROM generate_series(1, %d) n", id, rows)
+	err := c.write(ctx, rows >= minLargeRows, "INSERT INTO ledger SELECT %d, n, repeat('x', 200) || n FROM generate_series(1, %d) n", id, rows)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	batch := &l.batches[id]
@@ -139,7 +137,10 @@ func (bank) setup(options string) []string {
 		SELECT branch, count(*) AS accounts, sum(balance) AS total FROM checking GROUP BY branch`)
 }
 
-func (bank) write(ctx context.Context, c *client) error {
+func (b bank) write(ctx context.Context, c *client) error {
+	if c.rng.IntN(8) == 0 {
+		return b.audit(ctx, c)
+	}
 	amount := 1 + c.rng.IntN(100)
 	var updates []string
 	// Update the source account twice. The second UPDATE must still match exactly one row, even if
@@ -152,7 +153,37 @@ func (bank) write(ctx context.Context, c *client) error {
 		}
 		updates = append(updates, fmt.Sprintf("UPDATE %s SET balance = balance + %d WHERE id = %d", table, change, id))
 	}
-	return c.transaction(ctx, updates, expectOneRow)
+	return c.transaction(ctx, randomIsolation(c.rng), func() error {
+		for _, sql := range updates {
+			res, err := c.exec(ctx, "%s", sql)
+			if err != nil {
+				return err
+			}
+			if err := expectOneRow(res); err != nil {
+				return fmt.Errorf("%s: %w", sql, err)
+			}
+		}
+		return nil
+	})
+}
+
+// audit adds up the two tables in separate statements, which must read the same snapshot.
+func (b bank) audit(ctx context.Context, c *client) error {
+	return c.transaction(ctx, "REPEATABLE READ", func() error {
+		var total int64
+		for _, table := range []string{"checking", "savings"} {
+			res, err := c.exec(ctx, "SELECT sum(balance)::bigint FROM %s", table)
+			if err != nil {
+				return err
+			}
+			total += res.Rows[0][0]
+			sleep(ctx, randomDuration(c.rng, 2*c.runner.interval(b.name())))
+		}
+		if total != 2*accountsPerTable*openingBalance {
+			return violationf("a REPEATABLE READ transaction sees the total %d", total)
+		}
+		return nil
+	})
 }
 
 func expectOneRow(res Result) error {

@@ -54,6 +54,16 @@ func TestCheckers(t *testing.T) {
 		cs.keys[0].attempts, cs.keys[0].acks = 3, []time.Time{earlier, earlier}
 		return cs
 	}
+	newTestMeters := func() workload {
+		w := newMeters(&cannedCluster{}, Config{Brokers: 1})
+		w.produced[0] = 4
+		return w
+	}
+	newTestStock := func() workload {
+		return &stock{rows: 2, revisions: [][]stockRevision{{{mayCommit: true}, {mayCommit: true, acked: earlier}, {}}}}
+	}
+	drawn := &tickets{}
+	drawn.drawn.Store(ticket{series: 0, number: 2}, earlier)
 	deletedRow, droppedTable := &queue{}, &migrations{}
 	deletedRow.deleted.Store(int64(1), earlier)
 	droppedTable.dropped.Store(int64(1), earlier)
@@ -80,6 +90,12 @@ func TestCheckers(t *testing.T) {
 		{"repeated increment", newCounters(), rows{{0, 3}}, rows{{0, 4}}},
 		{"deleted row comes back", deletedRow, rows{{2, 0}}, rows{{1, 0}}},
 		{"torn commit", &prices{}, rows{{0, 1}, {1, 1}, {2, 1}}, rows{{0, 2}, {1, 1}, {2, 1}}},
+		{"record merged twice", newTestMeters(), rows{{1, 1, 1}}, rows{{1, 1, 2}}},
+		{"large transaction loses its rows", newTestStock(), rows{{1, 2, 3}}, nil},
+		{"large transaction is lost", newTestStock(), rows{{1, 2, 3}}, rows{{0, 2, 3}}},
+		{"open transaction is visible", newTestStock(), rows{{1, 2, 3}}, rows{{2, 2, 3}}},
+		{"last ticket is lost", drawn, rows{{0, 2, 2}}, rows{{0, 1, 1}}},
+		{"earlier ticket is lost", drawn, rows{{0, 2, 2}}, rows{{0, 2, 1}}},
 		{"dropped table comes back", droppedTable, rows{{2}}, rows{{1}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

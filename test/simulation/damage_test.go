@@ -1,0 +1,101 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/blockstore"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/recovery"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/node"
+)
+
+// objectKinds are the kinds of objects that a fault can damage. Each function lists the keys of the
+// objects that the archived state st needs, and of which the cluster has another copy.
+var objectKinds = []struct {
+	name string
+	keys func(st *state.State, store objstore.Store, sizes map[string]int64) []string
+}{
+	{"snapshot or journal", func(_ *state.State, _ objstore.Store, sizes map[string]int64) []string {
+		return slices.DeleteFunc(slices.Collect(maps.Keys(sizes)), func(key string) bool {
+			return !strings.HasSuffix(key, ".snapshot") && !strings.HasSuffix(key, ".journal")
+		})
+	}},
+	{"block object", func(st *state.State, _ objstore.Store, sizes map[string]int64) (keys []string) {
+		for key, blocks := range st.BlockObjects() {
+			var committed int64
+			for _, at := range blocks {
+				committed += blockstore.HeaderBytes + int64(at.Bytes)
+			}
+			if committed == sizes[key] { // any other block may be the only copy of an open transaction's rows
+				keys = append(keys, key)
+			}
+		}
+		return keys
+	}},
+	{"segment file", func(st *state.State, store objstore.Store, _ map[string]int64) (keys []string) {
+		for seg := range st.Segments() {
+			if key, err := store.Key(seg.Uri); err == nil && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && len(seg.Serving) > 0 {
+				keys = append(keys, key)
+			}
+		}
+		return keys
+	}},
+}
+
+// damageObjects deletes or truncates up to three of the objects that choose returns. Healing waits
+// until the cluster has repaired them, so that a restore would be complete again.
+func (c *cluster) damageObjects(ctx context.Context, choose func(*state.State, objstore.Store, map[string]int64) []string) (heal func()) {
+	store, err := objstore.Open(ctx, c.deepStore, objstore.Options{ReadOnly: true})
+	must(c.t, err)
+	defer store.Close()
+	clusters, err := archive.Clusters(ctx, store)
+	must(c.t, err)
+	st, err := archive.Read(ctx, store, clusters[0], clusterSecret)
+	must(c.t, err)
+	sizes := map[string]int64{}
+	must(c.t, store.List(ctx, "", func(o objstore.Info) error {
+		sizes[o.Key] = o.Bytes
+		return nil
+	}))
+	keys := choose(st, store, sizes)
+	time.Sleep(2 * time.Second) // let the replicas fetch the latest blocks
+	slices.Sort(keys)
+	for range min(len(keys), 3) {
+		key := pick(c.rng, keys...)
+		path, truncate := strings.TrimPrefix(store.URI(key), "file://"), c.rng.IntN(2) == 0
+		c.log.Info("SIMULATION: damaging an object", "key", key, "truncate", truncate)
+		if truncate {
+			err = os.Truncate(path, sizes[key]/2)
+		} else {
+			err = os.Remove(path)
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			must(c.t, err)
+		}
+	}
+	return func() { c.awaitCompleteBackup(ctx) }
+}
+
+// awaitCompleteBackup waits until a dry run of a restore finds every object that it needs.
+func (c *cluster) awaitCompleteBackup(ctx context.Context) {
+	c.eventually(func() error {
+		restored, err := node.Restore(ctx, node.Config{DeepStore: c.deepStore, Secret: clusterSecret, Logger: c.log}, recovery.RestoreOptions{DryRun: true})
+		if err == nil {
+			err = checkComplete(restored)
+		}
+		if err != nil {
+			time.Sleep(5 * time.Second) // a dry run is expensive
+		}
+		return err
+	})
+}

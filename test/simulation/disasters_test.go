@@ -1,0 +1,135 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/controller/recovery"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/test/workload"
+)
+
+// recoveryPointObjective is the age after which an acknowledged SQL write must survive a restore.
+const recoveryPointObjective = 10 * time.Second
+
+// disasters are the failures that only a restore can repair. Each seed ends with one. A disaster
+// strikes under load, stops the clients, and restores the cluster as docs/operations/backup-restore.md
+// describes. It returns when the history that it restored has ended.
+var disasters = map[string]func(context.Context, *cluster, *workload.Runner) time.Time{
+	"lose every machine": func(ctx context.Context, c *cluster, runner *workload.Runner) time.Time {
+		lostAt := c.halt(runner)
+		c.restore(ctx, c.machines, recovery.RestoreOptions{})
+		return lostAt
+	},
+	"lose every controller": func(ctx context.Context, c *cluster, runner *workload.Runner) time.Time {
+		lostAt := c.halt(runner)
+		c.restore(ctx, c.role("controller"), recovery.RestoreOptions{KeepServers: true})
+		return lostAt
+	},
+	"lose a majority of the controllers": func(ctx context.Context, c *cluster, runner *workload.Runner) time.Time {
+		lostAt := c.halt(runner)
+		c.restore(ctx, c.role("controller")[1:], recovery.RestoreOptions{})
+		return lostAt
+	},
+	"start older disks by mistake, then lose every machine": func(ctx context.Context, c *cluster, runner *workload.Runner) time.Time {
+		runner.ExpectOutage()
+		revert := c.copyDisks()
+		time.Sleep(2 * recoveryPointObjective)
+		lostAt := c.halt(runner)
+		revert()
+		c.startAll()
+		c.writeForkedHistory(ctx)
+		c.killAll()
+		c.restore(ctx, c.machines, recovery.RestoreOptions{})
+		return lostAt
+	},
+}
+
+func disasterNames() []string { return slices.Sorted(maps.Keys(disasters)) }
+
+// halt kills all nodes, stops the clients, and returns the time at which the nodes died.
+func (c *cluster) halt(runner *workload.Runner) time.Time {
+	now := time.Now()
+	runner.ExpectOutage()
+	c.killAll()
+	runner.Stop()
+	return now
+}
+
+// copyDisks restarts the cluster in order to copy all disks at the same instant. The function that it
+// returns puts the copies in place while the nodes are down.
+func (c *cluster) copyDisks() (revert func()) {
+	c.killAll()
+	disks, dirs := map[*machine]*vfs.MemFS{}, map[*machine]string{}
+	for _, m := range c.machines {
+		if disks[m] = m.disk.mem.CrashClone(); m.dataDir != "" {
+			dirs[m] = c.t.TempDir()
+			must(c.t, os.CopyFS(dirs[m], os.DirFS(m.dataDir)))
+		}
+	}
+	c.startAll()
+	return func() {
+		for _, m := range c.machines {
+			m.disk.mem, m.dataDir = disks[m], dirs[m]
+		}
+	}
+}
+
+// writeForkedHistory commits to a cluster that runs on older disks, until the leader has reported the
+// fork and has had time to archive. None of that may reach the archive of the abandoned history.
+func (c *cluster) writeForkedHistory(ctx context.Context) {
+	for i := range 300 {
+		c.eventually(func() error {
+			return c.Call(ctx, "POST", "/cluster/configs", fmt.Appendf(nil, `{"alluvium.load.expiry":"%dh"}`, i+1), nil)
+		})
+	}
+	c.eventually(func() error {
+		var reports []string
+		for _, m := range c.role("controller") {
+			health, _ := m.node.Health()
+			reports = append(reports, fmt.Sprint(health))
+		}
+		if !strings.Contains(fmt.Sprint(reports), "forked") {
+			return fmt.Errorf("no controller reports the fork: %q", reports)
+		}
+		return nil
+	})
+	time.Sleep(recoveryPointObjective)
+}
+
+// restore wipes the lost machines and starts a new timeline on the first controller. All nodes must
+// be down.
+func (c *cluster) restore(ctx context.Context, lost []*machine, opts recovery.RestoreOptions) {
+	for _, m := range lost {
+		c.wipe(m)
+	}
+	controllers := c.role("controller")
+	restored, err := node.Restore(ctx, c.config(controllers[0]), opts)
+	must(c.t, err)
+	must(c.t, checkComplete(restored))
+	for _, m := range controllers[1:] {
+		m.join = true
+	}
+	c.startAll()
+	for _, m := range controllers[1:] {
+		c.eventually(func() error { return c.Call(ctx, "POST", "/v1/controllers/"+controllerID(m), nil, nil) })
+	}
+}
+
+// checkComplete returns an error if the deep store lacks rows of a restored state.
+func checkComplete(restored *recovery.Restored) error {
+	for _, table := range restored.Tables {
+		// Ignore the tables of the migrations workload. It drops tables, and DROP TABLE deletes
+		// files immediately, so a restore cannot recover them (docs/known-limitations.md).
+		if missing := table.MissingSegmentRows + table.MissingUnsealedRows; missing > 0 && !strings.HasPrefix(table.Name, "migration_") {
+			return fmt.Errorf("the deep store lacks %d rows of %s that were committed before the recovery point", missing, table.Name)
+		}
+	}
+	return nil
+}

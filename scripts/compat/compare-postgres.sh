@@ -27,6 +27,9 @@ psql -qX -h 127.0.0.1 -p "$port" -U postgres -c 'CREATE USER admin SUPERUSER' -c
 go test ./node -run TestPrivileges/postgres -count=1 -postgres "host=127.0.0.1 port=$port user=admin dbname=alluvium"
 echo "JSON paths, seed $seed"
 go test ./broker/internal/sqlcompare -run TestJSONPaths -count=1 -seed "$seed" -postgres "host=127.0.0.1 port=$port user=postgres dbname=postgres"
+echo "patterns, formats, jsonpath, JSON functions and intervals, seed $seed"
+go test ./broker/internal/sqlcompare -run TestFunctionCalls -count=1 -timeout 2h \
+  -seed "$seed" -count-of "$count" -postgres "host=127.0.0.1 port=$port user=postgres dbname=postgres"
 echo "seed $seed, $count statements of each kind"
 for kind in random windows joins; do
   go test ./broker/internal/sqlcompare -run TestRandom -count=1 -timeout 2h -only $kind \

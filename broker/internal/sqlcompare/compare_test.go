@@ -78,7 +78,9 @@ func readFile(t *testing.T, name string) []Record {
 }
 
 // statements maps the base names of record files to their generators.
-var statements = map[string]func(seed uint64) string{"random": Statement, "windows": WindowStatement, "joins": JoinStatement}
+var statements = map[string]func(seed uint64) string{
+	"random": Statement, "windows": WindowStatement, "joins": JoinStatement, "calls": FunctionStatement,
+}
 
 // The number of random statements to record, and the maximum length of a recorded result.
 const (
@@ -223,6 +225,46 @@ func TestRandom(t *testing.T) {
 		got, want := c.query(short)
 		t.Errorf("seed %d: %s", n, Difference(short, got, want))
 	}
+}
+
+// TestFunctionCalls compares random function calls with a live PostgreSQL and minimizes each
+// difference. Unlike in TestRandom, a call that PostgreSQL rejects must fail here too.
+func TestFunctionCalls(t *testing.T) {
+	if *dsn == "" {
+		t.Skip("needs -postgres, which scripts/compat/compare-postgres.sh sets in make nightly")
+	}
+	c := comparer{ours: openLocal(t), theirs: openPostgres(t, *dsn)}
+	reported := map[string]bool{}
+	for n := *seed; n < *seed+uint64(*count) && len(reported) < 200; n++ {
+		call := functionCall(n)
+		differs := func() bool {
+			got, want := c.query(call.String())
+			return !Same(got, want) && !acceptedDifference(call.String(), got, want)
+		}
+		if !differs() {
+			continue
+		}
+		if call.Shrink(differs); !reported[call.String()] {
+			reported[call.String()] = true
+			got, want := c.query(call.String())
+			t.Errorf("seed %d: %s", n, Difference(call.String(), got, want))
+		}
+	}
+}
+
+// acceptedDifference reports whether a function call may have different outcomes in the two systems.
+func acceptedDifference(sql string, got, want *Result) bool {
+	switch {
+	case got.Error != "" && want.Error != "":
+		return !strings.HasPrefix(got.Error, "XX")
+	case got.Error != "":
+		return got.Error == "0A000" && strings.Contains(got.Text, "multidimensional")
+	case want.Error != "":
+		// If one operand is a constant NULL, here from a missing member, Alluvium skips the other one.
+		return strings.Contains(sql, " #> ") || strings.Contains(sql, ")['")
+	}
+	// In silent mode, PostgreSQL goes on after an error at the first level of .**, and at no other.
+	return strings.Contains(sql, ".**") && strings.HasSuffix(sql, ", true)")
 }
 
 // comparer runs statements on both engines.

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )

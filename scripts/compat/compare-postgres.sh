@@ -29,6 +29,9 @@ echo "ALTER TABLE, seed $seed"
 go test ./node -run TestRandomAlters -count=1 -alter-seed "$seed" -alter-tables 500 -postgres "host=127.0.0.1 port=$port user=postgres dbname=postgres"
 echo "JSON paths, seed $seed"
 go test ./broker/internal/sqlcompare -run TestJSONPaths -count=1 -seed "$seed" -postgres "host=127.0.0.1 port=$port user=postgres dbname=postgres"
+echo "patterns, formats, jsonpath, JSON functions and intervals, seed $seed"
+go test ./broker/internal/sqlcompare -run TestFunctionCalls -count=1 -timeout 2h \
+  -seed "$seed" -count-of "$count" -postgres "host=127.0.0.1 port=$port user=postgres dbname=postgres"
 echo "seed $seed, $count statements of each kind"
 for kind in random windows joins; do
   go test ./broker/internal/sqlcompare -run TestRandom -count=1 -timeout 2h -only $kind \

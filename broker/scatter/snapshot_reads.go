@@ -51,8 +51,8 @@ func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State)
 // the transaction's own rows have the current ones.
 func (r *runner) checkColumns(leaf *plan.Leaf, src *tableSource) error {
 	t := r.s.view.State().Tables[leaf.Table.ID]
-	if t == nil {
-		return nil
+	if t == nil || t.SchemaVersionAsOf(0) == t.SchemaVersionAsOf(math.MaxUint64) {
+		return nil // the schema has never changed
 	}
 	if leaf.Table.Model() == schema.ModelTemporal && (src.at == nil || leaf.Temporal == nil || leaf.Temporal.Clauses.System != nil) {
 		return nil // reads of a temporal table's history choose the columns by commit

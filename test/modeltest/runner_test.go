@@ -232,9 +232,20 @@ func (r *runner) scan(step) error {
 		return err
 	}
 	snapshot, err := r.value(mainSession, "SHOW last_snapshot")
-	if err == nil {
-		r.script[len(r.script)-1] += " -- snapshot " + snapshot
-		r.remember("AS OF SNAPSHOT " + quote(snapshot))
+	if err != nil {
+		return err
+	}
+	r.script[len(r.script)-1] += " -- snapshot " + snapshot
+	r.remember("AS OF SNAPSHOT " + quote(snapshot))
+	return r.checkRowIDs()
+}
+
+// checkRowIDs checks that every row has a ctid of its own.
+func (r *runner) checkRowIDs() error {
+	sql := "SELECT count(*) - count(DISTINCT ctid) FROM " + r.name
+	missing, err := r.value(mainSession, sql)
+	if err == nil && missing != "0" {
+		return fmt.Errorf("%s: got %s, want 0", sql, missing)
 	}
 	return err
 }

@@ -86,9 +86,10 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 		return n, nil
 	}
 	var failed error
+	inFilter := false
 	settle := func(e plan.Expr) plan.Expr {
 		v, ok, err := h.constant(e)
-		if failure, isData := plan.DeferError(err); isData {
+		if failure, isData := plan.DeferError(err); isData && inFilter {
 			// The subquery ran early. Its error counts only if a row reaches it.
 			return plan.UnlessError(&plan.Const{Value: failure}, &plan.Const{Value: column.NullValue(e.Type())})
 		}
@@ -101,7 +102,10 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 		return &plan.Const{Value: v}
 	}
 	out := plan.CopyWithHints(n).(*plan.Leaf)
-	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, settle) })
+	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr {
+		inFilter = e == n.Filter
+		return plan.Rewrite(e, settle)
+	})
 	out.Temporal.EachExpr(func(e *plan.Expr) { *e = norm.Fold(h.q.Ctx, *e, true) })
 	out.Of = n
 	if failed == nil {

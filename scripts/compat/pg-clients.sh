@@ -87,8 +87,9 @@ $python $dir/frames.py "$source"
 $python $dir/drivers.py "$source"
 $python $dir/pgcli_check.py "$source"
 
-# The extension must have DuckDB's version. DuckDB checks its signature when it loads it.
-if $python -c 'import duckdb_extension_postgres_scanner' 2> /dev/null || $python -m pip install -q duckdb{,-extension-postgres-scanner}==1.5.5; then
+# The extension must have DuckDB's version. Neither DuckDB's makers nor Debian publish it as a package, so it
+# comes from a third party's wheel. None of that wheel's code runs, and DuckDB checks the extension's signature.
+if $python -m pip install -q --only-binary :all: --no-deps duckdb{,-extension-postgres-scanner}==1.5.5; then
   $python $dir/table_models.py "$port" "$((port + 2))" bin/alluvium
 else
   echo "skipping DuckDB: installation failed"

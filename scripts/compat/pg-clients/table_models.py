@@ -3,6 +3,7 @@
 Usage: table_models.py PORT CONTROLLER_PORT ALLUVIUM_BINARY
 """
 
+import importlib.util
 import os
 import pathlib
 import subprocess
@@ -10,7 +11,6 @@ import sys
 import tempfile
 
 import duckdb
-import duckdb_extension_postgres_scanner
 import psycopg
 
 port, controller, binary = sys.argv[1:]
@@ -53,7 +53,8 @@ with psycopg.connect(autocommit=True, prepare_threshold=None) as conn, tempfile.
     rows, tables = summarize(conn), definitions(conn)
 
     with duckdb.connect() as duck:
-        duck.load_extension(str(next(pathlib.Path(duckdb_extension_postgres_scanner.__path__[0]).rglob("*.duckdb_extension"))))
+        wheel = pathlib.Path(importlib.util.find_spec("duckdb_extension_postgres_scanner").origin).parent
+        duck.load_extension(str(next(wheel.rglob("*.duckdb_extension"))))
         duck.execute("ATTACH '' AS alluvium (TYPE postgres); USE alluvium")
         assert summarize(duck) == rows, "DuckDB reads different rows"
 

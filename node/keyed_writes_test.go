@@ -34,6 +34,31 @@ INSERT INTO kc_shops VALUES (1), (2), (3), (4)`)
 	f("BEGIN; INSERT INTO kc_shops SELECT generate_series(1, 140000)", "INSERT INTO kc_shops VALUES (-1)", "COMMIT")
 }
 
+// A deleted key and a new reference to it conflict even if the transactions use different definitions
+// of the foreign key.
+func TestKeyConflictsAcrossAlter(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	const remove, refer = "DELETE FROM ka_parent WHERE id = 1", "INSERT INTO ka_child VALUES (1)"
+	f := func(keyType, first, concurrent, commit string) {
+		t.Helper()
+		scripted(t, a, "CREATE TABLE ka_parent (id "+keyType+` PRIMARY KEY)
+CREATE TABLE ka_child (id smallint CONSTRAINT ka_key REFERENCES ka_parent)
+INSERT INTO ka_parent VALUES (1), (2)
+BEGIN
+`+first)
+		scripted(t, b, concurrent)
+		scripted(t, a, commit+"\nDROP TABLE ka_child, ka_parent")
+	}
+	f("int", "ALTER TABLE ka_child RENAME CONSTRAINT ka_key TO ka_renamed\n"+remove, refer, "COMMIT -- 40001")
+	for _, types := range [][2]string{{"int", "numeric"}, {"smallint", "real"}, {"real", "float8"}, {"numeric(9,2)", "numeric(30,2)"}} {
+		widen := "ALTER TABLE ka_parent ALTER id TYPE " + types[1] + "\n"
+		f(types[0], remove, widen+refer, "COMMIT -- 40001")
+		f(types[0], refer, widen+remove, "COMMIT -- 40001")
+		f(types[0], refer, widen+"DELETE FROM ka_parent WHERE id = 2", "COMMIT")
+	}
+}
+
 // A pipeline of INSERTs has the results of running them one by one.
 func TestPipelinedInserts(t *testing.T) {
 	ctx, conn := context.Background(), connect(t, sharedNode(t))

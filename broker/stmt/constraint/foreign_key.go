@@ -3,6 +3,7 @@ package constraint
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"slices"
 	"strings"
 
@@ -246,8 +247,8 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 		default:
 			return nil, nil, missingKeyError(k.table, to, f, DescribeKey(ex.FnCtx, f.Columns, k.Keys[i].cols, values.First[at]))
 		}
-		for _, text := range values.Encoded {
-			hashes = append(hashes, ReferenceHash(f, text))
+		if hashes, err = AppendReferenceHashes(ex.FnCtx, hashes, to, values); err != nil {
+			return nil, nil, err
 		}
 	}
 	claim := &pb.KeyWrites{Written: k.Written, Referenced: txn.SortedHashes(hashes)}
@@ -300,11 +301,41 @@ func FindReferenced(
 	return found, err
 }
 
-// ReferenceHash hashes an encoded value of the foreign key f. The controllers compare these hashes
-// at commit, to detect that one transaction references a key which another has concurrently
-// deleted.
-func ReferenceHash(f *schema.ForeignKey, text string) uint64 {
-	return xxhash.Sum64String(f.Name + "\x00" + text)
+// AppendReferenceHashes appends the hashes of keys of the referenced table to. The controllers compare
+// these hashes at commit, to detect that one transaction references a key which another has
+// concurrently deleted. The two may use different definitions of the tables, so a hash depends neither
+// on the name of the foreign key nor on a type that ALTER TABLE can widen.
+func AppendReferenceHashes(ctx *fn.Context, hashes []uint64, to *schema.Table, keys *KeyRows) (_ []uint64, err error) {
+	cols := make([]*column.Vector, len(keys.Cols))
+	for i, v := range keys.Cols {
+		if cols[i], err = asNumeric(ctx, v); err != nil {
+			return nil, err
+		}
+	}
+	buf := binary.LittleEndian.AppendUint32(nil, to.ID)
+	prefix := len(buf)
+	for row := range keys.N {
+		buf = rel.AppendRowKey(buf[:prefix], cols, row)
+		hashes = append(hashes, xxhash.Sum64(buf))
+	}
+	return hashes, nil
+}
+
+// asNumeric casts numbers to numeric, and returns other values unchanged. A float without an exact
+// counterpart becomes NULL.
+func asNumeric(ctx *fn.Context, v *column.Vector) (*column.Vector, error) {
+	out := column.New(schema.Numeric, v.N)
+	switch {
+	case v.Type == schema.Float32 || v.Type == schema.Float64:
+		var double column.Vector
+		if err := castfn.Cast(ctx, v, schema.Float64, nil, &double); err != nil {
+			return nil, err
+		}
+		return out, appendExact(ctx, out, &double)
+	case v.Type != schema.Numeric && schema.Widens(v.Type, schema.Numeric):
+		return out, castfn.Cast(ctx, v, schema.Numeric, nil, out)
+	}
+	return v, nil
 }
 
 // markPendingKeys sets found[i] if key i belongs to a row that a lookup query cannot see yet: a row

@@ -222,9 +222,9 @@ func (f *freedKeys) enforce(env *stmt.Env, ex *stmt.Execution, up *updatePlan, w
 		if ended.N == 0 {
 			continue
 		}
-		hashes := make([]uint64, ended.N)
-		for k, text := range ended.Encoded {
-			hashes[k] = constraint.ReferenceHash(&ref.Key, text)
+		hashes, err := constraint.AppendReferenceHashes(ex.FnCtx, nil, up.table, ended)
+		if err != nil {
+			return nil, err
 		}
 		changes = append(changes, txn.Change{Table: ref.Table.ID, Keys: &pb.KeyWrites{Written: f.written[i], Freed: txn.SortedHashes(hashes)}})
 	}

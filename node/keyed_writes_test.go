@@ -96,4 +96,8 @@ func TestPipelinedInserts(t *testing.T) {
 ALTER TABLE pipelined ALTER boss SET DEFAULT 31
 ALTER TABLE pipelined ADD FOREIGN KEY (boss) REFERENCES pipelined`)
 	f("ON CONFLICT (k) DO NOTHING", "23503", 30, 31) // the first row references the second
+	scripted(t, conn, `
+DROP TABLE pipelined
+CREATE TABLE pipelined (k int, id serial, n int DEFAULT currval('pipelined_id_seq'))`)
+	f("", "1 [11], 1 [22], 1 [33]", 1, 2, 3)
 }

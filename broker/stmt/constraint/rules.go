@@ -281,6 +281,24 @@ func (r *Rules) EvalDefault(ctx *fn.Context, i, n int) (v *column.Vector, ok boo
 	return v, true, err
 }
 
+// ReadsSequences reports whether a default reads the value that a sequence last returned, and so depends
+// on the defaults that were evaluated before it.
+func (r *Rules) ReadsSequences() bool {
+	if r == nil {
+		return false
+	}
+	reads := func(e plan.Expr) bool {
+		call, ok := e.(*plan.Call)
+		return ok && (call.Fn.Name == "currval" || call.Fn.Name == "lastval")
+	}
+	for _, q := range r.defaults {
+		if e, err := onlyExpression(q.Root); err != nil || plan.Contains(e, reads) {
+			return true
+		}
+	}
+	return false
+}
+
 // ConstantDefault evaluates the default of column f of table t, and converts it as an assignment
 // would, except that it allows NULL. ok is false if the value can differ between the rows of one
 // statement.

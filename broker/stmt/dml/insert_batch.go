@@ -26,7 +26,7 @@ const maxBatchRows = 8192
 // conflict on a unique key.
 func (ins *insertPlan) canBatch(env *stmt.Env, n *pg.InsertStmt) bool {
 	t := ins.table
-	if ins.values == nil || t.Model().Versioned() || env.Txn.Temps.Of(t) != nil || ins.rules.HasPolicy() ||
+	if ins.values == nil || t.Model().Versioned() || env.Txn.Temps.Of(t) != nil || ins.rules.HasPolicy() || ins.rules.ReadsSequences() ||
 		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return f.Table == "" }) {
 		return false
 	}

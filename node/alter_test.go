@@ -95,6 +95,26 @@ func TestAddColumnBesideOpenTransaction(t *testing.T) {
 	}
 }
 
+// An UPDATE that was planned before ADD COLUMN keeps the values that the new column has received since.
+func TestUpdateOverlapsAddColumn(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	scripted(t, b, `
+CREATE TABLE overlapped (id int, n int)
+INSERT INTO overlapped VALUES (1, 0)
+SELECT pg_advisory_lock(7301)`)
+	updated := answerLater(a, "UPDATE overlapped SET n = n + 1 WHERE id = (SELECT 1 FROM pg_advisory_xact_lock(7301))")
+	awaitAnswer(t, b, "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'UPDATE overlapped %'", "1")
+	scripted(t, b, `
+ALTER TABLE overlapped ADD c int DEFAULT 0
+UPDATE overlapped SET c = 5
+SELECT pg_advisory_unlock(7301)`)
+	if got := updated(); got != "UPDATE 1" {
+		t.Errorf("the UPDATE answered %q", got)
+	}
+	mustAnswer(t, b, "SELECT n + c FROM overlapped", "6")
+}
+
 func TestAlterConflictsWithFileLoads(t *testing.T) {
 	c := sharedCluster(t)
 	conn := c.connect()

@@ -93,6 +93,9 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if err := checkReferrersKnown(tab, w); err != nil {
 		return err
 	}
+	if err := t.checkColumnsKept(tab, w); err != nil {
+		return err
+	}
 	if err := t.checkReadSet(tab, w.ReadRows); err != nil {
 		return err
 	}
@@ -119,6 +122,29 @@ func (t *tx) write(w *pb.TableWrites) error {
 		return err
 	}
 	return t.deleteNewRows(tab, fresh)
+}
+
+// checkColumnsKept rejects a commit that may replace a row by a version with fewer columns. An UPDATE
+// that was planned before ADD COLUMN can read rows that were written afterward, and would reset
+// their new column to its missing value.
+func (t *tx) checkColumnsKept(tab *pb.Table, w *pb.TableWrites) error {
+	oldest := tab.SchemaVersion
+	for _, b := range w.Blocks {
+		oldest = min(oldest, b.SchemaVersion)
+	}
+	if oldest == tab.SchemaVersion {
+		return nil
+	}
+	for _, d := range w.Deletes {
+		if t.Segment(d.Segment).GetSchemaVersion() > oldest {
+			return columnsModified(tab)
+		}
+	}
+	return nil
+}
+
+func columnsModified(tab *pb.Table) error {
+	return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
 }
 
 // appendBlocks adds the row blocks in w to a table. It assigns their row sequence numbers, and
@@ -177,7 +203,7 @@ func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock) error {
 	case b.Bucket > tab.LastBucket || !t.Partition(tab.Id, schema.Bucket(b.Bucket).Partition()).GetOpened():
 		return apierr.Invalid("table %q has no bucket %d", tab.Name, b.Bucket)
 	case b.SchemaVersion > tab.SchemaVersion || b.SchemaVersion+tab.WritableOldVersions < tab.SchemaVersion:
-		return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
+		return columnsModified(tab)
 	case len(b.Data) > 0:
 		return nil
 	case b.Location == nil:

@@ -47,6 +47,11 @@ var disasters = map[string]func(context.Context, *cluster, *workload.Runner) tim
 		c.writeForkedHistory(ctx)
 		c.killAll()
 		c.restore(ctx, c.machines, recovery.RestoreOptions{})
+		var restored map[string]string
+		must(c.t, c.Call(ctx, "GET", "/cluster/configs", nil, &restored))
+		if value, spliced := restored[forkedSetting]; spliced {
+			c.t.Fatalf("the restored cluster has %s = %s from the forked history", forkedSetting, value)
+		}
 		return lostAt
 	},
 }
@@ -81,12 +86,19 @@ func (c *cluster) copyDisks() (revert func()) {
 	}
 }
 
-// writeForkedHistory commits to a cluster that runs on older disks, until the leader has reported the
-// fork and has had time to archive. None of that may reach the archive of the abandoned history.
+// forkedEntries exceeds the number of log entries that the clients cause between the copy of the disks
+// and the return to it.
+const forkedEntries = 1000
+
+// forkedSetting is a cluster setting that only the forked history has.
+const forkedSetting = "alluvium.quota.forked"
+
+// writeForkedHistory commits to a cluster that runs on older disks until its log is longer than that of
+// the abandoned history. It then waits until the leader has reported the fork and has had time to archive.
 func (c *cluster) writeForkedHistory(ctx context.Context) {
-	for i := range 300 {
+	for i := range forkedEntries {
 		c.eventually(func() error {
-			return c.Call(ctx, "POST", "/cluster/configs", fmt.Appendf(nil, `{"alluvium.load.expiry":"%dh"}`, i+1), nil)
+			return c.Call(ctx, "POST", "/cluster/configs", fmt.Appendf(nil, `{%q:"tenant=nobody; queries=%d/s"}`, forkedSetting, i+1), nil)
 		})
 	}
 	c.eventually(func() error {

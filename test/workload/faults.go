@@ -156,6 +156,7 @@ func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 		// healing a fault can be slow, and may disrupt the cluster only at the end.
 		beginPhase()
 	}
+	r.healedRounds.Add(1)
 	if err := r.AwaitConvergence(ctx); err != nil {
 		return err
 	}

@@ -134,6 +134,8 @@ type Runner struct {
 	loops []*loop
 	stop  func()
 	phase atomic.Pointer[phase]
+	// healedRounds counts the rounds whose faults have ended.
+	healedRounds atomic.Int64
 
 	reads, writes, failures, violations atomic.Int64
 }

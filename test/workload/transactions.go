@@ -12,8 +12,8 @@ func randomIsolation(rng *rand.Rand) string {
 	return []string{"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"}[rng.IntN(3)]
 }
 
-// stock rewrites a whole table in a large transaction that stays open, often across several rounds
-// of faults. Each broker has its own table. All rows of a table are always from one transaction,
+// stock rewrites a whole table in a large transaction that stays open, often across one or more
+// rounds of faults. Each broker has its own table. All rows of a table are always from one transaction,
 // which is no older than the last acknowledged one and was not rolled back.
 type stock struct {
 	rows int64
@@ -24,11 +24,16 @@ type stock struct {
 }
 
 type stockRevision struct {
-	due   time.Time // when the writer ends the transaction
+	// until is the number of rounds whose faults must have ended before the transaction ends.
+	until int64
 	acked time.Time // zero unless the COMMIT was acknowledged
 	// mayCommit is true once COMMIT has been sent, unless the transaction is known to have aborted.
 	mayCommit bool
 }
+
+// stockBytes is the size of a table. It exceeds what a broker keeps in memory for a transaction, so
+// the rows are uploaded long before the commit.
+const stockBytes = 300 << 10
 
 func newStock(cfg Config) *stock {
 	s := &stock{rows: cfg.largeRows()}
@@ -49,7 +54,7 @@ func (s *stock) setup(options string) (statements []string) {
 }
 
 func (s *stock) fill(broker, revision int) string {
-	return fmt.Sprintf("INSERT INTO stock_%d SELECT n, %d, repeat('x', 200) || n FROM generate_series(1, %d) n", broker, revision, s.rows)
+	return fmt.Sprintf("INSERT INTO stock_%d SELECT n, %d, repeat('x', %d) || n FROM generate_series(1, %d) n", broker, revision, stockBytes/s.rows, s.rows)
 }
 
 const stockQuery = "SELECT revision, count(*), sum(id)::bigint FROM stock_%d GROUP BY revision"
@@ -67,26 +72,29 @@ func (s *stock) write(ctx context.Context, c *client) (err error) {
 	}
 	s.mu.Lock()
 	revision := len(s.revisions[c.broker]) - 1
-	due := s.revisions[c.broker][revision].due
+	until := s.revisions[c.broker][revision].until
 	s.mu.Unlock()
-	switch waiting := time.Now().Before(due); {
-	case waiting && c.rng.IntN(30) == 0: // rarely, because a failed read ends the transaction
-		return s.readOwnWrites(ctx, c, revision)
-	case waiting:
+	if c.runner.healedRounds.Load() < until {
 		return nil
-	case c.rng.IntN(8) == 0:
+	}
+	switch c.rng.IntN(8) {
+	case 0:
 		c.rollback(ctx)
 		return nil
+	case 1, 2: // not always, because the read would fail and spare the commit from noticing lost rows
+		if err := s.readOwnWrites(ctx, c, revision); err != nil {
+			return err
+		}
 	}
 	return s.commit(ctx, c, revision)
 }
 
 // rewrite begins a transaction and replaces every row.
 func (s *stock) rewrite(ctx context.Context, c *client) error {
-	lifetime := randomDuration(c.rng, 4*c.runner.cfg.MaxFaultDuration>>c.rng.IntN(5))
+	rounds := []int64{0, 0, 1, 1, 1, 3}[c.rng.IntN(6)]
 	s.mu.Lock()
 	revision := len(s.revisions[c.broker])
-	s.revisions[c.broker] = append(s.revisions[c.broker], stockRevision{due: time.Now().Add(lifetime)})
+	s.revisions[c.broker] = append(s.revisions[c.broker], stockRevision{until: c.runner.healedRounds.Load() + rounds})
 	s.mu.Unlock()
 	statements := []string{fmt.Sprintf("UPDATE stock_%d SET revision = %d", c.broker, revision)}
 	if c.rng.IntN(3) == 0 {

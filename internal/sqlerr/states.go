@@ -109,6 +109,7 @@ var States = []State{
 	{"42501", "insufficient_privilege", "The user lacks a required privilege.", "Ask the owner or an administrator to grant it."},
 	{"42601", "syntax_error", "The statement has a syntax error.", "The error shows the position in the statement."},
 	{"42602", "invalid_name", "A name is invalid.", ""},
+	{"42611", "invalid_column_definition", "A column definition is invalid, such as a conversion of a generated column with `USING`.", ""},
 	{"42622", "name_too_long", "A name is too long.", ""},
 	{"42701", "duplicate_column", "A column is specified more than once.", ""},
 	{"42702", "ambiguous_column", "A column name is ambiguous.",

@@ -130,7 +130,7 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 		}
 	}
 	switch {
-	case h == nil && ended && s.env.ServedByPeer(seg) && time.Since(time.UnixMicro(seg.EndedMicros)) < peerBuildWait:
+	case h == nil && ended && s.awaitsPeerBuild(seg):
 		return nil // another replica is building the file
 	case h == nil && ended:
 		return func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
@@ -153,3 +153,10 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 // peerBuildWait is how long a replica that lacks the rows of a fully consumed segment waits for
 // another replica to build the segment's file.
 const peerBuildWait = 10 * time.Second
+
+// awaitsPeerBuild reports whether this server leaves an ended segment to another replica for now. A
+// replica that receives queries for the segment never does: if a segment ends before any replica has
+// opened it, all of them would wait for each other.
+func (s *Service) awaitsPeerBuild(seg *pb.Segment) bool {
+	return !s.env.Serves(seg) && s.env.ServedByPeer(seg) && time.Since(time.UnixMicro(seg.EndedMicros)) < peerBuildWait
+}

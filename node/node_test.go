@@ -172,7 +172,7 @@ func TestGeneratedClusterSecret(t *testing.T) {
 		}
 	}
 	cfg = ephemeralConfig(t.TempDir())
-	cfg.Controllers = []string{"127.0.0.1:1"}
+	cfg.Controllers, cfg.DeepStore = []string{"127.0.0.1:1"}, "file://"+t.TempDir()
 	f("broker", func() (*Node, error) { return StartBroker(t.Context(), cfg) })
 	f("server", func() (*Node, error) { return StartServer(t.Context(), cfg) })
 	cfg.Peers = []string{"a=127.0.0.1:1", "b=127.0.0.1:2"}

@@ -95,7 +95,7 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 	cfg.DataDir = ""
 	dryRun := recovery.RestoreOptions{Cluster: n.controller.State().ClusterID, DryRun: true}
 	if res, err := Restore(t.Context(), cfg, dryRun); err != nil || res.MissingRows() < 10000 {
-		t.Errorf("without the packs: got %+v, %v; want the updated rows to be missing", res, err)
+		t.Errorf("without the block objects: got %+v, %v; want the updated rows to be missing", res, err)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestWipeDeletesArchivedBlocks(t *testing.T) {
 	cfg.DeepStore = "file://" + deep
 	n := start(t, cfg)
 	conn := connect(t, n)
-	packsWithMarker := func() (found []string) {
+	objectsWithMarker := func() (found []string) {
 		// An error means that the node has just deleted the file.
 		_ = filepath.WalkDir(filepath.Join(deep, "writes"), func(path string, _ fs.DirEntry, _ error) error {
 			if raw, _ := os.ReadFile(path); bytes.Contains(raw, []byte(marker)) {
@@ -117,10 +117,12 @@ func TestWipeDeletesArchivedBlocks(t *testing.T) {
 		})
 		return found
 	}
-	run(t, conn, "CREATE TABLE people (name text)", "INSERT INTO people VALUES ('"+marker+"'), ('other')")
+	// The write is too large to be inline.
+	run(t, conn, "CREATE TABLE people (name text, note text)",
+		"INSERT INTO people SELECT '"+marker+"', '' UNION ALL SELECT 'other', string_agg(md5(g::text), '') FROM generate_series(1, 20000) g")
 	testutil.Eventually(t, func() error {
-		if len(packsWithMarker()) == 0 {
-			return fmt.Errorf("no pack has the row with %s", marker)
+		if len(objectsWithMarker()) == 0 {
+			return fmt.Errorf("no block object has the row with %s", marker)
 		}
 		return nil
 	})
@@ -128,7 +130,7 @@ func TestWipeDeletesArchivedBlocks(t *testing.T) {
 	awaitAnswer(t, conn, "SELECT count(*) FROM people", "1")
 	post(t, n, "/v1/wipe", "")
 	awaitAnswer(t, conn, "SELECT lower(status) FROM system.jobs WHERE kind = 'wipe'", "done")
-	if found := packsWithMarker(); len(found) > 0 {
+	if found := objectsWithMarker(); len(found) > 0 {
 		t.Errorf("the purged row is still in %v", found)
 	}
 }

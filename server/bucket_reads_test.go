@@ -209,7 +209,7 @@ func TestBucketJoins(t *testing.T) {
 		const columns = "k int, f int, v int, vf date, vt date, PERIOD FOR VALID_TIME (vf, vt), "
 		c.createPair("a", columns+"KEY (k, f)", "buckets = 6, replication = 2")
 		c.createPair("b", columns+"KEY (k, f)", "buckets = 6, replication = 3")
-		c.createPair("single", columns+"KEY (k, f)", "buckets = 6")
+		c.createPair("single", columns+"KEY (k, f)", "buckets = 6, replication = 1")
 		c.createPair("fewer", columns+"KEY (k, f)", "buckets = 5")
 		c.createPair("swapped", columns+"KEY (f, k)", "buckets = 6")
 		for i, name := range []string{"a", "b", "single", "fewer", "swapped"} {

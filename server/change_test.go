@@ -267,8 +267,12 @@ func testRebuildGivesTheSameBytes(t *testing.T) {
 // objects returns the files in the deep store, except for the markers of clusters.
 func (c *cluster) objects() (names []string) {
 	filepath.WalkDir(filepath.Join(c.dir, "deep"), func(path string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() && filepath.Base(filepath.Dir(path)) != "clusters" {
+		switch {
+		case err != nil:
+		case !d.IsDir():
 			names = append(names, path)
+		case d.Name() == "clusters" || d.Name() == "state": // written by the controller
+			return fs.SkipDir
 		}
 		return nil
 	})

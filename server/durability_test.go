@@ -331,3 +331,48 @@ func TestScrubberRepairsMissingBlockObject(t *testing.T) {
 		awaitResult(t, c.conn, "SELECT count(*) FROM w", fmt.Sprintln(rows))
 	})
 }
+
+// After a return to older disks, the abandoned history has deleted the block objects. The server's
+// journal is the only copy of the rows, even if it also has rows from after the recovery point.
+func TestRecoveryKeepsJournalWithoutBlockObjects(t *testing.T) {
+	for _, laterWrite := range []bool{false, true} {
+		t.Run(fmt.Sprint("later write: ", laterWrite), func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := newArchivedCluster(t)
+				rows := c.write()
+				c.awaitRestorable(rows)
+				time.Sleep(time.Minute) // the server writes its journal
+				dir := t.TempDir()
+				_, err := recovery.Restore(t.Context(), recovery.RestoreConfig{
+					RestoreOptions: recovery.RestoreOptions{KeepServers: true}, DataDir: dir, DeepStore: c.deep.Store, Secret: testSecret, Logger: quiet(),
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if laterWrite {
+					c.write()
+					time.Sleep(time.Minute)
+				}
+				c.disconnect()
+				c.srv.Close()
+				c.ctl.Close()
+				for _, key := range c.blockObjects() {
+					if err := c.deep.Delete(t.Context(), key); err != nil {
+						t.Fatal(err)
+					}
+				}
+
+				next := newController(t, 1, func(next *cluster, cfg *controller.Config) {
+					next.fs, next.data, next.deep = c.fs, c.data, c.deep
+					cfg.DataDir, cfg.DeepStore = dir, c.deep
+				})
+				next.start()
+				conn := connectBroker(t, &writeSteps{Controller: next.ctl, c: next})
+				awaitResult(t, conn, "SELECT count(*) FROM w", fmt.Sprintln(rows))
+				if reported, _ := next.fs.List(next.srv.discardedDir()); len(reported) > 0 != laterWrite {
+					t.Errorf("the server reports the loss of %q", reported)
+				}
+			})
+		})
+	}
+}

@@ -8,9 +8,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/server/consume"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -64,6 +66,9 @@ func (s *Server) rollBack(st *clusterview.State) error {
 // rollBackWrites removes the journal of a segment of SQL writes that was ended by the recovery from
 // quorum loss. The segment is then rebuilt from the blocks that the recovered state lists, which
 // all replicas agree on.
+//
+// After a return to older disks, the abandoned history may have deleted those blocks. The journal
+// is then the only copy of the rows, and is kept.
 func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 	if t.Def == nil || instance.TableLocked(t) {
 		// The journal cannot be read without the table's definition and encryption key. Leaving it
@@ -80,11 +85,28 @@ func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 		return err
 	}
 	j.Close()
-	if lost := int64(live.Rows()) - int64(seg.Rows); lost > 0 {
-		s.env.Log.Warn("rows that were committed after the recovery point are lost", "table", t.Name, "segment", seg.Name, "rows", lost)
-		return s.discard(dir, fmt.Sprintf("%s.%d-rows-lost", seg.Name, lost))
+	err = s.writes.CheckBlocks(s.env.Ctx, t, seg)
+	onlyCopy := errors.Is(err, blockstore.ErrDamaged)
+	if err != nil && !onlyCopy {
+		return fmt.Errorf("could not check that the deep store has the rows of segment %s: %w", seg.Name, err)
 	}
-	return s.env.RemoveJournal(seg.TableId, seg.Name)
+	lost := int64(live.Rows()) - int64(seg.Rows)
+	if lost <= 0 {
+		if onlyCopy {
+			return nil
+		}
+		return s.env.RemoveJournal(seg.TableId, seg.Name)
+	}
+	s.env.Log.Warn("rows that were committed after the recovery point are lost", "table", t.Name, "segment", seg.Name, "rows", lost)
+	name := fmt.Sprintf("%s.%d-rows-lost", seg.Name, lost)
+	if !onlyCopy {
+		return s.discard(dir, name)
+	}
+	// The rebuild ignores the later rows, so an empty file records their loss.
+	if err := s.env.FS.MkdirAll(s.discardedDir()); err != nil {
+		return err
+	}
+	return vfs.WriteFile(s.env.FS, filepath.Join(s.discardedDir(), name), nil)
 }
 
 // forEachTableFile calls f for each entry of the per-table directories in root.

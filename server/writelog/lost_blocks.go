@@ -34,6 +34,22 @@ func (r *writeReader) lostRange(ctx context.Context, t *clusterview.Table, first
 	return lost
 }
 
+// CheckBlocks reads the blocks of an ended segment. It returns blockstore.ErrDamaged if the segment
+// cannot be rebuilt from them. After any other error, a retry may succeed.
+func (s *Store) CheckBlocks(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
+	bucket := t.BucketOf(seg.Partition)
+	for b := range bucket.Blocks(seg.FirstSeq) {
+		if b.FirstSeq >= seg.FirstSeq+seg.Rows {
+			break
+		}
+		s.Prefetch(bucket.Blocks(b.FirstSeq))
+		if err := s.Check(ctx, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // LostWrites returns why a table's write partition is stopped, or "".
 func (s *Store) LostWrites(table, partition uint32) string {
 	t := s.env.View.State().Tables[table]

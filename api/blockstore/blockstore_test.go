@@ -38,6 +38,7 @@ type fixture struct {
 	reader     *blockstore.Reader
 	puts, gets atomic.Int32
 	failure    atomic.Pointer[error]
+	hangs      atomic.Bool
 	blocks     atomic.Int32
 
 	mu      sync.Mutex
@@ -53,7 +54,11 @@ func newFixture(t *testing.T, interval time.Duration, keys *keyring.Ring) *fixtu
 		t.Fatal(err)
 	}
 	f := &fixture{t: t}
-	f.store = objstore.WithHooks(dir, objstore.Hooks{Before: func(_ context.Context, op objstore.Op, _ string) error {
+	f.store = objstore.WithHooks(dir, objstore.Hooks{Before: func(ctx context.Context, op objstore.Op, _ string) error {
+		if f.hangs.Load() {
+			<-ctx.Done()
+			return ctx.Err()
+		}
 		if err := f.failure.Load(); err != nil {
 			return *err
 		}
@@ -189,6 +194,26 @@ func TestOutage(t *testing.T) {
 		if err := f.Await(t.Context(), []*pb.WriteBlock{f.add(1, "third")}); !errors.Is(err, denied) || time.Since(begun) > 0 {
 			t.Errorf("Await returned %v after %v, want the permanent error at once", err, time.Since(begun))
 		}
+	})
+}
+
+// Writers that give up on a hanging store must not prolong the wait of the others.
+func TestHangingStore(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		f := newFixture(t, 0, nil)
+		f.hangs.Store(true)
+		var writers sync.WaitGroup
+		for range 3 {
+			writers.Go(func() {
+				blocks, begun := []*pb.WriteBlock{f.add(1, "rows")}, time.Now()
+				defer f.Release(blocks)
+				if err := f.Await(t.Context(), blocks); err == nil || time.Since(begun) != patience {
+					t.Errorf("Await returned %v after %v", err, time.Since(begun))
+				}
+			})
+			time.Sleep(time.Second)
+		}
+		writers.Wait()
 	})
 }
 

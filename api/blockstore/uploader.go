@@ -67,6 +67,7 @@ type Uploader struct {
 	held     map[string]*upload // by block ID
 	buffered int                // total size of the objects that are not uploaded yet
 	lastErr  error              // outcome of the latest upload attempt
+	uploaded int                // number of objects that have been stored
 	progress chan struct{}      // closed and replaced whenever an attempt ends
 	renewing bool               // runRenewals is running
 	verified string             // the marker that was last found; see CheckMarked
@@ -158,17 +159,18 @@ func isUploaded(b *pb.WriteBlock) bool { return b.Location != nil }
 func (u *Uploader) wait(ctx context.Context, try func() (done bool, failure error)) error {
 	patience := time.NewTimer(u.cfg.Patience)
 	defer patience.Stop()
-	for {
+	for seen := 0; ; {
 		u.mu.Lock()
 		done, failure := try()
-		progress, healthy := u.progress, u.lastErr == nil
+		progress, uploaded := u.progress, u.uploaded
 		u.mu.Unlock()
 		switch {
 		case done || errors.Is(failure, objstore.ErrRejected):
 			return failure
-		case healthy && failure == nil:
+		case uploaded > seen && failure == nil:
 			patience.Reset(u.cfg.Patience)
 		}
+		seen = uploaded
 		select {
 		case <-progress:
 		case <-patience.C:
@@ -271,6 +273,9 @@ func (u *Uploader) send(ctx context.Context, up *upload) {
 		u.mu.Lock()
 		if up.stored, up.err = err == nil, err; !abandoned {
 			u.lastErr = err
+		}
+		if up.stored {
+			u.uploaded++
 		}
 		if up.stored || abandoned {
 			u.buffered -= len(up.object.data)

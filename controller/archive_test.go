@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/settings"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -115,6 +116,36 @@ func TestRecoveryPoint(t *testing.T) {
 		res, err := recovery.Restore(t.Context(), recovery.RestoreConfig{RestoreOptions: dryRun, DeepStore: store})
 		if err != nil || res.Time.Before(outage.Truncate(time.Microsecond)) || st.Setting(settings.ReassignGrace) != "1m" {
 			t.Errorf("got %+v, %v; want the change at %v", res, err, outage)
+		}
+	})
+}
+
+// The leader charges storage every minute. That alone must not make an idle cluster write.
+func TestStorageUsageWaitsForNextChange(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		store := newObservedStore(t)
+		n := startSingleNode(t, func(c *Config) { c.DeepStore = store })
+		n.awaitArchived(t)
+		writes, reports := store.writes.Load(), uint64(3)
+		for i := range reports {
+			report := &pb.RecordUsage{Source: state.StorageUsageSource, Number: i + 1}
+			if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_RecordUsage{RecordUsage: report}}); err != nil {
+				t.Fatal(err)
+			}
+			n.awaitArchived(t)
+		}
+		if got := store.writes.Load() - writes; got != 0 {
+			t.Errorf("the reports caused %d writes", got)
+		}
+
+		n.setGrace(t, "1m")
+		n.awaitArchived(t)
+		st, err := archive.Read(t.Context(), store, "", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := st.Usage().Reported(state.StorageUsageSource); got != reports || st.Setting(settings.ReassignGrace) != "1m" {
+			t.Errorf("the archive has %d reports and the setting %q", got, st.Setting(settings.ReassignGrace))
 		}
 	})
 }

@@ -60,6 +60,8 @@ type Writer struct {
 	chain []*object
 	// secretChecked is false if another writer may have used a different cluster secret for chain.
 	secretChecked bool
+	// idleUntil is the log index up to which IsIdle has found nothing that must be archived.
+	idleUntil uint64
 
 	scrubbed time.Time // when the last successful scrub began
 	damage   error     // why head cannot be restored; nil if it can
@@ -111,6 +113,27 @@ func (w *Writer) Write(ctx context.Context, st *state.State) error {
 	}
 	return err
 }
+
+// IsIdle reports whether the archive is intact and lacks nothing of st but reports of storage usage.
+// The leader appends those every minute, even to the log of an idle cluster. They can wait for the
+// next Write, because no row and no file depends on them.
+func (w *Writer) IsIdle(st *state.State) bool {
+	if len(w.chain) == 0 || st.Index < w.head.Index {
+		return false
+	}
+	err := w.log.Commands(max(w.head.Index, w.idleUntil), st.Index, func(_ uint64, raw []byte) error {
+		if cmd := (&pb.Command{}); proto.Unmarshal(raw, cmd) != nil || cmd.GetRecordUsage().GetSource() != state.StorageUsageSource {
+			return errNotIdle
+		}
+		return nil
+	})
+	if err == nil {
+		w.idleUntil = st.Index
+	}
+	return err == nil
+}
+
+var errNotIdle = errors.New("the log has commands that must be archived")
 
 func (w *Writer) snapshotDue() bool {
 	if len(w.chain) == 0 || len(w.chain) > maxJournals {

@@ -114,7 +114,7 @@ func (a *archiver) runRound(ctx context.Context) error {
 	st, err := a.open(ctx)
 	if err == nil && wiping {
 		err = a.states.Wipe(ctx, st)
-	} else if err == nil {
+	} else if err == nil && !a.states.IsIdle(st) {
 		err = a.states.Write(ctx, st)
 	}
 	if err != nil {

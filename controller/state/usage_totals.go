@@ -10,6 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
 )
 
+// StorageUsageSource identifies the leader's reports of storage usage. Their sequence number is the
+// Unix time up to which storage is charged, so a new leader resumes there.
+const StorageUsageSource = "storage"
+
 // usageSpans is the number of granularities: hour, day and month.
 const usageSpans = 3
 

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 // Accountant meters storage and enforces storage quotas.
@@ -23,10 +24,6 @@ type Accountant struct {
 	Meter *metering.Meter // records this controller's deep store usage; may be nil
 	Now   func() time.Time
 }
-
-// storageSource identifies the leader's usage reports. Their sequence number is the Unix time up to
-// which storage is charged, so a new leader resumes there.
-const storageSource = "storage"
 
 // reportIntervalPerTable scales the interval between storage usage reports with the number of tables. For
 // 10,000 tables, the interval is ten minutes.
@@ -47,13 +44,13 @@ func (a *Accountant) Run(ctx context.Context) {
 // number of non-empty tables.
 func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables int, err error) {
 	st := a.Cluster.State()
-	from := time.Unix(int64(st.Usage().Reported(storageSource)), 0)
+	from := time.Unix(int64(st.Usage().Reported(state.StorageUsageSource)), 0)
 	now = now.Truncate(time.Second)
 	if now.Sub(from) > time.Hour {
 		// The cluster was empty or down since the last charge, so charge for one period only.
 		from = now.Add(-metering.Period)
 	}
-	report := &pb.RecordUsage{Source: storageSource, Number: uint64(now.Unix())}
+	report := &pb.RecordUsage{Source: state.StorageUsageSource, Number: uint64(now.Unix())}
 	for tab := range st.Tables() {
 		bytes := float64(a.Reporter.sealedBytes(st, tab.Id))
 		if bytes == 0 {

@@ -85,7 +85,7 @@ func (c *Controller) wireServices() {
 		KeyCheck: cfg.KeyCheck, TableNames: cfg.TableNames,
 	}
 	c.archive = &recovery.Archive{
-		Cluster: c.cluster, Encryption: c.encryption, Log: c.log, UploadDir: c.uploadDir(), Secret: cfg.Secret,
+		Cluster: c.cluster, Encryption: c.encryption, Liveness: c.liveness, Log: c.log, UploadDir: c.uploadDir(), Secret: cfg.Secret,
 		DeepStore: cfg.DeepStore, Signer: cfg.Signer, TempFS: cfg.TempFS, Now: cfg.Now,
 	}
 	c.backups = &recovery.Backups{

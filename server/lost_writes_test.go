@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -93,6 +95,7 @@ func testLostWrites(t *testing.T) {
 		_, err := ask("SELECT count(*) FROM one")
 		return err != nil && strings.Contains(err.Error(), give)
 	})
+	time.Sleep(3 * archive.ScrubPeriod) // the scrubber must not seal the intact rows together with the lost ones
 	if code := c.status("DELETE", give, nil); code != 200 {
 		t.Errorf("abandoning lost rows: status %d, want 200", code)
 	}
@@ -108,6 +111,27 @@ func testLostWrites(t *testing.T) {
 	c.restart()
 	w.mu.Unlock()
 	has(3)
+}
+
+// A bucket that stopped at lost rows must not be reported as stopped once its segment has ended.
+func TestTruncateClearsLostWrites(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newArchivedCluster(t)
+		c.write()
+		c.deleteBlockObjects()
+		c.replaceServer()
+		stopped := func() bool {
+			st := c.ctl.State()
+			return st.Partition(st.TableByName("w").Id, clusterstate.WritePartition).Stop != nil
+		}
+		eventually(t, "the bucket stops", stopped)
+		c.exec("TRUNCATE w")
+		c.exec("INSERT INTO w VALUES (1, 1)")
+		awaitResult(t, c.conn, "SELECT count(*) FROM w", "1\n")
+		if stopped() {
+			t.Error("the bucket is still reported as stopped")
+		}
+	})
 }
 
 // A lagging replica can miss a write entirely: by the time its view catches up, the segment is in

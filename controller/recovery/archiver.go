@@ -16,6 +16,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -30,6 +31,7 @@ import (
 type Archive struct {
 	Cluster    *proposer.Proposer
 	Encryption *tables.KeyMonitor
+	Liveness   *members.Tracker
 
 	Log       *slog.Logger
 	UploadDir string

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // fullScrubPeriod is how often the scrubber checks all objects, which takes one request per 1,000
@@ -166,9 +167,16 @@ func (s *scrubber) readManifests(ctx context.Context) {
 
 // sealDamaged repairs the damaged objects with unsealed rows by sealing their tables. The servers
 // then upload the rows as segments, and the state no longer needs the objects.
+//
+// A table is not sealed while no server has the damaged rows. An operator can give up just those
+// rows of a consuming segment, but only the whole of an ended one.
 func (s *scrubber) sealDamaged(ctx context.Context) (err error) {
 	sealed, results := map[reference]bool{}, map[uint32]error{}
+	lost := s.tablesWithLostRows(ctx)
 	for _, r := range s.damaged {
+		if lost[r.unsealed] {
+			continue
+		}
 		if _, proposed := results[r.unsealed]; r.unsealed != 0 && !s.sealed[r] && !proposed {
 			_, results[r.unsealed] = s.arc.Cluster.Propose(ctx, &pb.Command{
 				Key: proposer.NewKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: r.unsealed, SkipStream: true}},
@@ -178,6 +186,32 @@ func (s *scrubber) sealDamaged(ctx context.Context) (err error) {
 	}
 	s.sealed = sealed
 	return errors.Join(slices.Collect(maps.Values(results))...)
+}
+
+// tablesWithLostRows returns the IDs of the tables with a damaged block that no live server has consumed.
+func (s *scrubber) tablesWithLostRows(ctx context.Context) map[uint32]bool {
+	if len(s.damaged) == 0 {
+		return nil
+	}
+	type partition struct{ table, id uint32 }
+	st, consumed := s.arc.Cluster.State(), map[partition]uint64{}
+	for _, o := range s.arc.Liveness.Observe(ctx) {
+		for _, c := range o.Heartbeat.GetConsumers() {
+			if seg, p := st.Segment(c.Segment), (partition{c.TableId, c.Partition}); o.Alive && seg != nil {
+				consumed[p] = max(consumed[p], seg.FirstSeq+c.Rows)
+			}
+		}
+	}
+	damaged, lost := map[string]bool{}, map[uint32]bool{}
+	for _, r := range s.damaged {
+		damaged[r.key] = true
+	}
+	for b := range st.Blocks() {
+		if damaged[b.Location.GetObject()] && consumed[partition{b.TableId, schema.Bucket(b.Bucket).Partition()}] < b.FirstSeq+b.Rows {
+			lost[b.TableId] = true
+		}
+	}
+	return lost
 }
 
 // findFaults returns what is wrong with each damaged object, by key. It makes one listing for each

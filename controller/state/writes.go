@@ -292,6 +292,7 @@ func (t *tx) endWritten(tab *pb.Table, seg *pb.Segment, reason string) {
 	}
 	ended.EndedMicros, ended.EndReason = t.cmd.TimeMicros, reason
 	t.setSegment(ended)
+	t.clearStop(ended)
 	t.openNext(tab, ended, 0, &pb.EndSegmentRequest{})
 }
 

@@ -112,6 +112,9 @@ func TestReturnToOlderDisk(t *testing.T) {
 		}
 		n.stop()
 		checkArchived("", "1m")
+		if res, err := recovery.Restore(ctx, recovery.RestoreConfig{RestoreOptions: dryRun, DataDir: older, DeepStore: store}); !errors.Is(err, archive.ErrForked) {
+			t.Errorf("a restore that does not choose a history returns %+v, %v", res, err)
+		}
 
 		res, err := recovery.Restore(ctx, recovery.RestoreConfig{RestoreOptions: recovery.RestoreOptions{From: recovery.FromLog}, DataDir: older, DeepStore: store})
 		if err != nil {

@@ -79,8 +79,7 @@ func (w *Writer) scrubNow(ctx context.Context) error {
 // the tips, because an object belongs to the same history as its parent.
 func (w *Writer) findForeign(objects timeline) *object {
 	for _, o := range objects.tips() {
-		own := w.log.Position(o.Index)
-		if own.Index == 0 || own.Term != 0 && o.exact() && (own.Term != o.Term || !own.Time.Equal(o.Time)) {
+		if own := w.log.Position(o.Index); own.Index == 0 || own.Disproves(o.Position) {
 			return o
 		}
 	}

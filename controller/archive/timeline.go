@@ -50,6 +50,12 @@ func (p Position) Contradicts(q Position) bool {
 	return p.Time.Sub(q.Time) > maxClockSkew
 }
 
+// Disproves reports whether p, the entry that a log has at the index of q, shows that the log has
+// never had q.
+func (p Position) Disproves(q Position) bool {
+	return p.Term != 0 && q.exact() && (p.Term != q.Term || !p.Time.Equal(q.Time))
+}
+
 // exact reports whether p has all that it takes to identify a log entry.
 func (p Position) exact() bool { return p.Term != 0 && !p.Time.IsZero() }
 

@@ -85,6 +85,23 @@ func ReadSurvivor(dir string, cipher *crypt.LogCipher, log *slog.Logger) (surviv
 	return survivor, nil
 }
 
+// ReadEntry is like Node.Entry, but reads the directory of a stopped node. A damaged log has no entries.
+func ReadEntry(dir string, cipher *crypt.LogCipher, log *slog.Logger, index uint64) (term uint64, stamped time.Time, err error) {
+	s, err := openLog(dir, cipher, newLogger(log))
+	if errors.Is(err, ErrDamaged) {
+		return 0, time.Time{}, nil
+	} else if err != nil {
+		return 0, time.Time{}, err
+	}
+	var entry raft.Log
+	if s.logs.GetLog(index, &entry) == nil {
+		if term = entry.Term; entry.Type == raft.LogCommand {
+			_, stamped = describe(entry.Data)
+		}
+	}
+	return term, stamped, s.close()
+}
+
 // openSnapshots opens only the snapshot store in dir.
 func openSnapshots(dir string, cipher *crypt.LogCipher, log *slog.Logger) (*stores, error) {
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, newLogger(log))

@@ -156,20 +156,33 @@ func (res *Restored) chooseState(ctx context.Context, cfg RestoreConfig) (st *st
 		}
 		res.Archive = point.Position
 	}
-	switch {
-	case res.Source != FromNewest:
-	case res.Archive.Contradicts(res.Log):
-		return nil, fmt.Errorf("%w: choose between --from log (%s) and --from archive (%s)", archive.ErrForked, res.Log, res.Archive)
-	case res.Archive.After(res.Log):
-		res.Source = FromArchive
-	default:
-		res.Source = FromLog
+	if res.Source == FromNewest {
+		if res.Source, err = res.newerSource(cfg); err != nil {
+			return nil, err
+		}
 	}
 	if res.Position = res.Archive; res.Source == FromLog {
 		st, res.Position = local.State, res.Log
 	}
 	res.LostEntries = slices.DeleteFunc(local.Lost, func(e raft.LostEntry) bool { return e.Index <= st.Index })
 	return st, nil
+}
+
+// newerSource returns the source that continues the other one, or archive.ErrForked if neither does.
+func (res *Restored) newerSource(cfg RestoreConfig) (Source, error) {
+	forked := fmt.Errorf("%w: choose between --from log (%s) and --from archive (%s)", archive.ErrForked, res.Log, res.Archive)
+	switch {
+	case res.Archive.Contradicts(res.Log):
+		return "", forked
+	case res.Archive.After(res.Log):
+		return FromArchive, nil
+	}
+	// A log that has grown after a return to older disks is newer too, but lacks the archive's last entry.
+	term, stamped, err := raft.ReadEntry(RaftDir(cfg.DataDir), cfg.Cipher, cfg.Logger, res.Archive.Index)
+	if own := (archive.Position{Term: term, Time: stamped}); res.Log.Index < res.Archive.Index || own.Disproves(res.Archive) {
+		return "", forked
+	}
+	return FromLog, err
 }
 
 // source returns the source to restore from. It returns FromNewest only if both are available.

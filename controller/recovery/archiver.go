@@ -16,6 +16,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -30,6 +31,7 @@ import (
 type Archive struct {
 	Cluster    *proposer.Proposer
 	Encryption *tables.KeyMonitor
+	Liveness   *members.Tracker
 
 	Log       *slog.Logger
 	UploadDir string
@@ -114,7 +116,7 @@ func (a *archiver) runRound(ctx context.Context) error {
 	st, err := a.open(ctx)
 	if err == nil && wiping {
 		err = a.states.Wipe(ctx, st)
-	} else if err == nil {
+	} else if err == nil && !a.states.IsIdle(st) {
 		err = a.states.Write(ctx, st)
 	}
 	if err != nil {

@@ -62,6 +62,8 @@ func (l *leafRun) failover(ctx *fn.Context, asg routing.Assignment, tried []stri
 	case gone && l.r.opt.AllowPartial && l.emitted():
 		l.recordMissingSegments(asg.Segments)
 		return nil, st, nil
+	case gone && l.emitted():
+		return l.wait(ctx, st, asg, errStale)
 	case gone:
 		return nil, st, errStale
 	}
@@ -94,6 +96,10 @@ func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, asg routing.Assig
 		}
 		parts, missing, gone := l.place(st, asg, []string{asg.Instance})
 		switch {
+		case gone && l.emitted():
+			// The scan can no longer be routed again, but a replica that is catching up may soon
+			// serve a sealed segment together with its successors.
+			cause = errStale
 		case gone:
 			return nil, st, errStale
 		case len(missing) == 0:

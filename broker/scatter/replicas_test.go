@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -160,6 +161,31 @@ func TestFencedServersAreRetried(t *testing.T) {
 		behind = 1000
 		if _, _, err := g.run(t.Context(), leaf.Options{}); !errors.Is(err, plan.ErrFenced) {
 			t.Errorf("error %v", err)
+		}
+	})
+}
+
+// A scan that has returned rows cannot be routed again. If its server fails just after a seal, it must
+// wait until another replica serves the sealed segment together with its successor.
+func TestFailoverWaitsForSuccessor(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		g := newRig(t, "a", "b", "c")
+		publish := func(name string, sequence uint64, status pb.SegmentStatus, serving ...string) {
+			seg := &pb.Segment{TableId: 1, Name: name, Partition: 1, Sequence: sequence, Status: status, Rows: 1, Replicas: serving}
+			g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{{Entity: &pb.Change_Segment{Segment: seg}}}}
+		}
+		g.place("other", "c")
+		publish("s1", 0, pb.SegmentStatus_SEGMENT_CONSUMING, "a")
+		synctest.Wait()
+		g.servers["a"].execute = func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+			publish("s1", 0, pb.SegmentStatus_SEGMENT_COMMITTED, "b")
+			publish("s2", 1, pb.SegmentStatus_SEGMENT_CONSUMING, "a")
+			time.Sleep(100 * time.Millisecond) // server c returns its rows
+			time.AfterFunc(time.Second, func() { publish("s2", 1, pb.SegmentStatus_SEGMENT_CONSUMING, "b") })
+			return refusing(ctx, f, emit)
+		}
+		if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != "other s1" {
+			t.Errorf("got %q, %v", got, err)
 		}
 	})
 }

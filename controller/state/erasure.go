@@ -23,10 +23,15 @@ func (t *tx) notePurged(replaced []*pb.Segment) {
 func (t *tx) fenceBlocks() {
 	for job := range t.Jobs() {
 		p := t.Partition(job.TableId, clusterstate.WritePartition)
-		if job.Kind != clusterstate.JobPurge || job.Status != pb.JobStatus_JOB_DONE || p == nil {
+		if job.Kind != clusterstate.JobPurge || p == nil {
 			continue
 		}
-		if job.Number > p.WipedIndex || p.PurgedIndex > p.WipedIndex {
+		// A purge stays open long after it has removed the rows, until the replaced files are deleted.
+		purged := job.Status == pb.JobStatus_JOB_DONE && job.Number > p.WipedIndex
+		for other := range t.TablePartitions(job.TableId) {
+			purged = purged || other.PurgedIndex > p.WipedIndex
+		}
+		if purged {
 			p = clone(p)
 			p.WipedIndex = t.Index
 			t.setPartition(p)

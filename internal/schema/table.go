@@ -97,7 +97,7 @@ var pinotNullValues = map[TypeID]string{
 // document as the user wrote it.
 type TableConfig struct {
 	TimeColumn   string
-	Replication  int           // number of replicas of each segment; 0 means 1
+	Replication  int           // number of replicas of each segment; 0 means the cluster default
 	Retention    time.Duration // how long data is retained; 0 means forever
 	BrokerTenant string        // "" means DefaultTenant
 	ServerTenant string        // "" means DefaultTenant

@@ -106,6 +106,9 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	if ins.rules, err = constraint.RulesWithPolicies(ctx, env, p, t, access.Insert); err != nil {
 		return err
 	}
+	if err := ins.checkSourceOrder(n.SelectStmt, cols); err != nil {
+		return err
+	}
 	p.Statement = ins
 	if ins.conflict, err = strategyOf(t).prepareConflict(ctx, env, p, ins, n); err != nil {
 		return err
@@ -310,6 +313,11 @@ func (ins *insertPlan) writeQuery(env *stmt.Env, ex *stmt.Execution, w *tableWri
 func (ins *insertPlan) defaultValues(ctx *fn.Context, i, n int) (*column.Vector, error) {
 	if x, ok := ins.fixed[i]; ok {
 		return column.NewConst(x, n), nil
+	}
+	if n > 1 && ins.table.Schema.Fields[i].Computed != "" && ins.rules.ReadsSequences() {
+		if err := ins.checkDefaultOrder(i); err != nil {
+			return nil, err
+		}
 	}
 	if v, ok, err := ins.rules.EvalDefault(ctx, i, n); ok {
 		return v, err

@@ -127,25 +127,40 @@ func RenameColumns(text string, kind schema.ExpressionKind, names map[string]str
 }
 
 // sequenceLiterals returns the constants that name a sequence in nextval, currval and setval.
-func sequenceLiterals(e *sql.Expression) (literals []*pg.A_Const) {
-	sql.Walk(e.Root(), func(n *pg.Node) {
+func sequenceLiterals(e *sql.Expression) []*pg.A_Const {
+	return slices.DeleteFunc(firstArguments(e.Root(), "nextval", "currval", "setval"), func(c *pg.A_Const) bool { return c.GetSval() == nil })
+}
+
+// SequenceArguments returns the name of the sequence in each call of one of functions, in the input
+// syntax of regclass. The name is "" if the call has no argument, or if the argument is not a constant.
+func SequenceArguments(n *pg.Node, functions ...string) (names []string) {
+	for _, c := range firstArguments(n, functions...) {
+		names = append(names, c.GetSval().GetSval())
+	}
+	return names
+}
+
+// firstArguments returns the first argument of each call of one of functions, without casts. An element
+// is nil unless that argument is a constant.
+func firstArguments(root *pg.Node, functions ...string) (constants []*pg.A_Const) {
+	sql.Walk(root, func(n *pg.Node) {
 		call := n.GetFuncCall()
-		if call == nil || len(call.Args) == 0 {
+		if call == nil {
 			return
 		}
-		parts := sqltree.NameParts(call.Funcname)
-		if !slices.Contains([]string{"nextval", "currval", "setval"}, parts[len(parts)-1]) {
+		if parts := sqltree.NameParts(call.Funcname); !slices.Contains(functions, parts[len(parts)-1]) {
 			return
 		}
-		arg := call.Args[0]
+		var arg *pg.Node
+		if len(call.Args) > 0 {
+			arg = call.Args[0]
+		}
 		for arg.GetTypeCast() != nil {
 			arg = arg.GetTypeCast().Arg
 		}
-		if c := arg.GetAConst(); c.GetSval() != nil {
-			literals = append(literals, c)
-		}
+		constants = append(constants, arg.GetAConst())
 	})
-	return literals
+	return constants
 }
 
 // ReferencedObjects returns the names of the sequences that a stored expression uses, in the input

@@ -23,6 +23,9 @@ func realFixture(t *testing.T, partitions int32, configs map[string]*string, pro
 	if addr == "" {
 		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/services/kafka.sh starts a broker")
 	}
+	if configs == nil {
+		configs = keepRecords
+	}
 	fx := openFixture(t, []string{addr}, fmt.Sprintf("test-%d", time.Now().UnixNano()), props)
 	if _, err := fx.admin.CreateTopic(fx.ctx, partitions, 1, configs, fx.topic); err != nil {
 		t.Fatal(err)

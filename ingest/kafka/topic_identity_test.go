@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -19,11 +20,15 @@ func (fx *fixture) drop() {
 	}
 }
 
+// keepRecords is a topic configuration without retention. The test records have timestamps in 1970, so
+// a real broker would delete them at its next retention check.
+var keepRecords = map[string]*string{"retention.ms": kadm.StringPtr("-1")}
+
 // recreate creates the topic, retrying while its deletion is in progress.
 func (fx *fixture) recreate(partitions int32) {
 	fx.t.Helper()
 	testutil.Eventually(fx.t, func() error {
-		_, err := fx.admin.CreateTopic(fx.ctx, partitions, 1, nil, fx.topic)
+		_, err := fx.admin.CreateTopic(fx.ctx, partitions, 1, keepRecords, fx.topic)
 		return err
 	})
 	fx.client.PurgeTopicsFromClient(fx.topic)

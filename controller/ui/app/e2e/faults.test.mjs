@@ -25,6 +25,8 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
     cluster = JSON.parse(readFileSync(process.env.UI_CLUSTER, "utf8"));
     ui = await open();
     page = ui.page;
+    // The console must warn about a table that has only one replica.
+    await ui.api("POST", "/cluster/configs", { data: { "alluvium.replication": "1" } });
   });
   after(() => ui?.close());
 

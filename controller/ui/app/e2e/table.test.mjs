@@ -122,7 +122,7 @@ test("a draft outlives a reload, a fault is named, a version comes back", async 
     await editor.fill(text.replace(from, to));
   };
   await editor.waitFor();
-  await replace('"replication": "1"', '"replication": "x"');
+  await replace('"segmentsConfig": {', '"segmentsConfig": {"replication": "x",');
   await page.reload();
   await page.click("text=Review changes");
   await page.waitForSelector("[role=alert]");

@@ -186,7 +186,7 @@ func TestEncryptedProcess(t *testing.T) {
 
 // replacedLater matches the files that may remain in plaintext for a while after encryption is
 // enabled. They are not re-encrypted, but are eventually replaced by new files.
-var replacedLater = regexp.MustCompile(`^(controller/|deep-store/state/|deep-store/writes/|server/hot-columns.json)`)
+var replacedLater = regexp.MustCompile(`^(controller/|deep-store/(clusters|state|writes)/|server/hot-columns.json)`)
 
 // TestEncryptedProcessFromPlaintext enables encryption on a cluster with data, and then rotates the
 // key.

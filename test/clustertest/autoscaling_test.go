@@ -21,6 +21,8 @@ import (
 func TestAutoscaling(t *testing.T) {
 	t.Parallel()
 	c := Up(t)
+	// The cluster shrinks to one server, which is refused while a table has two replicas.
+	must(t, c.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.replication":"1"}`), nil))
 	files := filepath.Join(t.TempDir(), "orders")
 	made := NewOrders(1).Write(t, files, 6, 2000)
 	controller := "http://" + c.Role("controller")[0].Addresses["http"]

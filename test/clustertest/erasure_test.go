@@ -44,8 +44,8 @@ func TestErasure(t *testing.T) {
 	e.fill()
 	before := e.filesOfAnn()
 	for _, kind := range []string{
-		`server-\d/.*\.blocks`, `server-\d/.*\.seg`, `controller-0/.*\.wal`, `controller-2/.*\.wal`,
-		`s3/.*/segments/`, `s3/.*/state/`,
+		`server-\d/.*\.seg`, `controller-0/.*\.wal`, `controller-2/.*\.wal`,
+		`s3/.*/segments/`, `s3/.*/state/`, `s3/.*/writes/`,
 	} {
 		if !slices.ContainsFunc(before, regexp.MustCompile(kind).MatchString) {
 			t.Fatalf("the data to erase is not in %s, which makes the test vacuous; found only in %q", kind, before)

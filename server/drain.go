@@ -41,6 +41,7 @@ func (s *Server) Drain(ctx context.Context) {
 	s.env.RequestReconcile()
 	s.handOver(ctx)
 	s.consumers.CancelConsumers()
+	s.awaitFeeders(ctx)
 	for (s.fragments.Running() > 0 || s.hasSoleCopies()) && retry.Sleep(ctx, 20*time.Millisecond) {
 	}
 }
@@ -77,4 +78,16 @@ func (s *Server) hasSoleCopies() bool {
 		}
 	}
 	return false
+}
+
+// feederStopTimeout limits how long shutdown waits for a stuck feeder, for example on an unreachable stream.
+const feederStopTimeout = 3 * time.Second
+
+// awaitFeeders waits until the feeders have noticed the drain and given up their stream partitions.
+// Otherwise the other servers would take those partitions over only after the failover timeout.
+func (s *Server) awaitFeeders(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, feederStopTimeout)
+	defer cancel()
+	for s.feeds.Sessions.Load() > 0 && retry.Sleep(ctx, 20*time.Millisecond) {
+	}
 }

@@ -52,7 +52,9 @@ func (fd *Feed) Run() {
 			continue
 		}
 		begun := time.Now()
+		fd.svc.Sessions.Add(1)
 		err := safego.Call(func() error { return fd.runSession(def) })
+		fd.svc.Sessions.Add(-1)
 		if fd.Ctx.Err() != nil || errors.Is(err, errSessionObsolete) {
 			continue
 		}

@@ -48,6 +48,9 @@ type Service struct {
 	// Execute runs a fragment on this server. It must be set before the first feed starts.
 	Execute func(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 
+	// Sessions is the number of running sessions, which a draining server waits for.
+	Sessions atomic.Int32
+
 	env               *instance.Env
 	peers             *peer.Pool
 	uploader          *blockstore.Uploader

@@ -14,7 +14,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller"
@@ -188,20 +187,10 @@ func TestOpenTransactionOutlivesServersAndSweeps(t *testing.T) {
 	})
 }
 
-// withoutRenewals is a controller that a broker's lease renewals do not reach.
-type withoutRenewals struct{ api.Controller }
-
-func (c withoutRenewals) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	if cmd.GetRenewUploads() != nil {
-		return nil, errLink
-	}
-	return c.Controller.Propose(ctx, cmd)
-}
-
 func TestCommitFailsAfterItsLeaseExpired(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newArchivedCluster(t)
-		c.steps.Controller = withoutRenewals{c.ctl}
+		c.steps.dropRenewals.Store(true)
 		c.exec("BEGIN; " + largeInsert)
 		c.awaitBlockObjects(1)
 		c.awaitBlockObjects(0)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -39,6 +40,8 @@ var writeFaults = []writeFault{
 type writeSteps struct {
 	api.Controller
 	c *cluster
+	// dropRenewals keeps the broker's lease renewals from reaching the controller.
+	dropRenewals atomic.Bool
 
 	mu    gate // guards the fields below
 	left  int  // steps remaining until the fault; 0 means no fault
@@ -88,6 +91,9 @@ func (w *writeSteps) step(do func() error) error {
 
 // Propose implements api.Controller.
 func (w *writeSteps) Propose(ctx context.Context, cmd *pb.Command) (res *pb.ApplyResponse, err error) {
+	if cmd.GetRenewUploads() != nil && w.dropRenewals.Load() {
+		return nil, errLink
+	}
 	err = w.step(func() (err error) {
 		res, err = w.Controller.Propose(ctx, cmd)
 		return err

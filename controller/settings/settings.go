@@ -44,7 +44,8 @@ var validators = map[string]func(value string) error{
 	tasks.SettingTasks:    checkSwitch,
 	tasks.SettingMergeAge: checkDuration,
 
-	clusterstate.SettingReplication: checkReplication,
+	clusterstate.SettingReplication:   checkReplication,
+	clusterstate.SettingRestoreWindow: checkDuration,
 }
 
 func init() {

@@ -95,7 +95,7 @@ func (c *Controller) lead(ctx context.Context) {
 	loops.Go(func() { c.subtasks.Run(ctx) })
 	loops.Go(func() { c.gc.RunCommitArchiver(ctx) })
 	loops.Go(func() { c.gc.RunInlineUploader(ctx) })
-	loops.Go(func() { c.gc.RunBlockCollector(ctx) })
+	loops.Go(func() { c.gc.RunObjectCollector(ctx) })
 	loops.Go(func() { c.encryption.Run(ctx) })
 	loops.Go(func() { c.usage.Run(ctx) })
 	loops.Go(func() { c.auditLog.Run(ctx) })

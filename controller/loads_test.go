@@ -191,7 +191,7 @@ func (l *loader) visible() (n int) {
 func (l *loader) objects() (keys []string) {
 	l.t.Helper()
 	if err := l.deep.List(l.t.Context(), "", func(i objstore.Info) error {
-		if !strings.HasPrefix(i.Key, "clusters/") { // the cluster's marker
+		if !strings.HasPrefix(i.Key, "clusters/") && !strings.HasPrefix(i.Key, "state/") { // the cluster's marker and archive
 			keys = append(keys, i.Key)
 		}
 		return nil
@@ -344,10 +344,7 @@ func testReplacedSegmentsAreKeptAWhile(t *testing.T) {
 		}
 	}
 	f(DefaultRetiredKeep-time.Second, true)
-	// The retention period has passed, but the archived cluster state still needs the segment.
-	f(2*time.Second, true)
-	l.awaitArchived(t)
-	f(0, false)
+	f(2*time.Second, false)
 	if l.visible() != 1 {
 		t.Error("the wrong segment was dropped")
 	}
@@ -384,7 +381,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	}
 	keep()
 	if objects := l.objects(); len(objects) != 1 || !strings.Contains(objects[0], "/a-") {
-		t.Errorf("remaining objects: %v, want only the file that its server deletes", objects)
+		t.Errorf("remaining objects: %v, want only the file that the restore window retains", objects)
 	}
 	l.request("PUT", fmt.Sprintf("/%d/segments/a", load.ID), l.segmentFile("a", nil, 1), 409, nil)
 }
@@ -405,24 +402,6 @@ func testAbortLoad(t *testing.T) {
 	}
 	if next := l.begin("k", "append"); next.ID == load.ID {
 		t.Error("an aborted load was resumed")
-	}
-}
-
-// When a load is aborted, the controller deletes an uploaded file from the deep store itself if the
-// segment is not assigned to any server.
-func TestAbortWithoutServers(t *testing.T) { testutil.VirtualTime(t, testAbortWithoutServers) }
-
-func testAbortWithoutServers(t *testing.T) {
-	l := newLoader(t)
-	l.now.Add((time.Hour).Microseconds()) // the only server's lease expires
-	load := l.begin("k", "append")
-	l.stage(load.ID, "a", 1)
-	if got := l.State().Segment("a").Replicas; len(got) != 0 || len(l.objects()) != 1 {
-		t.Fatalf("replicas %v, objects %v", got, l.objects())
-	}
-	l.request("DELETE", fmt.Sprint("/", load.ID), nil, 200, nil)
-	if err := l.reconcileLoads(t.Context()); err != nil || len(l.objects()) != 0 {
-		t.Errorf("left are %v, %v", l.objects(), err)
 	}
 }
 

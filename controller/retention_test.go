@@ -10,8 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
@@ -130,55 +132,64 @@ func testFutureRowsAreReported(t *testing.T) {
 	}
 }
 
-// The leader deletes a dropped segment's file from the deep store itself if the segment's server
-// leaves the cluster before doing so.
-func TestPurgeAfterItsServerLeft(t *testing.T) { testutil.VirtualTime(t, testPurgeAfterItsServerLeft) }
+// The leader deletes a dropped segment's file once no state in the restore window refers to it, even
+// if the segment's server has left the cluster.
+func TestFileOutlivesRestoreWindow(t *testing.T) {
+	testutil.VirtualTime(t, testFileOutlivesRestoreWindow)
+}
 
-func testPurgeAfterItsServerLeft(t *testing.T) {
-	dir := t.TempDir()
-	deep, err := objstore.Open(t.Context(), "file://"+dir, objstore.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+func testFileOutlivesRestoreWindow(t *testing.T) {
+	const window = 2 * time.Minute
+	ctx, deep := t.Context(), newObservedStore(t)
 	n := startSingleNode(t, func(c *Config) { c.DeepStore = deep })
-	ctx := t.Context()
+	apply := func(commands ...*pb.Command) {
+		t.Helper()
+		for _, cmd := range commands {
+			if _, err := n.cluster.Propose(ctx, cmd); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	setWindow := func(d time.Duration) {
+		apply(&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: clusterstate.SettingRestoreWindow, Value: d.String()}}})
+	}
+	setWindow(window)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_a_1", 1))
 	propose(t, n, tab.Id, 0)
 	name := consuming(n, tab.Id, 0).Name
-	const key = "segments/events/x.seg"
+	key := "segments/events/" + name + "-00000000.seg"
 	if err := deep.Put(ctx, key, strings.NewReader("rows"), 4); err != nil {
 		t.Fatal(err)
 	}
-	for _, cmd := range []*pb.Command{
-		{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{
-			InstanceId: "Server_a_1",
-			Segment:    name,
-			EndOffset:  offset(1),
-			Rows:       1,
-			Records:    1,
-		}}}},
-		{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: name}}},
-		{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: name, Uri: deep.URI(key)}}},
-		{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "events"}}},
-		{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: "Server_a_1"}}},
-	} {
-		if _, err := n.cluster.Propose(ctx, cmd); err != nil {
-			t.Fatal(err)
-		}
+	end := &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: name, EndOffset: offset(1), Rows: 1, Records: 1}
+	apply(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: end}}},
+		&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: name}}},
+		&pb.Command{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: name, Uri: deep.URI(key)}}})
+	time.Sleep(2 * archive.ScrubPeriod)
+	beforeMistake := recovery.RestoreConfig{RestoreOptions: recovery.RestoreOptions{To: time.Now(), DryRun: true}, DeepStore: deep}
+	time.Sleep(time.Second)
+	apply(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab.Id, Segments: []string{name}}}})
+
+	time.Sleep(window - 2*time.Second)
+	if res, err := recovery.Restore(ctx, beforeMistake); err != nil || res.Tables[0].Rows != 1 {
+		t.Fatalf("within the window: got %+v, %v", res, err)
 	}
-	before, err := n.gc.PruneDeleted(ctx, nil)
-	if err == nil {
-		_, err = n.gc.PruneDeleted(ctx, before)
+	if orphans := n.gc.Orphans(n.State(), []string{key}); len(orphans) > 0 {
+		t.Errorf("a retained file counts as an orphan")
 	}
-	if err != nil {
-		t.Fatal(err)
+	time.Sleep(window / 4)
+	if _, err := deep.Head(ctx, key); !errors.Is(err, objstore.ErrNotFound) || n.State().FileRetained(key) {
+		t.Errorf("the file remains after the window: %v", err)
 	}
 	for seg := range n.State().Deleted() {
 		t.Errorf("%s is still to be deleted", seg.Name)
 	}
-	if _, err := deep.Head(ctx, key); !errors.Is(err, objstore.ErrNotFound) {
-		t.Errorf("the segment's deep store object still exists: %v", err)
+	// A longer window does not reach back to what has been deleted.
+	setWindow(time.Hour)
+	n.awaitArchived(t)
+	if _, err := recovery.Restore(ctx, beforeMistake); !errors.As(err, new(*archive.TimeError)) {
+		t.Errorf("after the window: got %v", err)
 	}
 }
 

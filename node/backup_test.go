@@ -23,7 +23,8 @@ type s3Cluster struct {
 func newS3Cluster(t *testing.T) *s3Cluster {
 	s3 := s3test.Start(t, "deep", "in")
 	c := &s3Cluster{s3: s3, batchCluster: newBatchClusterWith(t, func(cfg *Config) { cfg.DeepStore, cfg.S3Endpoint = "s3://deep", s3.URL })}
-	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s","alluvium.snapshot.retention":"0s"}`), nil)
+	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s","alluvium.snapshot.retention":"0s",
+		"alluvium.restore.window":"0"}`), nil)
 	c.conn = c.connect()
 	return c
 }

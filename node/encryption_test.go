@@ -61,7 +61,8 @@ type secrets struct {
 
 func newSecrets(c *s3Cluster, key string) *secrets {
 	c.conn = c.connect()
-	c.post("/cluster/configs", `{"alluvium.tasks.MergeRollupTask":"off","alluvium.merge.age":"0s","alluvium.snapshot.retention":"0s"}`)
+	c.post("/cluster/configs", `{"alluvium.tasks.MergeRollupTask":"off","alluvium.merge.age":"0s","alluvium.snapshot.retention":"0s",
+		"alluvium.restore.window":"0"}`)
 	kafka, produce := startKafkaTopics(c.t, "events")
 	c.exec(fmt.Sprintf(`CREATE TABLE notes (n bigint, at timestamp, note text) WITH (time_column = 'at', encryption_key = '%s');
 		CREATE TABLE events (n bigint PRIMARY KEY, note text) WITH (stream = kafka, stream.topic = events, stream.brokers = '%s', stream.start = smallest,

@@ -295,7 +295,6 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 				if whileDown {
 					c.start()
 				}
-				eventually(t, "an empty deep store", func() bool { return len(c.objects()) == 0 })
 				eventually(t, "an empty data directory", func() bool {
 					files, _ := filepath.Glob(filepath.Join(c.srv.env.SegmentDir(), "*", "*"))
 					return len(files) == 0

@@ -36,6 +36,7 @@ func newArchivedCluster(t *testing.T) *archivedCluster {
 	c.fs = vfs.NewMem()
 	c.start()
 	c.createSQLTable("w")
+	c.call("POST", "/cluster/configs", []byte(`{"alluvium.restore.window":"0"}`))
 	c.steps = &writeSteps{Controller: c.ctl, c: c.cluster}
 	c.conn = connectBroker(t, c.steps)
 	c.awaitRestorable(0)

@@ -219,11 +219,10 @@ func (l *link) DurableSegment(ctx context.Context, r *pb.DurableSegmentRequest) 
 // flakyStore is a deep store with injectable outages.
 type flakyStore struct {
 	objstore.Store
-	down        atomic.Bool // nothing can be written
-	failDeletes atomic.Bool // nothing can be deleted
-	failReads   atomic.Bool // nothing can be read
-	slow        gate        // blocks reads and writes while held
-	puts        atomic.Int32
+	down      atomic.Bool // nothing can be written
+	failReads atomic.Bool // nothing can be read
+	slow      gate        // blocks reads and writes while held
+	puts      atomic.Int32
 }
 
 func (f *flakyStore) Get(ctx context.Context, key string) (io.ReadCloser, error) {
@@ -240,13 +239,6 @@ func (f *flakyStore) GetRange(ctx context.Context, key string, off int64, p []by
 		return errors.New("deep store is away")
 	}
 	return f.Store.GetRange(ctx, key, off, p)
-}
-
-func (f *flakyStore) Delete(ctx context.Context, key string) error {
-	if f.failDeletes.Load() {
-		return errors.New("deep store keeps what it has")
-	}
-	return f.Store.Delete(ctx, key)
 }
 
 func (f *flakyStore) Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {

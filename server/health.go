@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -89,7 +88,7 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 	return h
 }
 
-// failures returns the last error of each failing segment task or deletion, by task name.
+// failures returns the last error of each failing segment task, by task name.
 func (s *Server) failures() map[string]error {
 	st := s.env.View.State()
 	var tables []*clusterview.Table
@@ -97,6 +96,6 @@ func (s *Server) failures() map[string]error {
 		tables = append(tables, t)
 	}
 	return s.env.Tasks.Failures(func(name string) bool {
-		return strings.HasPrefix(name, "delete ") || slices.ContainsFunc(tables, func(t *clusterview.Table) bool { return t.Segment(name) != nil })
+		return slices.ContainsFunc(tables, func(t *clusterview.Table) bool { return t.Segment(name) != nil })
 	})
 }

@@ -79,7 +79,7 @@ func (s *Server) reconcile(st *clusterview.State) {
 	}
 	s.consumers.StopDroppedTables(st)
 	s.dropUnassigned(st)
-	s.sealed.DeleteObjects(st)
+	s.sealed.RemoveDeleted(st)
 	s.sealed.EvictDecrypted(st)
 	s.temporals.Sweep(st, s.segments.All())
 	s.keys.AccountMemory()

@@ -156,38 +156,3 @@ func TestUnreadableTableIsInHealth(t *testing.T) {
 		t.Errorf("health %v", h)
 	}
 }
-
-// A failed deletion of deep-store objects is retried after a restart. Until it succeeds, heartbeats
-// must not report the deletion's log index as applied.
-func TestDeletionOutlivesRestart(t *testing.T) { testutil.VirtualTime(t, testDeletionOutlivesRestart) }
-
-func testDeletionOutlivesRestart(t *testing.T) {
-	c := newCluster(t, 1, 100, "")
-	c.add(0, 0, 250)
-	c.awaitEvents(250)
-	c.awaitDurable(2)
-	eventually(t, "the index is reported", func() bool {
-		return c.srv.heartbeat().AppliedIndex == c.srv.View().State().Index
-	})
-	before := c.srv.View().State().Index
-	c.deep.failDeletes.Store(true)
-	c.call("DELETE", "/tables/events", nil)
-	eventually(t, "the deletion is seen", func() bool { return len(c.srv.View().State().Tables) == 0 })
-	f := func(want uint64) {
-		t.Helper()
-		if got := c.srv.heartbeat().AppliedIndex; got != want {
-			t.Errorf("applied index %d, want %d", got, want)
-		}
-	}
-	f(before)
-	eventually(t, "the error is reported", func() bool {
-		h, _ := c.srv.Health()
-		return strings.Contains(h["deep store"], "keeps") && strings.Contains(h["segments"], "delete")
-	})
-	c.restart()
-	eventually(t, "the state is seen", func() bool { return c.srv.View().State().Synced })
-	f(0)
-	c.deep.failDeletes.Store(false)
-	eventually(t, "an empty deep store", func() bool { return len(c.objects()) == 0 })
-	eventually(t, "the index is reported", func() bool { return c.srv.heartbeat().AppliedIndex > before })
-}

@@ -92,7 +92,7 @@ func (v *View) request() *pb.WatchRequest {
 }
 
 // OnDeleted registers f, which Run calls for every deleted segment, including earlier deletions
-// whose deep store file still exists. f runs before State reflects the deletion. Call OnDeleted
+// that a server has yet to acknowledge. f runs before State reflects the deletion. Call OnDeleted
 // before Run.
 func (v *View) OnDeleted(f func(*pb.Segment)) { v.onDeleted = f }
 

@@ -8584,6 +8584,7 @@ type Command struct {
 	//	*Command_UpdateLocks
 	//	*Command_RenewUploads
 	//	*Command_ExpireUploads
+	//	*Command_ForgetFiles
 	//	*Command_PutObject
 	//	*Command_DeleteObject
 	//	*Command_AllocateSequence
@@ -9128,6 +9129,15 @@ func (x *Command) GetExpireUploads() *ExpireUploads {
 	return nil
 }
 
+func (x *Command) GetForgetFiles() *ForgetFiles {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ForgetFiles); ok {
+			return x.ForgetFiles
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPutObject() *PutObject {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PutObject); ok {
@@ -9436,6 +9446,10 @@ type Command_ExpireUploads struct {
 	ExpireUploads *ExpireUploads `protobuf:"bytes,106,opt,name=expire_uploads,json=expireUploads,proto3,oneof"`
 }
 
+type Command_ForgetFiles struct {
+	ForgetFiles *ForgetFiles `protobuf:"bytes,400,opt,name=forget_files,json=forgetFiles,proto3,oneof"`
+}
+
 type Command_PutObject struct {
 	PutObject *PutObject `protobuf:"bytes,110,opt,name=put_object,json=putObject,proto3,oneof"`
 }
@@ -9581,6 +9595,8 @@ func (*Command_UpdateLocks) isCommand_Body() {}
 func (*Command_RenewUploads) isCommand_Body() {}
 
 func (*Command_ExpireUploads) isCommand_Body() {}
+
+func (*Command_ForgetFiles) isCommand_Body() {}
 
 func (*Command_PutObject) isCommand_Body() {}
 
@@ -10669,6 +10685,253 @@ func (x *ExpireUploads) GetBefore() uint64 {
 	return 0
 }
 
+// ReleasedFile is a segment file or backup manifest that only earlier cluster states refer to.
+type ReleasedFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Uri           string                 `protobuf:"bytes,1,opt,name=uri,proto3" json:"uri,omitempty"`
+	TableId       uint32                 `protobuf:"varint,2,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"` // the table that referred to the file last; 0 for a backup
+	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`                    // log index of the first state that does not refer to the file
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleasedFile) Reset() {
+	*x = ReleasedFile{}
+	mi := &file_pb_cluster_proto_msgTypes[99]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleasedFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleasedFile) ProtoMessage() {}
+
+func (x *ReleasedFile) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[99]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleasedFile.ProtoReflect.Descriptor instead.
+func (*ReleasedFile) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+}
+
+func (x *ReleasedFile) GetUri() string {
+	if x != nil {
+		return x.Uri
+	}
+	return ""
+}
+
+func (x *ReleasedFile) GetTableId() uint32 {
+	if x != nil {
+		return x.TableId
+	}
+	return 0
+}
+
+func (x *ReleasedFile) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+// ForgetFiles records that released files have been deleted from the deep store.
+type ForgetFiles struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         []*ReleasedFile        `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetFiles) Reset() {
+	*x = ForgetFiles{}
+	mi := &file_pb_cluster_proto_msgTypes[100]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetFiles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetFiles) ProtoMessage() {}
+
+func (x *ForgetFiles) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[100]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetFiles.ProtoReflect.Descriptor instead.
+func (*ForgetFiles) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+}
+
+func (x *ForgetFiles) GetFiles() []*ReleasedFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+// RestoreWindow limits how far back a restore can go, in addition to the cluster setting.
+type RestoreWindow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StartMicros   int64                  `protobuf:"varint,1,opt,name=start_micros,json=startMicros,proto3" json:"start_micros,omitempty"`       // the files of earlier states may have been deleted
+	DroppedMicros int64                  `protobuf:"varint,2,opt,name=dropped_micros,json=droppedMicros,proto3" json:"dropped_micros,omitempty"` // when a table or a backup was last dropped
+	Redacted      bool                   `protobuf:"varint,3,opt,name=redacted,proto3" json:"redacted,omitempty"`                                // set only in the archive: a wipe has removed the values of erased tables
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreWindow) Reset() {
+	*x = RestoreWindow{}
+	mi := &file_pb_cluster_proto_msgTypes[101]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreWindow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreWindow) ProtoMessage() {}
+
+func (x *RestoreWindow) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[101]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreWindow.ProtoReflect.Descriptor instead.
+func (*RestoreWindow) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+}
+
+func (x *RestoreWindow) GetStartMicros() int64 {
+	if x != nil {
+		return x.StartMicros
+	}
+	return 0
+}
+
+func (x *RestoreWindow) GetDroppedMicros() int64 {
+	if x != nil {
+		return x.DroppedMicros
+	}
+	return 0
+}
+
+func (x *RestoreWindow) GetRedacted() bool {
+	if x != nil {
+		return x.Redacted
+	}
+	return false
+}
+
+// TableWindow records what a restore to an earlier time needs to know about the erasures in a table.
+type TableWindow struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TableId uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	// When the table last changed in a way that cannot be undone from its current segments.
+	ChangedMicros int64 `protobuf:"varint,2,opt,name=changed_micros,json=changedMicros,proto3" json:"changed_micros,omitempty"`
+	// When the latest purge or wipe of the table ended. Earlier states lack the table's rows.
+	ErasedMicros int64 `protobuf:"varint,3,opt,name=erased_micros,json=erasedMicros,proto3" json:"erased_micros,omitempty"`
+	// Log index at which the latest purge began or ended. 0 once a later wipe has succeeded.
+	UnwipedIndex  uint64 `protobuf:"varint,4,opt,name=unwiped_index,json=unwipedIndex,proto3" json:"unwiped_index,omitempty"`
+	WrittenMicros int64  `protobuf:"varint,5,opt,name=written_micros,json=writtenMicros,proto3" json:"written_micros,omitempty"` // when a commit last added rows
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TableWindow) Reset() {
+	*x = TableWindow{}
+	mi := &file_pb_cluster_proto_msgTypes[102]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TableWindow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TableWindow) ProtoMessage() {}
+
+func (x *TableWindow) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[102]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TableWindow.ProtoReflect.Descriptor instead.
+func (*TableWindow) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+}
+
+func (x *TableWindow) GetTableId() uint32 {
+	if x != nil {
+		return x.TableId
+	}
+	return 0
+}
+
+func (x *TableWindow) GetChangedMicros() int64 {
+	if x != nil {
+		return x.ChangedMicros
+	}
+	return 0
+}
+
+func (x *TableWindow) GetErasedMicros() int64 {
+	if x != nil {
+		return x.ErasedMicros
+	}
+	return 0
+}
+
+func (x *TableWindow) GetUnwipedIndex() uint64 {
+	if x != nil {
+		return x.UnwipedIndex
+	}
+	return 0
+}
+
+func (x *TableWindow) GetWrittenMicros() int64 {
+	if x != nil {
+		return x.WrittenMicros
+	}
+	return 0
+}
+
 // UploadLease is the renewed lease on a block object.
 type UploadLease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10680,7 +10943,7 @@ type UploadLease struct {
 
 func (x *UploadLease) Reset() {
 	*x = UploadLease{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10692,7 +10955,7 @@ func (x *UploadLease) String() string {
 func (*UploadLease) ProtoMessage() {}
 
 func (x *UploadLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10705,7 +10968,7 @@ func (x *UploadLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadLease.ProtoReflect.Descriptor instead.
 func (*UploadLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *UploadLease) GetObject() string {
@@ -10747,7 +11010,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10759,7 +11022,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10772,7 +11035,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -10874,7 +11137,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10886,7 +11149,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10899,7 +11162,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -10978,7 +11241,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10990,7 +11253,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11003,7 +11266,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -11074,7 +11337,7 @@ type SegmentRows struct {
 
 func (x *SegmentRows) Reset() {
 	*x = SegmentRows{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11086,7 +11349,7 @@ func (x *SegmentRows) String() string {
 func (*SegmentRows) ProtoMessage() {}
 
 func (x *SegmentRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11099,7 +11362,7 @@ func (x *SegmentRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentRows.ProtoReflect.Descriptor instead.
 func (*SegmentRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *SegmentRows) GetSegment() string {
@@ -11134,7 +11397,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11146,7 +11409,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11159,7 +11422,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -11185,7 +11448,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11197,7 +11460,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11210,7 +11473,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -11229,7 +11492,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11241,7 +11504,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11254,7 +11517,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -11277,7 +11540,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11289,7 +11552,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11302,7 +11565,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -11349,7 +11612,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11361,7 +11624,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11374,7 +11637,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -11395,7 +11658,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11407,7 +11670,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11420,7 +11683,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -11458,7 +11721,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11470,7 +11733,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11483,7 +11746,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -11552,7 +11815,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11564,7 +11827,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11577,7 +11840,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -11699,7 +11962,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11711,7 +11974,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11724,7 +11987,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -11757,7 +12020,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11769,7 +12032,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11782,7 +12045,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -11805,7 +12068,7 @@ type CounterpartConfig struct {
 
 func (x *CounterpartConfig) Reset() {
 	*x = CounterpartConfig{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11817,7 +12080,7 @@ func (x *CounterpartConfig) String() string {
 func (*CounterpartConfig) ProtoMessage() {}
 
 func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11830,7 +12093,7 @@ func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterpartConfig.ProtoReflect.Descriptor instead.
 func (*CounterpartConfig) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *CounterpartConfig) GetExpectedVersion() uint32 {
@@ -11866,7 +12129,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11878,7 +12141,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11891,7 +12154,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -11925,7 +12188,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11937,7 +12200,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11950,7 +12213,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -11970,7 +12233,7 @@ type DeleteTable struct {
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11982,7 +12245,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11995,7 +12258,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -12024,7 +12287,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12036,7 +12299,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12049,7 +12312,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -12086,7 +12349,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12098,7 +12361,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12111,7 +12374,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -12158,7 +12421,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12170,7 +12433,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12183,7 +12446,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -12233,7 +12496,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12245,7 +12508,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12258,7 +12521,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -12287,7 +12550,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12299,7 +12562,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12312,7 +12575,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -12343,7 +12606,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12355,7 +12618,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12368,7 +12631,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -12424,7 +12687,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12436,7 +12699,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12449,7 +12712,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -12476,7 +12739,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12488,7 +12751,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12501,7 +12764,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -12528,7 +12791,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12540,7 +12803,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12553,7 +12816,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -12583,7 +12846,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12595,7 +12858,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12608,7 +12871,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -12656,7 +12919,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12668,7 +12931,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12681,7 +12944,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -12711,7 +12974,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12723,7 +12986,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12736,7 +12999,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -12774,7 +13037,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12786,7 +13049,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12799,7 +13062,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -12847,7 +13110,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12859,7 +13122,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12872,7 +13135,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -12894,7 +13157,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12906,7 +13169,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12919,7 +13182,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -12961,7 +13224,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12973,7 +13236,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12986,7 +13249,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -13029,7 +13292,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13041,7 +13304,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13054,7 +13317,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -13138,7 +13401,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13150,7 +13413,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13163,7 +13426,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -13191,7 +13454,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13203,7 +13466,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13216,7 +13479,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -13245,7 +13508,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13257,7 +13520,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13270,7 +13533,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -13305,7 +13568,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13317,7 +13580,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13330,7 +13593,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -13357,7 +13620,7 @@ type MarkLoadsCleaned struct {
 
 func (x *MarkLoadsCleaned) Reset() {
 	*x = MarkLoadsCleaned{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13369,7 +13632,7 @@ func (x *MarkLoadsCleaned) String() string {
 func (*MarkLoadsCleaned) ProtoMessage() {}
 
 func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13382,7 +13645,7 @@ func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkLoadsCleaned.ProtoReflect.Descriptor instead.
 func (*MarkLoadsCleaned) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *MarkLoadsCleaned) GetLoads() []uint64 {
@@ -13406,7 +13669,7 @@ type InstanceUpdate struct {
 
 func (x *InstanceUpdate) Reset() {
 	*x = InstanceUpdate{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13418,7 +13681,7 @@ func (x *InstanceUpdate) String() string {
 func (*InstanceUpdate) ProtoMessage() {}
 
 func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13431,7 +13694,7 @@ func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceUpdate.ProtoReflect.Descriptor instead.
 func (*InstanceUpdate) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *InstanceUpdate) GetId() string {
@@ -13479,7 +13742,7 @@ type UpdateInstances struct {
 
 func (x *UpdateInstances) Reset() {
 	*x = UpdateInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13491,7 +13754,7 @@ func (x *UpdateInstances) String() string {
 func (*UpdateInstances) ProtoMessage() {}
 
 func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13504,7 +13767,7 @@ func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateInstances.ProtoReflect.Descriptor instead.
 func (*UpdateInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *UpdateInstances) GetInstances() []*InstanceUpdate {
@@ -13523,7 +13786,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13535,7 +13798,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13548,7 +13811,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *TagList) GetTags() []string {
@@ -13569,7 +13832,7 @@ type SetInstancePartitions struct {
 
 func (x *SetInstancePartitions) Reset() {
 	*x = SetInstancePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13581,7 +13844,7 @@ func (x *SetInstancePartitions) String() string {
 func (*SetInstancePartitions) ProtoMessage() {}
 
 func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13594,7 +13857,7 @@ func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetInstancePartitions.ProtoReflect.Descriptor instead.
 func (*SetInstancePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SetInstancePartitions) GetTableId() uint32 {
@@ -13622,7 +13885,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13634,7 +13897,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13647,7 +13910,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -13673,7 +13936,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13685,7 +13948,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13698,7 +13961,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -13762,7 +14025,7 @@ type SetJobStatus struct {
 
 func (x *SetJobStatus) Reset() {
 	*x = SetJobStatus{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13774,7 +14037,7 @@ func (x *SetJobStatus) String() string {
 func (*SetJobStatus) ProtoMessage() {}
 
 func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13787,7 +14050,7 @@ func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetJobStatus.ProtoReflect.Descriptor instead.
 func (*SetJobStatus) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SetJobStatus) GetId() string {
@@ -13828,7 +14091,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13840,7 +14103,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13853,7 +14116,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -13918,7 +14181,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13930,7 +14193,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13943,7 +14206,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -13984,7 +14247,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13996,7 +14259,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14009,7 +14272,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *DeleteJobs) GetJobs() []uint64 {
@@ -14033,7 +14296,7 @@ type CachedResult struct {
 
 func (x *CachedResult) Reset() {
 	*x = CachedResult{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14045,7 +14308,7 @@ func (x *CachedResult) String() string {
 func (*CachedResult) ProtoMessage() {}
 
 func (x *CachedResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14058,7 +14321,7 @@ func (x *CachedResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedResult.ProtoReflect.Descriptor instead.
 func (*CachedResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CachedResult) GetKey() string {
@@ -14125,6 +14388,9 @@ type SnapshotRecord struct {
 	//	*SnapshotRecord_AuditHead
 	//	*SnapshotRecord_Backup
 	//	*SnapshotRecord_Part
+	//	*SnapshotRecord_ReleasedFile
+	//	*SnapshotRecord_RestoreWindow
+	//	*SnapshotRecord_TableWindow
 	Body          isSnapshotRecord_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -14132,7 +14398,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14144,7 +14410,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14157,7 +14423,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -14374,6 +14640,33 @@ func (x *SnapshotRecord) GetPart() *CommandPart {
 	return nil
 }
 
+func (x *SnapshotRecord) GetReleasedFile() *ReleasedFile {
+	if x != nil {
+		if x, ok := x.Body.(*SnapshotRecord_ReleasedFile); ok {
+			return x.ReleasedFile
+		}
+	}
+	return nil
+}
+
+func (x *SnapshotRecord) GetRestoreWindow() *RestoreWindow {
+	if x != nil {
+		if x, ok := x.Body.(*SnapshotRecord_RestoreWindow); ok {
+			return x.RestoreWindow
+		}
+	}
+	return nil
+}
+
+func (x *SnapshotRecord) GetTableWindow() *TableWindow {
+	if x != nil {
+		if x, ok := x.Body.(*SnapshotRecord_TableWindow); ok {
+			return x.TableWindow
+		}
+	}
+	return nil
+}
+
 type isSnapshotRecord_Body interface {
 	isSnapshotRecord_Body()
 }
@@ -14395,7 +14688,7 @@ type SnapshotRecord_CachedResult struct {
 }
 
 type SnapshotRecord_DeletedSegment struct {
-	DeletedSegment *Segment `protobuf:"bytes,5,opt,name=deleted_segment,json=deletedSegment,proto3,oneof"` // a deleted segment whose deep store file has yet to be removed
+	DeletedSegment *Segment `protobuf:"bytes,5,opt,name=deleted_segment,json=deletedSegment,proto3,oneof"` // a deleted segment whose servers may still have its file
 }
 
 type SnapshotRecord_Trailer struct {
@@ -14470,6 +14763,18 @@ type SnapshotRecord_Part struct {
 	Part *CommandPart `protobuf:"bytes,200,opt,name=part,proto3,oneof"`
 }
 
+type SnapshotRecord_ReleasedFile struct {
+	ReleasedFile *ReleasedFile `protobuf:"bytes,400,opt,name=released_file,json=releasedFile,proto3,oneof"`
+}
+
+type SnapshotRecord_RestoreWindow struct {
+	RestoreWindow *RestoreWindow `protobuf:"bytes,401,opt,name=restore_window,json=restoreWindow,proto3,oneof"`
+}
+
+type SnapshotRecord_TableWindow struct {
+	TableWindow *TableWindow `protobuf:"bytes,402,opt,name=table_window,json=tableWindow,proto3,oneof"`
+}
+
 func (*SnapshotRecord_Header) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_Entity) isSnapshotRecord_Body() {}
@@ -14516,6 +14821,12 @@ func (*SnapshotRecord_Backup) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_Part) isSnapshotRecord_Body() {}
 
+func (*SnapshotRecord_ReleasedFile) isSnapshotRecord_Body() {}
+
+func (*SnapshotRecord_RestoreWindow) isSnapshotRecord_Body() {}
+
+func (*SnapshotRecord_TableWindow) isSnapshotRecord_Body() {}
+
 type SnapshotHeader struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // highest command version that has been applied
@@ -14530,7 +14841,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14542,7 +14853,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14555,7 +14866,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -14612,7 +14923,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14624,7 +14935,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14637,7 +14948,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -14664,7 +14975,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14676,7 +14987,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14689,7 +15000,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -14715,7 +15026,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14727,7 +15038,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14740,7 +15051,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -14759,7 +15070,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14771,7 +15082,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14784,7 +15095,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -14810,7 +15121,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14822,7 +15133,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14835,7 +15146,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -14899,7 +15210,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14911,7 +15222,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14924,7 +15235,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -14968,7 +15279,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14980,7 +15291,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14993,7 +15304,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -15028,7 +15339,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15040,7 +15351,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15053,7 +15364,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -15092,7 +15403,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15104,7 +15415,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15117,7 +15428,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -15182,7 +15493,7 @@ type LeaseSubtasksRequest struct {
 
 func (x *LeaseSubtasksRequest) Reset() {
 	*x = LeaseSubtasksRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15194,7 +15505,7 @@ func (x *LeaseSubtasksRequest) String() string {
 func (*LeaseSubtasksRequest) ProtoMessage() {}
 
 func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15207,7 +15518,7 @@ func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSubtasksRequest.ProtoReflect.Descriptor instead.
 func (*LeaseSubtasksRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *LeaseSubtasksRequest) GetProtocolVersion() uint32 {
@@ -15254,7 +15565,7 @@ type LeaseSubtasksResponse struct {
 
 func (x *LeaseSubtasksResponse) Reset() {
 	*x = LeaseSubtasksResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15266,7 +15577,7 @@ func (x *LeaseSubtasksResponse) String() string {
 func (*LeaseSubtasksResponse) ProtoMessage() {}
 
 func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15279,7 +15590,7 @@ func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSubtasksResponse.ProtoReflect.Descriptor instead.
 func (*LeaseSubtasksResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *LeaseSubtasksResponse) GetAttempts() []*SubtaskAttempt {
@@ -15309,7 +15620,7 @@ type SubtaskAttempt struct {
 
 func (x *SubtaskAttempt) Reset() {
 	*x = SubtaskAttempt{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15321,7 +15632,7 @@ func (x *SubtaskAttempt) String() string {
 func (*SubtaskAttempt) ProtoMessage() {}
 
 func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15334,7 +15645,7 @@ func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubtaskAttempt.ProtoReflect.Descriptor instead.
 func (*SubtaskAttempt) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *SubtaskAttempt) GetLoad() uint64 {
@@ -15433,7 +15744,7 @@ type ReportSubtaskRequest struct {
 
 func (x *ReportSubtaskRequest) Reset() {
 	*x = ReportSubtaskRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15445,7 +15756,7 @@ func (x *ReportSubtaskRequest) String() string {
 func (*ReportSubtaskRequest) ProtoMessage() {}
 
 func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15458,7 +15769,7 @@ func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSubtaskRequest.ProtoReflect.Descriptor instead.
 func (*ReportSubtaskRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ReportSubtaskRequest) GetProtocolVersion() uint32 {
@@ -15548,7 +15859,7 @@ type ReportSubtaskResponse struct {
 
 func (x *ReportSubtaskResponse) Reset() {
 	*x = ReportSubtaskResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15560,7 +15871,7 @@ func (x *ReportSubtaskResponse) String() string {
 func (*ReportSubtaskResponse) ProtoMessage() {}
 
 func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15573,7 +15884,7 @@ func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSubtaskResponse.ProtoReflect.Descriptor instead.
 func (*ReportSubtaskResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ReportSubtaskResponse) GetLost() bool {
@@ -15609,7 +15920,7 @@ type ApplyDDLRequest struct {
 
 func (x *ApplyDDLRequest) Reset() {
 	*x = ApplyDDLRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15621,7 +15932,7 @@ func (x *ApplyDDLRequest) String() string {
 func (*ApplyDDLRequest) ProtoMessage() {}
 
 func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15634,7 +15945,7 @@ func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDDLRequest.ProtoReflect.Descriptor instead.
 func (*ApplyDDLRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ApplyDDLRequest) GetProtocolVersion() uint32 {
@@ -15698,7 +16009,7 @@ type ApplyDDLResponse struct {
 
 func (x *ApplyDDLResponse) Reset() {
 	*x = ApplyDDLResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15710,7 +16021,7 @@ func (x *ApplyDDLResponse) String() string {
 func (*ApplyDDLResponse) ProtoMessage() {}
 
 func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15723,7 +16034,7 @@ func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDDLResponse.ProtoReflect.Descriptor instead.
 func (*ApplyDDLResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ApplyDDLResponse) GetIndex() uint64 {
@@ -15765,7 +16076,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15777,7 +16088,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15790,7 +16101,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -15830,7 +16141,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15842,7 +16153,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15855,7 +16166,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -15974,7 +16285,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15986,7 +16297,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15999,7 +16310,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -16063,7 +16374,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16075,7 +16386,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16088,7 +16399,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -16124,7 +16435,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16136,7 +16447,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16149,7 +16460,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -16182,7 +16493,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16194,7 +16505,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16207,7 +16518,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -16226,7 +16537,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16238,7 +16549,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16251,7 +16562,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -16281,7 +16592,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16293,7 +16604,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16306,7 +16617,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -16401,7 +16712,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16413,7 +16724,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16426,7 +16737,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -16486,7 +16797,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[178]
+	mi := &file_pb_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16498,7 +16809,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[178]
+	mi := &file_pb_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16511,7 +16822,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -16569,7 +16880,7 @@ type MaintainAudit struct {
 
 func (x *MaintainAudit) Reset() {
 	*x = MaintainAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[179]
+	mi := &file_pb_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16581,7 +16892,7 @@ func (x *MaintainAudit) String() string {
 func (*MaintainAudit) ProtoMessage() {}
 
 func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[179]
+	mi := &file_pb_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16594,7 +16905,7 @@ func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintainAudit.ProtoReflect.Descriptor instead.
 func (*MaintainAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{179}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *MaintainAudit) GetArchived() *AuditBlock {
@@ -16640,7 +16951,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[180]
+	mi := &file_pb_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16652,7 +16963,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[180]
+	mi := &file_pb_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16665,7 +16976,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{180}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -16721,7 +17032,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[181]
+	mi := &file_pb_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16733,7 +17044,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[181]
+	mi := &file_pb_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16746,7 +17057,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{181}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -17574,7 +17885,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"heartbeats\x120\n" +
 	"\x14heartbeat_age_millis\x18\x05 \x03(\x03R\x12heartbeatAgeMillis\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12%\n" +
-	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xd9$\n" +
+	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xa1%\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +
@@ -17645,7 +17956,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0evalidate_reads\x18g \x01(\v2\".alluvium.cluster.v1.ValidateReadsH\x00R\rvalidateReads\x12E\n" +
 	"\fupdate_locks\x18h \x01(\v2 .alluvium.cluster.v1.UpdateLocksH\x00R\vupdateLocks\x12H\n" +
 	"\rrenew_uploads\x18i \x01(\v2!.alluvium.cluster.v1.RenewUploadsH\x00R\frenewUploads\x12K\n" +
-	"\x0eexpire_uploads\x18j \x01(\v2\".alluvium.cluster.v1.ExpireUploadsH\x00R\rexpireUploads\x12?\n" +
+	"\x0eexpire_uploads\x18j \x01(\v2\".alluvium.cluster.v1.ExpireUploadsH\x00R\rexpireUploads\x12F\n" +
+	"\fforget_files\x18\x90\x03 \x01(\v2 .alluvium.cluster.v1.ForgetFilesH\x00R\vforgetFiles\x12?\n" +
 	"\n" +
 	"put_object\x18n \x01(\v2\x1e.alluvium.cluster.v1.PutObjectH\x00R\tputObject\x12H\n" +
 	"\rdelete_object\x18o \x01(\v2!.alluvium.cluster.v1.DeleteObjectH\x00R\fdeleteObject\x12T\n" +
@@ -17740,7 +18052,23 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\fRenewUploads\x12\x18\n" +
 	"\aobjects\x18\x01 \x03(\tR\aobjects\"'\n" +
 	"\rExpireUploads\x12\x16\n" +
-	"\x06before\x18\x01 \x01(\x04R\x06before\"J\n" +
+	"\x06before\x18\x01 \x01(\x04R\x06before\"Q\n" +
+	"\fReleasedFile\x12\x10\n" +
+	"\x03uri\x18\x01 \x01(\tR\x03uri\x12\x19\n" +
+	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"F\n" +
+	"\vForgetFiles\x127\n" +
+	"\x05files\x18\x01 \x03(\v2!.alluvium.cluster.v1.ReleasedFileR\x05files\"u\n" +
+	"\rRestoreWindow\x12!\n" +
+	"\fstart_micros\x18\x01 \x01(\x03R\vstartMicros\x12%\n" +
+	"\x0edropped_micros\x18\x02 \x01(\x03R\rdroppedMicros\x12\x1a\n" +
+	"\bredacted\x18\x03 \x01(\bR\bredacted\"\xc0\x01\n" +
+	"\vTableWindow\x12\x19\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\x12%\n" +
+	"\x0echanged_micros\x18\x02 \x01(\x03R\rchangedMicros\x12#\n" +
+	"\rerased_micros\x18\x03 \x01(\x03R\ferasedMicros\x12#\n" +
+	"\runwiped_index\x18\x04 \x01(\x04R\funwipedIndex\x12%\n" +
+	"\x0ewritten_micros\x18\x05 \x01(\x03R\rwrittenMicros\"J\n" +
 	"\vUploadLease\x12\x16\n" +
 	"\x06object\x18\x01 \x01(\tR\x06object\x12#\n" +
 	"\rrenewed_index\x18\x02 \x01(\x04R\frenewedIndex\"\xb7\x04\n" +
@@ -18028,7 +18356,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\xea\v\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\xcb\r\n" +
 	"\x0eSnapshotRecord\x12=\n" +
 	"\x06header\x18\x01 \x01(\v2#.alluvium.cluster.v1.SnapshotHeaderH\x00R\x06header\x125\n" +
 	"\x06entity\x18\x02 \x01(\v2\x1b.alluvium.cluster.v1.ChangeH\x00R\x06entity\x12;\n" +
@@ -18059,7 +18387,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"audit_head\x18\x90\x02 \x01(\v2\x1e.alluvium.cluster.v1.AuditHeadH\x00R\tauditHead\x126\n" +
 	"\x06backup\x18\x82\x01 \x01(\v2\x1b.alluvium.cluster.v1.BackupH\x00R\x06backup\x127\n" +
-	"\x04part\x18\xc8\x01 \x01(\v2 .alluvium.cluster.v1.CommandPartH\x00R\x04partB\x06\n" +
+	"\x04part\x18\xc8\x01 \x01(\v2 .alluvium.cluster.v1.CommandPartH\x00R\x04part\x12I\n" +
+	"\rreleased_file\x18\x90\x03 \x01(\v2!.alluvium.cluster.v1.ReleasedFileH\x00R\freleasedFile\x12L\n" +
+	"\x0erestore_window\x18\x91\x03 \x01(\v2\".alluvium.cluster.v1.RestoreWindowH\x00R\rrestoreWindow\x12F\n" +
+	"\ftable_window\x18\x92\x03 \x01(\v2 .alluvium.cluster.v1.TableWindowH\x00R\vtableWindowB\x06\n" +
 	"\x04body\"\xb3\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
@@ -18346,7 +18677,7 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 191)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 195)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.cluster.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.cluster.v1.SegmentStatus
@@ -18455,109 +18786,113 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*MoveInlineBlocks)(nil),         // 104: alluvium.cluster.v1.MoveInlineBlocks
 	(*RenewUploads)(nil),             // 105: alluvium.cluster.v1.RenewUploads
 	(*ExpireUploads)(nil),            // 106: alluvium.cluster.v1.ExpireUploads
-	(*UploadLease)(nil),              // 107: alluvium.cluster.v1.UploadLease
-	(*TableWrites)(nil),              // 108: alluvium.cluster.v1.TableWrites
-	(*KeyWrites)(nil),                // 109: alluvium.cluster.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 110: alluvium.cluster.v1.WrittenKeys
-	(*SegmentRows)(nil),              // 111: alluvium.cluster.v1.SegmentRows
-	(*Bootstrap)(nil),                // 112: alluvium.cluster.v1.Bootstrap
-	(*PutInstance)(nil),              // 113: alluvium.cluster.v1.PutInstance
-	(*RemoveInstance)(nil),           // 114: alluvium.cluster.v1.RemoveInstance
-	(*PutSchema)(nil),                // 115: alluvium.cluster.v1.PutSchema
-	(*DeleteSchema)(nil),             // 116: alluvium.cluster.v1.DeleteSchema
-	(*CreateTable)(nil),              // 117: alluvium.cluster.v1.CreateTable
-	(*UpdateTable)(nil),              // 118: alluvium.cluster.v1.UpdateTable
-	(*ChangeTable)(nil),              // 119: alluvium.cluster.v1.ChangeTable
-	(*PutObject)(nil),                // 120: alluvium.cluster.v1.PutObject
-	(*DeleteObject)(nil),             // 121: alluvium.cluster.v1.DeleteObject
-	(*CounterpartConfig)(nil),        // 122: alluvium.cluster.v1.CounterpartConfig
-	(*MoveBoundary)(nil),             // 123: alluvium.cluster.v1.MoveBoundary
-	(*Batch)(nil),                    // 124: alluvium.cluster.v1.Batch
-	(*DeleteTable)(nil),              // 125: alluvium.cluster.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 126: alluvium.cluster.v1.ResumePartitions
-	(*PauseTable)(nil),               // 127: alluvium.cluster.v1.PauseTable
-	(*DisableTable)(nil),             // 128: alluvium.cluster.v1.DisableTable
-	(*CommitSegments)(nil),           // 129: alluvium.cluster.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 130: alluvium.cluster.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 131: alluvium.cluster.v1.OffsetMove
-	(*Placement)(nil),                // 132: alluvium.cluster.v1.Placement
-	(*ProposePartitions)(nil),        // 133: alluvium.cluster.v1.ProposePartitions
-	(*EndSegment)(nil),               // 134: alluvium.cluster.v1.EndSegment
-	(*Assignment)(nil),               // 135: alluvium.cluster.v1.Assignment
-	(*AssignSegments)(nil),           // 136: alluvium.cluster.v1.AssignSegments
-	(*ServeSegments)(nil),            // 137: alluvium.cluster.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 138: alluvium.cluster.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 139: alluvium.cluster.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 140: alluvium.cluster.v1.PutUser
-	(*PutSetting)(nil),               // 141: alluvium.cluster.v1.PutSetting
-	(*BeginLoad)(nil),                // 142: alluvium.cluster.v1.BeginLoad
-	(*StageSegment)(nil),             // 143: alluvium.cluster.v1.StageSegment
-	(*CommitLoad)(nil),               // 144: alluvium.cluster.v1.CommitLoad
-	(*AbortLoad)(nil),                // 145: alluvium.cluster.v1.AbortLoad
-	(*RevertLoad)(nil),               // 146: alluvium.cluster.v1.RevertLoad
-	(*MarkLoadsCleaned)(nil),         // 147: alluvium.cluster.v1.MarkLoadsCleaned
-	(*InstanceUpdate)(nil),           // 148: alluvium.cluster.v1.InstanceUpdate
-	(*UpdateInstances)(nil),          // 149: alluvium.cluster.v1.UpdateInstances
-	(*TagList)(nil),                  // 150: alluvium.cluster.v1.TagList
-	(*SetInstancePartitions)(nil),    // 151: alluvium.cluster.v1.SetInstancePartitions
-	(*BeginJob)(nil),                 // 152: alluvium.cluster.v1.BeginJob
-	(*AdvanceJob)(nil),               // 153: alluvium.cluster.v1.AdvanceJob
-	(*SetJobStatus)(nil),             // 154: alluvium.cluster.v1.SetJobStatus
-	(*BeginSwap)(nil),                // 155: alluvium.cluster.v1.BeginSwap
-	(*StageSwap)(nil),                // 156: alluvium.cluster.v1.StageSwap
-	(*DeleteJobs)(nil),               // 157: alluvium.cluster.v1.DeleteJobs
-	(*CachedResult)(nil),             // 158: alluvium.cluster.v1.CachedResult
-	(*SnapshotRecord)(nil),           // 159: alluvium.cluster.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 160: alluvium.cluster.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 161: alluvium.cluster.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 162: alluvium.cluster.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 163: alluvium.cluster.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 164: alluvium.cluster.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 165: alluvium.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),             // 166: alluvium.cluster.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 167: alluvium.cluster.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 168: alluvium.cluster.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 169: alluvium.cluster.v1.ControllerMember
-	(*LeaseSubtasksRequest)(nil),     // 170: alluvium.cluster.v1.LeaseSubtasksRequest
-	(*LeaseSubtasksResponse)(nil),    // 171: alluvium.cluster.v1.LeaseSubtasksResponse
-	(*SubtaskAttempt)(nil),           // 172: alluvium.cluster.v1.SubtaskAttempt
-	(*ReportSubtaskRequest)(nil),     // 173: alluvium.cluster.v1.ReportSubtaskRequest
-	(*ReportSubtaskResponse)(nil),    // 174: alluvium.cluster.v1.ReportSubtaskResponse
-	(*ApplyDDLRequest)(nil),          // 175: alluvium.cluster.v1.ApplyDDLRequest
-	(*ApplyDDLResponse)(nil),         // 176: alluvium.cluster.v1.ApplyDDLResponse
-	(*CommitRecordsRequest)(nil),     // 177: alluvium.cluster.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 178: alluvium.cluster.v1.UsageCounts
-	(*UsageRow)(nil),                 // 179: alluvium.cluster.v1.UsageRow
-	(*RecordUsage)(nil),              // 180: alluvium.cluster.v1.RecordUsage
-	(*UsageMark)(nil),                // 181: alluvium.cluster.v1.UsageMark
-	(*UsageRequest)(nil),             // 182: alluvium.cluster.v1.UsageRequest
-	(*UsageRows)(nil),                // 183: alluvium.cluster.v1.UsageRows
-	(*AuditBlock)(nil),               // 184: alluvium.cluster.v1.AuditBlock
-	(*AuditHead)(nil),                // 185: alluvium.cluster.v1.AuditHead
-	(*RecordAudit)(nil),              // 186: alluvium.cluster.v1.RecordAudit
-	(*MaintainAudit)(nil),            // 187: alluvium.cluster.v1.MaintainAudit
-	(*AuditRequest)(nil),             // 188: alluvium.cluster.v1.AuditRequest
-	(*AuditPage)(nil),                // 189: alluvium.cluster.v1.AuditPage
-	nil,                              // 190: alluvium.cluster.v1.Table.SecretsEntry
-	nil,                              // 191: alluvium.cluster.v1.Table.TaskWatermarksEntry
-	nil,                              // 192: alluvium.cluster.v1.User.AttributesEntry
-	nil,                              // 193: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 194: alluvium.cluster.v1.UpdateTable.SecretsEntry
-	nil,                              // 195: alluvium.cluster.v1.ChangeTable.RenamedEntry
-	nil,                              // 196: alluvium.cluster.v1.ChangeTable.SecretsEntry
-	nil,                              // 197: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	nil,                              // 198: alluvium.cluster.v1.AuditHead.SentEntry
+	(*ReleasedFile)(nil),             // 107: alluvium.cluster.v1.ReleasedFile
+	(*ForgetFiles)(nil),              // 108: alluvium.cluster.v1.ForgetFiles
+	(*RestoreWindow)(nil),            // 109: alluvium.cluster.v1.RestoreWindow
+	(*TableWindow)(nil),              // 110: alluvium.cluster.v1.TableWindow
+	(*UploadLease)(nil),              // 111: alluvium.cluster.v1.UploadLease
+	(*TableWrites)(nil),              // 112: alluvium.cluster.v1.TableWrites
+	(*KeyWrites)(nil),                // 113: alluvium.cluster.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 114: alluvium.cluster.v1.WrittenKeys
+	(*SegmentRows)(nil),              // 115: alluvium.cluster.v1.SegmentRows
+	(*Bootstrap)(nil),                // 116: alluvium.cluster.v1.Bootstrap
+	(*PutInstance)(nil),              // 117: alluvium.cluster.v1.PutInstance
+	(*RemoveInstance)(nil),           // 118: alluvium.cluster.v1.RemoveInstance
+	(*PutSchema)(nil),                // 119: alluvium.cluster.v1.PutSchema
+	(*DeleteSchema)(nil),             // 120: alluvium.cluster.v1.DeleteSchema
+	(*CreateTable)(nil),              // 121: alluvium.cluster.v1.CreateTable
+	(*UpdateTable)(nil),              // 122: alluvium.cluster.v1.UpdateTable
+	(*ChangeTable)(nil),              // 123: alluvium.cluster.v1.ChangeTable
+	(*PutObject)(nil),                // 124: alluvium.cluster.v1.PutObject
+	(*DeleteObject)(nil),             // 125: alluvium.cluster.v1.DeleteObject
+	(*CounterpartConfig)(nil),        // 126: alluvium.cluster.v1.CounterpartConfig
+	(*MoveBoundary)(nil),             // 127: alluvium.cluster.v1.MoveBoundary
+	(*Batch)(nil),                    // 128: alluvium.cluster.v1.Batch
+	(*DeleteTable)(nil),              // 129: alluvium.cluster.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 130: alluvium.cluster.v1.ResumePartitions
+	(*PauseTable)(nil),               // 131: alluvium.cluster.v1.PauseTable
+	(*DisableTable)(nil),             // 132: alluvium.cluster.v1.DisableTable
+	(*CommitSegments)(nil),           // 133: alluvium.cluster.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 134: alluvium.cluster.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 135: alluvium.cluster.v1.OffsetMove
+	(*Placement)(nil),                // 136: alluvium.cluster.v1.Placement
+	(*ProposePartitions)(nil),        // 137: alluvium.cluster.v1.ProposePartitions
+	(*EndSegment)(nil),               // 138: alluvium.cluster.v1.EndSegment
+	(*Assignment)(nil),               // 139: alluvium.cluster.v1.Assignment
+	(*AssignSegments)(nil),           // 140: alluvium.cluster.v1.AssignSegments
+	(*ServeSegments)(nil),            // 141: alluvium.cluster.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 142: alluvium.cluster.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 143: alluvium.cluster.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 144: alluvium.cluster.v1.PutUser
+	(*PutSetting)(nil),               // 145: alluvium.cluster.v1.PutSetting
+	(*BeginLoad)(nil),                // 146: alluvium.cluster.v1.BeginLoad
+	(*StageSegment)(nil),             // 147: alluvium.cluster.v1.StageSegment
+	(*CommitLoad)(nil),               // 148: alluvium.cluster.v1.CommitLoad
+	(*AbortLoad)(nil),                // 149: alluvium.cluster.v1.AbortLoad
+	(*RevertLoad)(nil),               // 150: alluvium.cluster.v1.RevertLoad
+	(*MarkLoadsCleaned)(nil),         // 151: alluvium.cluster.v1.MarkLoadsCleaned
+	(*InstanceUpdate)(nil),           // 152: alluvium.cluster.v1.InstanceUpdate
+	(*UpdateInstances)(nil),          // 153: alluvium.cluster.v1.UpdateInstances
+	(*TagList)(nil),                  // 154: alluvium.cluster.v1.TagList
+	(*SetInstancePartitions)(nil),    // 155: alluvium.cluster.v1.SetInstancePartitions
+	(*BeginJob)(nil),                 // 156: alluvium.cluster.v1.BeginJob
+	(*AdvanceJob)(nil),               // 157: alluvium.cluster.v1.AdvanceJob
+	(*SetJobStatus)(nil),             // 158: alluvium.cluster.v1.SetJobStatus
+	(*BeginSwap)(nil),                // 159: alluvium.cluster.v1.BeginSwap
+	(*StageSwap)(nil),                // 160: alluvium.cluster.v1.StageSwap
+	(*DeleteJobs)(nil),               // 161: alluvium.cluster.v1.DeleteJobs
+	(*CachedResult)(nil),             // 162: alluvium.cluster.v1.CachedResult
+	(*SnapshotRecord)(nil),           // 163: alluvium.cluster.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 164: alluvium.cluster.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 165: alluvium.cluster.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 166: alluvium.cluster.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 167: alluvium.cluster.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 168: alluvium.cluster.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 169: alluvium.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),             // 170: alluvium.cluster.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 171: alluvium.cluster.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 172: alluvium.cluster.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 173: alluvium.cluster.v1.ControllerMember
+	(*LeaseSubtasksRequest)(nil),     // 174: alluvium.cluster.v1.LeaseSubtasksRequest
+	(*LeaseSubtasksResponse)(nil),    // 175: alluvium.cluster.v1.LeaseSubtasksResponse
+	(*SubtaskAttempt)(nil),           // 176: alluvium.cluster.v1.SubtaskAttempt
+	(*ReportSubtaskRequest)(nil),     // 177: alluvium.cluster.v1.ReportSubtaskRequest
+	(*ReportSubtaskResponse)(nil),    // 178: alluvium.cluster.v1.ReportSubtaskResponse
+	(*ApplyDDLRequest)(nil),          // 179: alluvium.cluster.v1.ApplyDDLRequest
+	(*ApplyDDLResponse)(nil),         // 180: alluvium.cluster.v1.ApplyDDLResponse
+	(*CommitRecordsRequest)(nil),     // 181: alluvium.cluster.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 182: alluvium.cluster.v1.UsageCounts
+	(*UsageRow)(nil),                 // 183: alluvium.cluster.v1.UsageRow
+	(*RecordUsage)(nil),              // 184: alluvium.cluster.v1.RecordUsage
+	(*UsageMark)(nil),                // 185: alluvium.cluster.v1.UsageMark
+	(*UsageRequest)(nil),             // 186: alluvium.cluster.v1.UsageRequest
+	(*UsageRows)(nil),                // 187: alluvium.cluster.v1.UsageRows
+	(*AuditBlock)(nil),               // 188: alluvium.cluster.v1.AuditBlock
+	(*AuditHead)(nil),                // 189: alluvium.cluster.v1.AuditHead
+	(*RecordAudit)(nil),              // 190: alluvium.cluster.v1.RecordAudit
+	(*MaintainAudit)(nil),            // 191: alluvium.cluster.v1.MaintainAudit
+	(*AuditRequest)(nil),             // 192: alluvium.cluster.v1.AuditRequest
+	(*AuditPage)(nil),                // 193: alluvium.cluster.v1.AuditPage
+	nil,                              // 194: alluvium.cluster.v1.Table.SecretsEntry
+	nil,                              // 195: alluvium.cluster.v1.Table.TaskWatermarksEntry
+	nil,                              // 196: alluvium.cluster.v1.User.AttributesEntry
+	nil,                              // 197: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 198: alluvium.cluster.v1.UpdateTable.SecretsEntry
+	nil,                              // 199: alluvium.cluster.v1.ChangeTable.RenamedEntry
+	nil,                              // 200: alluvium.cluster.v1.ChangeTable.SecretsEntry
+	nil,                              // 201: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	nil,                              // 202: alluvium.cluster.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.cluster.v1.Instance.role:type_name -> alluvium.cluster.v1.Role
 	10,  // 1: alluvium.cluster.v1.InstancePartitions.groups:type_name -> alluvium.cluster.v1.InstanceGroup
 	21,  // 2: alluvium.cluster.v1.Table.column_ids:type_name -> alluvium.cluster.v1.ColumnID
 	22,  // 3: alluvium.cluster.v1.Table.schema_history:type_name -> alluvium.cluster.v1.Schema
-	190, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
+	194, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
 	9,   // 5: alluvium.cluster.v1.Table.instance_partitions:type_name -> alluvium.cluster.v1.InstancePartitions
 	20,  // 6: alluvium.cluster.v1.Table.pause:type_name -> alluvium.cluster.v1.TablePause
 	20,  // 7: alluvium.cluster.v1.Table.disabled:type_name -> alluvium.cluster.v1.TablePause
-	191, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
+	195, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
 	19,  // 9: alluvium.cluster.v1.Table.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
 	18,  // 10: alluvium.cluster.v1.Table.pending:type_name -> alluvium.cluster.v1.PendingTable
 	15,  // 11: alluvium.cluster.v1.Table.keys:type_name -> alluvium.cluster.v1.TableKeys
@@ -18607,7 +18942,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	46,  // 55: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
 	57,  // 56: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
 	64,  // 57: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
-	192, // 58: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
+	196, // 58: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
 	8,   // 59: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
 	67,  // 60: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
 	8,   // 61: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
@@ -18629,7 +18964,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	8,   // 77: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
 	73,  // 78: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
 	74,  // 79: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
-	193, // 80: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	197, // 80: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
 	76,  // 81: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
 	39,  // 82: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
 	62,  // 83: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
@@ -18637,48 +18972,48 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	24,  // 85: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
 	24,  // 86: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
 	75,  // 87: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
-	112, // 88: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
-	113, // 89: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
-	114, // 90: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
-	115, // 91: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
-	116, // 92: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
-	117, // 93: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
-	125, // 94: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
-	133, // 95: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
-	134, // 96: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
+	116, // 88: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
+	117, // 89: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
+	118, // 90: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
+	119, // 91: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
+	120, // 92: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
+	121, // 93: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
+	129, // 94: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
+	137, // 95: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
+	138, // 96: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
 	81,  // 97: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
 	82,  // 98: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
-	136, // 99: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
-	138, // 100: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
-	139, // 101: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
-	140, // 102: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
-	141, // 103: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
-	142, // 104: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
-	143, // 105: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
-	144, // 106: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
-	145, // 107: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
-	147, // 108: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
-	118, // 109: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
+	140, // 99: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
+	142, // 100: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
+	143, // 101: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
+	144, // 102: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
+	145, // 103: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
+	146, // 104: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
+	147, // 105: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
+	148, // 106: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
+	149, // 107: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
+	151, // 108: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
+	122, // 109: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
 	84,  // 110: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
-	126, // 111: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
-	137, // 112: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
-	152, // 113: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
-	153, // 114: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
-	154, // 115: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
-	149, // 116: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
-	151, // 117: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
-	119, // 118: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
-	127, // 119: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
-	129, // 120: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
-	130, // 121: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
-	124, // 122: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
-	155, // 123: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
-	156, // 124: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
+	130, // 111: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
+	141, // 112: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
+	156, // 113: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
+	157, // 114: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
+	158, // 115: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
+	153, // 116: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
+	155, // 117: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
+	123, // 118: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
+	131, // 119: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
+	133, // 120: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
+	134, // 121: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
+	128, // 122: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
+	159, // 123: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
+	160, // 124: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
 	37,  // 125: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
-	157, // 126: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
-	123, // 127: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
-	128, // 128: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
-	146, // 129: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
+	161, // 126: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
+	127, // 127: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
+	132, // 128: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
+	150, // 129: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
 	92,  // 130: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
 	104, // 131: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
 	103, // 132: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
@@ -18686,165 +19021,170 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	101, // 134: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
 	105, // 135: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
 	106, // 136: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	120, // 137: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
-	121, // 138: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
-	91,  // 139: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
-	180, // 140: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
-	186, // 141: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
-	187, // 142: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
-	27,  // 143: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
-	29,  // 144: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
-	30,  // 145: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
-	31,  // 146: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
-	32,  // 147: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
-	33,  // 148: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
-	108, // 149: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
-	56,  // 150: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
-	98,  // 151: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
-	94,  // 152: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
-	93,  // 153: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
-	96,  // 154: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
-	97,  // 155: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
-	97,  // 156: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
-	99,  // 157: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
-	99,  // 158: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
-	5,   // 159: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
-	47,  // 160: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
-	43,  // 161: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	111, // 162: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
-	43,  // 163: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	109, // 164: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
-	111, // 165: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	111, // 166: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	41,  // 167: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
-	13,  // 168: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
-	63,  // 169: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
-	8,   // 170: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
-	22,  // 171: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
-	15,  // 172: alluvium.cluster.v1.PutSchema.keys:type_name -> alluvium.cluster.v1.TableKeys
-	11,  // 173: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
-	22,  // 174: alluvium.cluster.v1.CreateTable.schema:type_name -> alluvium.cluster.v1.Schema
-	194, // 175: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
-	15,  // 176: alluvium.cluster.v1.UpdateTable.keys:type_name -> alluvium.cluster.v1.TableKeys
-	195, // 177: alluvium.cluster.v1.ChangeTable.renamed:type_name -> alluvium.cluster.v1.ChangeTable.RenamedEntry
-	196, // 178: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
-	15,  // 179: alluvium.cluster.v1.ChangeTable.keys:type_name -> alluvium.cluster.v1.TableKeys
-	122, // 180: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
-	68,  // 181: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
-	197, // 182: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	19,  // 183: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
-	19,  // 184: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
-	90,  // 185: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
-	131, // 186: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
-	78,  // 187: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
-	132, // 188: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
-	79,  // 189: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
-	132, // 190: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
-	135, // 191: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
-	63,  // 192: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
-	63,  // 193: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
-	2,   // 194: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
-	24,  // 195: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
-	150, // 196: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
-	148, // 197: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
-	9,   // 198: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
-	69,  // 199: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
-	4,   // 200: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
-	4,   // 201: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
-	37,  // 202: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
-	24,  // 203: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
-	160, // 204: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
-	67,  // 205: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
-	141, // 206: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
-	158, // 207: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
-	24,  // 208: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
-	162, // 209: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
-	36,  // 210: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
-	161, // 211: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
-	58,  // 212: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
-	110, // 213: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
-	51,  // 214: alluvium.cluster.v1.SnapshotRecord.commit_records:type_name -> alluvium.cluster.v1.CommitRecords
-	100, // 215: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
-	94,  // 216: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
-	107, // 217: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
-	106, // 218: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	57,  // 219: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	179, // 220: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
-	181, // 221: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
-	184, // 222: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
-	181, // 223: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
-	185, // 224: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
-	26,  // 225: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
-	32,  // 226: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
-	169, // 227: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
-	172, // 228: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
-	11,  // 229: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
-	24,  // 230: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
-	24,  // 231: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
-	11,  // 232: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
-	6,   // 233: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
-	24,  // 234: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
-	90,  // 235: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
-	90,  // 236: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
-	108, // 237: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
-	90,  // 238: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
-	67,  // 239: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
-	7,   // 240: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
-	178, // 241: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
-	179, // 242: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
-	179, // 243: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
-	198, // 244: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
-	184, // 245: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
-	184, // 246: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
-	175, // 247: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
-	71,  // 248: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
-	75,  // 249: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
-	65,  // 250: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
-	78,  // 251: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
-	79,  // 252: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
-	81,  // 253: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
-	82,  // 254: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
-	86,  // 255: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
-	86,  // 256: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
-	88,  // 257: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
-	165, // 258: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
-	167, // 259: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
-	139, // 260: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
-	84,  // 261: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
-	163, // 262: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
-	85,  // 263: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
-	170, // 264: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
-	173, // 265: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
-	177, // 266: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
-	182, // 267: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
-	188, // 268: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
-	176, // 269: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
-	72,  // 270: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
-	77,  // 271: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
-	66,  // 272: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
-	87,  // 273: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
-	80,  // 274: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
-	83,  // 275: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	83,  // 276: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	87,  // 277: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
-	87,  // 278: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
-	89,  // 279: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
-	166, // 280: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
-	168, // 281: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
-	87,  // 282: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	87,  // 283: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
-	164, // 284: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
-	87,  // 285: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	171, // 286: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
-	174, // 287: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
-	51,  // 288: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
-	183, // 289: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
-	189, // 290: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
-	269, // [269:291] is the sub-list for method output_type
-	247, // [247:269] is the sub-list for method input_type
-	247, // [247:247] is the sub-list for extension type_name
-	247, // [247:247] is the sub-list for extension extendee
-	0,   // [0:247] is the sub-list for field type_name
+	108, // 137: alluvium.cluster.v1.Command.forget_files:type_name -> alluvium.cluster.v1.ForgetFiles
+	124, // 138: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
+	125, // 139: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
+	91,  // 140: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
+	184, // 141: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
+	190, // 142: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
+	191, // 143: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
+	27,  // 144: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
+	29,  // 145: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
+	30,  // 146: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
+	31,  // 147: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
+	32,  // 148: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
+	33,  // 149: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
+	112, // 150: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
+	56,  // 151: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
+	98,  // 152: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
+	94,  // 153: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
+	93,  // 154: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
+	96,  // 155: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
+	97,  // 156: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
+	97,  // 157: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
+	99,  // 158: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
+	99,  // 159: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
+	5,   // 160: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
+	47,  // 161: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
+	43,  // 162: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	107, // 163: alluvium.cluster.v1.ForgetFiles.files:type_name -> alluvium.cluster.v1.ReleasedFile
+	115, // 164: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
+	43,  // 165: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	113, // 166: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
+	115, // 167: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	115, // 168: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	41,  // 169: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
+	13,  // 170: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
+	63,  // 171: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
+	8,   // 172: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
+	22,  // 173: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
+	15,  // 174: alluvium.cluster.v1.PutSchema.keys:type_name -> alluvium.cluster.v1.TableKeys
+	11,  // 175: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
+	22,  // 176: alluvium.cluster.v1.CreateTable.schema:type_name -> alluvium.cluster.v1.Schema
+	198, // 177: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
+	15,  // 178: alluvium.cluster.v1.UpdateTable.keys:type_name -> alluvium.cluster.v1.TableKeys
+	199, // 179: alluvium.cluster.v1.ChangeTable.renamed:type_name -> alluvium.cluster.v1.ChangeTable.RenamedEntry
+	200, // 180: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
+	15,  // 181: alluvium.cluster.v1.ChangeTable.keys:type_name -> alluvium.cluster.v1.TableKeys
+	126, // 182: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
+	68,  // 183: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
+	201, // 184: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	19,  // 185: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
+	19,  // 186: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
+	90,  // 187: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
+	135, // 188: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
+	78,  // 189: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
+	136, // 190: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
+	79,  // 191: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
+	136, // 192: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
+	139, // 193: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
+	63,  // 194: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
+	63,  // 195: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
+	2,   // 196: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
+	24,  // 197: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
+	154, // 198: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
+	152, // 199: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
+	9,   // 200: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
+	69,  // 201: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
+	4,   // 202: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
+	4,   // 203: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
+	37,  // 204: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
+	24,  // 205: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
+	164, // 206: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
+	67,  // 207: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
+	145, // 208: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
+	162, // 209: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
+	24,  // 210: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
+	166, // 211: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
+	36,  // 212: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
+	165, // 213: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
+	58,  // 214: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
+	114, // 215: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
+	51,  // 216: alluvium.cluster.v1.SnapshotRecord.commit_records:type_name -> alluvium.cluster.v1.CommitRecords
+	100, // 217: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
+	94,  // 218: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
+	111, // 219: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
+	106, // 220: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	57,  // 221: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	183, // 222: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
+	185, // 223: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
+	188, // 224: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
+	185, // 225: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
+	189, // 226: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
+	26,  // 227: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
+	32,  // 228: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
+	107, // 229: alluvium.cluster.v1.SnapshotRecord.released_file:type_name -> alluvium.cluster.v1.ReleasedFile
+	109, // 230: alluvium.cluster.v1.SnapshotRecord.restore_window:type_name -> alluvium.cluster.v1.RestoreWindow
+	110, // 231: alluvium.cluster.v1.SnapshotRecord.table_window:type_name -> alluvium.cluster.v1.TableWindow
+	173, // 232: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
+	176, // 233: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
+	11,  // 234: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
+	24,  // 235: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
+	24,  // 236: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
+	11,  // 237: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
+	6,   // 238: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
+	24,  // 239: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
+	90,  // 240: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
+	90,  // 241: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
+	112, // 242: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
+	90,  // 243: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
+	67,  // 244: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
+	7,   // 245: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
+	182, // 246: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
+	183, // 247: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
+	183, // 248: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
+	202, // 249: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
+	188, // 250: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
+	188, // 251: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
+	179, // 252: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
+	71,  // 253: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
+	75,  // 254: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
+	65,  // 255: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
+	78,  // 256: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
+	79,  // 257: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
+	81,  // 258: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
+	82,  // 259: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
+	86,  // 260: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
+	86,  // 261: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
+	88,  // 262: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
+	169, // 263: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
+	171, // 264: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
+	143, // 265: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
+	84,  // 266: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
+	167, // 267: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
+	85,  // 268: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
+	174, // 269: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
+	177, // 270: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
+	181, // 271: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
+	186, // 272: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
+	192, // 273: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
+	180, // 274: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
+	72,  // 275: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
+	77,  // 276: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
+	66,  // 277: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
+	87,  // 278: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
+	80,  // 279: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
+	83,  // 280: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	83,  // 281: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	87,  // 282: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
+	87,  // 283: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
+	89,  // 284: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
+	170, // 285: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
+	172, // 286: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
+	87,  // 287: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	87,  // 288: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
+	168, // 289: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
+	87,  // 290: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	175, // 291: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
+	178, // 292: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
+	51,  // 293: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
+	187, // 294: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
+	193, // 295: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
+	274, // [274:296] is the sub-list for method output_type
+	252, // [252:274] is the sub-list for method input_type
+	252, // [252:252] is the sub-list for extension type_name
+	252, // [252:252] is the sub-list for extension extendee
+	0,   // [0:252] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }
@@ -18921,6 +19261,7 @@ func file_pb_cluster_proto_init() {
 		(*Command_UpdateLocks)(nil),
 		(*Command_RenewUploads)(nil),
 		(*Command_ExpireUploads)(nil),
+		(*Command_ForgetFiles)(nil),
 		(*Command_PutObject)(nil),
 		(*Command_DeleteObject)(nil),
 		(*Command_AllocateSequence)(nil),
@@ -18934,8 +19275,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_PutPart)(nil),
 		(*Command_JoinParts)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[140].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[151].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[144].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[155].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -18959,6 +19300,9 @@ func file_pb_cluster_proto_init() {
 		(*SnapshotRecord_AuditHead)(nil),
 		(*SnapshotRecord_Backup)(nil),
 		(*SnapshotRecord_Part)(nil),
+		(*SnapshotRecord_ReleasedFile)(nil),
+		(*SnapshotRecord_RestoreWindow)(nil),
+		(*SnapshotRecord_TableWindow)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -18966,7 +19310,7 @@ func file_pb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   191,
+			NumMessages:   195,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -33,8 +33,8 @@ func newRestore() *cobra.Command {
 	var cfg node.Config
 	var opts recovery.RestoreOptions
 	cmd := &cobra.Command{
-		Use: "restore", Short: "Recover a cluster from lost, damaged or reverted disks", Args: cobra.NoArgs,
-		Long: `Recover a cluster from lost, damaged or reverted disks.
+		Use: "restore", Short: "Recover a cluster from a mistake, or from lost, damaged or reverted disks", Args: cobra.NoArgs,
+		Long: `Recover a cluster from a mistake, or from lost, damaged or reverted disks.
 
 The command makes --data-dir the data directory of the only controller of a new timeline: a cluster
 with a new ID that continues from an old state. Stop all controllers of the old cluster first.
@@ -44,6 +44,9 @@ If --data-dir is empty, the state comes from the archive in the deep store. It i
 surviving controller, the state comes from its Raft log or from the archive, whichever is newer, and
 the servers keep their disks. The command prints the recovery point, which is the time of that
 state. The state is transactionally consistent and includes every commit before the recovery point.
+
+With --to, the cluster returns to the last commit at or before that time, which must be within the
+restore window (the cluster setting alluvium.restore.window).
 
 If the archive has a hole or a fork, the command stops and lists the points that it can restore.
 
@@ -60,6 +63,9 @@ Exit status:
 
   # Restore into an empty directory, or recover from a surviving controller
   alluvium restore --deep-store s3://my-bucket/alluvium --data-dir /var/lib/alluvium
+
+  # Undo everything after a point in time
+  alluvium restore --deep-store s3://my-bucket/alluvium --data-dir /var/lib/alluvium --to 2026-03-01T11:59:00Z
 
   # Continue from an older copy of the data directory
   alluvium restore --deep-store s3://my-bucket/alluvium --data-dir /var/lib/alluvium --from log`,
@@ -90,6 +96,7 @@ Exit status:
 	fs.StringVar(&opts.Cluster, "cluster", "", "ID of the cluster to restore; needed if --data-dir is empty and the deep store holds several clusters")
 	fs.StringVar((*string)(&opts.From), "from", "", "the state to restore: log (the Raft log in --data-dir) or archive (default: the newer one)")
 	fs.StringVar(&opts.Point, "point", "", "ID of the archived point to restore; a restore that meets a hole or a fork lists the IDs")
+	fs.TimeVar(&opts.To, "to", time.Time{}, []string{time.RFC3339}, "return to the last commit at or before this time, such as 2026-03-01T11:59:00Z")
 	fs.BoolVar(&opts.KeepServers, "keep-servers", false, "let the servers rejoin with their disks although --data-dir is empty")
 	return cmd
 }

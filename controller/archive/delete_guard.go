@@ -33,9 +33,9 @@ func OtherClusters(ctx context.Context, store objstore.Store, own string) ([]str
 	return slices.DeleteFunc(ids, func(id string) bool { return id == own }), err
 }
 
-// Guard is a deep store whose Delete skips the objects that another cluster needs. A restored
-// cluster shares its files with the original, and either may drop, merge or expire a segment that
-// the other still serves. Guard is safe for concurrent use.
+// Guard is a deep store whose Delete skips the objects that another cluster needs for any state in
+// its restore window. A restored cluster shares its files with the original, and either may drop,
+// merge or expire a segment that the other still serves. Guard is safe for concurrent use.
 type Guard struct {
 	objstore.Store
 	archives objstore.Store
@@ -53,8 +53,8 @@ type Guard struct {
 
 type cachedState struct {
 	st     *state.State
-	blocks map[string][]*pb.BlockLocation // st.BlockObjects()
-	newest string                         // key of the archive's newest object
+	blocks map[string][]*pb.BlockLocation // the block objects of st and of the oldest state in its window
+	newest string                         // key of the newest object at the time of reading
 	read   time.Time
 }
 
@@ -114,37 +114,56 @@ func (g *Guard) otherUser(ctx context.Context, key string) (string, error) {
 // refresh updates the states of the other clusters. Reading one can take hundreds of requests, so
 // an archive is read again only if it has grown.
 func (g *Guard) refresh(ctx context.Context, own string) error {
-	newest := map[string]string{}
-	err := g.archives.List(ctx, prefix, func(info objstore.Info) error {
-		if id, ok := clusterOf(info.Key); ok && id != own {
-			newest[id] = max(newest[id], info.Key)
-		}
-		return nil
-	})
+	ids, err := OtherClusters(ctx, g.archives, own)
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(g.others, func(id string, _ cachedState) bool {
-		_, exists := newest[id]
-		return !exists
-	})
-	for id, key := range newest {
-		if cached, ok := g.others[id]; ok && (cached.newest == key || time.Since(cached.read) < stateTTL) {
+	maps.DeleteFunc(g.others, func(id string, _ cachedState) bool { return !slices.Contains(ids, id) })
+	for _, id := range ids {
+		if time.Since(g.others[id].read) < stateTTL {
 			continue
 		}
-		st, err := Read(ctx, g.archives, id, "")
-		if err != nil {
+		if err := g.refreshCluster(ctx, id); err != nil {
 			return fmt.Errorf("could not read the state of cluster %s: %w", id, err)
 		}
-		g.others[id] = cachedState{st: st, blocks: st.BlockObjects(), newest: key, read: time.Now()}
 	}
 	return nil
 }
 
+func (g *Guard) refreshCluster(ctx context.Context, id string) error {
+	cached := g.others[id]
+	if err := g.archives.ListAfter(ctx, prefix+id+"/", cached.newest, func(info objstore.Info) error {
+		if _, ok := clusterOf(info.Key); ok {
+			cached.newest, cached.st = info.Key, nil
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	if cached.read = time.Now(); cached.st == nil {
+		st, err := Read(ctx, g.archives, id, "")
+		if err != nil {
+			return err
+		}
+		cached.st, cached.blocks = st, st.BlockObjects()
+		// A state records the files of its window, but not the block objects. Those of a predecessor
+		// only ever leave the state, so the oldest state has them all.
+		if len(st.Predecessors()) > 0 {
+			oldest, err := ReadOldest(ctx, g.archives, id, st.RestoreStart(time.Now()))
+			if err != nil {
+				return err
+			}
+			maps.Copy(cached.blocks, oldest.BlockObjects())
+		}
+	}
+	g.others[id] = cached
+	return nil
+}
+
 // needs reports whether the cluster with the state st needs a deep store object, because st refers
-// to the object or the object's path contains the cluster's ID.
+// to the object, retains it for its restore window, or has the cluster ID in the object's path.
 func needs(st *state.State, key string) bool {
-	if st.FileShared(key) || slices.Contains(strings.Split(key, "/"), st.ClusterID) {
+	if st.FileRetained(key) || slices.Contains(strings.Split(key, "/"), st.ClusterID) {
 		return true
 	}
 	isKey := func(uri string) bool { return strings.HasSuffix("/"+uri, "/"+key) }

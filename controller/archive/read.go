@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -54,11 +53,13 @@ func (e *AmbiguousError) Unwrap() error { return e.Cause }
 // Clusters returns the IDs of the clusters that have an archive in a store.
 func Clusters(ctx context.Context, store objstore.Store) ([]string, error) {
 	var out []string
-	err := store.List(ctx, prefix, func(info objstore.Info) error {
-		if id, ok := clusterOf(info.Key); ok && !slices.Contains(out, id) {
-			out = append(out, id)
+	err := objstore.Scan(ctx, store, prefix, "", func(info objstore.Info) (skipTo string) {
+		id, ok := clusterOf(info.Key)
+		if !ok {
+			return ""
 		}
-		return nil
+		out = append(out, id)
+		return objstore.EndOf(prefix + id + "/")
 	})
 	return out, err
 }
@@ -73,13 +74,9 @@ func Read(ctx context.Context, store objstore.Store, cluster, clusterSecret stri
 // ReadPoint is like Read, but restores the point with the given ID unless id is "". It also returns
 // the point that it has restored.
 func ReadPoint(ctx context.Context, store objstore.Store, cluster, id, clusterSecret string) (*state.State, Point, error) {
-	r := &reader{store: store, clusters: []string{cluster}}
-	_, r.open = Seal(clusterSecret)
-	if cluster == "" {
-		var err error
-		if r.clusters, err = Clusters(ctx, store); err != nil {
-			return nil, Point{}, err
-		}
+	r, err := newReader(ctx, store, cluster, clusterSecret)
+	if err != nil {
+		return nil, Point{}, err
 	}
 	st, o, err := r.read(ctx, id)
 	if errors.Is(err, ErrDamaged) {
@@ -106,6 +103,16 @@ type reader struct {
 	store    objstore.Store
 	clusters []string
 	open     func(string) string // decrypts credentials
+}
+
+// newReader returns a reader for a cluster, or for all clusters if cluster is "".
+func newReader(ctx context.Context, store objstore.Store, cluster, clusterSecret string) (r *reader, err error) {
+	r = &reader{store: store, clusters: []string{cluster}}
+	_, r.open = Seal(clusterSecret)
+	if cluster == "" {
+		r.clusters, err = Clusters(ctx, store)
+	}
+	return r, err
 }
 
 // read restores the point with the given ID, or the latest state if id is "".
@@ -146,29 +153,17 @@ func (r *reader) replay(ctx context.Context, t timeline, target *object, others 
 		return nil, err
 	}
 	base := links[0]
-	var st *state.State
-	if err := base.get(ctx, r.store, func(in io.Reader) (err error) {
-		st, err = state.Read(in)
-		return err
-	}); err != nil {
-		return nil, err
-	}
-	st = st.WithSecrets(r.open)
 	// unseen holds the timestamps of the commands at which the other objects end.
 	unseen := map[int64]bool{}
 	for _, o := range others {
 		unseen[o.micros()] = o != target && o.exact() && o.Index > base.Index
 	}
-	for _, o := range links[1:] {
-		if err := o.get(ctx, r.store, func(in io.Reader) (err error) {
-			st, err = st.Replay(in, func(cmd *pb.Command) {
-				delete(unseen, cmd.TimeMicros)
-				state.MapSecrets(cmd, r.open)
-			})
-			return err
-		}); err != nil {
-			return nil, err
-		}
+	st, err := r.apply(ctx, links, func(cmd *pb.Command) bool {
+		delete(unseen, cmd.TimeMicros)
+		return true
+	})
+	if err != nil {
+		return nil, err
 	}
 	for _, o := range others {
 		if unseen[o.micros()] || o.Index <= base.Index && o.Contradicts(base.Position) {
@@ -178,16 +173,41 @@ func (r *reader) replay(ctx context.Context, t timeline, target *object, others 
 	return st, nil
 }
 
-// intactPoints verifies every object, and returns the ends of the chains that are intact.
+// apply reads the snapshot of a chain and applies its journals. It stops applying a journal at the
+// first command that accept rejects.
+func (r *reader) apply(ctx context.Context, links []*object, accept func(*pb.Command) bool) (st *state.State, err error) {
+	if err := links[0].get(ctx, r.store, func(in io.Reader) (err error) {
+		st, err = state.Read(in)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	st = st.WithSecrets(r.open)
+	for _, o := range links[1:] {
+		if err := o.get(ctx, r.store, func(in io.Reader) (err error) {
+			st, err = st.Replay(in, func(cmd *pb.Command) bool {
+				state.MapSecrets(cmd, r.open)
+				return accept(cmd)
+			})
+			return err
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return st, nil
+}
+
+// intactPoints verifies the last two snapshots and their journals, and returns the ends of the chains
+// that are intact.
 func (r *reader) intactPoints(ctx context.Context) (points []Point, err error) {
 	for _, cluster := range r.clusters {
 		t, err := list(ctx, r.store, cluster)
 		if err != nil {
 			return nil, err
 		}
-		intact := timeline{}
-		for _, o := range slices.Backward(t.newestFirst()) {
-			if !o.snapshot && intact[o.parent] == nil {
+		intact, from := timeline{}, t.fallbackIndex()
+		for _, o := range t.oldestFirst() {
+			if o.Index < from || !o.snapshot && intact[o.parent] == nil {
 				continue
 			}
 			if err := o.get(ctx, r.store, nil); err == nil {

@@ -5,14 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 )
 
 const (
-	// ScrubPeriod is how often a Writer lists the archive. A listing takes one request for up to
-	// 1,000 objects, which is about as many as the Writer retains.
-	ScrubPeriod = 15 * time.Second
+	// ScrubPeriod is how often a Writer lists the latest snapshot and its journals, which takes one
+	// request. Listing the whole restore window takes about 45 requests for each day of it.
+	ScrubPeriod    = 15 * time.Second
+	fullListPeriod = 10 * time.Minute
 	// A Writer reads an object back when it is new, when it has been modified, and once per
 	// verifyPeriod. readsPerScrub limits how long these reads delay the next write.
 	verifyPeriod  = time.Hour
@@ -43,9 +45,15 @@ func (w *Writer) forkError() error {
 
 func (w *Writer) scrubNow(ctx context.Context) error {
 	started := time.Now()
-	objects, err := list(ctx, w.store, w.cluster)
-	if err != nil {
+	objects, from := timeline{}, uint64(0)
+	if len(w.chain) > 0 && w.foreign == nil && started.Sub(w.listed) < fullListPeriod {
+		objects, from = maps.Clone(w.objects), w.chain[0].Index
+	}
+	if err := objects.update(ctx, w.store, w.cluster, from); err != nil {
 		return err
+	}
+	if from == 0 {
+		w.listed = started
 	}
 	// Remember a foreign object, because the log entry that disproves it is compacted eventually.
 	if w.foreign == nil || objects[w.foreign.hash] == nil {

@@ -83,7 +83,14 @@ type timeline map[string]*object
 
 func list(ctx context.Context, store objstore.Store, cluster string) (timeline, error) {
 	t := timeline{}
-	return t, store.List(ctx, prefix+cluster+"/", func(info objstore.Info) error {
+	return t, t.update(ctx, store, cluster, 0)
+}
+
+// update lists the objects from a log index on again.
+func (t timeline) update(ctx context.Context, store objstore.Store, cluster string, from uint64) error {
+	maps.DeleteFunc(t, func(_ string, o *object) bool { return o.Index >= from })
+	dir := prefix + cluster + "/"
+	return store.ListAfter(ctx, dir, fmt.Sprintf("%s%016x", dir, from), func(info objstore.Info) error {
 		if o, ok := parseKey(info); ok {
 			t[o.hash] = o
 		}
@@ -91,9 +98,36 @@ func list(ctx context.Context, store objstore.Store, cluster string) (timeline, 
 	})
 }
 
+// newestSnapshot returns the newest snapshot for which ok is true, or nil.
+func (t timeline) newestSnapshot(ok func(*object) bool) (newest *object) {
+	for _, o := range t {
+		if o.snapshot && (newest == nil || o.Index > newest.Index) && ok(o) {
+			newest = o
+		}
+	}
+	return newest
+}
+
+// fallbackIndex returns the log index of the second newest snapshot, or 0. The objects from there on
+// are kept even without a restore window, for the case that the newest snapshot is damaged.
+func (t timeline) fallbackIndex() uint64 {
+	newest := t.newestSnapshot(func(*object) bool { return true })
+	if second := t.newestSnapshot(func(o *object) bool { return o.Index < newest.Index }); second != nil {
+		return second.Index
+	}
+	return 0
+}
+
 // newestFirst returns the objects in descending order of their log index.
 func (t timeline) newestFirst() []*object {
 	return slices.SortedFunc(maps.Values(t), func(a, b *object) int { return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(a.hash, b.hash)) })
+}
+
+// oldestFirst returns the objects in ascending order of their log index.
+func (t timeline) oldestFirst() []*object {
+	objects := t.newestFirst()
+	slices.Reverse(objects)
+	return objects
 }
 
 // tips returns the objects that have no child, newest first.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -38,8 +39,8 @@ const (
 	maxJournals     = 500
 )
 
-// retainedSnapshots is the number of snapshots to keep, along with the journals that follow them.
-const retainedSnapshots = 2
+// Prune deletes up to maxPruned objects, maxDeletes at a time, so that it delays the next write little.
+const maxPruned, maxDeletes = 1000, 32
 
 // Writer keeps the archive of one cluster up to date, and repairs it. It runs on the leader and is
 // not safe for concurrent use.
@@ -64,6 +65,7 @@ type Writer struct {
 	idleUntil uint64
 
 	scrubbed time.Time // when the last successful scrub began
+	listed   time.Time // when a scrub last listed all objects
 	damage   error     // why head cannot be restored; nil if it can
 	foreign  *object   // an object of another history that the last scrub found
 	// verified holds the objstore.Info.Version of the objects that were read since verifiedSince, by
@@ -103,15 +105,21 @@ func (w *Writer) Write(ctx context.Context, st *state.State) error {
 		return w.damage
 	case w.head != nil && st.Index == w.head.Index && len(w.chain) > 0:
 		return nil
-	case w.snapshotDue(), !w.secretChecked && !w.usesCurrentSecret(ctx, w.chain[0], st):
-		return w.snapshot(ctx, st, retainedSnapshots)
+	case len(w.chain) == 0:
+		return w.snapshot(ctx, st)
 	}
-	w.secretChecked = true
-	err := w.journal(ctx, st)
-	if errors.Is(err, ErrCompacted) {
-		return w.snapshot(ctx, st, retainedSnapshots)
+	// A journal precedes even a snapshot, so that a restore can reach the states in between.
+	w.secretChecked = w.secretChecked || w.usesCurrentSecret(ctx, w.chain[0], st)
+	due, err := w.snapshotDue(), w.journal(ctx, st)
+	switch {
+	case err != nil && !errors.Is(err, ErrCompacted):
+		return err
+	case err != nil || !w.secretChecked:
+		w.chain = nil
+	case !due:
+		return nil
 	}
-	return err
+	return w.snapshot(ctx, st)
 }
 
 // IsIdle reports whether the archive is intact and lacks nothing of st but reports of storage usage.
@@ -136,7 +144,7 @@ func (w *Writer) IsIdle(st *state.State) bool {
 var errNotIdle = errors.New("the log has commands that must be archived")
 
 func (w *Writer) snapshotDue() bool {
-	if len(w.chain) == 0 || len(w.chain) > maxJournals {
+	if len(w.chain) > maxJournals {
 		return true
 	}
 	var journalBytes int64
@@ -148,18 +156,22 @@ func (w *Writer) snapshotDue() bool {
 
 // Wipe writes a snapshot of st and deletes all earlier snapshots and journals.
 func (w *Writer) Wipe(ctx context.Context, st *state.State) error {
+	w.listed = time.Time{}
 	if err := w.scrubNow(ctx); err != nil {
 		return err
 	}
 	if w.head != nil && st.Index < w.head.Index {
 		return errors.New("another controller has just archived a later state")
 	}
-	return w.snapshot(ctx, st, 1)
+	if err := w.snapshot(ctx, st); err != nil {
+		return err
+	}
+	return w.delete(ctx, slices.DeleteFunc(w.objects.newestFirst(), func(o *object) bool { return o == w.head }))
 }
 
 // usesCurrentSecret reports whether a snapshot and its journals are known to need no cluster secret
-// other than the writer's. A restore takes only one secret, so the writer must not add journals to
-// them otherwise. current is the state that is about to be archived.
+// other than the writer's. A restore takes only one secret, so the writer must not leave them as
+// the latest state otherwise. current is the state that is about to be archived.
 //
 // Every writer makes this check, so journals have the same secret as their snapshot and need not be
 // read. A snapshot without credentials does not reveal its secret, and passes only if current has
@@ -216,7 +228,7 @@ func (w *Writer) journal(ctx context.Context, st *state.State) error {
 	return nil
 }
 
-func (w *Writer) snapshot(ctx context.Context, st *state.State, kept int) error {
+func (w *Writer) snapshot(ctx context.Context, st *state.State) error {
 	err := w.add(ctx, st.Index, true, func(out io.Writer) error {
 		_, err := st.WithSecrets(w.seal).WriteTo(out)
 		return err
@@ -225,7 +237,7 @@ func (w *Writer) snapshot(ctx context.Context, st *state.State, kept int) error 
 		return err
 	}
 	w.chain, w.secretChecked, w.damage = []*object{w.head}, true, nil
-	return w.prune(ctx, kept)
+	return nil
 }
 
 // add uploads a child of the head, and makes it the head.
@@ -251,24 +263,34 @@ func (w *Writer) add(ctx context.Context, index uint64, snapshot bool, write fun
 	return nil
 }
 
-// prune keeps the given number of snapshots, and deletes the objects that precede them. It deletes
-// only objects that were known before the snapshot at the head was written, so two writers cannot
-// delete each other's snapshots.
-func (w *Writer) prune(ctx context.Context, kept int) error {
-	objects, oldest := w.objects.newestFirst(), w.head
-	for _, o := range objects {
-		if kept > 1 && o.snapshot && o.Index < oldest.Index {
-			oldest, kept = o, kept-1
+// Prune deletes objects that a restore needs neither for the states since start nor as a fallback
+// for the newest snapshot. It makes no request if there are none.
+func (w *Writer) Prune(ctx context.Context, start time.Time) error {
+	base := w.objects.newestSnapshot(func(o *object) bool { return o.exact() && !o.Time.After(start) })
+	if base == nil || len(w.chain) == 0 || w.foreign != nil {
+		return nil
+	}
+	oldest := min(base.Index, w.objects.fallbackIndex(), w.chain[0].Index)
+	var unneeded []*object
+	for _, o := range w.objects {
+		// Keep every snapshot at the oldest index, because any of them may be the parent of a journal.
+		if len(unneeded) < maxPruned && (o.Index < oldest || o.Index == oldest && !o.snapshot) {
+			unneeded = append(unneeded, o)
 		}
 	}
-	for _, o := range slices.Backward(objects) {
-		// Keep every snapshot at the oldest index, because any of them may be the parent of a journal.
-		if o == w.head || o.Index > oldest.Index || o.Index == oldest.Index && o.snapshot && oldest != w.head {
-			continue
-		}
-		if err := w.store.Delete(ctx, o.key()); err != nil {
-			return err
-		}
+	return w.delete(ctx, unneeded)
+}
+
+func (w *Writer) delete(ctx context.Context, objects []*object) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(maxDeletes)
+	for _, o := range objects {
+		g.Go(func() error { return w.store.Delete(ctx, o.key()) })
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	for _, o := range objects {
 		delete(w.objects, o.hash)
 	}
 	return nil

@@ -20,18 +20,7 @@ func (c *Collector) PruneDeleted(ctx context.Context, before *state.State) (*sta
 		return st, nil
 	}
 	observed := c.Liveness.Observe(ctx)
-	names, left := acknowledgedDeletions(before, st, observed, c.Placement.HealthOf(st, observed).Gone)
-	for _, seg := range left {
-		if c.DeepStore == nil {
-			// This controller has no deep store configured. Keep the records of the deleted
-			// segments, so that a later leader that has one can delete their files.
-			break
-		}
-		if err := c.deleteObject(ctx, seg); err != nil {
-			return before, err
-		}
-		names = append(names, seg.Name)
-	}
+	names := acknowledgedDeletions(before, st, observed, c.Placement.HealthOf(st, observed).Gone)
 	for len(names) > 0 {
 		n := min(len(names), maxSegmentsPerCommand)
 		if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{
@@ -46,44 +35,23 @@ func (c *Collector) PruneDeleted(ctx context.Context, before *state.State) (*sta
 
 // acknowledgedDeletions returns the segments that were already deleted in before, an earlier
 // cluster state, and whose remaining servers have all applied that state.
-//
-// Servers normally delete a segment's file from the deep store. A segment that has no server, or
-// has lost one, is returned in left instead of names, so that the caller deletes the file.
-func acknowledgedDeletions(before, now *state.State, observed map[string]members.Observation, gone func(id string) bool) (names []string, left []*pb.Segment) {
+func acknowledgedDeletions(before, now *state.State, observed map[string]members.Observation, gone func(id string) bool) (names []string) {
 	stillThere := map[string]bool{}
 	for seg := range now.Deleted() {
 		stillThere[seg.Name] = true
 	}
 	for seg := range before.Deleted() {
-		seen, alone := stillThere[seg.Name], len(seg.Replicas) == 0
+		seen := stillThere[seg.Name]
 		for _, id := range seg.Replicas {
-			if now.Instance(id) == nil || gone(id) {
-				alone = true
-				continue
+			if o := observed[id]; now.Instance(id) != nil && !gone(id) {
+				seen = seen && o.Alive && o.Heartbeat.GetAppliedIndex() >= before.Index
 			}
-			o := observed[id]
-			seen = seen && o.Alive && o.Heartbeat.GetAppliedIndex() >= before.Index
 		}
-		switch {
-		case !seen:
-		case alone:
-			left = append(left, seg)
-		default:
+		if seen {
 			names = append(names, seg.Name)
 		}
 	}
-	return names, left
-}
-
-// deleteObject deletes a segment's file from the deep store. The segment's servers normally do
-// that, so it is needed only if a server is lost or none is assigned.
-func (c *Collector) deleteObject(ctx context.Context, seg *pb.Segment) error {
-	key, err := c.DeepStore.Key(seg.Uri)
-	if err != nil {
-		c.Log.Warn("skipped deleting a segment file because it is outside this cluster's deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
-		return nil
-	}
-	return c.DeepStore.Delete(ctx, key)
+	return names
 }
 
 // maxSegmentsPerCommand keeps deletion commands small.
@@ -101,7 +69,7 @@ func (c *Collector) snapshotRetention(st *state.State, tab *pb.Table) time.Durat
 // purgedRetention is how long files with purged rows are retained for running queries.
 const purgedRetention = time.Minute
 
-// DropRetired permanently deletes the segments that were replaced, truncated or deleted longer ago
+// DropRetired drops the segments that were replaced, truncated or deleted longer ago
 // than the table's snapshot retention period, unless the rebuild of a later segment may need them.
 func (c *Collector) DropRetired(ctx context.Context) error {
 	st := c.Cluster.State()
@@ -120,9 +88,7 @@ func (c *Collector) DropRetired(ctx context.Context) error {
 			}
 			oldest[seg.TableId] = c.Now().Add(-keep).UnixMicro()
 		}
-		// Keep the file until the archived cluster state records that the segment was retired. A
-		// restore from an older archive would still need it.
-		if seg.RetiredMicros <= oldest[seg.TableId] && c.Archive.IsArchived(seg.RetiredIndex) && seg.Sequence >= needed[seg.TableId][seg.Partition] {
+		if seg.RetiredMicros <= oldest[seg.TableId] && seg.Sequence >= needed[seg.TableId][seg.Partition] {
 			byTable[seg.TableId] = append(byTable[seg.TableId], seg.Name)
 		}
 	}

@@ -14,23 +14,22 @@ var segmentKey = regexp.MustCompile(`^(?:segments/[^/]+|loads/[^/]+/(\d+))/([^/]
 
 // Orphans returns the deep store keys, out of the given ones, that the cluster state no longer
 // refers to. It recognizes segment files, backup manifests and the bookkeeping files of stream
-// sources. It never returns other keys, uploads in progress, or files that servers will delete.
+// sources. It never returns other keys, uploads in progress, or files in the restore window.
 // While the archive has forked, it returns nothing, because the other history may need any file.
 func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
 	if len(keys) == 0 || c.DeepStore == nil || c.Archive.Forked() {
 		return nil
 	}
-	leaving := map[string]bool{}
-	for seg := range st.Deleted() {
-		leaving[seg.Name] = true
-	}
 	alone := recovery.Unreferenced(st)
 	for _, key := range keys {
+		if st.FileRetained(key) {
+			continue
+		}
 		if alone(key) {
 			out = append(out, key)
 		}
 		m := segmentKey.FindStringSubmatch(key)
-		if m == nil || leaving[m[2]] || st.FileShared(key) {
+		if m == nil {
 			continue
 		}
 		if id, err := strconv.ParseUint(m[1], 10, 64); err == nil && st.Load(id).GetStatus() == pb.LoadStatus_LOAD_OPEN {

@@ -272,5 +272,10 @@ func undeleted(st *state.State, job *pb.Job) string {
 			return "the files of segment " + seg.Name + " are being deleted"
 		}
 	}
+	for file := range st.ReleasedFiles() {
+		if file.TableId == job.TableId {
+			return "the file " + file.Uri + " is being deleted"
+		}
+	}
 	return ""
 }

@@ -104,6 +104,11 @@ func hasPendingOwnerlessFiles(st *state.State) bool {
 			return true
 		}
 	}
+	for file := range st.ReleasedFiles() {
+		if st.Table(file.TableId) == nil {
+			return true
+		}
+	}
 	return false
 }
 

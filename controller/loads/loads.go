@@ -291,13 +291,6 @@ func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l 
 	for seg := range st.LoadSegments(l) {
 		errs = append(errs, know(seg))
 	}
-	for seg := range st.Deleted() {
-		if len(seg.Replicas) > 0 && seg.Uri != "" {
-			// Do not treat a deleted segment's file as an orphan, because the segment's servers
-			// will delete it.
-			errs = append(errs, know(seg))
-		}
-	}
 	if err := errors.Join(errs...); err != nil {
 		// Delete nothing if a segment's object key is unknown, because its file would be mistaken
 		// for an orphan.
@@ -305,7 +298,7 @@ func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l 
 	}
 	var orphans []string
 	err := mgr.DeepStore.List(ctx, KeyPrefix(st.Table(l.TableId).GetName(), l.Id), func(i objstore.Info) error {
-		if !known[i.Key] && !st.FileShared(i.Key) {
+		if !known[i.Key] && !st.FileRetained(i.Key) {
 			orphans = append(orphans, i.Key)
 		}
 		return nil

@@ -125,7 +125,7 @@ func (mgr *Manager) proposeStaged(ctx context.Context, l *pb.Load, seg *pb.Segme
 		return out, proto.Unmarshal(res.Result, out)
 	}
 	var refused *api.Error
-	if errors.As(err, &refused) && refused.Code < 500 && mgr.Cluster.State().Segment(seg.Name).GetUri() != seg.Uri && !mgr.Cluster.State().FileShared(key) {
+	if st := mgr.Cluster.State(); errors.As(err, &refused) && refused.Code < 500 && st.Segment(seg.Name).GetUri() != seg.Uri && !st.FileRetained(key) {
 		if derr := mgr.DeepStore.Delete(ctx, key); derr != nil {
 			mgr.Log.Warn("could not delete rejected segment from the deep store", "key", key, "err", derr)
 		}

@@ -85,7 +85,8 @@ func (arc *Archive) Run(ctx context.Context) {
 		a.archived = make(chan *state.State)
 		wg.Go(func() { (&headSigner{arc: arc}).run(ctx, a.archived) })
 	}
-	for arc.Cluster.Sleep(ctx, Period) {
+	// The first round starts at once, because a restore cannot return to before the first snapshot.
+	for more := true; more; more = arc.Cluster.Sleep(ctx, Period) {
 		err := a.scrub(ctx)
 		if err == nil {
 			err = a.runRound(ctx)
@@ -133,6 +134,9 @@ func (a *archiver) runRound(ctx context.Context) error {
 
 	if wiping {
 		arc.wipedArchive.Store(wipe)
+	}
+	if err := a.states.Prune(ctx, st.RestoreStart(started)); err != nil && ctx.Err() == nil {
+		arc.Log.Warn("could not delete old states from the archive; retrying", "err", err)
 	}
 	return nil
 }

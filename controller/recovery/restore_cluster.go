@@ -38,6 +38,8 @@ type RestoreOptions struct {
 	From    Source
 	// Point is the ID of an archive.Point to restore instead of the latest state.
 	Point string
+	// To, unless it is zero, selects the last state at or before that time instead of the latest one.
+	To time.Time
 	// KeepServers lets the servers rejoin with their disks. A Raft log in the data directory implies it.
 	KeepServers bool
 	DryRun      bool
@@ -86,8 +88,8 @@ func RaftDir(dataDir string) string { return filepath.Join(dataDir, "raft") }
 
 // Restore starts a new timeline: it makes cfg.DataDir the only controller of a cluster that continues
 // from an old state. This one operation recovers from the loss of all disks, from the loss of a
-// quorum, from a damaged log and from a return to older disks. The new cluster ID keeps the two
-// histories apart in the deep store, and fences off any process that has seen a later state.
+// quorum, from a damaged log, from a return to older disks and from a mistake. The new cluster ID keeps
+// the two histories apart in the deep store, and fences off any process that has seen a later state.
 func Restore(ctx context.Context, cfg RestoreConfig) (*Restored, error) {
 	id := make([]byte, 12)
 	rand.Read(id) // crypto/rand.Read never fails
@@ -146,6 +148,9 @@ func (res *Restored) chooseState(ctx context.Context, cfg RestoreConfig) (st *st
 	if res.Source, err = cfg.source(local.State != nil); err != nil {
 		return nil, err
 	}
+	if !cfg.To.IsZero() {
+		return res.readPast(ctx, cfg, cmp.Or(cfg.Cluster, local.Cluster))
+	}
 	if res.Source != FromLog {
 		var point archive.Point
 		st, point, err = archive.ReadPoint(ctx, cfg.DeepStore, cmp.Or(cfg.Cluster, local.Cluster), cfg.Point, cfg.Secret)
@@ -168,6 +173,24 @@ func (res *Restored) chooseState(ctx context.Context, cfg RestoreConfig) (st *st
 	return st, nil
 }
 
+// readPast returns the state that a cluster had at cfg.To.
+func (res *Restored) readPast(ctx context.Context, cfg RestoreConfig, cluster string) (*state.State, error) {
+	now := time.Now()
+	if cfg.To.After(now) {
+		return nil, fmt.Errorf("cannot restore to %s, which is in the future", cfg.To.Format(time.RFC3339Nano))
+	}
+	past, err := archive.ReadAt(ctx, cfg.DeepStore, cluster, cfg.To, now, cfg.Secret)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.To.After(past.Latest.Time) && res.Log.After(past.Latest) {
+		return nil, fmt.Errorf("the Raft log in the data directory continues after the archive ends: choose between --to %s and --from log (%s)",
+			past.Latest.Time.UTC().Format(time.RFC3339Nano), res.Log)
+	}
+	res.Position, res.Archive = past.Position, past.Latest
+	return past.State, nil
+}
+
 // newerSource returns the source that continues the other one, or archive.ErrForked if neither does.
 func (res *Restored) newerSource(cfg RestoreConfig) (Source, error) {
 	forked := fmt.Errorf("%w: choose between --from log (%s) and --from archive (%s)", archive.ErrForked, res.Log, res.Archive)
@@ -187,12 +210,14 @@ func (res *Restored) newerSource(cfg RestoreConfig) (Source, error) {
 
 // source returns the source to restore from. It returns FromNewest only if both are available.
 func (cfg *RestoreConfig) source(hasLog bool) (Source, error) {
-	needsArchive := cfg.From == FromArchive || cfg.Point != "" || !hasLog
+	needsArchive := cfg.From == FromArchive || cfg.Point != "" || !cfg.To.IsZero() || !hasLog
 	switch {
 	case cfg.From != FromNewest && cfg.From != FromLog && cfg.From != FromArchive:
 		return "", fmt.Errorf("--from must be %s or %s, not %q", FromLog, FromArchive, cfg.From)
 	case cfg.From == FromLog && cfg.Point != "":
 		return "", errors.New("--point names a state in the archive, so it cannot be combined with --from log")
+	case !cfg.To.IsZero() && (cfg.From == FromLog || cfg.Point != ""):
+		return "", errors.New("--to selects a state in the archive by its time, so it cannot be combined with --from log or --point")
 	case cfg.From == FromLog && !hasLog:
 		return "", errors.New("--from log: the data directory holds no intact cluster state")
 	case needsArchive && cfg.DeepStore == nil:

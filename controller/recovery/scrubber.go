@@ -214,8 +214,8 @@ func (s *scrubber) tablesWithLostRows(ctx context.Context) map[uint32]bool {
 	return lost
 }
 
-// findFaults returns what is wrong with each damaged object, by key. It makes one listing for each
-// top-level directory that refs point into.
+// findFaults returns what is wrong with each damaged object, by key. It scans each top-level
+// directory that refs point into.
 func findFaults(ctx context.Context, deep objstore.Store, refs []reference) (map[string]string, error) {
 	faults, longest, prefixes := map[string]string{}, map[string]reference{}, map[string]string{}
 	for _, r := range refs {
@@ -232,14 +232,19 @@ func findFaults(ctx context.Context, deep objstore.Store, refs []reference) (map
 		}
 		prefixes[dir] = prefix
 	}
+	wanted := slices.Sorted(maps.Keys(faults))
 	for _, prefix := range prefixes {
-		err := deep.List(ctx, prefix, func(listed objstore.Info) error {
+		err := objstore.Scan(ctx, deep, prefix, "", func(listed objstore.Info) (skipTo string) {
 			if r := longest[listed.Key]; r.fits(listed) {
 				delete(faults, listed.Key)
 			} else {
 				faults[listed.Key] = fmt.Sprintf("has %d bytes instead of %d", listed.Bytes, r.bytes)
 			}
-			return nil
+			// Skip the objects that only the restore window retains, which can be the great majority.
+			if next, _ := slices.BinarySearch(wanted, listed.Key+"\x00"); next < len(wanted) {
+				return wanted[next][:len(wanted[next])-1]
+			}
+			return objstore.EndOf(prefix)
 		})
 		if err != nil {
 			return nil, err

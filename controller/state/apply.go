@@ -69,6 +69,7 @@ func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (
 	}
 	if err == nil {
 		tx.markReferenced()
+		tx.limitWindow(s)
 		tx.newCommit = tx.commits.WithDefinitions(tx.newCommit, cmd, s, &tx.State, tx.changes)
 	}
 	if err == nil && tx.newCommit != nil {
@@ -244,6 +245,9 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_ExpireUploads:
 		t.uploads.Expire(b.ExpireUploads)
 		return nil, nil
+	case *pb.Command_ForgetFiles:
+		t.window.Forget(b.ForgetFiles)
+		return nil, nil
 	case *pb.Command_ArchiveCommits:
 		return t.commits.Archive(t.entry(), b.ArchiveCommits)
 	case *pb.Command_PutObject:
@@ -313,6 +317,9 @@ func (t *tx) setTable(v *pb.Table) {
 
 func (t *tx) setSegment(v *pb.Segment) {
 	before := t.Segment(v.Name)
+	if v.Uri != before.GetUri() {
+		t.window.Reuse(v.Uri)
+	}
 	t.totals.Update(before, v)
 	t.segments.Set(v)
 	t.segmentChanged(&pb.Change{Entity: &pb.Change_Segment{Segment: v}}, before)
@@ -324,6 +331,7 @@ func (t *tx) dropSegment(v *pb.Segment) {
 	t.segments.Delete(v)
 	if v = t.releaseFile(v); v.Uri != "" {
 		t.deleted.Set(v.Name, v)
+		t.window.Release(t.entry(), v.TableId, v.Uri)
 	}
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Segment{Segment: v}})
 	t.releaseBlocks(v)

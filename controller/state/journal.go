@@ -13,8 +13,9 @@ import (
 )
 
 // Replay applies a journal (an archived range of Raft log entries) that starts at or before
-// s.Index, and returns the resulting state. open decrypts the secrets in each command.
-func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
+// s.Index, and returns the resulting state. accept sees each command first, and may modify it. If
+// accept returns false, Replay returns the state before that command without checking the rest.
+func (s *State) Replay(r io.Reader, accept func(*pb.Command) bool) (*State, error) {
 	in := recordio.NewReader(r)
 	head, err := in.Next()
 	if err != nil {
@@ -51,7 +52,9 @@ func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 		if err := cmdversion.Check(index, cmd); err != nil {
 			return nil, err
 		}
-		open(cmd)
+		if !accept(cmd) {
+			return s, nil
+		}
 		s, _ = s.Apply(index, cmd)
 	}
 }

@@ -95,6 +95,7 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	s.locks.Snapshot(put)
 	s.keys.Snapshot(put)
 	s.uploads.Snapshot(put)
+	s.window.Snapshot(put)
 	s.commits.Snapshot(put)
 	s.usage.Snapshot(put)
 	s.audit.Snapshot(put)
@@ -172,6 +173,8 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 		s.keys.Restore(b.WrittenKeys)
 	case *pb.SnapshotRecord_UploadLease, *pb.SnapshotRecord_ExpiredUploads:
 		s.uploads.Restore(rec)
+	case *pb.SnapshotRecord_ReleasedFile, *pb.SnapshotRecord_RestoreWindow:
+		s.window.Restore(rec)
 	case *pb.SnapshotRecord_CommitKeys:
 		s.commits.AddKeys(b.CommitKeys)
 	case *pb.SnapshotRecord_CommitRecords:

@@ -192,9 +192,9 @@ func (t *tx) recordConflict(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Se
 func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) {
 	seg := t.Segment(r.GetSegment())
 	switch {
-	// The segment is gone, but a clone or backup uses its file. Report success, because "not found"
-	// would make the caller delete the file.
-	case seg == nil && t.FileShared(r.GetUri()):
+	// The segment is gone, but its file is still needed. Report success, because "not found" would
+	// make the caller delete the file.
+	case seg == nil && t.FileRetained(r.GetUri()):
 		return &pb.SegmentResponse{}, nil
 	case seg == nil:
 		return nil, apierr.NotFound("segment %q does not exist", r.GetSegment())

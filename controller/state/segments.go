@@ -127,7 +127,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 	return nil, nil
 }
 
-// purgeSegments removes segments from the deletion queue once their files are deleted.
+// purgeSegments removes segments from the deletion queue once their servers have deleted the files.
 func (t *tx) purgeSegments(c *pb.PurgeSegmentsRequest) (proto.Message, error) {
 	for _, name := range c.Segments {
 		t.deleted.Delete(name)

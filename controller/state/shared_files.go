@@ -3,7 +3,6 @@ package state
 import (
 	"iter"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -13,7 +12,7 @@ import (
 )
 
 // Deep store files are reference-counted. A file has an owner, the segment for which it was
-// written, and may also be referenced by clones and backups. It is deleted with the last reference.
+// written, and may also be referenced by clones and backups. It is released with the last reference.
 // An unreferenced file cannot gain a reference, so deletion does not race with cloning.
 
 // fileID identifies a deep store file by a hash of its last three path elements, which do not
@@ -60,7 +59,7 @@ func (t *tx) acquireFile(seg *pb.Segment) error {
 }
 
 // releaseFile drops a removed segment's reference. If the file is still in use, it returns seg
-// without its URI, so that servers do not delete the file.
+// without its URI, so that the file is not released.
 func (t *tx) releaseFile(seg *pb.Segment) *pb.Segment {
 	if seg.FileOf != "" {
 		t.addFileRefs(fileID(seg.Uri), -1)
@@ -101,8 +100,7 @@ func (t *tx) putBackup(c *pb.PutBackup) error {
 	return nil
 }
 
-// deleteBackup deletes a backup, and queues its manifest and unreferenced files for deletion by the
-// leader.
+// deleteBackup deletes a backup, and releases its manifest and unreferenced files.
 func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
 	b := t.Backup(c.Name)
 	switch {
@@ -115,10 +113,9 @@ func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
 	for _, file := range b.Files {
 		t.addFileRefs(file, -1)
 	}
-	for i, seg := range append(slices.Clip(c.Files), &pb.Segment{Uri: b.Uri}) {
+	for _, seg := range append(slices.Clip(c.Files), &pb.Segment{Uri: b.Uri}) {
 		if !t.hasFile(seg) {
-			name := "backup " + strconv.FormatUint(t.Index, 10) + "/" + strconv.Itoa(i)
-			t.deleted.Set(name, &pb.Segment{Name: name, Uri: seg.Uri})
+			t.window.Release(t.entry(), 0, seg.Uri)
 		}
 	}
 	return nil

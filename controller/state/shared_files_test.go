@@ -100,8 +100,8 @@ func (m *machine) checkFiles(backups map[string]*pb.Manifest, ever map[string]bo
 	for _, seg := range all {
 		had[seg.Uri], ever[seg.Uri] = true, true
 	}
-	for seg := range m.st.Deleted() {
-		deleted[seg.Uri] = true
+	for file := range m.st.ReleasedFiles() {
+		deleted[file.Uri] = true
 	}
 	for uri := range ever {
 		if had[uri] == deleted[uri] {

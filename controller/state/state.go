@@ -33,7 +33,7 @@ type State struct {
 	partitions sortedMap[*pb.Partition]    // partition metadata, by table and number
 	gaps       sortedMap[*pb.Gap]          // stream offset ranges missing from tables
 	blocks     sortedMap[*pb.WriteBlock]   // committed SQL writes, by table and first row
-	deleted    sortedMap[*pb.Segment]      // deep store files still to be deleted, by name
+	deleted    sortedMap[*pb.Segment]      // deleted segments that servers may still have, by name
 	backups    sortedMap[*pb.Backup]       // table backups, by name
 	fileRefs   sortedMap[int]              // clone and backup references per deep store file
 
@@ -52,6 +52,7 @@ type State struct {
 	locks    lockTable
 	keys     recentKeys
 	uploads  uploadLeases
+	window   restoreWindow
 	results  commandResults
 	writers  writerTable
 	requests requestKeys

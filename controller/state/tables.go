@@ -219,8 +219,8 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	return list[0], nil
 }
 
-// dropTable drops a table and its contents. Watchers see the segment deletions first, with replicas
-// and URIs, so that servers delete both local and deep store files.
+// dropTable drops a table and its contents. Watchers see the segment deletions first, so that
+// servers delete their files.
 func (t *tx) dropTable(tab *pb.Table) {
 	t.markKeysChanged(tab)
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {

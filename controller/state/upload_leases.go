@@ -66,6 +66,9 @@ func (l *uploadLeases) Restore(rec *pb.SnapshotRecord) {
 // IsLeased reports whether a block object has a lease, so that a commit may still refer to it.
 func (s *State) IsLeased(object string) bool { return s.uploads.Valid(s.ClusterID, object) }
 
+// ExpiredBefore returns the log index from which all new block objects have a lease.
+func (s *State) ExpiredBefore() uint64 { return s.uploads.expiredBefore }
+
 // HasRenewedUploads reports whether the state records the lease of any block object.
 func (s *State) HasRenewedUploads() bool { return s.uploads.renewed.Len() > 0 }
 

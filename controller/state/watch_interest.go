@@ -154,9 +154,7 @@ func (i Interest) blocks(s watchedState) iter.Seq[*pb.WriteBlock] {
 func deletedEntities(s watchedState, yield func(*pb.Change) bool) bool {
 	gone := map[uint32]bool{}
 	for seg := range s.Deleted() {
-		// Collect the IDs of dropped tables. Table ID 0 marks a backup's file, which belongs to no
-		// table.
-		if seg.TableId != 0 && s.Table(seg.TableId) == nil {
+		if s.Table(seg.TableId) == nil {
 			gone[seg.TableId] = true
 		}
 		if !yield(&pb.Change{Deleted: true, Entity: &pb.Change_Segment{Segment: seg}}) {

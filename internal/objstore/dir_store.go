@@ -238,6 +238,11 @@ func fileInfo(key string, st fs.FileInfo) Info {
 }
 
 func (ds *dirStore) List(ctx context.Context, prefix string, each func(Info) error) error {
+	return ds.ListAfter(ctx, prefix, "", each)
+}
+
+// ListAfter implements Store.
+func (ds *dirStore) ListAfter(ctx context.Context, prefix, after string, each func(Info) error) error {
 	var infos []Info
 	// The trailing separator makes WalkDir follow a root that is a symbolic link.
 	err := filepath.WalkDir(ds.root+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
@@ -261,7 +266,7 @@ func (ds *dirStore) List(ctx context.Context, prefix string, each func(Info) err
 			}
 			return ctx.Err()
 		}
-		if !strings.HasPrefix(key, prefix) {
+		if !strings.HasPrefix(key, prefix) || key <= after {
 			return nil
 		}
 		st, err := d.Info()

@@ -103,6 +103,11 @@ func (h *hooked) List(ctx context.Context, prefix string, f func(Info) error) er
 	return h.do(ctx, OpList, prefix, 0, func() error { return h.Store.List(ctx, prefix, f) })
 }
 
+// ListAfter implements Store.
+func (h *hooked) ListAfter(ctx context.Context, prefix, after string, f func(Info) error) error {
+	return h.do(ctx, OpList, prefix, 0, func() error { return h.Store.ListAfter(ctx, prefix, after, f) })
+}
+
 func (h *hooked) Delete(ctx context.Context, key string) error {
 	return h.do(ctx, OpDelete, key, 0, func() error { return h.Store.Delete(ctx, key) })
 }

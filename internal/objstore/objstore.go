@@ -76,6 +76,8 @@ type Store interface {
 	Head(ctx context.Context, key string) (Info, error)
 	// List calls f for every object whose key begins with prefix, in order.
 	List(ctx context.Context, prefix string, f func(Info) error) error
+	// ListAfter is like List, but starts behind the key after, which need not exist.
+	ListAfter(ctx context.Context, prefix, after string, f func(Info) error) error
 	// Delete removes an object. A missing object is not an error.
 	Delete(ctx context.Context, key string) error
 	// URI returns the full URI of a key. Key is its inverse.

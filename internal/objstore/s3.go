@@ -178,11 +178,19 @@ func (s *s3Store) Head(ctx context.Context, key string) (Info, error) {
 }
 
 func (s *s3Store) List(ctx context.Context, prefix string, each func(Info) error) error {
+	return s.ListAfter(ctx, prefix, "", each)
+}
+
+// ListAfter implements Store.
+func (s *s3Store) ListAfter(ctx context.Context, prefix, after string, each func(Info) error) error {
 	base := ""
 	if s.prefix != "" {
 		base = s.prefix + "/"
 	}
 	in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: aws.String(base + prefix)}
+	if after != "" {
+		in.StartAfter = aws.String(base + after)
+	}
 	for {
 		page, err := call(s, prefix, func(c *s3.Client) (*s3.ListObjectsV2Output, error) { return c.ListObjectsV2(ctx, in) })
 		if err != nil {

@@ -237,7 +237,12 @@ func (s *store) Delete(ctx context.Context, key string) error {
 
 // List implements objstore.Store.
 func (s *store) List(ctx context.Context, prefix string, f func(objstore.Info) error) error {
-	return s.Store.List(ctx, prefix, func(i objstore.Info) error {
+	return s.ListAfter(ctx, prefix, "", f)
+}
+
+// ListAfter implements objstore.Store.
+func (s *store) ListAfter(ctx context.Context, prefix, after string, f func(objstore.Info) error) error {
+	return s.Store.ListAfter(ctx, prefix, after, func(i objstore.Info) error {
 		if size, err := plainBytes(i.Bytes); err == nil && !s.acceptClear {
 			i.Bytes = size
 		}

@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -29,12 +28,12 @@ func (s *Service) RemoveFile(tableID uint32, name string) error {
 	return nil
 }
 
-// deletionQueue holds deleted segments whose deep-store object may still have to be deleted. The
+// deletionQueue holds deleted segments whose local files may still have to be removed. The
 // cluster view adds entries, and the reconcile loop removes them.
 type deletionQueue struct {
 	mu   sync.Mutex
 	m    map[string]*pb.Segment
-	done uint64 // Raft log index up to which the objects of all deleted segments have been removed
+	done uint64 // Raft log index up to which the files of all deleted segments have been removed
 }
 
 // applied returns the cluster state index to report as applied, given the index of the current
@@ -77,42 +76,14 @@ func (d *deletionQueue) all() []*pb.Segment {
 	return out
 }
 
-// deleter returns the server that is responsible for removing a segment's object from the deep
-// store: the segment's first replica that is still registered, or else the server with the lowest
-// ID.
-func deleter(st *clusterview.State, seg *pb.Segment) string {
-	for _, id := range seg.Replicas {
-		if st.Instances[id] != nil {
-			return id
-		}
-	}
-	best := ""
-	for id, inst := range st.Instances {
-		if inst.Role == pb.Role_ROLE_SERVER && (best == "" || id < best) {
-			best = id
-		}
-	}
-	return best
-}
-
-// DeleteObjects removes the objects of deleted segments from the deep store.
-func (s *Service) DeleteObjects(st *clusterview.State) {
+// RemoveDeleted removes the local files of deleted segments. The leading controller deletes their
+// objects from the deep store.
+func (s *Service) RemoveDeleted(st *clusterview.State) {
 	for _, seg := range s.deletions.all() {
-		if st.Segment(seg.TableId, seg.Name) != nil {
-			continue // st is older than the deletion
-		}
-		s.removeUnopenedFiles(seg)
-		if deleter(st, seg) != s.env.Instance.Id {
+		if st.Segment(seg.TableId, seg.Name) == nil { // otherwise st is older than the deletion
+			s.removeUnopenedFiles(seg)
 			s.deletions.drop(seg.Name)
-			continue
 		}
-		s.env.StartTask("delete "+seg.Name, func(ctx context.Context) error {
-			err := s.deleteObject(ctx, seg)
-			if err == nil {
-				s.deletions.drop(seg.Name)
-			}
-			return instance.StepFailed(metrics.StepDelete, err)
-		})
 	}
 }
 
@@ -125,18 +96,6 @@ func (s *Service) removeUnopenedFiles(seg *pb.Segment) {
 	if err := s.RemoveFile(seg.TableId, seg.Name); err != nil {
 		s.env.Log.Warn("could not remove file of deleted segment", "segment", seg.Name, "err", err)
 	}
-}
-
-func (s *Service) deleteObject(ctx context.Context, seg *pb.Segment) error {
-	key, err := s.env.DeepStore.Key(seg.Uri)
-	if err != nil {
-		// The object is in a store that this server is not configured for.
-		s.env.Log.Warn("could not remove deleted segment from the deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
-		return nil
-	}
-	err = s.env.DeepStore.Delete(ctx, key)
-	s.env.RecordDeepStoreResult(ctx, err)
-	return err
 }
 
 const (
@@ -219,7 +178,7 @@ func (s *Service) SweepBefore(st *clusterview.State, created time.Time) {
 }
 
 // AppliedIndex returns the cluster state index to report in heartbeats, given the index of the
-// view. The result does not advance while a deep-store deletion is pending, so that the controllers
+// view. The result does not advance while a deletion is pending, so that the controllers
 // retain that deletion.
 func (s *Service) AppliedIndex(seen uint64) uint64 { return s.deletions.applied(seen) }
 

@@ -39,10 +39,27 @@ func (s *Service) tierStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 	}
 	tier := clusterstate.TierOf(t.Def, seg, now)
 	if tier == nil || tier.StorageClass == "" || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || h.StorageClass() == tier.StorageClass ||
-		deleter(s.env.View.State(), seg) != s.env.Instance.Id {
+		objectKeeper(s.env.View.State(), seg) != s.env.Instance.Id {
 		return nil
 	}
 	return s.tierMove(t, seg, func(ctx context.Context) error { return s.setClass(ctx, seg, h, tier.StorageClass) })
+}
+
+// objectKeeper returns the server that is responsible for the storage class of a segment's object:
+// the segment's first replica that is still registered, or else the server with the lowest ID.
+func objectKeeper(st *clusterview.State, seg *pb.Segment) string {
+	for _, id := range seg.Replicas {
+		if st.Instances[id] != nil {
+			return id
+		}
+	}
+	best := ""
+	for id, inst := range st.Instances {
+		if inst.Role == pb.Role_ROLE_SERVER && (best == "" || id < best) {
+			best = id
+		}
+	}
+	return best
 }
 
 // tierMove wraps move in a task that waits for a slot. The wait can take hours, so the task does

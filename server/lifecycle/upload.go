@@ -110,9 +110,9 @@ func (s *Service) Upload(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	return instance.StepFailed(metrics.StepUpload, s.env.AwaitStatus(ctx, seg, pb.SegmentStatus_SEGMENT_DURABLE))
 }
 
-// markDurable records the deep-store URI of a segment. If the segment has been deleted and no clone
-// or backup references its file, or if the file has been replaced, markDurable deletes the orphaned
-// object instead.
+// markDurable records the deep-store URI of a segment. If the segment has been deleted and nothing
+// else needs its file, or if the file has been replaced, markDurable deletes the orphaned object
+// instead.
 func (s *Service) markDurable(ctx context.Context, key string, seg *pb.Segment, storage objstore.Storage) (gone bool, err error) {
 	res, err := s.env.Controller.DurableSegment(ctx, &pb.DurableSegmentRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, Segment: seg.Name, Uri: s.env.DeepStore.URI(key), Crc: &seg.Crc,

@@ -56,7 +56,7 @@ func TestLoads(t *testing.T) {
 	l.urls = strings.Join(urls, ",")
 	must(t, c.Call(t.Context(), "POST", "/schemas", []byte(ordersSchema), nil))
 	must(t, c.Call(t.Context(), "POST", "/tables", fmt.Appendf(nil, ordersTable, ""), nil))
-	must(t, c.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"2s"}`), nil))
+	must(t, c.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"2s","alluvium.restore.window":"0"}`), nil))
 	l.allow(Content{})
 	l.awaitContent(Content{})
 	for _, step := range []func(){l.killLoop, l.liveIndexes, l.checkGarbageCollection} {

@@ -2,11 +2,13 @@ package broker
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -53,7 +55,7 @@ func (b *Broker) sendHeartbeat(registered *bool) error {
 	busy, queue := b.usage.Read()
 	res, err := b.cfg.Controller.Heartbeat(ctx, &pb.HeartbeatRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: b.cfg.Instance.Id, AppliedIndex: b.view.State().Index, Health: health,
-		ResidentBytes: obs.ResidentBytes(), Draining: draining, Usage: &pb.Usage{Cpu: busy, Queue: queue},
+		ResidentBytes: obs.ResidentBytes(), Draining: draining, Usage: &pb.Usage{Cpu: busy, Queue: queue}, Wiped: b.completedWipe(),
 	})
 	if err != nil {
 		return err
@@ -62,4 +64,13 @@ func (b *Broker) sendHeartbeat(registered *bool) error {
 	b.brokers.Store(res.Brokers)
 	b.deepStore.setLocation(res.DeepStore)
 	return nil
+}
+
+// completedWipe returns the number of the running wipe job if the broker has done its part, or else 0.
+// The broker must have finished its earlier uploads, because they may hold purged rows.
+func (b *Broker) completedWipe() uint64 {
+	if job := clusterstate.RunningWipeJob(maps.Values(b.view.State().Jobs)); job != nil && b.writer.UploadsSettled(job.Number) {
+		return job.Number
+	}
+	return 0
 }

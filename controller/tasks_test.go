@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -171,6 +172,10 @@ func testOrphans(t *testing.T) {
 	ask := func(keys ...string) string { return strings.Join(n.gc.Orphans(n.State(), keys), " ") }
 	if got := ask(key(open, 1), key("gone", 1), "state/x/1.snapshot", "segments/odd",
 		"loads/events/7/s-00000001.seg"); got != key("gone", 1)+" loads/events/7/s-00000001.seg" {
+		t.Errorf("orphans: %s", got)
+	}
+	own, trial := clusterstate.BlockObject{Cluster: n.State().ClusterID, Name: "a"}.Key(), clusterstate.BlockObject{Cluster: "trial", Name: "a"}.Key()
+	if got := ask(own, trial); got != trial {
 		t.Errorf("orphans: %s", got)
 	}
 	if _, err := n.PublishSegment(t.Context(), &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: open}); err != nil {

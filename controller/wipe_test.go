@@ -50,6 +50,10 @@ func TestWipeFailsInSharedDeepStore(t *testing.T) {
 			})
 		}
 		wipe(pb.JobStatus_JOB_DONE, "")
+		if err := deep.Put(t.Context(), clusterstate.BlockObject{Cluster: "trial", Name: "a"}.Key(), strings.NewReader("x"), 1); err != nil {
+			t.Fatal(err)
+		}
+		wipe(pb.JobStatus_JOB_FAILED, "writes/trial/")
 		if err := deep.Put(t.Context(), "state/original/0000000000000001.snapshot", strings.NewReader("x"), 1); err != nil {
 			t.Fatal(err)
 		}

@@ -305,6 +305,26 @@ func TestWipeErasesBlocksInSharedObjects(t *testing.T) {
 	})
 }
 
+// A wipe job does not finish before an upload that is still under way has arrived and been wiped.
+func TestWipeWaitsForUploads(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newArchivedCluster(t)
+		c.steps.failUploads.Store(true)
+		c.exec("BEGIN; " + largeInsert)
+		c.call("DELETE", "/tables/w", nil)
+		c.call("POST", "/v1/wipe", nil)
+		wiping := func() bool { return clusterstate.RunningWipeJob(c.ctl.State().Jobs()) != nil }
+		if time.Sleep(30 * time.Second); !wiping() {
+			t.Fatal("the wipe has finished during the upload")
+		}
+		c.steps.failUploads.Store(false)
+		eventually(t, "the wipe is done", func() bool { return !wiping() })
+		if keys := c.blockObjects(); len(keys) > 0 {
+			t.Errorf("the rows remain in %v", keys)
+		}
+	})
+}
+
 // The leader notices a missing block object, and has the servers seal the rows that it held.
 func TestScrubberRepairsMissingBlockObject(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {

@@ -16,8 +16,8 @@ func (s *Server) wipe(st *clusterview.State) {
 	if job == nil || job.Number <= s.wiped.Load() {
 		return
 	}
-	if !s.keys.PurgesApplied(st) {
-		return // retry on a later reconcile pass, once the primary-key indexes are rebuilt
+	if !s.keys.PurgesApplied(st) || !s.feeds.UploadsSettled(job.Number) {
+		return // retry on a later reconcile pass, once the primary-key indexes are rebuilt and the uploads have ended
 	}
 	s.sealed.SweepBefore(st, time.UnixMicro(job.CreatedMicros))
 	s.env.StartTask("wipe", func(context.Context) error {

@@ -42,6 +42,7 @@ type writeSteps struct {
 	c *cluster
 	// dropRenewals keeps the broker's lease renewals from reaching the controller.
 	dropRenewals atomic.Bool
+	failUploads  atomic.Bool
 
 	mu    gate // guards the fields below
 	left  int  // steps remaining until the fault; 0 means no fault
@@ -118,6 +119,9 @@ type stepStore struct {
 }
 
 func (s stepStore) Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
+	if s.steps.failUploads.Load() {
+		return errLink
+	}
 	return s.steps.step(func() error { return s.Store.Put(ctx, key, r, size, opts...) })
 }
 

@@ -39,6 +39,7 @@ type fixture struct {
 	puts, gets atomic.Int32
 	failure    atomic.Pointer[error]
 	hangs      atomic.Bool
+	cutOff     atomic.Bool // from the controllers
 	blocks     atomic.Int32
 
 	mu      sync.Mutex
@@ -73,6 +74,9 @@ func newFixture(t *testing.T, interval time.Duration, keys *keyring.Ring) *fixtu
 		Store: func(context.Context) (objstore.Store, error) { return f.store, nil }, Keys: keys,
 		State: func() *clusterview.State { return &clusterview.State{ClusterID: cluster, Index: 7} },
 		Propose: func(_ context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+			if f.cutOff.Load() {
+				return nil, errors.New("no controller")
+			}
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.renewed = append(f.renewed, cmd.GetRenewUploads().Objects...)
@@ -198,6 +202,26 @@ func TestOutage(t *testing.T) {
 }
 
 // Writers that give up on a hanging store must not prolong the wait of the others.
+// An upload is retried for as long as its lease is renewed, and no longer.
+func TestUploadLapsesWithItsLease(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		f := newFixture(t, 0, nil)
+		outage := errors.New("outage")
+		f.failure.Store(&outage)
+		block := f.add(1, "rows")
+		time.Sleep(2 * clusterstate.UploadLeaseTime)
+		if !f.Settled(7) || f.Settled(8) {
+			t.Error("the upload from log index 7 is not pending")
+		}
+		f.cutOff.Store(true)
+		time.Sleep(clusterstate.UploadLeaseTime + 5*time.Second)
+		f.failure.Store(nil)
+		if err := f.Await(t.Context(), []*pb.WriteBlock{block}); !errors.Is(err, blockstore.ErrLapsed) || !f.Settled(8) || f.puts.Load() > 0 {
+			t.Errorf("Await returned %v after %d uploads", err, f.puts.Load())
+		}
+	})
+}
+
 func TestHangingStore(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)

@@ -32,6 +32,10 @@ const (
 	renewInterval = clusterstate.UploadLeaseTime / 6
 )
 
+// ErrLapsed is the permanent failure of an object that was not uploaded while it had a lease. An
+// Uploader that is cut off from the controllers gives up, so that a wipe need not wait for it forever.
+var ErrLapsed = errors.New("the upload was abandoned because its lease could not be renewed")
+
 // UploaderConfig configures an Uploader.
 type UploaderConfig struct {
 	// Store returns the deep store. It is called for each request, and errors are retried.
@@ -65,6 +69,7 @@ type Uploader struct {
 	open     *upload            // the object that accepts blocks, or nil
 	closedAt time.Time          // when the previous object stopped accepting blocks
 	held     map[string]*upload // by block ID
+	pending  map[*upload]bool   // the objects whose upload has neither succeeded nor been abandoned
 	buffered int                // total size of the objects that are not uploaded yet
 	lastErr  error              // outcome of the latest upload attempt
 	uploaded int                // number of objects that have been stored
@@ -77,7 +82,9 @@ type Uploader struct {
 type upload struct {
 	object  *Object
 	cluster string
+	index   uint64 // log index in the key
 	created time.Time
+	renewed time.Time          // when the lease was last granted or renewed
 	held    int                // number of held blocks
 	wanted  chan struct{}      // receives a value when somebody waits for the object
 	full    chan struct{}      // closed when the object is full
@@ -88,7 +95,7 @@ type upload struct {
 
 // NewUploader returns an Uploader that runs until ctx is done or Close is called.
 func NewUploader(ctx context.Context, cfg UploaderConfig) *Uploader {
-	u := &Uploader{cfg: cfg, held: map[string]*upload{}, progress: make(chan struct{})}
+	u := &Uploader{cfg: cfg, held: map[string]*upload{}, pending: map[*upload]bool{}, progress: make(chan struct{})}
 	u.ctx, u.cancel = context.WithCancel(ctx)
 	return u
 }
@@ -165,7 +172,7 @@ func (u *Uploader) wait(ctx context.Context, try func() (done bool, failure erro
 		progress, uploaded := u.progress, u.uploaded
 		u.mu.Unlock()
 		switch {
-		case done || errors.Is(failure, objstore.ErrRejected):
+		case done || errors.Is(failure, objstore.ErrRejected) || errors.Is(failure, ErrLapsed):
 			return failure
 		case uploaded > seen && failure == nil:
 			patience.Reset(u.cfg.Patience)
@@ -179,6 +186,19 @@ func (u *Uploader) wait(ctx context.Context, try func() (done bool, failure erro
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// Settled reports whether no object from before a log index can still appear in the deep store.
+// index must not be ahead of the process's cluster state.
+func (u *Uploader) Settled(index uint64) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for up := range u.pending {
+		if up.index < index {
+			return false
+		}
+	}
+	return true
 }
 
 // Release ends the hold on blocks that have been committed or will not be. It ignores blocks that
@@ -224,10 +244,10 @@ func (u *Uploader) openObject() {
 	st := u.cfg.State()
 	ctx, cancel := context.WithCancel(u.ctx)
 	up := &upload{
-		object: NewObject(st.ClusterID, st.Index), cluster: st.ClusterID, created: time.Now(),
+		object: NewObject(st.ClusterID, st.Index), cluster: st.ClusterID, index: st.Index, created: time.Now(), renewed: time.Now(),
 		wanted: make(chan struct{}, 1), full: make(chan struct{}), cancel: cancel,
 	}
-	u.open = up
+	u.open, u.pending[up] = up, true
 	if !u.renewing {
 		u.renewing = true
 		safego.Daemon(&u.wg, u.runRenewals)
@@ -261,7 +281,7 @@ func (u *Uploader) gather(ctx context.Context, up *upload, notBefore time.Time) 
 	}
 }
 
-// send uploads an object, retrying until it succeeds or ctx is done, and then frees its memory.
+// send uploads an object, retrying until it succeeds, lapses or ctx is done, and then frees its memory.
 func (u *Uploader) send(ctx context.Context, up *upload) {
 	backoff := retry.Backoff{Max: time.Second}
 	for {
@@ -269,7 +289,7 @@ func (u *Uploader) send(ctx context.Context, up *upload) {
 		if err == nil {
 			err = u.put(ctx, up)
 		}
-		abandoned := err != nil && ctx.Err() != nil
+		abandoned := err != nil && ctx.Err() != nil || errors.Is(err, ErrLapsed)
 		u.mu.Lock()
 		if up.stored, up.err = err == nil, err; !abandoned {
 			u.lastErr = err
@@ -280,6 +300,7 @@ func (u *Uploader) send(ctx context.Context, up *upload) {
 		if up.stored || abandoned {
 			u.buffered -= len(up.object.data)
 			up.object.data = nil
+			delete(u.pending, up)
 		}
 		close(u.progress)
 		u.progress = make(chan struct{})
@@ -292,6 +313,12 @@ func (u *Uploader) send(ctx context.Context, up *upload) {
 }
 
 func (u *Uploader) put(ctx context.Context, up *upload) error {
+	u.mu.Lock()
+	lapsed := time.Since(up.renewed) > clusterstate.UploadLeaseTime
+	u.mu.Unlock()
+	if lapsed {
+		return ErrLapsed
+	}
 	store, err := u.cfg.Store(ctx)
 	if err != nil {
 		return err
@@ -316,11 +343,11 @@ func (u *Uploader) put(ctx context.Context, up *upload) error {
 // no block is held.
 func (u *Uploader) runRenewals() {
 	for retry.Sleep(u.ctx, renewInterval) {
-		objects := map[string]bool{}
+		objects := map[string]*upload{}
 		u.mu.Lock()
 		for _, up := range u.held {
 			if time.Since(up.created) >= renewInterval {
-				objects[up.object.Key] = true
+				objects[up.object.Key] = up
 			}
 		}
 		idle := len(u.held) == 0
@@ -335,7 +362,13 @@ func (u *Uploader) runRenewals() {
 		ctx, cancel := context.WithTimeout(u.ctx, renewInterval)
 		_, err := u.cfg.Propose(ctx, &pb.Command{Body: &pb.Command_RenewUploads{RenewUploads: &pb.RenewUploads{Objects: slices.Sorted(maps.Keys(objects))}}})
 		cancel()
-		if err != nil && u.ctx.Err() == nil {
+		if err == nil {
+			u.mu.Lock()
+			for _, up := range objects {
+				up.renewed = time.Now()
+			}
+			u.mu.Unlock()
+		} else if u.ctx.Err() == nil {
 			u.cfg.Log.Warn("could not renew the leases on the rows of open transactions; retrying", "objects", len(objects), "err", err)
 		}
 	}

@@ -12,7 +12,7 @@ const (
 	JobPurge = "purge"
 	// JobWipe erases the copies of purged rows that remain outside the table's segments, in files
 	// that hold data of all tables. Each server and controller wipes its own files and reports
-	// completion in its heartbeat.
+	// completion in its heartbeat. Servers and brokers first finish their uploads of block objects.
 	JobWipe = "wipe"
 )
 

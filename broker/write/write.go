@@ -179,6 +179,10 @@ func (w *Writer) AwaitBlocks(ctx context.Context, blocks []*pb.WriteBlock) error
 	return nil
 }
 
+// UploadsSettled reports whether no block that was staged before a log index can still appear in the
+// deep store.
+func (w *Writer) UploadsSettled(index uint64) bool { return w.uploader.Settled(index) }
+
 func uploadError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -2,8 +2,10 @@ package gc
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -13,8 +15,9 @@ import (
 var segmentKey = regexp.MustCompile(`^(?:segments/[^/]+|loads/[^/]+/(\d+))/([^/]+)-[0-9a-f]{8}\.seg$`)
 
 // Orphans returns the deep store keys, out of the given ones, that the cluster state no longer
-// refers to. It recognizes segment files, backup manifests and the bookkeeping files of stream
-// sources. It never returns other keys, uploads in progress, or files in the restore window.
+// refers to. It recognizes segment files, backup manifests, the bookkeeping files of stream sources
+// and the block objects of unrelated clusters, so the caller must make sure that those clusters are
+// gone. It never returns other keys, uploads in progress, or files in the restore window.
 // While the archive has forked, it returns nothing, because the other history may need any file.
 func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
 	if len(keys) == 0 || c.DeepStore == nil || c.Archive.Forked() {
@@ -25,7 +28,7 @@ func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
 		if st.FileRetained(key) {
 			continue
 		}
-		if alone(key) {
+		if o, ok := clusterstate.ParseBlockObject(key); alone(key) || ok && isForeign(st, o) {
 			out = append(out, key)
 		}
 		m := segmentKey.FindStringSubmatch(key)
@@ -45,4 +48,10 @@ func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
 		}
 	}
 	return out
+}
+
+// isForeign reports whether a block object is from a cluster that is not in the history of st, such as
+// a trial restore. The object collector handles all other block objects.
+func isForeign(st *state.State, o clusterstate.BlockObject) bool {
+	return o.Cluster != st.ClusterID && !slices.Contains(st.Predecessors(), o.Cluster)
 }

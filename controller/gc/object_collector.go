@@ -78,7 +78,7 @@ func (oc *objectCollector) step(ctx context.Context) error {
 			return err
 		}
 	}
-	if job := clusterstate.RunningWipeJob(st.Jobs()).GetNumber(); job > oc.wipedBlocks.Load() {
+	if job := oc.settledUploads.Load(); job > oc.wipedBlocks.Load() && clusterstate.RunningWipeJob(st.Jobs()) != nil {
 		if err := oc.wipe(ctx); err != nil {
 			return err
 		}

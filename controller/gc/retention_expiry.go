@@ -64,6 +64,8 @@ type Collector struct {
 	unexpirable atomic.Pointer[unexpirable]
 	wipedLog    atomic.Uint64
 	wipedBlocks atomic.Uint64
+	// settledUploads is the latest wipe job before which all uploads of block objects have ended.
+	settledUploads atomic.Uint64
 }
 
 // Expire deletes the segments whose rows are all past their table's retention, and counts the

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -16,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
 // After a purge, copies of the rows can remain in files that tables share: the block objects in
@@ -24,7 +24,7 @@ import (
 // completion only in memory, so it repeats the cleanup if it restarts.
 
 // WipeTimeout is how long a wipe waits for an unresponsive instance.
-const WipeTimeout = 2 * time.Minute
+const WipeTimeout = clusterstate.UploadLeaseTime
 
 // wipeProgress lists the instances and files that a wipe job is still waiting for.
 type wipeProgress struct {
@@ -32,15 +32,17 @@ type wipeProgress struct {
 }
 
 // WipeStep advances a wipe job, which removes leftover copies of purged rows from shared files. The
-// job is done when all controllers and servers have reported completion and the deep store is
-// clean. WipeStep is a jobs.StepFunc.
+// job is done when all controllers, servers and brokers have reported completion and the deep
+// store is clean. WipeStep is a jobs.StepFunc.
 func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	var all []string
 	for _, m := range c.Cluster.Node.Members() {
 		all = append(all, m.ID)
 	}
 	for in := range st.Instances() {
-		if in.Role == pb.Role_ROLE_SERVER && !in.Removed && !lookup.NeverStarted(in) {
+		// A broker has no files, and gives up its uploads when it is cut off (blockstore.ErrLapsed).
+		mayUpload := in.Role == pb.Role_ROLE_BROKER && c.Liveness.Leases.SinceHeartbeat(in.Id) <= WipeTimeout
+		if mayUpload || in.Role == pb.Role_ROLE_SERVER && !in.Removed && !lookup.NeverStarted(in) {
 			all = append(all, in.Id)
 		}
 	}
@@ -51,6 +53,9 @@ func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 			next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf(
 				"%s is unavailable, and its disk may still hold purged rows: start or remove it and retry", id)
 		}
+	}
+	if len(waiting) == 0 {
+		c.settledUploads.Store(job.Number)
 	}
 	if c.DeepStore != nil {
 		if next.Total++; c.Archive.LastArchiveWipe() < job.Number {
@@ -92,8 +97,20 @@ func (c *Collector) finishWipe(ctx context.Context, st *state.State, next *pb.Ad
 		next.Status = pb.JobStatus_JOB_FAILED
 		next.Error = fmt.Sprintf("purged rows may remain in files that are kept for other clusters in the deep store (%s): "+
 			"if those clusters no longer exist, delete their directories under state/, run OrphanDeletionTask and retry", strings.Join(others, ", "))
+		return nil
 	}
-	return nil
+	return objstore.Scan(ctx, c.DeepStore, clusterstate.BlockObjectPrefix, "", func(info objstore.Info) (skipTo string) {
+		o, ok := clusterstate.ParseBlockObject(info.Key)
+		if !ok {
+			return ""
+		}
+		if isForeign(st, o) {
+			next.Status = pb.JobStatus_JOB_FAILED
+			next.Error = fmt.Sprintf("purged rows may remain in %s, which another cluster has left behind: "+
+				"run OrphanDeletionTask with a short olderThan and retry", blockDir(o.Cluster))
+		}
+		return objstore.EndOf(blockDir(o.Cluster))
+	})
 }
 
 // hasPendingOwnerlessFiles reports whether files of dropped tables or deleted backups are still awaiting

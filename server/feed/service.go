@@ -77,6 +77,10 @@ func New(env *instance.Env, pool *peer.Pool, keys *keyring.Ring, discoveryInterv
 // Close stops the uploads. All feeds must have stopped.
 func (s *Service) Close() { s.uploader.Close() }
 
+// UploadsSettled reports whether no block that was staged before a log index can still appear in the
+// deep store.
+func (s *Service) UploadsSettled(index uint64) bool { return s.uploader.Settled(index) }
+
 // client returns a client of another server.
 func (s *Service) client(server string) (pb.ServerClient, error) {
 	addr := s.env.View.State().Instances[server].GetGrpcAddr()

@@ -2,9 +2,11 @@ package feed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
@@ -24,8 +26,8 @@ func (f *feeder) retryUpload(step func() error) error {
 	for {
 		begun := time.Now()
 		err := step()
-		if err == nil {
-			return nil
+		if err == nil || errors.Is(err, blockstore.ErrLapsed) {
+			return err
 		}
 		if f.ctx.Err() != nil {
 			return context.Cause(f.ctx)

@@ -18,7 +18,7 @@ const (
 	maxReportedKeys = 200
 )
 
-// deleteOrphans deletes the segments, manifests and ledgers in the deep store that the cluster does
+// deleteOrphans deletes the segments, manifests, ledgers and block objects that the cluster does
 // not know. Everything else, such as the archive of the cluster's state, is left alone.
 func deleteOrphans(ctx context.Context, w *Work) error {
 	var how struct {
@@ -32,7 +32,7 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 		return err
 	}
 	o := orphanScanner{w: w, dry: how.DryRun, before: time.Now().Add(-how.OlderThan)}
-	for _, prefix := range []string{"segments/", "loads/", "backups/", clusterstate.LedgerPrefix} {
+	for _, prefix := range []string{"segments/", "loads/", "backups/", clusterstate.LedgerPrefix, clusterstate.BlockObjectPrefix} {
 		if err := w.m.cfg.DeepStore.List(ctx, prefix, func(i objstore.Info) error { return o.visit(ctx, i) }); err != nil {
 			return err
 		}

@@ -71,11 +71,14 @@ type object struct {
 }
 
 func (o *object) key() string {
-	suffix := journalSuffix
+	return prefix + o.cluster + "/" + fmt.Sprintf(nameFormat, o.Index, o.Term, o.micros(), o.bytes, o.parent, o.hash) + o.suffix()
+}
+
+func (o *object) suffix() string {
 	if o.snapshot {
-		suffix = snapshotSuffix
+		return snapshotSuffix
 	}
-	return prefix + o.cluster + "/" + fmt.Sprintf(nameFormat, o.Index, o.Term, o.micros(), o.bytes, o.parent, o.hash) + suffix
+	return journalSuffix
 }
 
 // clusterOf returns the cluster that a snapshot or journal belongs to. ok is false for other keys.

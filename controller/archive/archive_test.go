@@ -222,34 +222,6 @@ func checkSealed(t *testing.T, store objstore.Store) {
 	}
 }
 
-// TestWipe checks that Wipe leaves a single snapshot, and that archiving continues from it.
-func TestWipe(t *testing.T) {
-	ctx, rng := t.Context(), rand.New(rand.NewPCG(1, 0))
-	store, _ := newStore(t)
-	h := newHistory(t, "c1")
-	w := h.writer(t, store, "k")
-	for round := range 3 {
-		for range 4 {
-			h.random(t, rng)
-			if err := w.Write(ctx, h.st); err != nil {
-				t.Fatal(err)
-			}
-		}
-		h.checkRestores(t, store)
-		// Cover both cases: in round 1, Wipe gets a cluster state with changes that are not
-		// archived yet. In the other rounds, the archive is up to date.
-		if round == 1 {
-			h.random(t, rng)
-		}
-		if err := w.Wipe(ctx, h.st); err != nil {
-			t.Fatal(err)
-		}
-		if left, err := list(ctx, store, "c1"); err != nil || len(left) != 1 || !left.head().snapshot || left.head().Index != h.st.Index {
-			t.Fatalf("left are %v: %v", left, err)
-		}
-	}
-}
-
 // After a restart, the first write makes the whole archive readable with the current cluster secret.
 // It replaces the snapshot only if the secret may have changed.
 func TestWriterWithNewSecret(t *testing.T) {

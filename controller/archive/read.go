@@ -84,6 +84,8 @@ func ReadPoint(ctx context.Context, store objstore.Store, cluster, id, clusterSe
 		st, o, err = r.read(ctx, id)
 	}
 	switch {
+	case err == nil && st.Redacted():
+		return nil, Point{}, fmt.Errorf("%s precedes an erasure, so it can be restored only by its time, and only if the latest state is intact", o.key())
 	case err == nil:
 		return st, o.point(), nil
 	case errors.Is(err, ErrDamaged), errors.Is(err, ErrForked), errors.Is(err, errSeveralClusters):

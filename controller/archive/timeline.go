@@ -118,9 +118,12 @@ func (t timeline) fallbackIndex() uint64 {
 	return 0
 }
 
-// newestFirst returns the objects in descending order of their log index.
+// newestFirst returns the objects in descending order of their log index. At the same index, snapshots
+// come first.
 func (t timeline) newestFirst() []*object {
-	return slices.SortedFunc(maps.Values(t), func(a, b *object) int { return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(a.hash, b.hash)) })
+	return slices.SortedFunc(maps.Values(t), func(a, b *object) int {
+		return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(b.suffix(), a.suffix()), cmp.Compare(a.hash, b.hash))
+	})
 }
 
 // oldestFirst returns the objects in ascending order of their log index.

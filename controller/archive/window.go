@@ -59,8 +59,8 @@ type Past struct {
 	Latest Position
 }
 
-// ReadAt restores the state that a cluster had at a time in its restore window, which ends at now.
-// cluster may be "" if the store holds only one. See TimeError.
+// ReadAt restores the state that a cluster had at a time in its restore window, which ends at now,
+// without the rows that were erased since. cluster may be "" if the store holds only one. See TimeError.
 func ReadAt(ctx context.Context, store objstore.Store, cluster string, at, now time.Time, clusterSecret string) (*Past, error) {
 	r, err := newReader(ctx, store, "", clusterSecret)
 	if err != nil {
@@ -76,7 +76,10 @@ func ReadAt(ctx context.Context, store objstore.Store, cluster string, at, now t
 			return nil, err
 		}
 		var past *Past
-		if past, refusal.Reason, err = chosen.read(ctx, at); past != nil || err != nil {
+		if past, refusal.Reason, err = chosen.read(ctx, at); err != nil {
+			return nil, err
+		} else if past != nil {
+			past.State, err = past.State.WithErasures(chosen.latest, at)
 			return past, err
 		}
 	}
@@ -124,10 +127,19 @@ type window struct {
 	start   time.Time
 	objects timeline // without those that are known to be damaged
 	head    *object  // may be damaged
+
+	// latest is the newest intact state, and tooEarly explains start. Only openWindow sets them.
+	latest   *state.State
+	tooEarly string
 }
 
 // openWindow lists a timeline, and reads its latest state to learn where the window starts.
 func (r *reader) openWindow(ctx context.Context, cluster, clusterSecret string, now time.Time) (*window, error) {
+	// List first, so that the latest state knows every erasure that has affected the listed objects.
+	w := &window{reader: r, cluster: cluster}
+	if err := w.list(ctx); err != nil {
+		return nil, err
+	}
 	latest, _, err := ReadPoint(ctx, r.store, cluster, "", clusterSecret)
 	// The times before a hole can still be restored.
 	if ambiguous := (*AmbiguousError)(nil); errors.Is(err, ErrDamaged) && errors.As(err, &ambiguous) && len(ambiguous.Points) > 0 {
@@ -136,8 +148,9 @@ func (r *reader) openWindow(ctx context.Context, cluster, clusterSecret string, 
 	if err != nil {
 		return nil, err
 	}
-	w := &window{reader: r, cluster: cluster, start: latest.RestoreStart(now)}
-	return w, w.list(ctx)
+	w.latest = latest
+	w.start, w.tooEarly = latest.EarliestRestore(now)
+	return w, nil
 }
 
 func (w *window) list(ctx context.Context) (err error) {
@@ -206,7 +219,7 @@ func (w *window) spans() (spans []Span) {
 // read restores the state at a time, or returns the reason why that is impossible.
 func (w *window) read(ctx context.Context, at time.Time) (past *Past, reason string, err error) {
 	if at.Before(w.start) {
-		return nil, "the time is before the start of the restore window", nil
+		return nil, w.tooEarly, nil
 	}
 	for {
 		links := w.links()

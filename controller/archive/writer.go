@@ -39,8 +39,11 @@ const (
 	maxJournals     = 500
 )
 
-// Prune deletes up to maxPruned objects, maxDeletes at a time, so that it delays the next write little.
-const maxPruned, maxDeletes = 1000, 32
+// maxPruned limits the objects that one call of Prune deletes, so that it delays the next write little.
+const maxPruned = 1000
+
+// maxRequests limits the concurrent requests for many objects.
+const maxRequests = 32
 
 // Writer keeps the archive of one cluster up to date, and repairs it. It runs on the leader and is
 // not safe for concurrent use.
@@ -154,21 +157,6 @@ func (w *Writer) snapshotDue() bool {
 	return journalBytes > max(w.chain[0].bytes, minJournalBytes)
 }
 
-// Wipe writes a snapshot of st and deletes all earlier snapshots and journals.
-func (w *Writer) Wipe(ctx context.Context, st *state.State) error {
-	w.listed = time.Time{}
-	if err := w.scrubNow(ctx); err != nil {
-		return err
-	}
-	if w.head != nil && st.Index < w.head.Index {
-		return errors.New("another controller has just archived a later state")
-	}
-	if err := w.snapshot(ctx, st); err != nil {
-		return err
-	}
-	return w.delete(ctx, slices.DeleteFunc(w.objects.newestFirst(), func(o *object) bool { return o == w.head }))
-}
-
 // usesCurrentSecret reports whether a snapshot and its journals are known to need no cluster secret
 // other than the writer's. A restore takes only one secret, so the writer must not leave them as
 // the latest state otherwise. current is the state that is about to be archived.
@@ -249,6 +237,15 @@ func (w *Writer) add(ctx context.Context, index uint64, snapshot bool, write fun
 			o.Term, o.Time = 0, w.head.Time
 		}
 	}
+	if err := w.upload(ctx, o, write); err != nil {
+		return err
+	}
+	w.head, w.objects[o.hash] = o, o
+	return nil
+}
+
+// upload stores an object, and sets its size and hash. It is safe for concurrent use.
+func (w *Writer) upload(ctx context.Context, o *object, write func(io.Writer) error) error {
 	path := filepath.Join(w.dir, "state-"+rand.Text())
 	f, err := w.fs.Create(path)
 	if err != nil {
@@ -256,11 +253,7 @@ func (w *Writer) add(ctx context.Context, index uint64, snapshot bool, write fun
 	}
 	defer w.fs.Remove(path)
 	defer f.Close()
-	if err := o.put(ctx, w.store, f, write); err != nil {
-		return err
-	}
-	w.head, w.objects[o.hash] = o, o
-	return nil
+	return o.put(ctx, w.store, f, write)
 }
 
 // Prune deletes objects that a restore needs neither for the states since start nor as a fallback
@@ -278,20 +271,21 @@ func (w *Writer) Prune(ctx context.Context, start time.Time) error {
 			unneeded = append(unneeded, o)
 		}
 	}
-	return w.delete(ctx, unneeded)
-}
-
-func (w *Writer) delete(ctx context.Context, objects []*object) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(maxDeletes)
-	for _, o := range objects {
-		g.Go(func() error { return w.store.Delete(ctx, o.key()) })
-	}
-	if err := g.Wait(); err != nil {
+	if err := w.delete(ctx, unneeded); err != nil {
 		return err
 	}
-	for _, o := range objects {
+	for _, o := range unneeded {
 		delete(w.objects, o.hash)
 	}
 	return nil
+}
+
+// delete deletes objects from the store. It is safe for concurrent use.
+func (w *Writer) delete(ctx context.Context, objects []*object) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(maxRequests)
+	for _, o := range objects {
+		g.Go(func() error { return w.store.Delete(ctx, o.key()) })
+	}
+	return g.Wait()
 }

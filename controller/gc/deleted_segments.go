@@ -81,7 +81,7 @@ func (c *Collector) DropRetired(ctx context.Context) error {
 	for seg := range st.RetiredSegments() {
 		if _, known := oldest[seg.TableId]; !known {
 			keep := c.snapshotRetention(st, st.Table(seg.TableId))
-			if isPurging(st, seg.TableId) {
+			if st.Purging(seg.TableId) { // a purge invalidates older snapshots
 				keep = min(keep, purgedRetention)
 			} else {
 				needed[seg.TableId] = rebuildNeeds(st, st.Table(seg.TableId))

@@ -78,13 +78,28 @@ func (oc *objectCollector) step(ctx context.Context) error {
 			return err
 		}
 	}
-	if job := oc.settledUploads.Load(); job > oc.wipedBlocks.Load() && clusterstate.RunningWipeJob(st.Jobs()) != nil {
-		if err := oc.wipe(ctx); err != nil {
+	if files := erasedFiles(st); len(files) > 0 {
+		if err := oc.awaitArchived(ctx, st); err != nil {
 			return err
 		}
-		oc.wipedBlocks.Store(job)
+		if err := oc.deleteFiles(ctx, files); err != nil {
+			return err
+		}
 	}
-	return oc.collect(ctx)
+	job := clusterstate.RunningWipeJob(st.Jobs()).GetNumber()
+	if job <= oc.wipedBlocks.Load() || job > min(oc.settledUploads.Load(), oc.Archive.LastArchiveWipe()) {
+		return oc.collect(ctx)
+	}
+	// Collect first, so that the wipe need not read or judge objects that nothing needs.
+	oc.collected, oc.blocksDue = time.Time{}, true
+	if err := oc.collect(ctx); err != nil {
+		return err
+	}
+	if err := oc.wipe(ctx); err != nil {
+		return err
+	}
+	oc.wipedBlocks.Store(job)
+	return nil
 }
 
 // sweep expires the leases from before the previous sweep. It appends nothing to the log of an idle
@@ -129,7 +144,13 @@ func (oc *objectCollector) collect(ctx context.Context) (err error) {
 		return err
 	}
 	if st.RestoreWindow() > 0 {
-		if oldest, err = archive.ReadOldest(ctx, oc.DeepStore, st.ClusterID, st.RestoreStart(oc.Now())); err != nil {
+		// While a wipe replaces the objects of the archive, the oldest ones can seem to be missing.
+		wiped := oc.Archive.LastArchiveWipe()
+		rewriting := func() bool { return oc.Archive.Wiping() || oc.Archive.LastArchiveWipe() != wiped }
+		if rewriting() {
+			return nil
+		}
+		if oldest, err = archive.ReadOldest(ctx, oc.DeepStore, st.ClusterID, st.RestoreStart(oc.Now())); err != nil || rewriting() {
 			return err
 		}
 	}
@@ -175,9 +196,9 @@ func (oc *objectCollector) deleteBlockObjects(ctx context.Context, oldest *state
 	return forEach(ctx, objects, maxDeletes, func(ctx context.Context, o objstore.Info) error { return oc.DeepStore.Delete(ctx, o.Key) })
 }
 
-// wipe removes from all objects the blocks that are neither committed nor can still be committed.
-// These include every copy of the purged rows, because a purge seals the table's blocks, and the
-// start of a wipe job bars its uncommitted ones (state.CheckUpload).
+// wipe removes from all objects the blocks of erased tables that are neither committed nor can still be
+// committed. These include every copy of the purged rows, because a purge seals the table's blocks, and
+// the start of a wipe job bars its uncommitted ones (state.CheckUpload).
 func (oc *objectCollector) wipe(ctx context.Context) error {
 	objects, shared, err := oc.list(ctx, objstore.EndOf(clusterstate.BlockObjectPrefix))
 	if err != nil {
@@ -188,7 +209,7 @@ func (oc *objectCollector) wipe(ctx context.Context) error {
 	if err := oc.awaitArchived(ctx, st); err != nil {
 		return err
 	}
-	committed := st.BlockObjects()
+	committed, erased := st.BlockObjects(), st.Erasing()
 	return forEach(ctx, objects, maxBlockWipes, func(ctx context.Context, o objstore.Info) error {
 		offsets, used := map[uint64]bool{}, int64(0)
 		for _, at := range committed[o.Key] {
@@ -196,15 +217,13 @@ func (oc *objectCollector) wipe(ctx context.Context) error {
 			used += blockstore.HeaderBytes + int64(at.Bytes)
 		}
 		switch {
-		case used == 0 && !st.IsLeased(o.Key):
-			return oc.DeepStore.Delete(ctx, o.Key)
 		case used == o.Bytes:
 			return nil
 		case shared:
 			return nil // another cluster may need the other blocks, which finishWipe reports
 		}
 		err := blockstore.Erase(ctx, oc.DeepStore, o.Key, func(table uint32, offset uint64) bool {
-			return offsets[offset] || st.CheckUpload(table, o.Key) == nil
+			return !erased(table) || offsets[offset] || st.CheckUpload(table, o.Key) == nil
 		})
 		if used == 0 && errors.Is(err, segment.ErrCorrupt) {
 			return oc.DeepStore.Delete(ctx, o.Key)

@@ -106,17 +106,6 @@ func (c *Collector) HoldersOf(ctx context.Context, st *state.State, tab *pb.Tabl
 	return holders
 }
 
-// isPurging reports whether a table has an unfinished purge job. A purge invalidates older
-// snapshots, so the files of replaced segments then need to be retained only for running queries.
-func isPurging(st *state.State, table uint32) bool {
-	for job := range st.Jobs() {
-		if job.Kind == KindPurge && job.TableId == table && state.JobOpen(job) {
-			return true
-		}
-	}
-	return false
-}
-
 // PurgeStep advances a purge job. It is a jobs.StepFunc.
 func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	tab := st.Table(job.TableId)

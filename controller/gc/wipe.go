@@ -121,12 +121,16 @@ func hasPendingOwnerlessFiles(st *state.State) bool {
 			return true
 		}
 	}
-	for file := range st.ReleasedFiles() {
-		if st.Table(file.TableId) == nil {
-			return true
-		}
+	return len(erasedFiles(st)) > 0
+}
+
+// erasedFiles returns the released files that must be deleted regardless of the restore window.
+func erasedFiles(st *state.State) []*pb.ReleasedFile {
+	if !IsErasing(st) {
+		return nil
 	}
-	return false
+	erased := st.Erasing()
+	return slices.DeleteFunc(slices.Collect(st.ReleasedFiles()), func(file *pb.ReleasedFile) bool { return !erased(file.TableId) })
 }
 
 // IsErasing reports whether a purge or wipe job is in progress. Such jobs cannot finish until files

@@ -43,6 +43,7 @@ type Archive struct {
 
 	recovery     recoveryPoint
 	wipedArchive atomic.Uint64
+	wiping       atomic.Bool
 }
 
 const (
@@ -60,6 +61,7 @@ type archiver struct {
 	arc      *Archive
 	states   *archive.Writer
 	archived chan *state.State // passes archived states to the headSigner; nil if signing is off
+	wg       sync.WaitGroup    // the goroutines that Run has started
 }
 
 func (arc *Archive) newArchiver() *archiver {
@@ -76,14 +78,13 @@ func (arc *Archive) Run(ctx context.Context) {
 	}
 	a := arc.newArchiver()
 	arc.recovery.reset(arc.Now())
-	var wg sync.WaitGroup
-	defer wg.Wait()
+	defer a.wg.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	wg.Go(func() { (&scrubber{arc: arc}).run(ctx) })
+	a.wg.Go(func() { (&scrubber{arc: arc}).run(ctx) })
 	if arc.Signer != nil {
 		a.archived = make(chan *state.State)
-		wg.Go(func() { (&headSigner{arc: arc}).run(ctx, a.archived) })
+		a.wg.Go(func() { (&headSigner{arc: arc}).run(ctx, a.archived) })
 	}
 	// The first round starts at once, because a restore cannot return to before the first snapshot.
 	for more := true; more; more = arc.Cluster.Sleep(ctx, Period) {
@@ -107,18 +108,18 @@ func (a *archiver) scrub(ctx context.Context) error {
 	return err
 }
 
-// runRound archives the current state. While a wipe job is erasing purged data, it also deletes
-// everything in the archive that is older than the current state.
+// runRound archives the current state. For a new wipe job, it also starts to remove the purged data
+// from the earlier states.
 func (a *archiver) runRound(ctx context.Context) error {
 	arc := a.arc
-	wipe := clusterstate.RunningWipeJob(arc.Cluster.State().Jobs()).GetNumber()
-	wiping := wipe > arc.wipedArchive.Load()
 	started := arc.Now()
 	st, err := a.open(ctx)
-	if err == nil && wiping {
-		err = a.states.Wipe(ctx, st)
-	} else if err == nil && !a.states.IsIdle(st) {
-		err = a.states.Write(ctx, st)
+	if err == nil {
+		if job := clusterstate.RunningWipeJob(st.Jobs()).GetNumber(); !arc.Wiping() && job > arc.wipedArchive.Load() {
+			err = a.beginWipe(ctx, st, job)
+		} else if !a.states.IsIdle(st) {
+			err = a.states.Write(ctx, st)
+		}
 	}
 	if err != nil {
 		arc.recovery.advance(a.states.Reached(), a.states.Time())
@@ -132,12 +133,32 @@ func (a *archiver) runRound(ctx context.Context) error {
 		// state instead.
 	}
 
-	if wiping {
-		arc.wipedArchive.Store(wipe)
-	}
 	if err := a.states.Prune(ctx, st.RestoreStart(started)); err != nil && ctx.Err() == nil {
 		arc.Log.Warn("could not delete old states from the archive; retrying", "err", err)
 	}
+	return nil
+}
+
+// beginWipe archives st, and wipes the earlier states in the background until that succeeds.
+func (a *archiver) beginWipe(ctx context.Context, st *state.State, job uint64) error {
+	wipe, err := a.states.BeginWipe(ctx, st)
+	if err != nil {
+		return err
+	}
+	a.arc.wiping.Store(true)
+	a.wg.Go(func() {
+		defer a.arc.wiping.Store(false)
+		for {
+			err := wipe.Run(ctx, a.arc.Cluster.State().RestoreStart(a.arc.Now()))
+			if err == nil {
+				a.arc.wipedArchive.Store(job)
+			}
+			if err == nil || !a.arc.Cluster.Sleep(ctx, archive.ScrubPeriod) {
+				return
+			}
+			a.arc.Log.Warn("could not wipe purged data from the archive; retrying", "err", err)
+		}
+	})
 	return nil
 }
 
@@ -204,3 +225,6 @@ func (l archiveLog) Commands(after, to uint64, f func(uint64, []byte) error) err
 
 // LastArchiveWipe returns the number of the last wipe job that the archive has completed.
 func (arc *Archive) LastArchiveWipe() uint64 { return arc.wipedArchive.Load() }
+
+// Wiping reports whether the earlier objects of the archive are being replaced by redacted copies.
+func (arc *Archive) Wiping() bool { return arc.wiping.Load() }

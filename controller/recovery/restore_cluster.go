@@ -106,7 +106,7 @@ func Restore(ctx context.Context, cfg RestoreConfig) (*Restored, error) {
 	case hasLog:
 		return nil, fmt.Errorf("%s already contains a cluster state: an import requires an empty directory", cfg.DataDir)
 	}
-	res.From, res.Index = st.ClusterID, st.Index
+	res.From, res.Index = st.ClusterID, cmp.Or(res.Index, st.Index)
 	if cfg.KeepServers && hasSealedSecrets(st) {
 		return nil, errors.New("could not decrypt the credentials in the deep store: the cluster secret is missing or wrong")
 	}

@@ -14,48 +14,62 @@ import (
 
 // Replay applies a journal (an archived range of Raft log entries) that starts at or before
 // s.Index, and returns the resulting state. accept sees each command first, and may modify it. If
-// accept returns false, Replay returns the state before that command without checking the rest.
+// accept returns false, Replay returns the state before that command.
 func (s *State) Replay(r io.Reader, accept func(*pb.Command) bool) (*State, error) {
-	in := recordio.NewReader(r)
-	head, err := in.Next()
+	stopped := false
+	end, err := ReadJournal(r, s.ClusterID, s.Index, func(index uint64, cmd *pb.Command) {
+		if stopped = stopped || !accept(cmd); !stopped {
+			s, _ = s.Apply(index, cmd)
+		}
+	})
 	if err != nil {
 		return nil, err
 	}
+	next := *s
+	if !stopped {
+		next.Index = max(s.Index, end)
+	}
+	return &next, nil
+}
+
+// ReadJournal visits the commands of a cluster's journal that follow the log index after, and returns
+// the index at which the journal ends.
+func ReadJournal(r io.Reader, cluster string, after uint64, visit func(index uint64, cmd *pb.Command)) (end uint64, err error) {
+	in := recordio.NewReader(r)
+	head, err := in.Next()
+	if err != nil {
+		return 0, err
+	}
 	h := head.GetHeader()
-	if h == nil || h.After > s.Index || h.ClusterId != s.ClusterID && s.ClusterID != "" {
-		return nil, fmt.Errorf("%w: the journal does not continue from index %d", recordio.ErrSnapshot, s.Index)
+	if h == nil || h.After > after || h.ClusterId != cluster && cluster != "" {
+		return 0, fmt.Errorf("%w: the journal does not continue from index %d", recordio.ErrSnapshot, after)
 	}
 	for {
 		rec, err := in.Next()
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
-		if end := rec.GetTrailer(); end != nil {
-			if !in.Matches(end) {
-				return nil, fmt.Errorf("%w: journal checksum or record count mismatch", recordio.ErrSnapshot)
+		if trailer := rec.GetTrailer(); trailer != nil {
+			if !in.Matches(trailer) {
+				return 0, fmt.Errorf("%w: journal checksum or record count mismatch", recordio.ErrSnapshot)
 			}
-			next := *s
-			next.Index = max(s.Index, h.Index)
-			return &next, nil
+			return h.Index, nil
 		}
 		if rec.GetEntry() == nil {
-			return nil, fmt.Errorf("%w: the journal contains a record that is not a log entry", recordio.ErrSnapshot)
+			return 0, fmt.Errorf("%w: the journal contains a record that is not a log entry", recordio.ErrSnapshot)
 		}
 		cmd := &pb.Command{}
 		if err := proto.Unmarshal(rec.GetEntry().Command, cmd); err != nil {
-			return nil, fmt.Errorf("%w: invalid command in a log entry: %w", recordio.ErrSnapshot, err)
+			return 0, fmt.Errorf("%w: invalid command in a log entry: %w", recordio.ErrSnapshot, err)
 		}
 		index := rec.GetEntry().Index
-		if index <= s.Index {
+		if index <= after {
 			continue
 		}
 		if err := cmdversion.Check(index, cmd); err != nil {
-			return nil, err
+			return 0, err
 		}
-		if !accept(cmd) {
-			return s, nil
-		}
-		s, _ = s.Apply(index, cmd)
+		visit(index, cmd)
 	}
 }
 

@@ -173,7 +173,7 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 		s.keys.Restore(b.WrittenKeys)
 	case *pb.SnapshotRecord_UploadLease, *pb.SnapshotRecord_ExpiredUploads:
 		s.uploads.Restore(rec)
-	case *pb.SnapshotRecord_ReleasedFile, *pb.SnapshotRecord_RestoreWindow:
+	case *pb.SnapshotRecord_ReleasedFile, *pb.SnapshotRecord_RestoreWindow, *pb.SnapshotRecord_TableWindow:
 		s.window.Restore(rec)
 	case *pb.SnapshotRecord_CommitKeys:
 		s.commits.AddKeys(b.CommitKeys)

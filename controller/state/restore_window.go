@@ -14,8 +14,11 @@ import (
 // INVARIANT: State.RestoreStart never moves backwards. What only earlier states refer to can
 // therefore be deleted at any later time, even by a deposed leader.
 type restoreWindow struct {
-	released    sortedMap[*pb.ReleasedFile] // by fileID
-	startMicros int64                       // see pb.RestoreWindow
+	released sortedMap[*pb.ReleasedFile] // by fileID
+	tables   sortedMap[*pb.TableWindow]  // by table ID
+	// See pb.RestoreWindow.
+	startMicros, droppedMicros int64
+	redacted                   bool
 }
 
 // Release records that the state no longer refers to a file.
@@ -37,10 +40,30 @@ func (w *restoreWindow) Forget(c *pb.ForgetFiles) {
 	}
 }
 
+// Table returns the record of a table, or nil.
+func (w *restoreWindow) Table(id uint32) *pb.TableWindow {
+	tw, _ := w.tables.Get(key32(id))
+	return tw
+}
+
+// Edit replaces the record of a table with a copy, which the current command may modify.
+func (w *restoreWindow) Edit(id uint32) *pb.TableWindow {
+	tw := &pb.TableWindow{TableId: id}
+	if old := w.Table(id); old != nil {
+		tw = clone(old)
+	}
+	w.tables.Set(key32(id), tw)
+	return tw
+}
+
 // Snapshot passes the snapshot records of the window to put.
 func (w *restoreWindow) Snapshot(put func(*pb.SnapshotRecord) bool) {
-	if w.startMicros > 0 {
-		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_RestoreWindow{RestoreWindow: &pb.RestoreWindow{StartMicros: w.startMicros}}})
+	if w.startMicros > 0 || w.droppedMicros > 0 || w.redacted {
+		window := &pb.RestoreWindow{StartMicros: w.startMicros, DroppedMicros: w.droppedMicros, Redacted: w.redacted}
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_RestoreWindow{RestoreWindow: window}})
+	}
+	for tw := range valuesWithPrefix(w.tables, "") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_TableWindow{TableWindow: tw}})
 	}
 	for file := range valuesWithPrefix(w.released, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_ReleasedFile{ReleasedFile: file}})
@@ -53,7 +76,9 @@ func (w *restoreWindow) Restore(rec *pb.SnapshotRecord) {
 	case *pb.SnapshotRecord_ReleasedFile:
 		w.released.Set(key64(fileID(b.ReleasedFile.GetUri())), b.ReleasedFile)
 	case *pb.SnapshotRecord_RestoreWindow:
-		w.startMicros = b.RestoreWindow.GetStartMicros()
+		w.startMicros, w.droppedMicros, w.redacted = b.RestoreWindow.GetStartMicros(), b.RestoreWindow.GetDroppedMicros(), b.RestoreWindow.GetRedacted()
+	case *pb.SnapshotRecord_TableWindow:
+		w.tables.Set(key32(b.TableWindow.GetTableId()), b.TableWindow)
 	}
 }
 
@@ -70,32 +95,126 @@ func (s *State) FileRetained(uri string) bool {
 	return released || s.FileShared(uri)
 }
 
-// RestoreWindow returns the length of the restore window. It is 0 during an erasure.
+// RestoreWindow returns the length of the restore window.
 func (s *State) RestoreWindow() time.Duration {
-	for job := range s.Jobs() {
-		if erases(job) && JobOpen(job) {
-			return 0
-		}
-	}
 	return clusterstate.RestoreWindow(s.Setting(clusterstate.SettingRestoreWindow))
 }
 
-func erases(job *pb.Job) bool {
-	return job.GetKind() == clusterstate.JobPurge || job.GetKind() == clusterstate.JobWipe
-}
-
 // RestoreStart returns the start of the restore window. The deep store keeps everything that the
-// states since then refer to.
+// states since then refer to, except for the rows of erased tables; see EarliestRestore.
 func (s *State) RestoreStart(now time.Time) time.Time {
 	return time.UnixMicro(max(now.Add(-s.RestoreWindow()).UnixMicro(), s.window.startMicros))
 }
 
-// limitWindow keeps a window that grows from reaching back to states whose files may be gone. before
-// is the state before the command.
+// limitWindow records how the changes of a command affect a restore to an earlier time. before is the
+// state before the command.
 func (t *tx) limitWindow(before *State) {
-	for _, c := range t.changes {
-		if c.GetSetting().GetKey() == clusterstate.SettingRestoreWindow || erases(c.GetJob()) {
-			t.window.startMicros = before.RestoreStart(time.UnixMicro(t.cmd.TimeMicros)).UnixMicro()
+	now := t.cmd.TimeMicros
+	for i, c := range t.changes {
+		switch e := c.Entity.(type) {
+		case *pb.Change_Setting:
+			// A window that grows must not reach back to states whose files may be gone.
+			if e.Setting.Key == clusterstate.SettingRestoreWindow {
+				t.window.startMicros = before.RestoreStart(time.UnixMicro(now)).UnixMicro()
+			}
+		case *pb.Change_Job:
+			if !c.Deleted {
+				t.noteErasure(e.Job)
+			}
+		case *pb.Change_Table:
+			if c.Deleted {
+				t.noteDrop(e.Table.Id)
+			} else if old := before.Table(e.Table.Id); old != nil && !sameDefinition(old, e.Table) {
+				t.window.Edit(old.Id).ChangedMicros = now
+			}
+		case *pb.Change_Segment:
+			if t.Table(e.Segment.TableId) != nil && t.changesRows(before, t.before[i], e.Segment, c.Deleted) {
+				t.window.Edit(e.Segment.TableId).ChangedMicros = now
+			}
+		case *pb.Change_Gap:
+			if !c.Deleted {
+				t.window.Edit(e.Gap.TableId).ChangedMicros = now
+			}
+		case *pb.Change_WriteBlock:
+			if !c.Deleted && t.cmd.GetMoveInlineBlocks() == nil {
+				t.window.Edit(e.WriteBlock.TableId).WrittenMicros = now
+			}
 		}
+	}
+	for _, c := range t.newCommit.GetTables() {
+		if !c.Removal.GetErased() && t.Table(c.TableId) != nil {
+			t.window.Edit(c.TableId).ChangedMicros = now
+		}
+	}
+}
+
+// noteErasure records the start or the end of a purge or a wipe.
+func (t *tx) noteErasure(job *pb.Job) {
+	switch {
+	case job.Kind == clusterstate.JobPurge:
+		tw := t.window.Edit(job.TableId)
+		tw.ErasedMicros, tw.UnwipedIndex = t.cmd.TimeMicros, t.Index
+	case job.Kind != clusterstate.JobWipe:
+	case JobOpen(job):
+		t.window.startMicros = max(t.window.startMicros, t.window.droppedMicros)
+	default:
+		for tw := range valuesWithPrefix(t.window.tables, "") { // the map is copy-on-write, so the loop may modify it
+			if tw.UnwipedIndex == 0 {
+				continue
+			}
+			tw = t.window.Edit(tw.TableId)
+			tw.ErasedMicros = t.cmd.TimeMicros
+			if job.Status == pb.JobStatus_JOB_DONE && tw.UnwipedIndex < job.Number && !t.Purging(tw.TableId) {
+				tw.UnwipedIndex = 0
+				t.forgetIfDropped(tw)
+			}
+		}
+	}
+}
+
+// noteDrop records that a table was dropped, or a backup if tableID is 0. Nobody can purge its rows
+// any more, so a wipe removes them all, and ends the window of the states that had them.
+func (t *tx) noteDrop(tableID uint32) {
+	t.window.droppedMicros = t.cmd.TimeMicros
+	if t.hasOpenJob(clusterstate.JobWipe, 0) {
+		t.window.startMicros = max(t.window.startMicros, t.window.droppedMicros)
+	}
+	if tw := t.window.Table(tableID); tw != nil {
+		// The states from before an erasure have lost their only source of the table's rows.
+		t.window.startMicros = max(t.window.startMicros, tw.ErasedMicros)
+		t.forgetIfDropped(tw)
+	}
+}
+
+func (t *tx) forgetIfDropped(tw *pb.TableWindow) {
+	if tw.UnwipedIndex == 0 && t.Table(tw.TableId) == nil {
+		t.window.tables.Delete(key32(tw.TableId))
+	}
+}
+
+func (s *State) hasOpenJob(kind string, tableID uint32) bool {
+	for job := range s.Jobs() {
+		if job.Kind == kind && job.TableId == tableID && JobOpen(job) {
+			return true
+		}
+	}
+	return false
+}
+
+// Purging reports whether a table has an unfinished purge job.
+func (s *State) Purging(tableID uint32) bool { return s.hasOpenJob(clusterstate.JobPurge, tableID) }
+
+// Erasing returns a function that reports whether an unfinished purge or wipe overrides the restore
+// window for a table. Whatever only earlier states have of such a table may be destroyed. The table
+// ID 0 stands for deleted backups.
+func (s *State) Erasing() func(tableID uint32) bool {
+	wiping, purging := false, map[uint32]bool{}
+	for job := range s.Jobs() {
+		if wiping = wiping || job.Kind == clusterstate.JobWipe && JobOpen(job); job.Kind == clusterstate.JobPurge && JobOpen(job) {
+			purging[job.TableId] = true
+		}
+	}
+	return func(id uint32) bool {
+		return purging[id] || wiping && (s.Table(id) == nil || s.window.Table(id).GetUnwipedIndex() > 0)
 	}
 }

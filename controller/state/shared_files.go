@@ -110,6 +110,7 @@ func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
 		return apierr.Conflict("backup %q was recreated concurrently", c.Name)
 	}
 	t.backups.Delete(b.Name)
+	t.noteDrop(0)
 	for _, file := range b.Files {
 		t.addFileRefs(file, -1)
 	}

@@ -39,6 +39,8 @@ type Controller interface {
 	ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error)
 	// ReadCommits returns the full records of a range of archived commits (see pb.CommitRun).
 	ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error)
+	// ListDroppedTables returns the tables that UNDROP TABLE can bring back.
+	ListDroppedTables(ctx context.Context, r *pb.DroppedTablesRequest) (*pb.DroppedTableList, error)
 	// ReadUsage returns the reported resource usage.
 	ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRows, error)
 	// ReadAudit returns a page of the audit log, which includes every entry that was durable before

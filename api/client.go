@@ -315,6 +315,13 @@ func (c *Client) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPa
 	})
 }
 
+// ListDroppedTables implements Controller.
+func (c *Client) ListDroppedTables(ctx context.Context, r *pb.DroppedTablesRequest) (*pb.DroppedTableList, error) {
+	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.DroppedTableList, error) {
+		return cc.ListDroppedTables(ctx, r)
+	})
+}
+
 // ReadUsage implements Controller.
 func (c *Client) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRows, error) {
 	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.UsageRows, error) {

@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -119,6 +120,15 @@ func (s *sessionSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
 // Users implements catalog.Source.
 func (s *sessionSource) Users() []*pb.User {
 	return slices.Collect(maps.Values(s.b.view.State().With(s.changes).Users))
+}
+
+// DroppedTables implements catalog.Source.
+func (s *source) DroppedTables(ctx context.Context, names []string) ([]*pb.DroppedTableInfo, error) {
+	res, err := callController(ctx, s.b.cfg.Controller.ListDroppedTables, &pb.DroppedTablesRequest{ProtocolVersion: api.ProtocolVersion, Names: names})
+	if err != nil {
+		return nil, sqlerr.New(sqlerr.CannotConnectNow, "could not fetch the dropped tables from the controllers: %w", err)
+	}
+	return res.Tables, nil
 }
 
 // dropAbandonedTables drops uncommitted tables that this broker's transactions created before it

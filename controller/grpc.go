@@ -197,6 +197,12 @@ func (g *grpcService) Scale(ctx context.Context, r *pb.ScaleRequest) (*pb.ScaleR
 	return res, api.ToStatus(err)
 }
 
+// ListDroppedTables implements pb.ControllerServer.
+func (g *grpcService) ListDroppedTables(ctx context.Context, r *pb.DroppedTablesRequest) (*pb.DroppedTableList, error) {
+	res, err := g.c.ListDroppedTables(ctx, r)
+	return res, api.ToStatus(err)
+}
+
 // ReadUsage implements pb.ControllerServer.
 func (g *grpcService) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRows, error) {
 	res, err := g.c.ReadUsage(ctx, r)

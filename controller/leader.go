@@ -198,7 +198,8 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 		case <-c.wake:
 			err = c.placement.Reconcile(ctx)
 		case <-retention.C:
-			err = errors.Join(c.gc.Expire(ctx), c.usage.EnforceQuotas(ctx), c.gc.AdvanceHorizons(ctx), c.liveness.RemoveUnresponsive(ctx))
+			err = errors.Join(c.gc.Expire(ctx), c.usage.EnforceQuotas(ctx), c.gc.AdvanceHorizons(ctx), c.liveness.RemoveUnresponsive(ctx),
+				c.backups.ExpireDroppedTables(ctx))
 		case <-loads.C:
 			if err = errors.Join(c.reconcileLoads(ctx), c.tables.DropPending(ctx)); err == nil {
 				lastScanned, err = c.gc.PruneDeleted(ctx, lastScanned)
@@ -300,7 +301,9 @@ func (c *Controller) reconcileLoads(ctx context.Context) error {
 // HTTP API can trigger them on demand. Most can be triggered on any controller.
 func (c *Controller) periodicTasks() map[string]func(context.Context) error {
 	return map[string]func(context.Context) error{
-		"RetentionManager":          func(ctx context.Context) error { return errors.Join(c.gc.Expire(ctx), c.gc.AdvanceHorizons(ctx)) },
+		"RetentionManager": func(ctx context.Context) error {
+			return errors.Join(c.gc.Expire(ctx), c.gc.AdvanceHorizons(ctx), c.backups.ExpireDroppedTables(ctx))
+		},
 		"SegmentReplacementManager": c.reconcileLoads,
 		"StorageQuotaChecker":       c.usage.EnforceQuotas,
 		"RealtimeSegmentValidationManager": func(context.Context) error {

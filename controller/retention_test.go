@@ -160,7 +160,7 @@ func testPurgeAfterItsServerLeft(t *testing.T) {
 		}}}},
 		{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: name}}},
 		{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: name, Uri: deep.URI(key)}}},
-		{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "events"}}},
+		{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "events", Permanent: true}}},
 		{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: "Server_a_1"}}},
 	} {
 		if _, err := n.cluster.Propose(ctx, cmd); err != nil {
@@ -201,7 +201,7 @@ func testPurge(t *testing.T) {
 	if _, err := n.DurableSegment(ctx, &pb.DurableSegmentRequest{Segment: name, Uri: "u"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.tables.DeleteTable(ctx, "events", ""); err != nil {
+	if _, err := n.Propose(ctx, &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "events", Permanent: true}}}); err != nil {
 		t.Fatal(err)
 	}
 	left := func() (out int) {

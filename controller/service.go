@@ -230,6 +230,17 @@ func (c *Controller) ReportSubtask(ctx context.Context, r *pb.ReportSubtaskReque
 	return c.subtasks.ReportSubtask(ctx, r)
 }
 
+// ListDroppedTables implements api.Controller.
+func (c *Controller) ListDroppedTables(ctx context.Context, r *pb.DroppedTablesRequest) (*pb.DroppedTableList, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	if err := c.cluster.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	return c.backups.ListDroppedTables(r.Names), nil
+}
+
 // ReadUsage implements api.Controller.
 func (c *Controller) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRows, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
@@ -252,6 +263,9 @@ func (c *Controller) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.A
 	}
 	if len(r.Commands) == 1 && r.Commands[0].GetBeginJob() != nil {
 		return c.gc.Erase(ctx, r, r.Commands[0].GetBeginJob().GetJob())
+	}
+	if len(r.Commands) > 0 && r.Commands[0].GetUndropTable() != nil {
+		return c.backups.Undrop(ctx, r)
 	}
 	return c.tables.ApplyDDL(ctx, r)
 }

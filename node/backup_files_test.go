@@ -26,6 +26,7 @@ func (c *s3Cluster) expectRejected(path, body string, status int, want string) {
 // leader's garbage collection.
 func TestBackupAndClone(t *testing.T) {
 	c := newS3Cluster(t)
+	c.post("/cluster/configs", `{"alluvium.restore.window":"0s"}`)
 	load := c.begin(`{"key":"all","mode":"append"}`)
 	for i := range 3 {
 		c.stage(load, fmt.Sprint("s", i), 70, 1, day(1)+int64(i))

@@ -317,6 +317,7 @@ func TestLoadsSurviveRestarts(t *testing.T) {
 	c.restart()
 	c.eventually("SELECT sum(n)::bigint FROM sales WHERE city <> ''", 300)
 
+	c.do("POST", "/cluster/configs", []byte(`{"alluvium.restore.window":"0s"}`), nil)
 	c.do("DELETE", "/tables/sales", nil, nil)
 	eventuallyEmpty(t, filepath.Join(c.cfg.DataDir, "deep-store", "loads"))
 	eventuallyEmpty(t, filepath.Join(c.cfg.DataDir, "server", "segments"))

@@ -288,6 +288,7 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 				c.add(0, 0, 250)
 				c.awaitEvents(250)
 				c.awaitDurable(2)
+				c.call("POST", "/cluster/configs", []byte(`{"alluvium.restore.window":"0s"}`))
 				if whileDown {
 					c.srv.Close()
 				}

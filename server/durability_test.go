@@ -290,6 +290,7 @@ func TestWipeErasesBlocksInSharedObjects(t *testing.T) {
 			t.Fatal("the tables do not share the object")
 		}
 		c.exec("DROP TABLE secrets")
+		c.exec("PURGE DROPPED TABLE secrets")
 		wipe := &pb.BeginJob{Job: &pb.Job{Kind: clusterstate.JobWipe, Subject: "cluster"}}
 		res, err := c.ctl.Propose(t.Context(), &pb.Command{Body: &pb.Command_BeginJob{BeginJob: wipe}})
 		if err != nil {

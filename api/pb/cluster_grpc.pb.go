@@ -46,6 +46,7 @@ const (
 	Controller_LeaseSubtasks_FullMethodName     = "/alluvium.cluster.v1.Controller/LeaseSubtasks"
 	Controller_ReportSubtask_FullMethodName     = "/alluvium.cluster.v1.Controller/ReportSubtask"
 	Controller_ReadCommits_FullMethodName       = "/alluvium.cluster.v1.Controller/ReadCommits"
+	Controller_ListDroppedTables_FullMethodName = "/alluvium.cluster.v1.Controller/ListDroppedTables"
 	Controller_ReadUsage_FullMethodName         = "/alluvium.cluster.v1.Controller/ReadUsage"
 	Controller_ReadAudit_FullMethodName         = "/alluvium.cluster.v1.Controller/ReadAudit"
 )
@@ -74,6 +75,7 @@ type ControllerClient interface {
 	LeaseSubtasks(ctx context.Context, in *LeaseSubtasksRequest, opts ...grpc.CallOption) (*LeaseSubtasksResponse, error)
 	ReportSubtask(ctx context.Context, in *ReportSubtaskRequest, opts ...grpc.CallOption) (*ReportSubtaskResponse, error)
 	ReadCommits(ctx context.Context, in *CommitRecordsRequest, opts ...grpc.CallOption) (*CommitRecords, error)
+	ListDroppedTables(ctx context.Context, in *DroppedTablesRequest, opts ...grpc.CallOption) (*DroppedTableList, error)
 	ReadUsage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageRows, error)
 	ReadAudit(ctx context.Context, in *AuditRequest, opts ...grpc.CallOption) (*AuditPage, error)
 }
@@ -295,6 +297,16 @@ func (c *controllerClient) ReadCommits(ctx context.Context, in *CommitRecordsReq
 	return out, nil
 }
 
+func (c *controllerClient) ListDroppedTables(ctx context.Context, in *DroppedTablesRequest, opts ...grpc.CallOption) (*DroppedTableList, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DroppedTableList)
+	err := c.cc.Invoke(ctx, Controller_ListDroppedTables_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controllerClient) ReadUsage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageRows, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(UsageRows)
@@ -339,6 +351,7 @@ type ControllerServer interface {
 	LeaseSubtasks(context.Context, *LeaseSubtasksRequest) (*LeaseSubtasksResponse, error)
 	ReportSubtask(context.Context, *ReportSubtaskRequest) (*ReportSubtaskResponse, error)
 	ReadCommits(context.Context, *CommitRecordsRequest) (*CommitRecords, error)
+	ListDroppedTables(context.Context, *DroppedTablesRequest) (*DroppedTableList, error)
 	ReadUsage(context.Context, *UsageRequest) (*UsageRows, error)
 	ReadAudit(context.Context, *AuditRequest) (*AuditPage, error)
 	mustEmbedUnimplementedControllerServer()
@@ -410,6 +423,9 @@ func (UnimplementedControllerServer) ReportSubtask(context.Context, *ReportSubta
 }
 func (UnimplementedControllerServer) ReadCommits(context.Context, *CommitRecordsRequest) (*CommitRecords, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadCommits not implemented")
+}
+func (UnimplementedControllerServer) ListDroppedTables(context.Context, *DroppedTablesRequest) (*DroppedTableList, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListDroppedTables not implemented")
 }
 func (UnimplementedControllerServer) ReadUsage(context.Context, *UsageRequest) (*UsageRows, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadUsage not implemented")
@@ -791,6 +807,24 @@ func _Controller_ReadCommits_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Controller_ListDroppedTables_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DroppedTablesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControllerServer).ListDroppedTables(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Controller_ListDroppedTables_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControllerServer).ListDroppedTables(ctx, req.(*DroppedTablesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Controller_ReadUsage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(UsageRequest)
 	if err := dec(in); err != nil {
@@ -909,6 +943,10 @@ var Controller_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReadCommits",
 			Handler:    _Controller_ReadCommits_Handler,
+		},
+		{
+			MethodName: "ListDroppedTables",
+			Handler:    _Controller_ListDroppedTables_Handler,
 		},
 		{
 			MethodName: "ReadUsage",

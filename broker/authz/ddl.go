@@ -48,6 +48,7 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 		case *pb.Command_DeleteObject:
 			err = az.checkModify(az.catalog().Object(c.DeleteObject.Id))
 		case *pb.Command_PutUser: // package grant authorizes role changes
+		case *pb.Command_PurgeDroppedTables: // package define selects only tables that the session owns
 		case *pb.Command_BeginJob:
 			err = az.Require(access.Erase)
 		default:
@@ -65,6 +66,14 @@ func (az *Checker) checkCreate(cmd *pb.Command, raw string) error {
 	raw, _, _ = strings.Cut(raw, "(")
 	space, _ := schema.SplitSchema(raw)
 	return az.checkCreateIn(cmd, az.Privileges().Model().Schema(cmp.Or(space, schema.PublicSchema)))
+}
+
+// CheckUndrop authorizes UNDROP TABLE for the owner of the dropped table named raw.
+func (az *Checker) CheckUndrop(raw string) error {
+	if err := az.CheckDDL(); err != nil || az.Privileges().Can(access.Administer) {
+		return err
+	}
+	return az.checkCreate(&pb.Command{}, raw)
 }
 
 func (az *Checker) checkCreateIn(cmd *pb.Command, in access.Object) error {

@@ -291,6 +291,10 @@ func mustQuery(t *testing.T, c *Catalog, text string) []string {
 	return rows
 }
 
+func (f *fakeSource) DroppedTables(context.Context, []string) ([]*pb.DroppedTableInfo, error) {
+	return nil, nil
+}
+
 func (f *fakeSource) Usage(context.Context) ([]*pb.UsageRow, error) { return nil, nil }
 
 func (fakeSession) DescribeCommit(*fn.Context, uint64) (author, message string, err error) {

@@ -75,4 +75,5 @@ type DefinitionReader interface {
 	SequenceOf(table, column uint32) uint32
 	ExpressionUses() map[uint32][]ExpressionUse
 	Referring(table string) []Referrer
+	DroppedTables(ctx context.Context, names []string) ([]*pb.DroppedTableInfo, error)
 }

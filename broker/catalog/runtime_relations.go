@@ -22,6 +22,7 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *relationDef) (*colum
 	"information_schema.enabled_roles":    enabledRoleRows,
 	"information_schema.applicable_roles": applicableRoleRows,
 	"system.tables":                       systemTables,
+	"system.dropped_tables":               systemDroppedTables,
 	"system.keys":                         systemKeys,
 	"system.segments":                     systemSegments,
 	"system.instances":                    systemInstances,

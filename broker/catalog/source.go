@@ -52,6 +52,8 @@ type Source interface {
 	// Lineage lists the segments of temporal tables, each with the range of commits whose rows it
 	// contains.
 	Lineage() []LineageEntry
+	// DroppedTables fetches the dropped tables from the controllers; see pb.DroppedTablesRequest.
+	DroppedTables(ctx context.Context, names []string) ([]*pb.DroppedTableInfo, error)
 	// Usage fetches metered table usage from the controllers.
 	Usage(ctx context.Context) ([]*pb.UsageRow, error)
 	// QuotaStatuses lists the remaining balance of each quota at this broker.

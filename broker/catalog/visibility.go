@@ -78,7 +78,7 @@ func (c *Catalog) seesValues(ctx *fn.Context, tables ...string) bool {
 }
 
 // publicSystemTables lists the system tables that need no privilege.
-var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true}
+var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true, "dropped_tables": true}
 
 // exposesRowValues lists the system tables that can contain data from the rows of user tables, such
 // as a rejected record.

@@ -42,7 +42,7 @@ func (s *Session) BeginImplicit(parsed *sql.Statement, scope txn.Scope) {
 // such a statement takes effect immediately.
 func runsAlone(parsed *sql.Statement) bool {
 	if parsed.Command != nil {
-		return slices.Contains([]string{"EXPIRE", "ERASE", "ROLLBACK TABLE"}, parsed.Command.Name)
+		return slices.Contains([]string{"EXPIRE", "ERASE", "ROLLBACK TABLE", "UNDROP TABLE", "PURGE DROPPED TABLE"}, parsed.Command.Name)
 	}
 	return parsed.Node.GetVacuumStmt().GetIsVacuumcmd() || parsed.Node.GetDiscardStmt().GetTarget() == pg.DiscardMode_DISCARD_ALL
 }

@@ -315,6 +315,8 @@ func (s *Session) prepareCommand(ctx context.Context, p *stmt.Prepared, c *sql.C
 		return s.prepareRepeat(ctx, p, c.From)
 	case c.Mask != nil:
 		grant.PrepareMask(p, c)
+	case define.CommandHandler(c) != nil:
+		p.Statement, p.Kind = define.CommandHandler(c), stmt.KindDDL
 	case !prepareShowTables(p, c):
 		history.Prepare(p, c)
 	}

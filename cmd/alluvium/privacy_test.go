@@ -149,7 +149,8 @@ func TestPrivacy(t *testing.T) {
 	// reports the table.
 	s.exec(`CREATE TABLE flags (email boolean, customer date)`, `CREATE TABLE scores (customer numeric)`)
 	s.privacy(1, `(?s)clicks_REALTIME +1 +SELECT.*not searched: table scores`, "find", "customer=4711")
-	s.exec(`DROP TABLE scores`)
+	s.exec(`CREATE TABLE former AS SELECT 4711 AS customer, '`+annsPage+`' AS page`, `CREATE TABLE unrelated AS SELECT 1 AS n`)
+	s.exec(`DROP TABLE scores, former, unrelated`)
 
 	ann := []string{"customer=4711", "email=ann@example.org"}
 	s.privacy(1, `no table has a column "client"`, "find", "client=1")
@@ -165,6 +166,7 @@ func TestPrivacy(t *testing.T) {
 	if len(r.Tables) != 5 || strings.Contains(out, "ann@") {
 		t.Errorf("the receipt is %s", out)
 	}
+	s.expect("SELECT string_agg(table_name, ' ') FROM system.dropped_tables", "unrelated")
 	const left = `SELECT concat_ws(' ', (SELECT string_agg(page, '') FROM clicks), (SELECT string_agg(page, '') FROM twin), (SELECT string_agg(page, '') FROM seen),
 		(SELECT string_agg(page, '') FROM counted), (SELECT string_agg(zip, '') FROM people), (SELECT sum(customer) FROM quotas FOR SYSTEM_TIME ALL FOR VALID_TIME ALL))`
 	s.expect(left, "/ / / / 80 5")

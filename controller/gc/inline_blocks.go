@@ -53,7 +53,7 @@ func (c *Collector) RunInlineUploader(ctx context.Context) {
 func (c *Collector) uploadInlineBlocks(ctx context.Context, st *state.State) (moved bool, err error) {
 	var tables []*pb.Table
 	size := uint64(0)
-	for tab := range st.Tables() {
+	for tab := range st.KeptTables() {
 		if n := st.InlineBytes(tab); n > 0 && tab.Disabled.GetCode() != clusterstate.TableLocked {
 			tables, size = append(tables, tab), size+n
 		}

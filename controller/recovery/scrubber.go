@@ -61,6 +61,11 @@ func references(st *state.State, deep objstore.Store, all bool) (refs []referenc
 			refs = appendURI(refs, deep, seg.Uri, seg.Bytes)
 		}
 	}
+	for seg := range st.DroppedSegments() {
+		if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
+			refs = appendURI(refs, deep, seg.Uri, seg.Bytes)
+		}
+	}
 	for b := range st.Backups() {
 		refs = appendURI(refs, deep, b.Uri, 0)
 	}

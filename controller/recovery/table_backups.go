@@ -309,7 +309,7 @@ func Relatives(st *state.State, tab *pb.Table) (out []string) {
 // or backup.
 func Unreferenced(st *state.State) func(key string) bool {
 	lineages, manifests := map[string]bool{}, []string{}
-	for tab := range st.Tables() {
+	for tab := range st.KeptTables() {
 		lineages[clusterstate.Lineage(tab)] = true
 	}
 	for b := range st.Backups() {

@@ -3,6 +3,8 @@ package state
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/security/access"
 )
@@ -15,6 +17,25 @@ var grantedKinds = map[string]access.Kind{
 // GrantedKind returns the kind under which privileges on a SQL object are granted; for example, a
 // view is treated as a table. It returns "" if the object does not support grants.
 func GrantedKind(o *pb.SQLObject) access.Kind { return grantedKinds[o.Kind] }
+
+// putUser creates, alters or drops a role. The grants and policies of dropped tables do not prevent
+// dropping a role. They lose it instead, so that a new role of that name inherits nothing.
+func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
+	res, err := t.roles.Put(t.entry(), c, &t.objects)
+	if err != nil || !c.Deleted {
+		return res, err
+	}
+	for key, d := range entriesWithPrefix(t.dropped, "") { // the map is copy-on-write, so the loop may modify it
+		for i, o := range d.Objects {
+			if next := access.WithoutRole(o, c.User.Name); next != o {
+				d = clone(d)
+				d.Objects[i] = next
+				t.dropped.Set(key, d)
+			}
+		}
+	}
+	return res, nil
+}
 
 // transferAccess moves grants and policies to the remaining table when one table of a hybrid table
 // is dropped.

@@ -99,6 +99,7 @@ func errorStatus(err error) (uint32, string) {
 // tx applies one command to a private copy of the state and collects the changes.
 type tx struct {
 	State
+	base      *State // the state before the log entry
 	cmd       *pb.Command
 	changes   []*pb.Change
 	before    []*pb.Segment
@@ -109,7 +110,7 @@ type tx struct {
 }
 
 func newTx(s *State, index uint64, cmd *pb.Command) *tx {
-	t := &tx{State: *s, cmd: cmd}
+	t := &tx{State: *s, base: s, cmd: cmd}
 	t.Index = index
 	t.observeVersion(cmd)
 	return t
@@ -166,7 +167,7 @@ func (t *tx) run(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_PurgeSegments:
 		return t.purgeSegments(b.PurgeSegments)
 	case *pb.Command_PutUser:
-		return t.roles.Put(t.entry(), b.PutUser, &t.objects)
+		return t.putUser(b.PutUser)
 	case *pb.Command_PutSetting:
 		return t.putSetting(b.PutSetting)
 	}
@@ -262,7 +263,7 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	return t.runManifest(cmd)
 }
 
-// runManifest dispatches the commands for backups, clones and branches.
+// runManifest dispatches the commands for backups, clones, branches and dropped tables.
 func (t *tx) runManifest(cmd *pb.Command) (proto.Message, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_SealTable:
@@ -273,6 +274,13 @@ func (t *tx) runManifest(cmd *pb.Command) (proto.Message, error) {
 		return nil, t.deleteBackup(b.DeleteBackup)
 	case *pb.Command_AdoptManifest:
 		return nil, t.adoptManifest(b.AdoptManifest)
+	case *pb.Command_UndropTable:
+		return nil, t.undropTable(b.UndropTable)
+	case *pb.Command_PurgeDroppedTables:
+		for _, id := range b.PurgeDroppedTables.TableIds {
+			t.purgeDropped(id)
+		}
+		return nil, nil
 	case *pb.Command_PutPart:
 		return nil, t.parts.Put(t.entry(), b.PutPart)
 	case *pb.Command_JoinParts:
@@ -300,7 +308,11 @@ func (t *tx) entry() logEntry {
 	return logEntry{Index: t.Index, Command: t.cmd, Emit: t.changed}
 }
 
-func (t *tx) changed(c *pb.Change) { t.segmentChanged(c, nil) }
+func (t *tx) changed(c *pb.Change) {
+	if !t.ofDroppedTable(c) {
+		t.segmentChanged(c, nil)
+	}
+}
 
 func (t *tx) segmentChanged(c *pb.Change, before *pb.Segment) {
 	t.changes, t.before = append(t.changes, c), append(t.before, before)
@@ -319,6 +331,12 @@ func (t *tx) setSegment(v *pb.Segment) {
 }
 
 func (t *tx) dropSegment(v *pb.Segment) {
+	t.removeSegment(v)
+	t.releaseBlocks(v)
+}
+
+// removeSegment is like dropSegment, but keeps the segment's write blocks.
+func (t *tx) removeSegment(v *pb.Segment) {
 	t.expireSnapshotsOf(v)
 	t.totals.Update(t.Segment(v.Name), nil)
 	t.segments.Delete(v)
@@ -326,7 +344,6 @@ func (t *tx) dropSegment(v *pb.Segment) {
 		t.deleted.Set(v.Name, v)
 	}
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Segment{Segment: v}})
-	t.releaseBlocks(v)
 }
 
 func (t *tx) setPartition(v *pb.Partition) {

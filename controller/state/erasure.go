@@ -1,6 +1,8 @@
 package state
 
 import (
+	"strings"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
@@ -37,4 +39,31 @@ func (t *tx) fenceBlocks() {
 			t.setPartition(p)
 		}
 	}
+}
+
+// mayShareRows reports whether two tables may hold copies of the same rows: one has replaced the
+// other under the same name, or they are related by a clone or a backup.
+func mayShareRows(a, b *pb.Table) bool {
+	return a != nil && b != nil && (strings.EqualFold(a.Name, b.Name) || clusterstate.Lineage(a) == clusterstate.Lineage(b))
+}
+
+// purgeDroppedCopies deletes the dropped tables that may hold the rows that a purge job removes from
+// another table. No server has a dropped table, so it cannot be rewritten instead.
+func (t *tx) purgeDroppedCopies(purge *pb.Job) {
+	tab := t.keptTable(purge.TableId)
+	for d := range t.DroppedTables() { // the map is copy-on-write, so the loop may modify it
+		if d.Table.Id != purge.TableId && d.Counterpart != purge.TableId && mayShareRows(d.Table, tab) {
+			t.purgeDropped(d.Table.Id)
+		}
+	}
+}
+
+// awaitsPurge reports whether tab may hold rows that an unfinished purge job is to remove.
+func (s *State) awaitsPurge(tab *pb.Table) bool {
+	for job := range s.Jobs() {
+		if job.Kind == clusterstate.JobPurge && JobOpen(job) && mayShareRows(s.Table(job.TableId), tab) {
+			return true
+		}
+	}
+	return false
 }

@@ -44,6 +44,11 @@ func withoutSecrets(r *pb.SnapshotRecord) *pb.SnapshotRecord {
 	if tab := r.GetEntity().GetTable(); tab != nil {
 		return entity(&pb.Change{Entity: &pb.Change_Table{Table: clusterstate.WithoutSecrets(tab)}})
 	}
+	if d := r.GetDroppedTable(); d != nil {
+		d = clone(d)
+		d.Table = clusterstate.WithoutSecrets(d.Table)
+		return &pb.SnapshotRecord{Body: &pb.SnapshotRecord_DroppedTable{DroppedTable: d}}
+	}
 	if u := r.GetEntity().GetUser(); u != nil {
 		return entity(&pb.Change{Entity: &pb.Change_User{User: access.WithoutPassword(u)}})
 	}

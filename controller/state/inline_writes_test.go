@@ -78,7 +78,7 @@ func TestInlineWrites(t *testing.T) {
 	if seg := m.st.writeSegment(tab, 0); seg == nil || again == nil {
 		t.Fatal("the table has no write segment")
 	}
-	m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
+	m.must(deleteForGood("t"))
 	if m.st.blocks.Len() != 0 || m.st.Partition(tab, clusterstate.WritePartition) != nil {
 		t.Error("blocks or the write partition remain after the drop")
 	}

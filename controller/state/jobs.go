@@ -28,8 +28,18 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 		return nil, apierr.NotFound("table with id %d does not exist", in.TableId)
 	}
 	j, err := t.work.BeginJob(t.entry(), in)
-	if err == nil && j.Kind == clusterstate.JobWipe {
+	switch {
+	case err != nil:
+	case j.Kind == clusterstate.JobPurge:
+		t.purgeDroppedCopies(j)
+	case j.Kind == clusterstate.JobWipe:
 		t.fenceBlocks()
+		// A clone that still had the rows may have been dropped since the purge.
+		for purge := range t.Jobs() {
+			if purge.Kind == clusterstate.JobPurge {
+				t.purgeDroppedCopies(purge)
+			}
+		}
 	}
 	return j, err
 }

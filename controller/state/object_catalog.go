@@ -107,6 +107,16 @@ func (objs *objectCatalog) CheckUnused(id uint32, what string) error {
 	return nil
 }
 
+// OwnedBy returns the objects that DropDependents would drop, each after its owner.
+func (objs *objectCatalog) OwnedBy(id uint32) (owned []*pb.SQLObject) {
+	for o := range objs.All() {
+		if droppedWith(o, id) && slices.Contains(o.Uses, id) {
+			owned = append(append(owned, o), objs.OwnedBy(o.Id)...)
+		}
+	}
+	return owned
+}
+
 // DropDependents drops the objects owned by a table or object.
 func (objs *objectCatalog) DropDependents(e logEntry, id uint32) {
 	for o := range objs.All() { // the map is copy-on-write, so the loop may modify it

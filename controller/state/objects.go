@@ -33,21 +33,11 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	if old != nil && old.Version != c.ExpectedVersion {
 		return nil, apierr.Conflict("%s %q was modified concurrently (version %d, expected %d)", old.Kind, old.Name, old.Version, c.ExpectedVersion)
 	}
-	if same := t.objects.Named(next.Kind, next.Name); same != nil && same.Id != next.Id {
-		return nil, apierr.Conflict("%s %q already exists", next.Kind, same.Name)
+	if err := t.checkObjectName(next); err != nil {
+		return nil, err
 	}
-	if slices.Contains(relationKinds, next.Kind) {
-		if err := t.objects.CheckRelationName(next.Name, next.Id); err != nil {
-			return nil, err
-		}
-		if tab := t.TableByName(next.Name); tab != nil {
-			return nil, apierr.Conflict("table %q already exists", tab.Name)
-		}
-	}
-	for _, id := range next.Uses {
-		if t.Table(id) == nil && t.Object(id) == nil {
-			return nil, apierr.NotFound("%s %q: a dependency was dropped concurrently", next.Kind, next.Name)
-		}
+	if t.lacksDependency(next) {
+		return nil, apierr.NotFound("%s %q: a dependency was dropped concurrently", next.Kind, next.Name)
 	}
 	if err := cmp.Or(t.checkRetained(next), t.roles.CheckReferences(t.entry(), next)); err != nil {
 		return nil, err
@@ -74,6 +64,25 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 		t.objects.InitACL(t.entry(), kind, next.Id, next.Name)
 	}
 	return next, nil
+}
+
+// checkObjectName rejects an object whose name is in use.
+func (s *State) checkObjectName(o *pb.SQLObject) error {
+	if same := s.objects.Named(o.Kind, o.Name); same != nil && same.Id != o.Id {
+		return apierr.Conflict("%s %q already exists", o.Kind, same.Name)
+	}
+	if !slices.Contains(relationKinds, o.Kind) {
+		return nil
+	}
+	if tab := s.TableByName(o.Name); tab != nil {
+		return apierr.Conflict("table %q already exists", tab.Name)
+	}
+	return s.objects.CheckRelationName(o.Name, o.Id)
+}
+
+// lacksDependency reports whether o uses a table or object that does not exist.
+func (s *State) lacksDependency(o *pb.SQLObject) bool {
+	return slices.ContainsFunc(o.Uses, func(id uint32) bool { return s.Table(id) == nil && s.Object(id) == nil })
 }
 
 // allocateSequenceValues allocates sequence values. Watchers are not notified.

@@ -14,7 +14,7 @@ import (
 // blocks and segments. Tables come before their contents. It stops and returns false if yield
 // returns false.
 func (s *State) serverEntities(yield func(*pb.Change) bool) bool {
-	return s.clusterEntities(yield) && s.tableEntities(yield)
+	return s.clusterEntities(yield) && s.tableEntities(func(c *pb.Change) bool { return s.ofDroppedTable(c) || yield(c) })
 }
 
 // brokerEntities is like serverEntities, but yields the entities that every broker watches.
@@ -101,6 +101,12 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	for b := range s.Backups() {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Backup{Backup: b}})
 	}
+	for d := range s.DroppedTables() {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_DroppedTable{DroppedTable: d}})
+	}
+	for seg := range s.DroppedSegments() {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_DroppedSegment{DroppedSegment: seg}})
+	}
 	s.parts.Snapshot(put)
 	s.results.Snapshot(put)
 }
@@ -182,6 +188,10 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 		s.audit.Restore(rec)
 	case *pb.SnapshotRecord_Backup:
 		s.restoreBackup(b.Backup)
+	case *pb.SnapshotRecord_DroppedTable:
+		s.dropped.Set(key32(b.DroppedTable.GetTable().GetId()), b.DroppedTable)
+	case *pb.SnapshotRecord_DroppedSegment:
+		s.addDroppedSegment(b.DroppedSegment)
 	case *pb.SnapshotRecord_Part:
 		s.parts.Restore(b.Part)
 	case *pb.SnapshotRecord_Load:

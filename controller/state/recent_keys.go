@@ -176,6 +176,15 @@ func (r *recentKeys) DropTable(tableID uint32) {
 	}
 }
 
+// MarkEvicted makes Check fail for all writers whose snapshot lacks one of a table's first written
+// rows or is older than a log index. It takes the place of the hashes that DropTable has deleted.
+func (r *recentKeys) MarkEvicted(tableID uint32, written, index uint64) {
+	if written > 0 {
+		r.Restore(&pb.WrittenKeys{TableId: tableID, Position: written - 1, Evicted: true})
+	}
+	r.Restore(&pb.WrittenKeys{TableId: tableID, Freed: true, Position: index, Evicted: true})
+}
+
 // intersect reports whether two sorted lists of 8-byte hashes share an element. Its cost depends
 // mainly on the shorter list, because a large commit is compared with many small ones.
 func intersect(short, long []byte) bool {

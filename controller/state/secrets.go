@@ -42,6 +42,13 @@ func (s *State) WithSecrets(f func(string) string) *State {
 		MapSecrets(tab, f)
 		out.tables.Set(k, tab)
 	}
+	for k, d := range entriesWithPrefix(s.dropped, "") {
+		if len(d.Table.Secrets) > 0 {
+			d = clone(d)
+			MapSecrets(d.Table, f)
+			out.dropped.Set(k, d)
+		}
+	}
 	for u := range s.Users() {
 		u = clone(u)
 		MapSecrets(u, f)

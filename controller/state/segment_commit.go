@@ -192,9 +192,9 @@ func (t *tx) recordConflict(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Se
 func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) {
 	seg := t.Segment(r.GetSegment())
 	switch {
-	// The segment is gone, but a clone or backup uses its file. Report success, because "not found"
-	// would make the caller delete the file.
-	case seg == nil && t.FileShared(r.GetUri()):
+	// The segment is gone, but a clone, a backup or a dropped table uses its file. Report success,
+	// because "not found" would make the caller delete the file.
+	case seg == nil && (t.FileShared(r.GetUri()) || t.keepLateUpload(r)):
 		return &pb.SegmentResponse{}, nil
 	case seg == nil:
 		return nil, apierr.NotFound("segment %q does not exist", r.GetSegment())
@@ -207,10 +207,16 @@ func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) 
 	case seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED:
 		return nil, apierr.Conflict("cannot mark segment %s as durable because it is not committed", seg.Name)
 	}
-	seg = clone(seg)
-	seg.Status, seg.Uri = pb.SegmentStatus_SEGMENT_DURABLE, r.Uri
-	seg.Encryption, seg.KmsKey, seg.EncryptedBy = r.Encryption, r.KmsKey, r.EncryptedBy
+	seg = uploaded(seg, r)
 	t.setSegment(seg)
 	t.releaseBlocks(seg)
 	return &pb.SegmentResponse{Segment: seg}, nil
+}
+
+// uploaded returns a durable copy of a committed segment.
+func uploaded(seg *pb.Segment, r *pb.DurableSegmentRequest) *pb.Segment {
+	seg = clone(seg)
+	seg.Status, seg.Uri = pb.SegmentStatus_SEGMENT_DURABLE, r.Uri
+	seg.Encryption, seg.KmsKey, seg.EncryptedBy = r.Encryption, r.KmsKey, r.EncryptedBy
+	return seg
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // Deep store files are reference-counted. A file has an owner, the segment for which it was
-// written, and may also be referenced by clones and backups. It is deleted with the last reference.
-// An unreferenced file cannot gain a reference, so deletion does not race with cloning.
+// written, and may also be referenced by clones, backups and dropped tables. It is deleted with the
+// last reference. An unreferenced file cannot gain a reference, so deletion does not race with cloning.
 
 // fileID identifies a deep store file by a hash of its last three path elements, which do not
 // change if the deep store is moved. A collision only delays the file's deletion.
@@ -23,8 +23,8 @@ func fileID(uri string) uint64 {
 	return xxhash.Sum64String(strings.Join(parts[max(len(parts)-3, 0):], "/"))
 }
 
-// FileShared reports whether a backup or a cloned segment references the deep store file with that
-// URI or key. The segment for which the file was originally written does not count.
+// FileShared reports whether a backup, a cloned segment or a dropped table references the deep store
+// file with that URI or key. The segment for which the file was originally written does not count.
 func (s *State) FileShared(uri string) bool {
 	_, ok := s.fileRefs.Get(key64(fileID(uri)))
 	return ok

@@ -16,7 +16,8 @@ import (
 
 func bareTable(name string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
-		Table: &pb.Table{Name: name, Type: "OFFLINE", ConfigJson: []byte("{}")}, Schema: &pb.Schema{Name: name, Json: []byte("{}")}, Columns: []string{"a"}}}}
+		Table:  &pb.Table{Name: name, Type: "OFFLINE", SchemaJson: []byte("{}"), ConfigJson: []byte("{}")},
+		Schema: &pb.Schema{Name: name, Json: []byte("{}")}, Columns: []string{"a"}}}}
 }
 
 func adoption(name string, m *pb.Manifest) *pb.Command {
@@ -58,7 +59,7 @@ func TestSharedFiles(t *testing.T) {
 			continue
 		}
 		tab := tables[rng.IntN(len(tables))]
-		switch kept := slices.Collect(m.st.Backups()); rng.IntN(9) {
+		switch kept := slices.Collect(m.st.Backups()); rng.IntN(11) {
 		case 0, 1:
 			m.loadFile(tab)
 		case 2:
@@ -81,6 +82,8 @@ func TestSharedFiles(t *testing.T) {
 			}
 		case 6, 7:
 			m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: tab.Name}}})
+		case 8, 9:
+			m.apply(randomUndrop(rng, m.st))
 		default:
 			var err error
 			if m.st, err = Read(bytes.NewReader(snapshotOf(t, m.st))); err != nil {
@@ -93,7 +96,7 @@ func TestSharedFiles(t *testing.T) {
 
 func (m *machine) checkFiles(backups map[string]*pb.Manifest, ever map[string]bool) {
 	had, deleted := map[string]bool{}, map[string]bool{}
-	all := slices.Collect(m.st.Segments())
+	all := slices.AppendSeq(slices.Collect(m.st.Segments()), m.st.DroppedSegments())
 	for _, b := range backups {
 		all = append(all, b.Segments...)
 	}
@@ -117,7 +120,7 @@ func TestStaleManifest(t *testing.T) {
 	tab := m.st.TableOfType("t", "OFFLINE")
 	m.loadFile(tab)
 	manifest := m.manifestOf(tab)
-	m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
+	m.must(deleteForGood("t"))
 	m.rejected(api.ErrConflict, "was deleted concurrently", adoption("u", manifest))
 	m.rejected(api.ErrConflict, "was deleted concurrently", &pb.Command{Body: &pb.Command_PutBackup{
 		PutBackup: &pb.PutBackup{Backup: &pb.Backup{Name: "b", Uri: "u"}, Files: manifest.Segments},

@@ -35,7 +35,10 @@ type State struct {
 	blocks     sortedMap[*pb.WriteBlock]   // committed SQL writes, by table and first row
 	deleted    sortedMap[*pb.Segment]      // deep store files still to be deleted, by name
 	backups    sortedMap[*pb.Backup]       // table backups, by name
-	fileRefs   sortedMap[int]              // clone and backup references per deep store file
+	fileRefs   sortedMap[int]              // references of clones, backups and dropped tables per file
+
+	dropped         sortedMap[*pb.DroppedTable] // tables that can be undropped, by ID
+	droppedSegments sortedMap[*pb.Segment]      // their segments, by table and name
 
 	instances sortedMap[*pb.Instance] // registered cluster nodes, by ID
 	settings  sortedMap[string]
@@ -106,7 +109,7 @@ func (s *State) Segments() iter.Seq[*pb.Segment] { return s.segments.All() }
 func (s *State) segmentIndex() *segmentIndex { return &s.segments }
 
 // Blocks iterates over the committed blocks of SQL writes, ordered by table and row sequence
-// number.
+// number. It includes those of dropped tables.
 func (s *State) Blocks() iter.Seq[*pb.WriteBlock] { return valuesWithPrefix(s.blocks, "") }
 
 // NumSegments returns the number of segments.

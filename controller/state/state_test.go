@@ -104,6 +104,11 @@ func deleteTable(name string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name}}}
 }
 
+// deleteForGood drops a table without keeping it for UNDROP TABLE.
+func deleteForGood(name string) *pb.Command {
+	return &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name, Permanent: true}}}
+}
+
 func putServer(id string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: &pb.Instance{Id: id, Role: pb.Role_ROLE_SERVER}}}}
 }
@@ -450,7 +455,7 @@ func TestAssignAndDelete(t *testing.T) {
 	if len(gone) != 1 || gone[0].Uri != "file:///x" {
 		t.Errorf("deleted segments %v", gone)
 	}
-	res := m.must(deleteTable("t"))
+	res := m.must(deleteForGood("t"))
 	last := res.Changes[len(res.Changes)-1]
 	if last.GetTable() == nil || !last.Deleted {
 		t.Errorf("the table deletion is not the last change: %v", last)
@@ -491,7 +496,9 @@ func randomCommand(rng *rand.Rand, st *State) *pb.Command {
 	if len(segs) > 0 {
 		seg = segs[rng.IntN(len(segs))]
 	}
-	switch rng.IntN(17) {
+	switch rng.IntN(18) {
+	case 17:
+		return randomUndrop(rng, st)
 	case 16:
 		return randomStop(rng, st, name, seg)
 	case 12, 13, 14:
@@ -508,7 +515,7 @@ func randomCommand(rng *rand.Rand, st *State) *pb.Command {
 		}
 		return cmd
 	case 2:
-		if rng.IntN(5) == 0 {
+		if rng.IntN(2) == 0 {
 			return deleteTable(name)
 		}
 		return putServer(fmt.Sprintf("s%d", rng.IntN(3)))
@@ -589,6 +596,8 @@ func watch(m map[string]string, c *pb.Change) {
 		key = fmt.Sprint("version ", e.TableVersion.TableId, " ", e.TableVersion.Version)
 	case *pb.Change_Gap:
 		key = fmt.Sprint("gap ", e.Gap.TableId, " ", e.Gap.Partition, " ", e.Gap.Generation, " ", e.Gap.ToOffset)
+	case *pb.Change_History:
+		key = fmt.Sprint("history ", e.History.TableId)
 	case *pb.Change_Instance:
 		key = "instance " + e.Instance.Id
 	case *pb.Change_User:

@@ -204,8 +204,19 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 			return nil, err
 		}
 	}
+	// Both records are made first, because dropping one table of a hybrid pair changes the other.
+	var kept []*pb.DroppedTable
+	if t.keepsDropped(c, list) {
+		kept = t.droppedRecords(c, list)
+	}
+	for _, d := range kept {
+		t.setAsideContents(d)
+	}
 	for _, tab := range list {
-		t.dropTable(tab)
+		t.dropTable(tab, kept != nil)
+	}
+	for _, d := range kept {
+		t.dropped.Set(key32(d.Table.Id), d)
 	}
 	if other := t.Counterpart(list[0]); other.GetBoundary() != nil {
 		t.setBoundary(other, nil)
@@ -220,20 +231,24 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 }
 
 // dropTable drops a table and its contents. Watchers see the segment deletions first, with replicas
-// and URIs, so that servers delete both local and deep store files.
-func (t *tx) dropTable(tab *pb.Table) {
+// and URIs, so that servers delete both local and deep store files. If kept is set, the partitions
+// and blocks stay in the state for UNDROP TABLE.
+func (t *tx) dropTable(tab *pb.Table, kept bool) {
 	t.markKeysChanged(tab)
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
-		t.dropSegment(seg)
+		t.removeSegment(seg)
+	}
+	for c := range t.writeEntities(tab.Id) {
+		c.Deleted = true
+		t.changed(c)
+	}
+	if !kept {
+		t.deleteWrites(tab.Id)
 	}
 	t.work.DropLoadsOf(tab.Id)
 	t.work.CancelJobsOf(t.entry(), tab)
 	t.keys.DropTable(tab.Id)
 	t.commits.DropTable(tab.Id)
-	for k, p := range entriesWithPrefix(t.partitions, key32(tab.Id)) {
-		t.partitions.Delete(k)
-		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Partition{Partition: p}})
-	}
 	for k, g := range entriesWithPrefix(t.gaps, key32(tab.Id)) {
 		t.gaps.Delete(k)
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Gap{Gap: g}})

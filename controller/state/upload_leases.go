@@ -70,9 +70,10 @@ func (s *State) IsLeased(object string) bool { return s.uploads.Valid(s.ClusterI
 func (s *State) HasRenewedUploads() bool { return s.uploads.renewed.Len() > 0 }
 
 // CheckUpload returns why a commit cannot refer to a block of a table in a block object, or nil if
-// it can. Once it has failed for a table and an object, it fails in every later state.
+// it can. Once it has failed for a table and an object, it fails in every later state, so
+// a dropped table counts as existing while it can be undropped.
 func (s *State) CheckUpload(table uint32, object string) error {
-	tab := s.Table(table)
+	tab := s.keptTable(table)
 	o, _ := clusterstate.ParseBlockObject(object)
 	switch {
 	case tab == nil:

@@ -17,6 +17,7 @@ type watchedState interface {
 	Deleted() iter.Seq[*pb.Segment]
 	Blocks() iter.Seq[*pb.WriteBlock]
 	BucketBlocks(tableID uint32, from uint64) iter.Seq[*pb.WriteBlock]
+	ofDroppedTable(c *pb.Change) bool
 	serverEntities(yield func(*pb.Change) bool) bool
 	brokerEntities(yield func(*pb.Change) bool) bool
 	tableMetadata(tableID uint32, yield func(*pb.Change) bool) bool
@@ -94,7 +95,8 @@ func (i Interest) Entities(s watchedState, yield func(*pb.Change) bool) {
 		return
 	}
 	if i.Server == "" {
-		_ = yieldChanges(s.Blocks(), yield, blockChange) && yieldChanges(s.segmentIndex().All(), yield, segmentChange)
+		live := func(c *pb.Change) bool { return s.ofDroppedTable(c) || yield(c) }
+		_ = yieldChanges(s.Blocks(), live, blockChange) && yieldChanges(s.segmentIndex().All(), yield, segmentChange)
 		return
 	}
 	_ = yieldChanges(i.blocks(s), yield, blockChange) &&

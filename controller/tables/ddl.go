@@ -128,7 +128,8 @@ func (d *ddlChecker) check(ctx context.Context, cmd *pb.Command) (*pb.Command, e
 		return d.create(ctx, b.CreateTable)
 	case *pb.Command_ChangeTable:
 		return d.change(ctx, b.ChangeTable)
-	case *pb.Command_DeleteTable, *pb.Command_DeleteSchema, *pb.Command_PutObject, *pb.Command_DeleteObject, *pb.Command_PutUser:
+	case *pb.Command_DeleteTable, *pb.Command_DeleteSchema, *pb.Command_PutObject, *pb.Command_DeleteObject, *pb.Command_PutUser,
+		*pb.Command_UndropTable, *pb.Command_PurgeDroppedTables:
 		return cmd, nil
 	}
 	return nil, apierr.Invalid("command %s is not a DDL command", cmdversion.Kind(cmd))

@@ -10,7 +10,7 @@ func readErase(s *source, toks []token, i int, c *Command) (int, error) {
 	}
 	if err == nil && c.Where == "" {
 		err = sqlerr.New(sqlerr.SyntaxError, "ERASE requires a WHERE clause that selects the keys to erase").At(s.offsetOf(toks, i)).
-			WithHint("Use DROP TABLE to erase all keys.")
+			WithHint("Use DROP TABLE and PURGE DROPPED TABLE to erase all keys.")
 	}
 	return i, err
 }

@@ -44,6 +44,8 @@ var syntaxRules = []struct {
 	{"drop", "tag", command("DROP TAG", []string{"tag"}, readDropTag)},
 	{"drop", "hold", command("DROP HOLD", []string{"hold"}, readDropHold)},
 	{"drop", "mask", command("DROP MASK", []string{"mask"}, readDropMask)},
+	{"undrop", "undrop", command("UNDROP TABLE", []string{"table"}, (*source).tableName)},
+	{"purge", "purge", command("PURGE DROPPED TABLE", []string{"dropped", "table"}, (*source).tableName)},
 	{"tenant", "grant revoke", onTenant},
 	{"set", "system_time valid_time", setTime},
 	{"diff", "diff", diffArgs},

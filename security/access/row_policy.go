@@ -125,3 +125,49 @@ func Moved(o *pb.SQLObject, table uint32) *pb.SQLObject {
 
 // IsACLOrPolicy reports whether o holds grants or a policy. o may be nil.
 func IsACLOrPolicy(o *pb.SQLObject) bool { return o.GetKind() == KindACL || o.GetKind() == KindPolicy }
+
+// WithoutRole returns a copy of an ACL or policy that does not name a role, or o itself if o does not
+// name it. A policy that loses all its roles applies to nobody.
+func WithoutRole(o *pb.SQLObject, role string) *pb.SQLObject {
+	if roles, err := RolesOf(o); err != nil || !slices.Contains(roles, role) {
+		return o
+	}
+	// RolesOf has decoded the definition, so the errors below cannot occur.
+	out := proto.CloneOf(o)
+	if o.Kind == KindACL {
+		a, _ := ReadACL(o)
+		a.RemoveRole(role)
+		out.Definition, _ = json.Marshal(a)
+		return out
+	}
+	var fields map[string]any // brokers store more fields than Policy has
+	_ = json.Unmarshal(o.Definition, &fields)
+	p, _ := ReadPolicy(o)
+	named := func(r string) bool { return r == role }
+	fields["roles"], fields["except"] = slices.DeleteFunc(p.Roles, named), slices.DeleteFunc(p.Except, named)
+	out.Definition, _ = json.Marshal(fields)
+	return out
+}
+
+// Denying returns a copy of a policy that depends on nothing but its table and allows nothing: its
+// predicates are false, and a mask shows NULL. It stands in for a policy that can no longer be evaluated.
+func Denying(o *pb.SQLObject) (*pb.SQLObject, error) {
+	p, err := ReadPolicy(o)
+	if err != nil {
+		return nil, err
+	}
+	if p.Using != "" {
+		p.Using = "false"
+	}
+	if p.Check != "" {
+		p.Check = "false"
+	}
+	if p.Mask != nil {
+		p.Mask = &Mask{Column: p.Mask.Column, Kind: MaskNull}
+	}
+	p.Reads = nil
+	out := proto.CloneOf(o)
+	out.Uses = out.Uses[:1]
+	out.Definition, err = json.Marshal(p)
+	return out, err
+}

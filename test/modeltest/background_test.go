@@ -231,6 +231,21 @@ func (r *runner) expire(st step) error {
 	return compareBags(got, project(r.committed.visible(), columns))
 }
 
+// undrop drops the table and brings it back, which ends its earlier snapshots.
+func (r *runner) undrop(st step) error {
+	if r.tx != nil {
+		return nil
+	}
+	for _, verb := range []string{"DROP", "UNDROP"} {
+		if _, err := r.exec(mainSession, verb+" TABLE "+r.name); err != nil {
+			return err
+		}
+	}
+	r.history = slices.DeleteFunc(r.history, func(past pastState) bool { return strings.Contains(past.clause, "SNAPSHOT") })
+	r.coverage[st.op.name]++
+	return nil
+}
+
 // restart stops the node and starts it again. An open transaction is lost.
 func (r *runner) restart(st step) error {
 	r.comment("restart the node")

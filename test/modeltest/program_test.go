@@ -116,6 +116,7 @@ var (
 		{"race", 3, writtenBySQL, (*runner).race},
 		{"drop column", 2, always, (*runner).dropColumn},
 		{"rename column", 2, always, (*runner).renameColumn},
+		{"undrop", 2, always, (*runner).undrop},
 		{"reindex", 3, always, (*runner).reindex},
 		{"refresh", 2, func(d definition) bool { return d.model != temporalModel }, (*runner).refresh},
 		{"rollup", 8, func(d definition) bool { return d.model == appendModel && d.hasTimeColumn }, (*runner).rollup},

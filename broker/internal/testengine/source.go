@@ -110,6 +110,11 @@ func (c *Cluster) IngestionErrors(context.Context) ([]catalog.IngestionError, er
 // Usage implements catalog.Source.
 func (c *Cluster) Usage(context.Context) ([]*pb.UsageRow, error) { return nil, nil }
 
+// DroppedTables implements catalog.Source.
+func (c *Cluster) DroppedTables(context.Context, []string) ([]*pb.DroppedTableInfo, error) {
+	return nil, nil
+}
+
 // QuotaStatuses implements catalog.Source.
 func (c *Cluster) QuotaStatuses() []resource.QuotaStatus { return nil }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/grant"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Handler executes one kind of DDL statement and returns its command tag. DDL resolves names at
@@ -77,6 +78,17 @@ func HandlerOf(n *pg.Node) Handler {
 		return grant.CreatePolicy
 	case *pg.Node_AlterPolicyStmt:
 		return grant.AlterPolicy
+	}
+	return nil
+}
+
+// CommandHandler is like HandlerOf, for a statement outside PostgreSQL's grammar.
+func CommandHandler(c *sql.Command) Handler {
+	switch c.Name {
+	case "UNDROP TABLE":
+		return undropTable
+	case "PURGE DROPPED TABLE":
+		return purgeDroppedTable
 	}
 	return nil
 }

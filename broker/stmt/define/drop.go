@@ -153,8 +153,27 @@ func (dp *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
 		dp.cmds = append(dp.cmds, dropView(dp.env, o)...)
 		return nil
 	}
-	dp.cmds, dp.tables = append(dp.cmds, ddl.DropTable(raw)...), append(dp.tables, raw)
+	cmds := ddl.DropTable(raw)
+	cmds[0].GetDeleteTable().Dependents = describeDependents(dp.env.Catalog(), id, raw)
+	dp.cmds, dp.tables = append(dp.cmds, cmds...), append(dp.tables, raw)
 	return nil
+}
+
+// describeDependents names the objects and the foreign keys of other tables that cannot outlive a table.
+func describeDependents(c catalog.Reader, id uint32, raw string) (names []string) {
+	for _, o := range c.Dependents(id) {
+		if p, err := access.ReadPolicy(o); o.Kind == access.KindPolicy && err == nil && c.ByID(p.Table) != nil {
+			names = append(names, catalog.PolicyTitle(p)+" on table "+c.ByID(p.Table).Raw)
+		} else {
+			names = append(names, o.Kind+" "+o.Name)
+		}
+	}
+	for _, ref := range c.Referring(raw) {
+		if ref.Table.Name != raw {
+			names = append(names, "constraint "+ref.Key.Name+" on table "+ref.Table.Name)
+		}
+	}
+	return names
 }
 
 // starTreeCommands returns the commands that remove the star-tree indexes of the dropped
@@ -374,7 +393,9 @@ func dropDependents(env *stmt.Env, ex *stmt.Execution, what string, dependents [
 func dropView(env *stmt.Env, o *pb.SQLObject) []*pb.Command {
 	cmds := []*pb.Command{ddl.DropObject(o)}
 	if rel := env.Catalog().ByID(o.Id); rel != nil && rel.Store != nil {
-		cmds = append(cmds, ddl.DropTable(rel.Store.Name)...)
+		store := ddl.DropTable(rel.Store.Name)
+		store[0].GetDeleteTable().Permanent = true
+		cmds = append(cmds, store...)
 	}
 	return cmds
 }

@@ -53,46 +53,66 @@ type target struct {
 	digests map[string]string
 }
 
-// findTargets returns the tables that have a column named in the COLUMN=VALUE pairs, and the names
-// of all tables. unsearched describes the columns that could hold a value but cannot be searched
-// for it. It is an error if there are only such columns.
-func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (targets []*target, tables, unsearched []string, err error) {
+// search says where a person's rows can be.
+type search struct {
+	targets []*target // the tables that have one of the given columns
+	dropped []string  // the names of the dropped tables that have one; they cannot be queried
+	tables  []string  // the names of all tables
+	// unsearched describes the columns that could hold a value but cannot be searched for it.
+	unsearched []string
+}
+
+// findTargets finds the tables that have a column named in the COLUMN=VALUE pairs. It is an error if
+// none of these columns can be searched.
+func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *search, err error) {
 	values := map[string]string{}
 	for _, pair := range pairs {
 		name, value, _ := strings.Cut(pair, "=")
 		if name = strings.ToLower(name); value == "" || values[name] != "" {
-			return nil, nil, nil, errors.New("arguments must have the form COLUMN=VALUE, and each column may appear only once")
+			return nil, errors.New("arguments must have the form COLUMN=VALUE, and each column may appear only once")
 		}
 		values[name] = value
 	}
 	var list struct{ Tables []string }
 	if err := c.Do(cmd.Context(), "GET", "/tables", nil, &list); err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
+	found = &search{tables: list.Tables}
 	used := map[string]bool{}
 	for _, name := range list.Tables {
 		parts, err := loadTables(cmd, c, name)
 		if err != nil {
-			return nil, nil, nil, err
+			return nil, err
 		}
 		for _, t := range parts {
 			for _, err := range t.buildPredicates(values, used) {
-				unsearched = append(unsearched, fmt.Sprintf("table %s: %v", t.name, err))
+				found.unsearched = append(found.unsearched, fmt.Sprintf("table %s: %v", t.name, err))
 			}
 			if t.where != "" {
-				targets = append(targets, t)
+				found.targets = append(found.targets, t)
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if !used[name] {
-			return nil, nil, nil, fmt.Errorf("no table has a column %q", name)
+	dropped, err := rest.Query[[2]string](cmd.Context(), c,
+		"SELECT DISTINCT table_name, lower(c) FROM system.dropped_tables, unnest(column_names) AS c ORDER BY 1 LIMIT 2000000000")
+	if err != nil {
+		return nil, fmt.Errorf("could not list the dropped tables: %w", err)
+	}
+	for _, row := range dropped {
+		if table, column := row[0], row[1]; values[column] != "" {
+			found.dropped, used[column] = append(found.dropped, table), true
 		}
 	}
-	if len(targets) == 0 && len(unsearched) > 0 {
-		return nil, nil, nil, errors.New(strings.Join(unsearched, "; "))
+	found.dropped = slices.Compact(found.dropped)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if !used[name] {
+			return nil, fmt.Errorf("no table has a column %q", name)
+		}
 	}
-	return targets, list.Tables, unsearched, nil
+	if len(found.targets) == 0 && len(found.unsearched) > 0 {
+		return nil, errors.New(strings.Join(found.unsearched, "; "))
+	}
+	return found, nil
 }
 
 // loadTables returns the OFFLINE and REALTIME tables of the given name, whichever exist.
@@ -215,22 +235,25 @@ func privacyFind(c *rest.Client) *cobra.Command {
 	return &cobra.Command{
 		Use: "find COLUMN=VALUE...", Short: "Count a person's rows in each table and print the queries that select them", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			targets, _, unsearched, err := findTargets(cmd, c, args)
+			found, err := findTargets(cmd, c, args)
 			if err != nil {
 				return err
 			}
 			l := cli.NewListing("table", "rows", "query")
-			for _, t := range targets {
+			for _, t := range found.targets {
 				n, err := t.count(cmd, c)
 				if err != nil {
 					return err
 				}
 				l.Add(t.name, cli.RowCount(n), "SELECT * FROM "+t.from()+" WHERE "+t.where)
 			}
-			if err := l.Print(cmd); err != nil || len(unsearched) == 0 {
+			if len(found.dropped) > 0 {
+				cmd.PrintErrln("These dropped tables were not searched, and `erase` will delete them: " + strings.Join(found.dropped, ", "))
+			}
+			if err := l.Print(cmd); err != nil || len(found.unsearched) == 0 {
 				return err
 			}
-			return errors.New("some columns were not searched: " + strings.Join(unsearched, "; "))
+			return errors.New("some columns were not searched: " + strings.Join(found.unsearched, "; "))
 		},
 	}
 }

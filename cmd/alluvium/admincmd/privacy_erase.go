@@ -28,6 +28,8 @@ type receipt struct {
 	Tables   []erasedTable `json:"tables"`
 	// DeletedBackups are the backups of the affected tables that were deleted.
 	DeletedBackups []string `json:"deletedBackups"`
+	// PurgedDroppedTables are the dropped tables that were deleted because they had one of the columns.
+	PurgedDroppedTables []string `json:"purgedDroppedTables,omitempty"`
 	// RefreshedViews are the materialized views that were recomputed because they depend on the
 	// affected tables but have no column that identifies the person.
 	RefreshedViews []string `json:"refreshedViews,omitempty"`
@@ -63,17 +65,19 @@ func privacyErase(c *rest.Client) *cobra.Command {
 			"are also filtered out of future ingestion. The command prints a JSON receipt.\n\n" +
 			"The command fails if any rows might remain. It is safe to run again.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			targets, tables, unsearched, err := findTargets(cmd, c, args)
+			found, err := findTargets(cmd, c, args)
 			if err != nil {
 				return err
 			}
+			targets, tables := found.targets, found.tables
 			out, r := cmd.OutOrStdout(), &receipt{
 				Tables:         make([]erasedTable, len(targets)),
 				DeletedBackups: []string{},
-				Left:           append([]string{}, unsearched...),
+				Left:           append([]string{}, found.unsearched...),
 				NotChecked:     notChecked,
 			}
 			cmd.SetOut(cmd.ErrOrStderr()) // job progress is not part of the receipt
+			r.purgeDropped(cmd, c, found.dropped)
 			r.eraseTables(cmd, c, targets)
 			person := valuePattern(args)
 			// List backups after the purge, to include any that were taken while it ran.
@@ -102,6 +106,17 @@ func privacyErase(c *rest.Client) *cobra.Command {
 	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false,
 		"refresh a stored materialized view if it depends on an affected table but does not itself contain any of the specified columns")
 	return cmd
+}
+
+// purgeDropped deletes dropped tables, because UNDROP TABLE could bring back the person's rows with them.
+func (r *receipt) purgeDropped(cmd *cobra.Command, c *rest.Client, names []string) {
+	for _, name := range names {
+		if _, err := rest.Query[json.RawMessage](cmd.Context(), c, "PURGE DROPPED TABLE "+sqlName(name)); err != nil {
+			r.Left = append(r.Left, fmt.Sprintf("dropped table %s: %v", name, err))
+		} else {
+			r.PurgedDroppedTables = append(r.PurgedDroppedTables, name)
+		}
+	}
 }
 
 // eraseTables starts a purge job for each table, waits for all of them, and checks that no matching

@@ -19,7 +19,7 @@ func newTable(extra []*cobra.Command) *cobra.Command {
 	cmd.AddCommand(tableCreate(c), cli.WithOutput(tableList(c)), tableDescribe(c),
 		tablePause(c), tableResume(c), tableSeek(c), tablePurge(c),
 		cli.WithOutput(tableVerify(c)),
-		cli.Destructive("permanently delete table $1 and all of its data", tableDelete(c)),
+		cli.Destructive("delete table $1 and all of its data", tableDelete(c)),
 		cli.Destructive("permanently abandon the lost rows of segment $2 in table $1", tableGiveUp(c)))
 	return cmd
 }

@@ -20,7 +20,7 @@ export function Config(p: { name: string }) {
       <Versions name={p.name} />
       <Card title="Delete table">
         <p>
-          Permanently delete this table, including its rows, segments and schema. <button type="button" class="danger" onClick={() => remove(p.name)}>Delete…</button>
+          Delete this table, including its rows, segments and schema. <button type="button" class="danger" onClick={() => remove(p.name)}>Delete…</button>
         </p>
       </Card>
     </>
@@ -126,7 +126,7 @@ function rollback(table: string, version: number) {
 function remove(table: string) {
   act({
     title: `Delete ${table}`,
-    text: "All rows in this table will be deleted. This cannot be undone.",
+    text: "All rows in this table will be deleted. UNDROP TABLE can bring them back within the restore window.",
     verb: "Delete table",
     danger: true,
     sure: table,

@@ -1,0 +1,190 @@
+package state
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/security/access"
+)
+
+func undrop(id uint32) *pb.Command {
+	return &pb.Command{Body: &pb.Command_UndropTable{UndropTable: &pb.UndropTable{TableId: id}}}
+}
+
+func purgeDropped(id uint32) *pb.Command {
+	return &pb.Command{Body: &pb.Command_PurgeDroppedTables{PurgeDroppedTables: &pb.PurgeDroppedTables{TableIds: []uint32{id}}}}
+}
+
+// randomUndrop undrops or purges a random dropped table.
+func randomUndrop(rng *rand.Rand, st *State) *pb.Command {
+	var id uint32
+	if list := slices.Collect(st.DroppedTables()); len(list) > 0 {
+		id = list[rng.IntN(len(list))].Table.Id
+	}
+	if rng.IntN(3) == 0 {
+		return purgeDropped(id)
+	}
+	return undrop(id)
+}
+
+// expectDropped checks the names of the dropped tables, in the order of their creation.
+func (m *machine) expectDropped(want string) {
+	m.t.Helper()
+	var names []string
+	for d := range m.st.DroppedTables() {
+		names = append(names, d.Table.Name)
+	}
+	if got := strings.Join(names, " "); got != want {
+		m.t.Errorf("dropped tables: got %q, want %q", got, want)
+	}
+}
+
+// The blocks of a dropped table are uploaded and retained like any others, but no watcher sees them.
+func TestBlocksOfDroppedTable(t *testing.T) {
+	m, tab := writable(t)
+	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 2, Data: []byte("xx")}}, Keys: keysOf(0, 7)}))
+	stale := m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "2", Rows: 1, Data: []byte("x")}}, Keys: keysOf(0, 7)})
+	m.must(deleteTable("t"))
+
+	object := m.newObject("A")
+	move := &pb.MoveInlineBlocks{Object: object, Blocks: []*pb.WriteBlock{{TableId: tab, Location: &pb.BlockLocation{}}}}
+	if res := m.must(&pb.Command{Body: &pb.Command_MoveInlineBlocks{MoveInlineBlocks: move}}); len(res.Changes) > 0 || m.st.BlockObjects()[object] == nil {
+		t.Errorf("the upload has the changes %v and leaves the objects %v", res.Changes, m.st.BlockObjects())
+	}
+	Interest{}.Entities(m.st, func(c *pb.Change) bool {
+		if c.GetWriteBlock() != nil || c.GetPartition() != nil || c.GetSegment() != nil || c.GetTable() != nil {
+			t.Errorf("a watcher receives %v", c)
+		}
+		return true
+	})
+
+	m.must(undrop(tab))
+	if m.st.NextSeq(tab, 0) != 2 || m.st.InlineBytes(m.st.Table(tab)) != 0 || len(m.st.writeSegment(tab, 0).Replicas) > 0 {
+		t.Errorf("the table has %v and %v", m.st.Partition(tab, clusterstate.WritePartition), m.st.writeSegment(tab, 0))
+	}
+	m.rejected(api.ErrConflict, "may have the same key", stale)
+	m.rejected(api.ErrNotFound, "undropped concurrently", undrop(tab))
+
+	m.must(deleteTable("t"))
+	m.must(purgeDropped(tab))
+	if m.st.blocks.Len()+m.st.partitions.Len()+m.st.droppedSegments.Len() > 0 || m.st.CheckUpload(tab, object) == nil {
+		t.Error("the purged table has left something behind")
+	}
+}
+
+func TestUploadThatFinishesAfterDrop(t *testing.T) {
+	m := newMachine(t)
+	tab := m.table()
+	name := m.last(tab, 0).Name
+	m.must(end(name, "010", 1))
+	m.must(publish(name, 0))
+	m.must(deleteTable("t"))
+	m.must(durable(name, "file:///x"))
+	m.must(undrop(tab))
+	if seg := m.st.Segment(name); seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || m.st.FileShared(seg.Uri) {
+		t.Errorf("the segment is %v", seg)
+	}
+}
+
+func TestUncommittedTablesAreNotKept(t *testing.T) {
+	m := newMachine(t)
+	pending := bareTable("pending")
+	pending.GetCreateTable().Table.Pending = &pb.PendingTable{Broker: "b"}
+	m.must(pending)
+	m.must(deleteTable("pending"))
+	m.must(together(bareTable("brief"), deleteTable("brief")))
+	m.must(bareTable("t"))
+	m.must(&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: clusterstate.SettingRestoreWindow, Value: "0s"}}})
+	m.must(deleteTable("t"))
+	m.expectDropped("")
+}
+
+// Pushed segments have the names that their client chose, so a newer table may use the same ones.
+func TestUndropRenamesSegmentWhoseNameIsTaken(t *testing.T) {
+	m := newMachine(t)
+	var ids []uint32
+	for _, name := range []string{"t", "u"} {
+		m.must(bareTable(name))
+		ids = append(ids, m.st.TableByName(name).Id)
+		l := m.load(begin(ids[len(ids)-1], "k", pb.LoadMode_LOAD_APPEND))
+		m.must(&pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: l.Id, Segment: &pb.Segment{Name: "s", Uri: name, Rows: 1}}}})
+		m.must(commitOf(l.Id, 1))
+		m.must(deleteTable(name))
+	}
+	m.must(together(undrop(ids[1]), undrop(ids[0])))
+	if segs := slices.Collect(m.st.Segments()); len(segs) != 2 || segs[0].FileOf != "s" || segs[0].Uri != "t" || segs[1].Name != "s" {
+		t.Errorf("segments: %v", segs)
+	}
+}
+
+func TestErasureDeletesDroppedCopies(t *testing.T) {
+	m := newMachine(t)
+	begin := func(kind string, table uint32) *pb.Job {
+		return m.job(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{Kind: kind, TableId: table}}}})
+	}
+	m.must(together(bareTable("t"), bareTable("other")))
+	m.must(together(deleteTable("t"), deleteTable("other"), bareTable("t")))
+	tab := m.st.TableByName("t")
+	for _, name := range []string{"before", "during", "after"} {
+		m.must(adoption(name, m.manifestOf(tab)))
+	}
+	m.must(deleteTable("before"))
+	m.expectDropped("t other before")
+	purge := begin(clusterstate.JobPurge, tab.Id)
+	m.must(deleteTable("during"))
+	m.expectDropped("other")
+	m.must(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: &pb.AdvanceJob{Id: purge.Id, ExpectedVersion: purge.Version, Status: pb.JobStatus_JOB_DONE}}})
+	m.must(together(deleteTable("after"), deleteTable("t")))
+	begin(clusterstate.JobWipe, 0)
+	m.expectDropped("other t")
+
+	m.must(undrop(tab.Id))
+	begin(clusterstate.JobPurge, tab.Id)
+	m.must(deleteTable("t"))
+	m.expectDropped("other")
+}
+
+// Each table of a hybrid table keeps the policies, also if the tables are dropped one by one.
+func TestUndropHybridTable(t *testing.T) {
+	for _, types := range [][]string{{""}, {"OFFLINE", "REALTIME"}, {"REALTIME", "OFFLINE"}} {
+		m, offline, realtime := hybrid(t)
+		m.must(putObject(&pb.SQLObject{
+			Kind: access.KindPolicy, Name: access.PolicyName(offline, "p"), Uses: []uint32{offline}, Definition: []byte(`{"mask":{"kind":"null"}}`),
+		}, 0))
+		for _, typ := range types {
+			m.must(deleteHalf("t", typ))
+		}
+		for _, id := range []uint32{offline, realtime} {
+			m.must(undrop(id))
+			if got := m.st.TablesNamed("t"); len(got) != 3-len(types) || !m.st.hasSecurityPolicies(m.st.Table(id)) {
+				t.Errorf("dropped as %q: undropped %v with %v", types, got, slices.Collect(m.st.Objects()))
+			}
+			if kept := m.st.Table(offline).GetBoundary() != nil; kept != (len(types) == 1) {
+				t.Errorf("dropped as %q: the time boundary is kept: %t", types, kept)
+			}
+			m.must(deleteTable("t"))
+		}
+	}
+}
+
+func TestSecretsOfDroppedTable(t *testing.T) {
+	m := newMachine(t)
+	create := bareTable("t")
+	create.GetCreateTable().Table.Secrets = map[string]string{"password": "hunter2"}
+	m.must(create)
+	m.must(deleteTable("t"))
+	var exported bytes.Buffer
+	if err := m.st.Export(&exported, false); err != nil {
+		t.Fatal(err)
+	}
+	sealed := snapshotOf(t, m.st.WithSecrets(func(string) string { return "sealed" }))
+	if secret := []byte("hunter2"); !bytes.Contains(snapshotOf(t, m.st), secret) || bytes.Contains(sealed, secret) || bytes.Contains(exported.Bytes(), secret) {
+		t.Error("the secret is missing from the state, or is in its sealed copy or its export")
+	}
+}

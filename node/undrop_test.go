@@ -1,0 +1,211 @@
+package node
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// noticesOf runs a statement in a new session like conn's, and returns its notices.
+func noticesOf(t *testing.T, conn *pgx.Conn, sql string) string {
+	t.Helper()
+	var notices []string
+	cfg := conn.Config()
+	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices = append(notices, n.Message) }
+	other, err := pgx.ConnectConfig(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close(t.Context())
+	run(t, other, sql)
+	return strings.Join(notices, "\n")
+}
+
+func TestUndropRestoresDefinition(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	run(t, conn, `CREATE SCHEMA undrop; SET search_path = undrop;
+		CREATE TABLE owners (id int PRIMARY KEY);
+		CREATE TABLE pets (id serial PRIMARY KEY, name text UNIQUE DEFAULT 'rex' CHECK (name <> ''), mother int REFERENCES pets, owner int REFERENCES owners);
+		CREATE TABLE visits (pet int REFERENCES pets);
+		CREATE INDEX by_owner ON pets (owner); COMMENT ON COLUMN pets.name IS 'given';
+		CREATE VIEW named AS SELECT name FROM pets; CREATE MATERIALIZED VIEW stored WITH (refresh = manual) AS TABLE pets`,
+		`INSERT INTO pets (name) VALUES ('tom')`, `BEGIN; INSERT INTO pets (name) VALUES ('last'); DROP TABLE pets CASCADE; COMMIT`,
+		`BEGIN; CREATE TABLE undone AS SELECT 1; ROLLBACK`, `CREATE TABLE brief (n int); DROP TABLE brief`,
+		`CREATE TABLE pets AS SELECT 'newer' AS name`)
+	runScript(t, conn, `
+SELECT table_name, column_names, expires_at - dropped_at FROM system.dropped_tables WHERE table_name LIKE 'undrop.%'
+> undrop.pets|{id,name,mother,owner}|1 day
+UNDROP TABLE pets
+> ERROR 42P07
+DROP TABLE pets
+> DROP TABLE
+SELECT 1; UNDROP TABLE pets
+> ERROR 25001
+UNDROP TABLE pets
+> UNDROP TABLE
+TABLE pets
+> newer
+ALTER TABLE pets RENAME TO newer; CREATE SEQUENCE pets_id_seq
+> ALTER TABLE
+> CREATE SEQUENCE
+UNDROP TABLE pets
+> ERROR 42P07
+DROP SEQUENCE pets_id_seq
+> DROP SEQUENCE
+`)
+	notices := noticesOf(t, conn, "UNDROP TABLE undrop.pets")
+	for _, want := range []string{"view undrop.named", "materialized view undrop.stored", "visits_pet_fkey on table undrop.visits", "pets_owner_fkey"} {
+		if !strings.Contains(notices, want) {
+			t.Errorf("the notices lack %q: %s", want, notices)
+		}
+	}
+	runScript(t, conn, `
+INSERT INTO pets (owner) VALUES (99) RETURNING id > 2
+> t
+SELECT string_agg(name, ' ' ORDER BY id), col_description('pets'::regclass, 2) FROM pets
+> tom last rex|given
+INSERT INTO pets (name) VALUES ('tom')
+> ERROR 23505
+INSERT INTO pets (name) VALUES ('')
+> ERROR 23514
+INSERT INTO pets (name, mother) VALUES ('kit', 99999)
+> ERROR 23503
+DROP INDEX by_owner; DROP SCHEMA undrop CASCADE
+> DROP INDEX
+> DROP SCHEMA
+UNDROP TABLE pets
+> ERROR 3F000
+CREATE SCHEMA undrop
+> CREATE SCHEMA
+UNDROP TABLE pets
+> UNDROP TABLE
+SELECT count(*) FROM pets
+> 3
+PURGE DROPPED TABLE newer
+> PURGE DROPPED TABLE
+UNDROP TABLE newer
+> ERROR 42P01
+`)
+}
+
+func TestUndropKeepsProtections(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	bob := f.newUser("bob", "")
+	f.newUser("gone", "")
+	run(t, f.eve, `GRANT USAGE ON SCHEMA eve TO PUBLIC; CREATE TABLE eve.t AS SELECT g AS n, 'secret' AS s FROM generate_series(1, 3) g;
+		CREATE TABLE eve.allowed AS SELECT 1 AS n; CREATE FUNCTION eve.hide(text) RETURNS text LANGUAGE sql AS 'SELECT left($1, 1)';
+		GRANT SELECT ON eve.t, eve.allowed TO bob, gone; ALTER TABLE eve.t ENABLE ROW LEVEL SECURITY;
+		CREATE POLICY low ON eve.t TO bob, gone USING (n < 3);
+		CREATE POLICY listed ON eve.t AS RESTRICTIVE USING (n IN (SELECT n FROM eve.allowed))`,
+		`CREATE MASK short ON eve.t (s) TO PUBLIC AS (eve.hide(s))`)
+	f.expect(bob, "TABLE eve.t", "1|s")
+
+	run(t, f.eve, "DROP TABLE eve.t")
+	run(t, f.admin, "DROP TABLE vault", "REVOKE ALL ON eve.allowed FROM gone", "DROP ROLE gone")
+	namesake := f.newUser("gone", "")
+	f.expect(bob, "SELECT count(*) FROM system.dropped_tables", "0")
+	f.expect(f.eve, "SELECT table_name, owner, dropped_by FROM system.dropped_tables", "eve.t|eve|eve")
+	for _, verb := range []string{"UNDROP", "PURGE DROPPED"} {
+		f.expect(bob, verb+" TABLE eve.t", permissionDenied)
+		f.expect(f.eve, verb+" TABLE vault", permissionDenied)
+	}
+	run(t, f.eve, "UNDROP TABLE eve.t")
+	f.expect(bob, "TABLE eve.t", "1|s")
+	f.expect(namesake, "TABLE eve.t", permissionDenied)
+
+	// CASCADE drops the policy and the mask before their table.
+	run(t, f.admin, "DROP SCHEMA eve CASCADE", "CREATE SCHEMA AUTHORIZATION eve", "GRANT USAGE ON SCHEMA eve TO PUBLIC")
+	if got := noticesOf(t, f.eve, "UNDROP TABLE eve.t"); !strings.Contains(got, `"short" now hides`) {
+		t.Errorf("notices: %s", got)
+	}
+	f.expect(bob, "SELECT count(*) FROM eve.t", "0")
+	run(t, f.eve, "DROP POLICY listed ON eve.t")
+	f.expect(bob, "SELECT * FROM eve.t ORDER BY n", "1|NULL\n2|NULL")
+}
+
+// Each table has sealed and unsealed rows when it is dropped, and its stream grows before it is undropped.
+func TestUndropRestoresRows(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	c := &s3Cluster{batchCluster: newBatchCluster(t)}
+	c.conn = c.connect()
+	kafka, produce := startKafkaTopics(t, "events")
+	stream := fmt.Sprintf("stream = kafka, stream.topic = events, stream.brokers = '%s', stream.start = smallest", kafka)
+	const temporal = "(id int, n int, KEY (id)) WITH SYSTEM VERSIONING"
+	written := map[string]string{"plain": "(id int, n int)", "keyed": "(id int PRIMARY KEY, n int) WITH (buckets = 3)", "versioned": temporal}
+	streamed := map[string]string{
+		"appended": "(id int, n int) WITH (" + stream + ")", "upserted": "(id int PRIMARY KEY, n int) WITH (mode = upsert, " + stream + ")",
+		"mixed": "(id int PRIMARY KEY, n int) WITH (mode = upsert, stream.writable = true, " + stream + ")", "fed": temporal + " WITH (" + stream + ")",
+	}
+	var names []string
+	for _, tables := range []map[string]string{written, streamed} {
+		for name, definition := range tables {
+			c.exec("CREATE TABLE " + name + " " + definition)
+			names = append(names, name)
+		}
+	}
+	records := 0
+	send := func() {
+		records++
+		produce(&kgo.Record{Value: fmt.Appendf(nil, `{"id":%d,"n":1}`, records)})
+	}
+	check := func(rows int64) {
+		t.Helper()
+		for name := range written {
+			c.expectInt("SELECT sum(n)::bigint FROM "+name, rows)
+		}
+		for name := range streamed {
+			c.eventually("SELECT sum(n)::bigint FROM "+name, int64(records))
+		}
+	}
+	write := func(from int) {
+		send()
+		for name := range written {
+			c.exec(fmt.Sprintf("INSERT INTO %s SELECT g, 1 FROM generate_series(%d, %[2]d + 9999) g", name, from))
+			c.exec(fmt.Sprintf("UPDATE %s SET n = 2 WHERE id IN (%d, %d)", name, from/10000+1, from+5))
+		}
+	}
+	write(0)
+	check(10002)
+	for _, name := range names {
+		c.post("/v1/tables/"+name+"/backup", `{"name":"b"}`) // seals and uploads the rows
+		c.do("DELETE", "/v1/backups/b", nil, nil)
+	}
+	c.exec("CREATE TAG 'first' ON versioned")
+	write(10000)
+	check(20004)
+
+	c.exec("DROP TABLE " + strings.Join(names[1:], ", "))
+	c.do("DELETE", "/tables/"+names[0], nil, nil)
+	eventuallyEmpty(t, filepath.Join(c.cfg.DataDir, "server", "segments"))
+	send()
+	c.restart()
+	c.conn = c.connect()
+	for _, name := range names {
+		c.exec("UNDROP TABLE " + name)
+	}
+	check(20004)
+	for _, name := range names { // the server has no time to forget the table
+		c.exec("DROP TABLE " + name)
+		c.exec("UNDROP TABLE " + name)
+	}
+	write(20000)
+	check(30006)
+	c.expectInt("SELECT sum(n)::bigint FROM versioned FOR TAG 'first'", 10002)
+	if got := answer(c.conn, "VERIFY versioned"); strings.Count(got, "|ok") != strings.Count(got, "\n")+1 {
+		t.Errorf("VERIFY: %s", got)
+	}
+
+	c.exec("DROP TABLE " + strings.Join(names, ", "))
+	c.post("/cluster/configs", `{"alluvium.restore.window":"1ms"}`)
+	c.expectInt("SELECT count(*) FROM system.dropped_tables", 0)
+	c.do("GET", "/periodictask/run?taskname=RetentionManager", nil, nil)
+	eventuallyEmpty(t, filepath.Join(c.cfg.DataDir, "deep-store", "segments"))
+}

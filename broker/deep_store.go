@@ -25,6 +25,13 @@ func (d *deepStore) setLocation(uri string) {
 	d.uri = uri
 }
 
+// location returns the URI of the store, or "" before the first heartbeat.
+func (d *deepStore) location() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.uri
+}
+
 // get returns the store at the latest location.
 func (d *deepStore) get(ctx context.Context) (objstore.Store, error) {
 	d.mu.Lock()

@@ -281,3 +281,19 @@ func TestStoredResultRejectsWrites(t *testing.T) {
 	}
 	expectAnswer(t, conn, "SELECT count(*) FROM paged", "0")
 }
+
+func TestCopyToDeepStoreIsRefused(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	conn := connect(t, startSecuredNode(t, func(c *Config) { c.CopyDir, c.DeepStore = dir, "file://"+dir+"/store/deep" }))
+	for path, want := range map[string]string{
+		"/store/deep/segments/out": "ERROR 22023", "/other/../store//deep/": "ERROR 22023", "/store": "ERROR 22023", "/store/deeper-%s": "COPY 1",
+	} {
+		for _, format := range []string{"csv", "iceberg"} {
+			sql := "COPY (SELECT 1 AS n) TO 'file://" + dir + strings.Replace(path, "%s", format, 1) + "' (FORMAT " + format + ")"
+			if err := checkAnswer(conn, sql, want); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}

@@ -66,6 +66,9 @@ type Config struct {
 	Locks *locks.Manager
 	// Files gives COPY access to files. If it is nil, only STDIN and STDOUT work.
 	Files stmt.Files
+	// DeepStoreURI returns the location of the deep store, to which COPY must not write, or "" while it
+	// is unknown. It may be nil if there is no deep store.
+	DeepStoreURI func() string
 	// KnowsStreamProperty reports whether a stream source supports a property. DDL rejects options
 	// that set an unsupported property. If the function is nil, every option is accepted.
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
@@ -144,7 +147,7 @@ func New(cfg Config) *Engine {
 		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
 	}
 	e.services = &stmt.Services{
-		ClusterState: cfg.ClusterState,
+		ClusterState: cfg.ClusterState, DeepStoreURI: cfg.DeepStoreURI,
 		Statistics:   cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
 		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
 		Admission: resource.NewAdmissionQueue(), Now: cfg.Now, PlanSeconds: e.metrics.plan,

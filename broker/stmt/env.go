@@ -99,6 +99,7 @@ type Services struct {
 	Past                *pastcatalog.Source
 	Signer              attestation.Signer
 	Files               Files
+	DeepStoreURI        func() string
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
 	CatchUp             func(CatchUpMode) error
 	Spill               *resource.Spill

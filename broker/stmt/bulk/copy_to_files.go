@@ -66,7 +66,7 @@ func (f *copyToFiles) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 	if err := env.RunQuery(ctx, ex, f.query, params); err != nil {
 		return err
 	}
-	store, prefix, err := env.Files.Open(ex.Ctx, f.address)
+	store, prefix, err := openDestination(ex.Ctx, env, f.address)
 	if err != nil {
 		return fileError(f.address, err)
 	}

@@ -154,7 +154,7 @@ func (ci *copyToIceberg) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Ex
 		return err
 	}
 	env.BeginWithRunner(ctx, ex, p.Text(), false)
-	store, prefix, err := env.Files.Open(ex.Ctx, ci.address)
+	store, prefix, err := openDestination(ex.Ctx, env, ci.address)
 	if err != nil {
 		return fileError(ci.address, err)
 	}

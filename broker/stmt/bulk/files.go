@@ -1,12 +1,16 @@
 package bulk
 
 import (
+	"context"
+	"net/url"
+	"path"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/hive"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/security/access"
 )
@@ -38,6 +42,36 @@ func checkFileAccess(env *stmt.Env, c *pg.CopyStmt) error {
 		return sqlerr.Unsupported("COPY " + direction + " files on this server")
 	}
 	return nil
+}
+
+// openDestination opens the location that COPY TO writes to. It refuses one that overlaps the deep
+// store, where the cluster could mistake the files for its own, delete them, or miss them in an erasure.
+func openDestination(ctx context.Context, env *stmt.Env, address string) (objstore.Store, string, error) {
+	if env.DeepStoreURI != nil {
+		switch deep := env.DeepStoreURI(); {
+		case deep == "":
+			return nil, "", sqlerr.New(sqlerr.CannotConnectNow, "cannot COPY to files before this broker has reached a controller")
+		case overlaps(address, deep):
+			return nil, "", sqlerr.New(sqlerr.InvalidParameter, "COPY destination %s overlaps the deep store", address).
+				WithHint("Use a prefix outside the deep store.")
+		}
+	}
+	return env.Files.Open(ctx, address)
+}
+
+// overlaps reports whether one of two s3:// or file:// locations contains the other.
+func overlaps(a, b string) bool {
+	a, b = canonicalLocation(a), canonicalLocation(b)
+	return strings.HasPrefix(a, b) || strings.HasPrefix(b, a)
+}
+
+// canonicalLocation returns a location without options or redundant path elements, and with a final slash.
+func canonicalLocation(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return address
+	}
+	return u.Scheme + "://" + strings.TrimSuffix(u.Host+path.Clean("/"+u.Path), "/") + "/"
 }
 
 // dataFile reports whether an object holds data, as opposed to being a marker or a hidden file.

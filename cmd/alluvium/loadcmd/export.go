@@ -53,9 +53,8 @@ type writer interface {
 	end() error
 }
 
-// exportSegment writes all rows of seg to w.
-func exportSegment(ctx context.Context, w io.Writer, f exportFormat, seg segment.Segment) error {
-	s := schemaOf(seg.Metadata())
+// exportSegment writes all rows of seg to w, with the columns of s.
+func exportSegment(ctx context.Context, w io.Writer, f exportFormat, seg segment.Segment, s *schema.Schema) error {
 	out, err := newWriter(w, f, s)
 	if err != nil {
 		return err
@@ -94,16 +93,32 @@ func newWriter(w io.Writer, f exportFormat, s *schema.Schema) (writer, error) {
 // read fills cols with n rows.
 func read(seg segment.Segment, s *schema.Schema, from uint32, n int, cols []*column.Vector) error {
 	for i := range s.Fields {
-		c, err := seg.Column(s.Fields[i].ID)
-		if err == nil {
-			err = c.Read(from, n, cols[i])
-		}
+		v, err := readColumn(seg, &s.Fields[i], from, n, cols[i])
 		if err != nil {
 			return fmt.Errorf("column %q: %w", s.Fields[i].Name, err)
 		}
-		cols[i] = cols[i].Flatten()
+		cols[i] = v
 	}
 	return nil
+}
+
+// readColumn returns n values of a column as a flat vector of f's type. It may reuse buf.
+func readColumn(seg segment.Segment, f *schema.Field, from uint32, n int, buf *column.Vector) (*column.Vector, error) {
+	c, err := seg.Column(f.ID)
+	if err != nil {
+		return nil, err
+	}
+	if c == nil { // the column was added after the segment was written
+		v, err := segment.MissingValue(f.Missing, f.Type)
+		if err != nil {
+			return nil, err
+		}
+		return column.NewConst(v, n).Flatten(), nil
+	}
+	if err := c.Read(from, n, buf); err != nil {
+		return nil, err
+	}
+	return segment.Widen(buf.Flatten(), f.Type)
 }
 
 // schemaOf derives a schema from segment metadata. It has column IDs but lacks time formats, paths

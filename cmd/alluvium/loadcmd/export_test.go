@@ -113,7 +113,7 @@ func TestExportRoundTrip(t *testing.T) {
 		seg := segmentOf(t, tab, rows)
 		path := filepath.Join(t.TempDir(), name)
 		var out bytes.Buffer
-		if err := exportSegment(ctx, &out, format, seg); err != nil {
+		if err := exportSegment(ctx, &out, format, seg, schemaOf(seg.Metadata())); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.WriteFile(path, out.Bytes(), 0o644); err != nil {
@@ -200,7 +200,7 @@ func TestExportTextForms(t *testing.T) {
 		b.Cols[2].AppendString(`"text"`)
 		seg := segmentOf(t, schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), b)
 		var out strings.Builder
-		if err := exportSegment(ctx, &out, format, seg); err != nil {
+		if err := exportSegment(ctx, &out, format, seg, schemaOf(seg.Metadata())); err != nil {
 			t.Fatal(err)
 		}
 		if out.String() != want {
@@ -218,12 +218,12 @@ func TestExportWriteErrors(t *testing.T) {
 	b := &column.Batch{N: 1, Cols: []*column.Vector{column.New(schema.Text.AsList(), 0)}}
 	b.Cols[0].Append(column.Value{Type: schema.Text.AsList(), List: l})
 	seg := segmentOf(t, schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), b)
-	if err := exportSegment(ctx, io.Discard, exportCSV, seg); !errors.Is(err, errExportFormat) || !strings.Contains(err.Error(), `row 1, column "tags"`) {
+	if err := exportSegment(ctx, io.Discard, exportCSV, seg, schemaOf(seg.Metadata())); !errors.Is(err, errExportFormat) || !strings.Contains(err.Error(), `row 1, column "tags"`) {
 		t.Errorf("CSV of an element with a semicolon: %v", err)
 	}
 	full := errors.New("disk full")
 	for _, f := range []exportFormat{exportParquet, exportJSON} {
-		if err := exportSegment(ctx, failing{full}, f, seg); !errors.Is(err, full) {
+		if err := exportSegment(ctx, failing{full}, f, seg, schemaOf(seg.Metadata())); !errors.Is(err, full) {
 			t.Errorf("format %d on a full disk: %v", f, err)
 		}
 	}

@@ -34,8 +34,10 @@ func segmentConvert() *cobra.Command {
 		Long: `Rebuild a segment file with the encodings and indexes of another table config (--to segment), or
 export its rows as Parquet, CSV or JSON.
 
-With --schema, columns are matched by name. Columns missing from the segment are filled with
-NULL, and columns missing from the schema are dropped.`,
+A segment file lacks the columns that were added to its table later. To include them, pass the table's
+schema (GET /schemas/TABLE) with --schema. Columns are matched by name. Columns missing from the
+segment get the default that they were added with, or NULL, and columns missing from the schema are
+dropped.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, files []string) error {
 			if err := c.run(cmd.Context(), cmd.OutOrStdout(), files[0]); err != nil {
@@ -47,7 +49,7 @@ NULL, and columns missing from the schema are dropped.`,
 	f := cmd.Flags()
 	f.StringVar(&c.to, "to", "segment", "output format: segment, parquet, csv or json")
 	f.StringVar(&c.out, "out", "", "output file, or - for standard output (--to segment requires a file)")
-	f.StringVar(&c.schema, "schema", "", "Pinot schema of the new segment")
+	f.StringVar(&c.schema, "schema", "", "Pinot schema of the output")
 	f.StringVar(&c.tableConfig, "table-config", "", "Pinot table config of the new segment")
 	cmd.MarkFlagRequired("out")
 	return cmd
@@ -62,17 +64,22 @@ func (c *conversion) run(ctx context.Context, out io.Writer, path string) error 
 	if c.to == "segment" {
 		return c.rebuild(ctx, out, seg)
 	}
-	if c.schema != "" || c.tableConfig != "" {
-		return errors.New("--schema and --table-config require --to segment")
+	if c.tableConfig != "" {
+		return errors.New("--table-config requires --to segment")
 	}
 	format, err := parseExportFormat(c.to)
 	if err != nil {
 		return fmt.Errorf("--to: %w", err)
 	}
-	if c.out == "-" {
-		return exportSegment(ctx, out, format, seg)
+	table, err := c.table(seg.Metadata())
+	if err != nil {
+		return err
 	}
-	return writeFileAtomically(c.out, func(w io.Writer) error { return exportSegment(ctx, w, format, seg) })
+	export := func(w io.Writer) error { return exportSegment(ctx, w, format, seg, table.Schema) }
+	if c.out == "-" {
+		return export(out)
+	}
+	return writeFileAtomically(c.out, export)
 }
 
 // writeFileAtomically writes a temporary file and renames it to path.
@@ -120,7 +127,7 @@ func (c *conversion) rebuild(ctx context.Context, out io.Writer, seg *immutable.
 	return nil
 }
 
-// table returns the table definition for the new segment. Existing columns keep their IDs.
+// table returns the table definition for the output. Existing columns keep their IDs.
 func (c *conversion) table(m *segment.Metadata) (*schema.Table, error) {
 	sch, err := readDocument(c.schema)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -175,6 +177,13 @@ func TestSegmentConvert(t *testing.T) {
 	wider := filepath.Join(dir, "wider.json")
 	writeFile(t, wider, strings.Replace(salesSchema, `{"name": "city", "dataType": "STRING"}`,
 		`{"name": "added", "dataType": "INT"}, {"name": "city", "dataType": "STRING"}`, 1))
+	defaulted := filepath.Join(dir, "defaulted.json")
+	writeFile(t, defaulted, strings.Replace(salesSchema, `{"name": "city", "dataType": "STRING"}`, fmt.Sprintf(
+		`{"name": "seven", "dataType": "LONG", "missingValue": %q}, {"name": "none", "dataType": "INT"}, {"name": "city", "dataType": "STRING"}`,
+		column.EncodeMissing(column.Value{Type: schema.Int64, I: 7})), 1))
+	if out := mustSegment(t, "convert", "--to", "csv", "--schema", defaulted, "--out", "-", seg); !strings.HasPrefix(out, "seven,none,city,price,at\n7,,Wien,0,") {
+		t.Errorf("%.100s", out)
+	}
 	mustSegment(t, "convert", "--schema", wider, "--out", again, seg)
 	if dump := mustSegment(t, "dump", again); !strings.Contains(dump, `column 4 "added" integer`) || !strings.Contains(dump, `column 1 "city"`) {
 		t.Error(dump)
@@ -206,7 +215,7 @@ func TestSegmentConvertErrors(t *testing.T) {
 	}
 	f("unknown format", "--to", "xml", "--out", "x", seg)
 	f("standard output", "--out", "-", seg)
-	f("require --to segment", "--to", "csv", "--schema", "x", "--out", "-", seg)
+	f("requires --to segment", "--to", "csv", "--table-config", "x", "--out", "-", seg)
 	f("no such file", "--out", "x", filepath.Join(dir, "nothing"))
 	b, err := os.ReadFile(seg)
 	if err != nil {

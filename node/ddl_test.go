@@ -126,3 +126,25 @@ func TestDropWarnsAboutRemainingStarTree(t *testing.T) {
 		t.Errorf("notices: %q", notices)
 	}
 }
+
+func TestConcurrentDropIfExists(t *testing.T) {
+	n := sharedNode(t)
+	conns := []*pgx.Conn{connect(t, n), connect(t, n), connect(t, n)}
+	const create = "CREATE TABLE contested (id serial); CREATE VIEW contested_view AS TABLE contested"
+	const drop = "DROP TABLE IF EXISTS contested CASCADE"
+	run(t, conns[0], create, "BEGIN", "DROP VIEW IF EXISTS contested_view")
+	run(t, conns[1], "DROP VIEW contested_view")
+	run(t, conns[0], drop, "COMMIT")
+	for range 10 {
+		run(t, conns[0], create)
+		var results []func() string
+		for _, conn := range conns {
+			results = append(results, answerLater(conn, drop))
+		}
+		for _, result := range results {
+			if got := result(); got != "DROP TABLE" {
+				t.Fatal(got)
+			}
+		}
+	}
+}

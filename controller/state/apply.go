@@ -117,6 +117,15 @@ func newTx(s *State, index uint64, cmd *pb.Command) *tx {
 }
 
 func (t *tx) run(cmd *pb.Command) (proto.Message, error) {
+	res, err := t.runBasic(cmd)
+	if cmd.MissingOk && errors.Is(err, api.ErrNotFound) { // a deletion finds this out before it changes anything
+		return nil, nil
+	}
+	return res, err
+}
+
+// runBasic dispatches the commands for instances, tables, segments, roles and settings.
+func (t *tx) runBasic(cmd *pb.Command) (proto.Message, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_Bootstrap:
 		return t.bootstrap(b.Bootstrap)

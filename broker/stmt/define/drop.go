@@ -24,7 +24,19 @@ import (
 
 // dropObjects executes DROP.
 func dropObjects(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
-	d := p.Parsed.Node.GetDropStmt()
+	d, notices := p.Parsed.Node.GetDropStmt(), len(ex.Notices)
+	for attempt := 1; ; attempt++ {
+		version := env.Txn.SharedVersion()
+		tag, err := dropOnce(ctx, env, ex, d)
+		// An object that another session drops meanwhile has no owner any more, so authorization fails.
+		if !d.MissingOk || sqlerr.Code(err) != sqlerr.InsufficientPrivilege || env.Txn.SharedVersion() == version || attempt == stmt.MaxAttempts {
+			return tag, err
+		}
+		ex.Notices = ex.Notices[:notices]
+	}
+}
+
+func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.DropStmt) (string, error) {
 	what := syntax.ObjectTypeName(d.RemoveType)
 	tag := "DROP " + what
 	dp := dropPlan{env: env, ex: ex, cascade: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
@@ -78,6 +90,10 @@ func dropObjects(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	trees, err := dp.starTreeCommands(ctx)
 	if err != nil {
 		return tag, err
+	}
+	for _, cmd := range dp.cmds {
+		// Another session may drop the same objects before this one commits.
+		cmd.MissingOk = d.MissingOk && cmd.GetChangeTable() == nil
 	}
 	return tag, object.Apply(ctx, env, ex, ddl.DependentObjects, append(dp.cmds, trees...)...)
 }

@@ -84,15 +84,6 @@ func testAuditOfCalls(t *testing.T) {
 	}
 }
 
-func TestAuditRequiresDeepStore(t *testing.T) { testutil.VirtualTime(t, testAuditRequiresDeepStore) }
-
-func testAuditRequiresDeepStore(t *testing.T) {
-	if status, text := startSingleNode(t, nil).call(t, "POST", "/cluster/configs",
-		`{"alluvium.audit.events": "all"}`); status != http.StatusConflict || !strings.Contains(text, "--deep-store") {
-		t.Error(status, text)
-	}
-}
-
 func TestAuditInTheDeepStore(t *testing.T) { testutil.VirtualTime(t, testAuditInTheDeepStore) }
 
 func testAuditInTheDeepStore(t *testing.T) {

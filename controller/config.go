@@ -80,8 +80,7 @@ type Config struct {
 	// ForgetAfter is how long an instance without segments may be unresponsive before it is
 	// unregistered; zero means forever.
 	ForgetAfter time.Duration
-	// DeepStore stores loaded segments, backups and archives. If it is nil, loads are rejected. The
-	// caller closes it.
+	// DeepStore stores loaded segments, backups and archives. It is required. The caller closes it.
 	DeepStore objstore.Store
 	// DeepStoreURI is the location of DeepStore, with its options, which the leader tells the brokers.
 	DeepStoreURI string
@@ -211,6 +210,9 @@ func (c *Config) validate() error {
 	var errs []error
 	if c.Secret == "" {
 		errs = append(errs, errors.New("the cluster secret is missing"))
+	}
+	if c.DeepStore == nil {
+		errs = append(errs, errors.New("the deep store is missing"))
 	}
 	if addrOf(c.GRPCListener, c.AdvertiseGRPC) == "" {
 		errs = append(errs, errors.New("the gRPC address is missing"))

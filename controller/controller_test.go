@@ -16,6 +16,7 @@ func TestNewRejectsInvalidConfig(t *testing.T) {
 	f := func(name, want string, change func(*Config)) {
 		t.Helper()
 		cfg := Config{Demo: true, Secret: "s", AdvertiseHTTP: "127.0.0.1:9000", AdvertiseGRPC: "127.0.0.1:9002", RaftAddr: "127.0.0.1:0"}
+		cfg.DeepStore = newDeepStore(t)
 		change(&cfg)
 		c, err := New(cfg)
 		if err == nil {
@@ -26,6 +27,7 @@ func TestNewRejectsInvalidConfig(t *testing.T) {
 		}
 	}
 	f("no password", "ALLUVIUM_ADMIN_PASSWORD", func(c *Config) { c.Demo = false })
+	f("no deep store", "deep store is missing", func(c *Config) { c.DeepStore = nil })
 	f("no secret", "cluster secret is missing", func(c *Config) { c.Secret = "" })
 	f("not among the peers", "peer list does not contain", func(c *Config) { c.ID, c.Peers = "a", map[string]string{"b": "x:1"} })
 	f("no address", "HTTP address is missing", func(c *Config) { c.AdvertiseHTTP = "" })

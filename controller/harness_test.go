@@ -17,6 +17,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/test/codecs"
@@ -58,11 +59,24 @@ func serveHTTP(l net.Listener, handler http.Handler) *httptest.Server {
 	return s
 }
 
+// newDeepStore returns an empty deep store in a temporary directory.
+func newDeepStore(t *testing.T) objstore.Store {
+	t.Helper()
+	store, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return store
+}
+
 // start serves a controller until the test ends.
 func start(t *testing.T, cfg Config) *testNode {
 	t.Helper()
 	if cfg.Secret == "" {
 		cfg.Secret = "test"
+	}
+	if cfg.DeepStore == nil {
+		cfg.DeepStore = newDeepStore(t)
 	}
 	n := &testNode{id: cfg.ID, cfg: cfg, raftL: cfg.RaftListener, grpcL: cfg.GRPCListener}
 	if n.raftL == nil {

@@ -263,16 +263,6 @@ func (c *Controller) registered() bool {
 	return proto.Equal(self, known)
 }
 
-// beforeAppend runs on the leader before cmd is appended to the log. It returns a rejection, or
-// else assigns servers to any new segments in cmd and returns nil.
-func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
-	if err := c.auditLog.CheckEnable(cmd); err != nil {
-		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
-	}
-	c.placement.AssignServers(cmd)
-	return nil
-}
-
 // afterApply records a command's metrics on the leader, and starts the lease of a new instance.
 func (c *Controller) afterApply(cmd *pb.Command, code uint32, took time.Duration) {
 	c.metrics.applied(cmdversion.Kind(cmd), code, took)

@@ -308,14 +308,6 @@ func testBeginLoadErrors(t *testing.T) {
 	if *info.From != 0 || *info.To != 86401e6 {
 		t.Errorf("range %d to %d", *info.From, *info.To)
 	}
-	bare := startSingleNode(t, nil)
-	if _, err := bare.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
-		t.Fatal(err)
-	}
-	if status, text := bare.call(t, "POST", "/v1/tables/events/loads",
-		`{"key":"k","mode":"append"}`); status != 503 || !strings.Contains(text, "--deep-store") {
-		t.Errorf("without a deep store: %d %s", status, text)
-	}
 }
 
 func TestReplacedSegmentsAreKeptAWhile(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/auditlog"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/gc"
@@ -36,7 +37,7 @@ import (
 func (c *Controller) wireServices() {
 	cfg := &c.cfg
 	c.cluster = proposer.New(proposer.Config{
-		Ctx: c.ctx, BeforeAppend: c.beforeAppend, AfterApply: c.afterApply, ID: cfg.ID, Secret: cfg.Secret,
+		Ctx: c.ctx, BeforeAppend: func(cmd *pb.Command) { c.placement.AssignServers(cmd) }, AfterApply: c.afterApply, ID: cfg.ID, Secret: cfg.Secret,
 		Dial: cfg.Dial, Version: cfg.Version, Now: cfg.Now,
 	})
 	c.liveness = members.NewTracker(members.Config{

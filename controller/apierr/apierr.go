@@ -28,11 +28,6 @@ func DidYouMean(name string, candidates []string) string {
 	return ""
 }
 
-// NoDeepStore returns the 503 error for an operation that needs a deep store.
-func NoDeepStore() error {
-	return api.Errorf(http.StatusServiceUnavailable, "this controller has no deep store: start it with --deep-store")
-}
-
 // Wrap prefixes an error's message and preserves its status code.
 func Wrap(err error, format string, args ...any) error {
 	e := &api.Error{Code: http.StatusInternalServerError, Message: err.Error()}

@@ -40,7 +40,7 @@ type Manager struct {
 	Log        *slog.Logger
 	Recorder   *audit.Recorder
 	Lease      time.Duration
-	DeepStore  objstore.Store // nil if no deep store is configured
+	DeepStore  objstore.Store
 	AuditSinks sink.Options
 	Now        func() time.Time
 
@@ -58,22 +58,6 @@ const (
 
 // Policy returns the audit policy, or nil if auditing is off.
 func Policy(st *state.State) *audit.Policy { return audit.PolicyOf(st.Setting) }
-
-// CheckEnable rejects a command that enables auditing if there is no deep store.
-func (mgr *Manager) CheckEnable(cmd *pb.Command) error {
-	for _, part := range cmd.GetBatch().GetCommands() {
-		if err := mgr.CheckEnable(part); err != nil {
-			return err
-		}
-	}
-	if s := cmd.GetPutSetting(); s.GetKey() != audit.SettingEvents || s.Deleted || s.Value == "none" {
-		return nil
-	}
-	if mgr.DeepStore == nil {
-		return errors.New("the audit log requires a deep store: start the controllers with --deep-store")
-	}
-	return nil
-}
 
 // componentErrors maps a health component to its last error message.
 type componentErrors struct{ sync.Map }
@@ -134,9 +118,6 @@ func (mgr *Manager) Archive(ctx context.Context, runBytes uint64) error {
 		if len(blocks) == 0 {
 			return nil
 		}
-		if mgr.DeepStore == nil {
-			return errNoAuditStore
-		}
 		run, data, err := mergeBlocks(blocks)
 		if err != nil {
 			return err
@@ -150,8 +131,6 @@ func (mgr *Manager) Archive(ctx context.Context, runBytes uint64) error {
 		}
 	}
 }
-
-var errNoAuditStore = api.Errorf(http.StatusServiceUnavailable, "cannot read the audit log: this controller has no deep store (--deep-store)")
 
 // dueBlocks returns the audit blocks to archive in the next deep store object, or nil if neither
 // the size nor the age threshold has been reached.
@@ -204,9 +183,6 @@ func (mgr *Manager) Expire(ctx context.Context, now time.Time) error {
 	}
 	if len(gone) == 0 {
 		return nil
-	}
-	if mgr.DeepStore == nil {
-		return errNoAuditStore
 	}
 	last := gone[len(gone)-1]
 	if err := mgr.Recorder.Require(audit.Entry{Kind: audit.AuditLog, Action: "retention", Outcome: audit.OK, Count: int64(last.Last - gone[0].First + 1),
@@ -278,9 +254,6 @@ func blocksInRange(st *state.State, r *pb.AuditRequest) (out []*pb.AuditBlock) {
 func (mgr *Manager) loadBlock(ctx context.Context, b *pb.AuditBlock) (*pb.AuditBlock, error) {
 	if b.Object == "" {
 		return b, nil
-	}
-	if mgr.DeepStore == nil {
-		return nil, errNoAuditStore
 	}
 	b = proto.CloneOf(b)
 	in, err := mgr.DeepStore.Get(ctx, b.Object)

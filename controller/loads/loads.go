@@ -46,7 +46,7 @@ type Config struct {
 	Log              *slog.Logger
 	UploadDir        string
 	Secret           string
-	DeepStore        objstore.Store // nil if no deep store is configured
+	DeepStore        objstore.Store
 	TempFS           vfs.FS
 	LoadExpiry       time.Duration
 	Now              func() time.Time
@@ -110,9 +110,6 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 
 // Begin opens a load, or returns the existing load with the same idempotency key.
 func (mgr *Manager) Begin(ctx context.Context, b *pb.BeginLoad) (*pb.Load, error) {
-	if mgr.DeepStore == nil {
-		return nil, apierr.NoDeepStore()
-	}
 	if err := mgr.checkAcceptsFiles(b); err != nil {
 		return nil, err
 	}
@@ -251,9 +248,6 @@ func (mgr *Manager) AbortIdle(ctx context.Context) error {
 // DeleteLeftovers deletes the files of finished loads that were uploaded but never recorded, for example
 // because a controller crashed.
 func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
-	if mgr.DeepStore == nil {
-		return nil
-	}
 	st := mgr.Cluster.State()
 	var done []uint64
 	for l := range st.Loads() {

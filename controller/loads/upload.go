@@ -56,9 +56,6 @@ func (mgr *Manager) Stage(ctx context.Context, tab *pb.Table, l *pb.Load, name s
 // Receive waits for an upload slot and spools body to a temporary file. done removes the file and
 // frees the slot.
 func (mgr *Manager) Receive(ctx context.Context, body io.Reader) (f *Upload, done func(), err error) {
-	if mgr.DeepStore == nil {
-		return nil, nil, apierr.NoDeepStore()
-	}
 	select {
 	case mgr.uploads <- struct{}{}:
 	case <-ctx.Done():

@@ -28,8 +28,8 @@ import (
 // Config holds the dependencies of Proposer. Options are documented in controller.Config.
 type Config struct {
 	Ctx context.Context // cancelled at shutdown
-	// BeforeAppend runs on the leader. It may modify the command, or return a rejection.
-	BeforeAppend func(*pb.Command) *pb.ApplyResponse
+	// BeforeAppend runs on the leader. It may modify the command.
+	BeforeAppend func(*pb.Command)
 	// AfterApply runs on the leader, with the result code and the latency.
 	AfterApply func(cmd *pb.Command, code uint32, took time.Duration)
 
@@ -174,9 +174,7 @@ func (p *Proposer) ApplyAsLeader(ctx context.Context, cmd *pb.Command) (*pb.Appl
 		}
 	}
 	start := time.Now()
-	if res := p.BeforeAppend(cmd); res != nil {
-		return res, nil
-	}
+	p.BeforeAppend(cmd)
 	res, err := p.applyAfterClosedTime(ctx, cmd)
 	if err != nil {
 		return nil, err

@@ -1,12 +1,9 @@
 package proposer_test
 
 import (
-	"errors"
-	"net/http"
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/proposer/proposertest"
 )
@@ -28,18 +25,8 @@ func TestRetryDoesNotUndoLaterChange(t *testing.T) {
 func TestLeaderHooks(t *testing.T) {
 	p, applied := proposertest.New(t), 0
 	p.AfterApply = func(*pb.Command, uint32, time.Duration) { applied++ }
-	p.BeforeAppend = func(cmd *pb.Command) *pb.ApplyResponse {
-		if cmd.GetPutSetting().Value == "bad" {
-			return &pb.ApplyResponse{Code: http.StatusConflict, Error: "rejected"}
-		}
-		cmd.GetPutSetting().Value = "completed"
-		return nil
-	}
-	proposertest.Apply(t, p, putSetting("", "good"))
-	_, err := p.Propose(t.Context(), putSetting("", "bad"))
-	if !errors.Is(err, api.ErrConflict) {
-		t.Errorf("got %v, want %v", err, api.ErrConflict)
-	}
+	p.BeforeAppend = func(cmd *pb.Command) { cmd.GetPutSetting().Value = "completed" }
+	proposertest.Apply(t, p, putSetting("", "proposed"))
 	if got, want := p.State().Setting("a"), "completed"; got != want {
 		t.Errorf("got %v, want %v", got, want)
 	}

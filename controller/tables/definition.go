@@ -46,8 +46,8 @@ type Manager struct {
 
 	Log           *slog.Logger
 	Ctx           context.Context // cancelled at shutdown
-	DeepStore     objstore.Store  // nil if no deep store is configured
-	Keys          *keyring.Ring   // encryption keys; nil if this controller has none
+	DeepStore     objstore.Store
+	Keys          *keyring.Ring // encryption keys; nil if this controller has none
 	Now           func() time.Time
 	CheckTable    func(*schema.Table) error
 	TableNames    func(sql string) ([]string, error)
@@ -157,7 +157,7 @@ func (mgr *Manager) parseUnredacted(configJSON, schemaJSON []byte) (*Definition,
 		return nil, err
 	}
 	faults = errors.Join(faults, pinotconf.Validate(cfg, d.Schema), mgr.checkExpressions(schema.NewTable(0, 0, name, typ, d.Schema, cfg)))
-	if cfg.Encryption.SSE != "" && mgr.DeepStore != nil && !strings.HasPrefix(mgr.DeepStore.URI(""), "s3:") {
+	if cfg.Encryption.SSE != "" && !strings.HasPrefix(mgr.DeepStore.URI(""), "s3:") {
 		faults = errors.Join(faults, errors.New("encryptionConfig requires an S3 deep store, but this cluster uses a local directory as its deep store"))
 	}
 	if faults != nil {

@@ -168,7 +168,7 @@ func (mon *KeyMonitor) probeKey(ctx context.Context, key string, seg *pb.Segment
 	switch ofS3 := strings.HasPrefix(key, clusterstate.S3Key); {
 	case !ofS3 && mon.Keys != nil:
 		return mon.Keys.Check(ctx, key)
-	case !ofS3 || seg == nil || mon.DeepStore == nil:
+	case !ofS3 || seg == nil:
 		return keyring.Status{}
 	}
 	// The key may be accessible only to S3, so test it by reading one byte of a segment that it

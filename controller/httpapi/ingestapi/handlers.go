@@ -29,7 +29,7 @@ type Handlers struct {
 	Resolve  *httpapi.Resolver
 
 	Log       *slog.Logger
-	DeepStore objstore.Store // nil if no deep store is configured
+	DeepStore objstore.Store
 	Now       func() time.Time
 }
 

@@ -71,8 +71,8 @@ func (h *Handlers) getSegmentFile(w http.ResponseWriter, r *http.Request) {
 // openSegment reads the file of a sealed segment from the deep store, else from a server
 // that has it.
 func (h *Handlers) openSegment(ctx context.Context, seg *pb.Segment) (io.ReadCloser, error) {
-	errs := []error{apierr.NoDeepStore()}
-	if h.DeepStore != nil && seg.Uri != "" {
+	errs := []error{errors.New("it is not in the deep store yet")}
+	if seg.Uri != "" {
 		key, err := h.DeepStore.Key(seg.Uri)
 		if err == nil {
 			var file io.ReadCloser

@@ -70,12 +70,8 @@ func backupInfoOf(b *pb.Backup) rest.BackupInfo {
 
 func waitOf(seconds uint32) time.Duration { return time.Duration(cmp.Or(seconds, 300)) * time.Second }
 
-// readManifestRequest decodes the optional body of a backup, restore or clone request. It fails if
-// there is no deep store.
-func (h *Handlers) readManifestRequest(r *http.Request, into any) error {
-	if h.DeepStore == nil {
-		return apierr.NoDeepStore()
-	}
+// readManifestRequest decodes the optional body of a backup, restore or clone request.
+func readManifestRequest(r *http.Request, into any) error {
 	raw, err := io.ReadAll(r.Body)
 	if err != nil {
 		return apierr.Invalid("could not read request body: %v", err)
@@ -98,7 +94,7 @@ func (h *Handlers) listBackups(*http.Request) (any, error) {
 
 func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 	var req rest.BackupRequest
-	if err := h.readManifestRequest(r, &req); err != nil {
+	if err := readManifestRequest(r, &req); err != nil {
 		return nil, err
 	}
 	name := cmp.Or(req.Name, notInBackupName.ReplaceAllString(tab.Name, "_")+"-"+h.Now().UTC().Format("20060102T150405Z"))
@@ -134,9 +130,6 @@ func (h *Handlers) deleteBackup(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if h.DeepStore == nil {
-		return nil, apierr.NoDeepStore()
-	}
 	var warnings []string
 	m, err := h.Backups.ReadManifest(r.Context(), b)
 	// The manifest or its encryption key may be permanently lost. That must not prevent the backup
@@ -161,7 +154,7 @@ func (h *Handlers) restoreBackup(r *http.Request) (any, error) {
 		return nil, err
 	}
 	var req rest.RestoreRequest
-	if err := h.readManifestRequest(r, &req); err != nil {
+	if err := readManifestRequest(r, &req); err != nil {
 		return nil, err
 	}
 	then, _ := schema.SplitTableName(b.Table)
@@ -181,7 +174,7 @@ func (h *Handlers) restoreBackup(r *http.Request) (any, error) {
 func (h *Handlers) cloneHandler(kind string, consume bool) func(*http.Request, *pb.Table) (any, error) {
 	return func(r *http.Request, tab *pb.Table) (any, error) {
 		var req rest.CloneRequest
-		if err := h.readManifestRequest(r, &req); err != nil {
+		if err := readManifestRequest(r, &req); err != nil {
 			return nil, err
 		}
 		if err := h.checkFreeName(req.Name); err != nil {

@@ -38,8 +38,8 @@ type Handlers struct {
 
 	Log           *slog.Logger
 	UploadDir     string
-	DeepStore     objstore.Store // nil if no deep store is configured
-	Keys          *keyring.Ring  // encryption keys; nil if encryption is not configured
+	DeepStore     objstore.Store
+	Keys          *keyring.Ring // encryption keys; nil if encryption is not configured
 	KeyCheck      time.Duration
 	TempFS        vfs.FS
 	Now           func() time.Time

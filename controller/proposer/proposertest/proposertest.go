@@ -18,7 +18,7 @@ func New(t *testing.T) *proposer.Proposer {
 	t.Helper()
 	p := proposer.New(proposer.Config{
 		Ctx: t.Context(), ID: "c1", Secret: "test", Now: time.Now,
-		BeforeAppend: func(*pb.Command) *pb.ApplyResponse { return nil },
+		BeforeAppend: func(*pb.Command) {},
 		AfterApply:   func(*pb.Command, uint32, time.Duration) {},
 	})
 	l := memnet.Listen()

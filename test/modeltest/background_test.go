@@ -236,10 +236,15 @@ func (r *runner) undrop(st step) error {
 	if r.tx != nil {
 		return nil
 	}
-	for _, verb := range []string{"DROP", "UNDROP"} {
-		if _, err := r.exec(mainSession, verb+" TABLE "+r.name); err != nil {
-			return err
-		}
+	_, err := r.exec(mainSession, "DROP TABLE "+r.name)
+	if sqlState(err) == "2BP01" { // the table has a view, which would not come back
+		return nil
+	}
+	if err == nil {
+		_, err = r.exec(mainSession, "UNDROP TABLE "+r.name)
+	}
+	if err != nil {
+		return err
 	}
 	r.history = slices.DeleteFunc(r.history, func(past pastState) bool { return strings.Contains(past.clause, "SNAPSHOT") })
 	r.coverage[st.op.name]++

@@ -36,6 +36,7 @@ func newArchivedCluster(t *testing.T) *archivedCluster {
 	c.fs = vfs.NewMem()
 	c.start()
 	c.createSQLTable("w")
+	c.call("POST", "/cluster/configs", []byte(`{"alluvium.restore.window":"0"}`))
 	c.steps = &writeSteps{Controller: c.ctl, c: c.cluster}
 	c.conn = connectBroker(t, c.steps)
 	c.awaitRestorable(0)
@@ -302,6 +303,26 @@ func TestWipeErasesBlocksInSharedObjects(t *testing.T) {
 		}
 		c.replaceServer()
 		awaitResult(t, c.conn, "SELECT count(*) FROM w", "20001\n")
+	})
+}
+
+// A wipe job does not finish before an upload that is still under way has arrived and been wiped.
+func TestWipeWaitsForUploads(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newArchivedCluster(t)
+		c.steps.failUploads.Store(true)
+		c.exec("BEGIN; " + largeInsert)
+		c.call("DELETE", "/tables/w", nil)
+		c.call("POST", "/v1/wipe", nil)
+		wiping := func() bool { return clusterstate.RunningWipeJob(c.ctl.State().Jobs()) != nil }
+		if time.Sleep(30 * time.Second); !wiping() {
+			t.Fatal("the wipe has finished during the upload")
+		}
+		c.steps.failUploads.Store(false)
+		eventually(t, "the wipe is done", func() bool { return !wiping() })
+		if keys := c.blockObjects(); len(keys) > 0 {
+			t.Errorf("the rows remain in %v", keys)
+		}
 	})
 }
 

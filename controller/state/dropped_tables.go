@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -21,8 +20,9 @@ import (
 // An undropped table is in the same position as one of a restored cluster: servers download its durable
 // segments, and rebuild the others from the blocks or the stream.
 
-// RestoreWindow returns how long dropped tables are kept.
-func (s *State) RestoreWindow() time.Duration {
+// UndropWindow returns how long dropped tables are kept. Unlike RestoreWindow, it is unaffected by an
+// erasure, which deletes only the dropped tables that may hold its rows.
+func (s *State) UndropWindow() time.Duration {
 	return clusterstate.RestoreWindow(s.Setting(clusterstate.SettingRestoreWindow))
 }
 
@@ -101,7 +101,7 @@ func (t *tx) deleteWrites(id uint32) {
 // keepsDropped reports whether the tables that c drops are kept for UNDROP TABLE. A table that no
 // transaction has committed is not, nor is one with rows that a purge has yet to remove.
 func (t *tx) keepsDropped(c *pb.DeleteTable, list []*pb.Table) bool {
-	return !c.Permanent && t.RestoreWindow() > 0 && !slices.ContainsFunc(list, func(tab *pb.Table) bool {
+	return !c.Permanent && t.UndropWindow() > 0 && !slices.ContainsFunc(list, func(tab *pb.Table) bool {
 		committed := t.base.Table(tab.Id)
 		return committed == nil || committed.Pending != nil || t.base.awaitsPurge(committed)
 	})
@@ -186,7 +186,7 @@ func (s *State) addDroppedSegment(seg *pb.Segment) {
 	}
 }
 
-// takeDropped removes a dropped table's record and returns its segments, whose files it releases.
+// takeDropped removes a dropped table's record and its references to files, and returns its segments.
 func (t *tx) takeDropped(id uint32) (segments []*pb.Segment) {
 	t.dropped.Delete(key32(id))
 	for key, seg := range entriesWithPrefix(t.droppedSegments, key32(id)) {
@@ -214,14 +214,13 @@ func (t *tx) keepLateUpload(r *pb.DurableSegmentRequest) bool {
 	return false
 }
 
-// purgeDropped deletes a dropped table for good, and queues its unreferenced files for deletion.
+// purgeDropped deletes a dropped table for good, and releases its unreferenced files.
 func (t *tx) purgeDropped(id uint32) {
 	for _, d := range t.DroppedParts(id) {
 		t.deleteWrites(d.Table.Id)
 		for _, seg := range t.takeDropped(d.Table.Id) {
-			// The entry is not named after the segment, because a newer table may have a segment of that name.
-			if name := fmt.Sprintf("dropped %d/%s", seg.TableId, seg.Name); seg.Uri != "" && !t.hasFile(seg) {
-				t.deleted.Set(name, &pb.Segment{Name: name, Uri: seg.Uri})
+			if seg.Uri != "" && !t.hasFile(seg) {
+				t.window.Release(t.entry(), seg.TableId, seg.Uri)
 			}
 		}
 	}

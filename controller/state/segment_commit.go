@@ -192,9 +192,9 @@ func (t *tx) recordConflict(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Se
 func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) {
 	seg := t.Segment(r.GetSegment())
 	switch {
-	// The segment is gone, but a clone, a backup or a dropped table uses its file. Report success,
-	// because "not found" would make the caller delete the file.
-	case seg == nil && (t.FileShared(r.GetUri()) || t.keepLateUpload(r)):
+	// The segment is gone, but its file is still needed. Report success, because "not found" would
+	// make the caller delete the file.
+	case seg == nil && (t.FileRetained(r.GetUri()) || t.keepLateUpload(r)):
 		return &pb.SegmentResponse{}, nil
 	case seg == nil:
 		return nil, apierr.NotFound("segment %q does not exist", r.GetSegment())

@@ -212,7 +212,7 @@ func testPurge(t *testing.T) {
 	if _, err := n.DurableSegment(ctx, &pb.DurableSegmentRequest{Segment: name, Uri: "u"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.tables.DeleteTable(ctx, "events", ""); err != nil {
+	if _, err := n.Propose(ctx, &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "events", Permanent: true}}}); err != nil {
 		t.Fatal(err)
 	}
 	left := func() (out int) {

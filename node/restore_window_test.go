@@ -142,6 +142,8 @@ func testRestoreBeforeErasure(t *testing.T, cfg Config) {
 		"CREATE TABLE streamed (id bigint, city text) WITH (stream = kafka, stream.topic = orders, stream.start = smallest, stream.brokers = '"+stream.addr+"')",
 		"CREATE TABLE people (id int PRIMARY KEY, name text)",
 		"CREATE TABLE orders (id int, note text)",
+		"CREATE TABLE former (name text)", "INSERT INTO former VALUES ('"+marker+"')", "DROP TABLE former",
+		"CREATE TABLE unrelated (n int)", "INSERT INTO unrelated VALUES (7)",
 		"CREATE TABLE rates (k int, name text, vf date, KEY (k), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING",
 		"CREATE TABLE prices (k int, v int, vf date, KEY (k), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING",
 		"INSERT INTO people VALUES (-1, '"+marker+"'), (-2, 'bob'), (-3, '"+marker+"')",
@@ -156,7 +158,7 @@ func testRestoreBeforeErasure(t *testing.T, cfg Config) {
 		"INSERT INTO prices VALUES (1, 1, '2024-01-01')")
 	awaitAnswer(t, conn, "SELECT count(*) FROM streamed", "300")
 	before := time.Now()
-	run(t, conn, fmt.Sprintf(manyPeople, 5001, 8000), "TRUNCATE orders", "UPDATE prices SET v = 2")
+	run(t, conn, fmt.Sprintf(manyPeople, 5001, 8000), "TRUNCATE orders", "UPDATE prices SET v = 2", "DROP TABLE unrelated")
 	awaitDirs := func(dirs ...string) {
 		testutil.Eventually(t, func() error {
 			keys := fmt.Sprint(objectsWithMarker(t, cfg))
@@ -174,6 +176,7 @@ func testRestoreBeforeErasure(t *testing.T, cfg Config) {
 	awaitAnswer(t, conn, "SELECT count(*) FROM system.jobs WHERE kind = 'purge' AND lower(status) = 'done'", "3")
 	// privacy erase adds such a rule, which is no change that a restore must undo.
 	run(t, conn, `ALTER TABLE people SET (config = '{"ingestionConfig":{"privacyConfigs":[{"columnName":"age","treatment":"DROP"}]}}')`)
+	run(t, conn, "PURGE DROPPED TABLE former")
 	post(t, n, "/v1/wipe", "")
 	awaitAnswer(t, conn, "SELECT lower(status) FROM system.jobs WHERE kind = 'wipe'", "done")
 	run(t, conn, "INSERT INTO people VALUES (-4, 'late')")
@@ -194,7 +197,8 @@ func testRestoreBeforeErasure(t *testing.T, cfg Config) {
 	awaitAnswer(t, conn, "SELECT name FROM rates FOR SYSTEM_TIME ALL", "bob")
 	stream.produceUpTo(303)
 	awaitAnswer(t, conn, "SELECT count(*), count(*) FILTER (WHERE city = 'Oslo') FROM streamed", "203|1")
-	awaitAnswer(t, conn, "SELECT v FROM prices", "1")
+	awaitAnswer(t, conn, "SELECT v, n FROM prices, unrelated", "1|7")
+	awaitAnswer(t, conn, "SELECT count(*) FROM system.dropped_tables", "0")
 	run(t, conn, "INSERT INTO people VALUES (-4, 'again'), (5001, 'again')")
 	for _, table := range []string{"rates", "prices"} {
 		if got := answer(conn, "VERIFY "+table); !regexp.MustCompile(`^(\d+\|\d+\|ok[^\n]*\n?)+$`).MatchString(got) {

@@ -44,7 +44,7 @@ var rowKeepingTasks = []string{schema.TaskMerge, schema.TaskRefresh, schema.Task
 // changesRows reports whether the command changes the table's rows by turning the segment old, which
 // may be nil, into seg. Ingestion does not count, and neither does retention, because a restored
 // cluster would repeat them.
-func (t *tx) changesRows(before *State, old, seg *pb.Segment, dropped bool) bool {
+func (t *tx) changesRows(old, seg *pb.Segment, dropped bool) bool {
 	switch {
 	case dropped:
 		return clusterstate.Visible(seg)
@@ -57,8 +57,8 @@ func (t *tx) changesRows(before *State, old, seg *pb.Segment, dropped bool) bool
 	case t.cmd.GetDeleteSegments().GetReason() == ReasonRetention:
 		return false
 	}
-	swap := before.Load(max(t.cmd.GetStageSwap().GetLoad(), t.cmd.GetCommitLoad().GetLoad()))
-	return seg.RolledUp > 0 || !slices.Contains(rowKeepingTasks, before.JobByNumber(swap.GetJob()).GetKind())
+	swap := t.base.Load(max(t.cmd.GetStageSwap().GetLoad(), t.cmd.GetCommitLoad().GetLoad()))
+	return seg.RolledUp > 0 || !slices.Contains(rowKeepingTasks, t.base.JobByNumber(swap.GetJob()).GetKind())
 }
 
 // erasedUntil returns the time in microseconds before which states lack the rows of a table.
@@ -73,7 +73,7 @@ func (s *State) erasedUntil(tableID uint32) int64 {
 // explains why an earlier time is impossible.
 func (s *State) EarliestRestore(now time.Time) (earliest time.Time, reason string) {
 	earliest, reason = s.RestoreStart(now), "the time is before the start of the restore window"
-	for tab := range s.Tables() {
+	for tab := range s.KeptTables() {
 		tw := s.window.Table(tab.Id)
 		if tw.GetErasedMicros() == 0 {
 			continue
@@ -81,6 +81,9 @@ func (s *State) EarliestRestore(now time.Time) (earliest time.Time, reason strin
 		changed := tw.ChangedMicros
 		if !canHideInserts(tab) {
 			changed = max(changed, tw.WrittenMicros)
+		}
+		if s.Table(tab.Id) == nil { // a dropped table cannot supply its rows
+			changed = now.UnixMicro()
 		}
 		if tab.Temporal { // the commits of an erasure must not be archived yet
 			for _, run := range s.commits.RunsFrom(0) {
@@ -110,7 +113,11 @@ func (s *State) WithErasures(latest *State, at time.Time) (*State, error) {
 			erased[tab.Id] = true
 		}
 	}
-	if len(erased) == 0 && !s.window.redacted {
+	// A dropped table is lost if the window has been moved past its drop.
+	lost := slices.DeleteFunc(slices.Collect(s.DroppedTables()), func(d *pb.DroppedTable) bool {
+		return latest.keptTable(d.Table.Id) != nil || d.TimeMicros > latest.window.startMicros
+	})
+	if len(erased)+len(lost) == 0 && !s.window.redacted {
 		return s, nil
 	}
 	var records []*pb.SnapshotRecord
@@ -128,6 +135,9 @@ func (s *State) WithErasures(latest *State, at time.Time) (*State, error) {
 	}
 	t := newTx(merged, latest.Index+1, &pb.Command{TimeMicros: at.UnixMicro()})
 	t.window.redacted = false
+	for _, d := range lost {
+		t.purgeDropped(d.Table.Id)
+	}
 	for tab := range s.Tables() {
 		if erased[tab.Id] {
 			t.hideInserts(tab, s)

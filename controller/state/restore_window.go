@@ -106,29 +106,28 @@ func (s *State) RestoreStart(now time.Time) time.Time {
 	return time.UnixMicro(max(now.Add(-s.RestoreWindow()).UnixMicro(), s.window.startMicros))
 }
 
-// limitWindow records how the changes of a command affect a restore to an earlier time. before is the
-// state before the command.
-func (t *tx) limitWindow(before *State) {
+// limitWindow records how the changes of a command affect a restore to an earlier time.
+func (t *tx) limitWindow() {
 	now := t.cmd.TimeMicros
 	for i, c := range t.changes {
 		switch e := c.Entity.(type) {
 		case *pb.Change_Setting:
 			// A window that grows must not reach back to states whose files may be gone.
 			if e.Setting.Key == clusterstate.SettingRestoreWindow {
-				t.window.startMicros = before.RestoreStart(time.UnixMicro(now)).UnixMicro()
+				t.window.startMicros = t.base.RestoreStart(time.UnixMicro(now)).UnixMicro()
 			}
 		case *pb.Change_Job:
 			if !c.Deleted {
 				t.noteErasure(e.Job)
 			}
 		case *pb.Change_Table:
-			if c.Deleted {
-				t.noteDrop(e.Table.Id)
-			} else if old := before.Table(e.Table.Id); old != nil && !sameDefinition(old, e.Table) {
+			if t.keptTable(e.Table.Id) == nil {
+				t.noteDrop(e.Table.Id, now)
+			} else if old := t.base.Table(e.Table.Id); !c.Deleted && old != nil && !sameDefinition(old, e.Table) {
 				t.window.Edit(old.Id).ChangedMicros = now
 			}
 		case *pb.Change_Segment:
-			if t.Table(e.Segment.TableId) != nil && t.changesRows(before, t.before[i], e.Segment, c.Deleted) {
+			if t.Table(e.Segment.TableId) != nil && t.changesRows(t.before[i], e.Segment, c.Deleted) {
 				t.window.Edit(e.Segment.TableId).ChangedMicros = now
 			}
 		case *pb.Change_Gap:
@@ -172,10 +171,11 @@ func (t *tx) noteErasure(job *pb.Job) {
 	}
 }
 
-// noteDrop records that a table was dropped, or a backup if tableID is 0. Nobody can purge its rows
-// any more, so a wipe removes them all, and ends the window of the states that had them.
-func (t *tx) noteDrop(tableID uint32) {
-	t.window.droppedMicros = t.cmd.TimeMicros
+// noteDrop records that a table is gone for good, or a backup if tableID is 0. micros is when it was
+// dropped. Nobody can purge its rows any more, so a wipe removes them all, and ends the window of the
+// states that had them.
+func (t *tx) noteDrop(tableID uint32, micros int64) {
+	t.window.droppedMicros = max(t.window.droppedMicros, micros)
 	if t.hasOpenJob(clusterstate.JobWipe, 0) {
 		t.window.startMicros = max(t.window.startMicros, t.window.droppedMicros)
 	}
@@ -187,7 +187,7 @@ func (t *tx) noteDrop(tableID uint32) {
 }
 
 func (t *tx) forgetIfDropped(tw *pb.TableWindow) {
-	if tw.UnwipedIndex == 0 && t.Table(tw.TableId) == nil {
+	if tw.UnwipedIndex == 0 && t.keptTable(tw.TableId) == nil {
 		t.window.tables.Delete(key32(tw.TableId))
 	}
 }
@@ -215,6 +215,6 @@ func (s *State) Erasing() func(tableID uint32) bool {
 		}
 	}
 	return func(id uint32) bool {
-		return purging[id] || wiping && (s.Table(id) == nil || s.window.Table(id).GetUnwipedIndex() > 0)
+		return purging[id] || wiping && (s.keptTable(id) == nil || s.window.Table(id).GetUnwipedIndex() > 0)
 	}
 }

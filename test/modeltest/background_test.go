@@ -231,6 +231,26 @@ func (r *runner) expire(st step) error {
 	return compareBags(got, project(r.committed.visible(), columns))
 }
 
+// undrop drops the table and brings it back, which ends its earlier snapshots.
+func (r *runner) undrop(st step) error {
+	if r.tx != nil {
+		return nil
+	}
+	_, err := r.exec(mainSession, "DROP TABLE "+r.name)
+	if sqlState(err) == "2BP01" { // the table has a view, which would not come back
+		return nil
+	}
+	if err == nil {
+		_, err = r.exec(mainSession, "UNDROP TABLE "+r.name)
+	}
+	if err != nil {
+		return err
+	}
+	r.history = slices.DeleteFunc(r.history, func(past pastState) bool { return strings.Contains(past.clause, "SNAPSHOT") })
+	r.coverage[st.op.name]++
+	return nil
+}
+
 // restart stops the node and starts it again. An open transaction is lost.
 func (r *runner) restart(st step) error {
 	r.comment("restart the node")

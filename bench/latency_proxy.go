@@ -18,6 +18,7 @@ type latencyProxy struct {
 	server          *http.Server
 	latency         atomic.Int64 // delay added to each request, as a time.Duration
 	requests, bytes atomic.Int64
+	puts            atomic.Int64 // the requests that store an object or a part of one
 }
 
 func startLatencyProxy(endpoint string) (*latencyProxy, error) {
@@ -45,6 +46,9 @@ func startLatencyProxy(endpoint string) (*latencyProxy, error) {
 	}
 	p.server = &http.Server{ErrorLog: proxy.ErrorLog, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.requests.Add(1)
+		if r.Method == http.MethodPut {
+			p.puts.Add(1)
+		}
 		time.Sleep(time.Duration(p.latency.Load()))
 		proxy.ServeHTTP(w, r)
 	})}

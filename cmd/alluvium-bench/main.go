@@ -53,7 +53,7 @@ alluvium binary in the same directory as alluvium-bench.`,
 	root.PersistentFlags().StringVar(&simdLimit, "simd", "auto", "highest SIMD level to use: auto, off, avx2, avx512")
 	root.AddCommand(benchSuites()...)
 	root.AddCommand(
-		benchAll(), benchIngest(), benchFreshness(), benchMarketplace(), benchInsert(), benchKernels(), benchLevels(), benchQPS(),
+		benchAll(), benchIngest(), benchFreshness(), benchMarketplace(), benchInsert(), benchDeepStoreWrites(), benchKernels(), benchLevels(), benchQPS(),
 		benchLatest(), benchTemporal(), benchUpsert(), benchBurst(), benchWide(), benchControllers(), benchScale(),
 		benchRemote(), benchJSON(), benchLoad(), benchKfake(), benchFamilies(), benchFuzz(),
 	)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,6 +40,32 @@ func benchInsert() *cobra.Command {
 	cmd.Flags().IntVar(&o.Clients, "clients", 32, "number of concurrent clients")
 	cmd.Flags().DurationVar(&o.Length, "length", 10*time.Second, "duration of each INSERT and HTTP measurement")
 	cmd.Flags().IntVar(&o.Rows, "rows", 5_000_000, "number of rows to load with COPY")
+	return cmd
+}
+
+func benchDeepStoreWrites() *cobra.Command {
+	o := bench.DeepStoreWritesOptions{}
+	cmd := &cobra.Command{
+		Use: "s3-writes", Short: "Measure write latency, freshness and the number of PUTs with a slow deep store", Args: cobra.NoArgs,
+		Long: `Measure write latency, freshness and the number of PUTs with a slow deep store.
+
+Run scripts/services/versitygw.sh start DIR PORT to start an S3 server, and pass its address with --s3.
+Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. The data is deleted afterwards.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if o.Tables < 1 || o.Length <= 0 {
+				return errors.New("--tables and --length must be positive")
+			}
+			return bench.DeepStoreWrites(cmd.Context(), cmd.OutOrStdout(), o)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.Endpoint, "s3", "http://127.0.0.1:18070", "endpoint of an S3 server")
+	f.StringVar(&o.Bucket, "bucket", "alluvium", "S3 bucket")
+	f.DurationVar(&o.Latency, "latency", 30*time.Millisecond, "latency to add to each S3 request")
+	f.DurationVar(&o.Length, "length", 10*time.Second, "duration of each measurement except COPY")
+	f.IntVar(&o.Rows, "rows", 2_000_000, "number of rows to load with COPY")
+	f.IntVar(&o.Tables, "tables", 300, "number of tables that receive a trickle of writes")
+	f.StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
 	return cmd
 }
 

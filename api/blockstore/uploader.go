@@ -243,10 +243,13 @@ func (u *Uploader) openObject() {
 func (u *Uploader) gather(ctx context.Context, up *upload, notBefore time.Time) {
 	due := time.NewTimer(linger)
 	defer due.Stop()
-	for waiting := true; waiting; {
+	for waiting, wanted := true, up.wanted; waiting; {
 		select {
-		case <-up.wanted:
-			due.Reset(time.Until(notBefore))
+		case <-wanted:
+			// Writers often become ready together. One that just missed this object would have to wait
+			// for a whole interval, so give the others a moment.
+			due.Reset(max(time.Until(notBefore), u.cfg.Interval/10))
+			wanted = nil
 			continue
 		case <-due.C:
 		case <-up.full:

@@ -95,10 +95,10 @@ func (b *batcher) timeLeft(mb *microBatch) time.Duration {
 	case mb.rows == 0 && !mb.truncates():
 		interval = max(interval, emptyBatchDelay)
 	}
-	// When several servers read the stream, they align their commit intervals to the wall clock, so
-	// that their proposals reach the Raft leader together. Add keeps the monotonic clock reading,
-	// which Truncate would drop.
-	if b.f.feed.sharesStream() && b.limits.Marker == "" {
+	// Feeders align their commit intervals to the wall clock. The servers that read one stream then
+	// send their proposals to the Raft leader together, and the tables of one server share an upload
+	// instead of waiting for each other's. Add keeps the monotonic clock reading, which Truncate would drop.
+	if (b.f.feed.sharesStream() || b.f.svc.Sessions.Load() > 1) && b.limits.Marker == "" {
 		begun = begun.Add(-time.Duration(begun.UnixNano()) % min(interval, b.limits.Time))
 	}
 	return time.Until(begun.Add(interval))

@@ -160,6 +160,23 @@ func TestIntervalLimitsUploads(t *testing.T) {
 	})
 }
 
+func TestWritersThatAreReadyTogetherShareAnUpload(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		f := newFixture(t, 200*time.Millisecond, nil)
+		var writers sync.WaitGroup
+		for table := range uint32(5) {
+			writers.Go(func() {
+				time.Sleep(time.Duration(table) * time.Millisecond)
+				f.await(f.add(table, "rows"))
+			})
+		}
+		writers.Wait()
+		if puts := f.puts.Load(); puts != 1 {
+			t.Errorf("%d uploads, want 1", puts)
+		}
+	})
+}
+
 func TestOutage(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)
@@ -214,6 +231,27 @@ func TestHangingStore(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		writers.Wait()
+	})
+}
+
+func TestReaderReportsAStall(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		f := newFixture(t, 0, nil)
+		first := f.add(1, "first")
+		f.await(first)
+		second := f.add(1, "second")
+		f.await(second)
+		f.hangs.Store(true)
+		f.reader.Prefetch(slices.Values([]*pb.WriteBlock{first}))
+		time.Sleep(time.Second)
+		if got := f.reader.Stalled(); got != time.Second {
+			t.Errorf("stalled for %v while a download hangs, want 1s", got)
+		}
+		f.hangs.Store(false)
+		f.checkRead(second, "second")
+		if got := f.reader.Stalled(); got != 0 {
+			t.Errorf("stalled for %v after another download has succeeded", got)
+		}
 	})
 }
 

@@ -49,6 +49,8 @@ type Reader struct {
 	read    []*fetch // the fetches that have been read, which are evicted first, oldest first
 	// cached is the total size of fetches, and unread is the part that has not been read.
 	cached, unread uint64
+	running        int       // number of downloads in progress
+	stalledSince   time.Time // see Stalled; zero unless a download is running or the last one failed
 }
 
 // extent is a range of an object, or the whole object if bytes is 0.
@@ -127,6 +129,17 @@ func (r *Reader) Prefetch(blocks iter.Seq[*pb.WriteBlock]) {
 	}
 }
 
+// Stalled returns for how long the Reader has tried to download without getting an answer from the
+// deep store. A request that hangs takes much longer to fail than a query wants to wait.
+func (r *Reader) Stalled() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.stalledSince.IsZero() {
+		return 0
+	}
+	return time.Since(r.stalledSince)
+}
+
 // isValid rejects the locations that only a forged or damaged cluster state can have.
 func isValid(at *pb.BlockLocation) bool { return at.GetBytes() > 0 && at.Bytes <= maxStoredBytes }
 
@@ -180,6 +193,9 @@ func (r *Reader) start(at *pb.BlockLocation) *fetch {
 	}
 	f := &fetch{extent: e, done: make(chan struct{})}
 	r.fetches[e] = f
+	if r.running++; r.stalledSince.IsZero() {
+		r.stalledSince = time.Now()
+	}
 	r.resize(f, at.Offset+at.Bytes-e.offset)
 	safego.Go(&r.wg, func() (err error) {
 		if e.bytes == 0 {
@@ -197,6 +213,11 @@ func (r *Reader) finish(f *fetch, err error) {
 	defer r.mu.Unlock()
 	f.err = err
 	close(f.done)
+	if r.running--; err == nil || errors.Is(err, objstore.ErrNotFound) {
+		if r.stalledSince = (time.Time{}); r.running > 0 {
+			r.stalledSince = time.Now()
+		}
+	}
 	if r.resize(f, uint64(cap(f.data))); err != nil {
 		r.evict(f)
 		return

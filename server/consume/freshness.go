@@ -32,6 +32,9 @@ func (s *Service) Freshness(segs []segment.Segment) int64 {
 // another controller.
 const watchMoveTime = 2 * time.Second
 
+// maxDownloadStall is how long the deep store may stay silent before queries turn to another replica.
+const maxDownloadStall = 2 * time.Second
+
 // ExpectsWrites reports whether a query should keep waiting for the committed rows of a table up to
 // seq. It should not if this server has lost contact with the controllers, or if this replica is
 // not making progress and another one serves the rows.
@@ -44,6 +47,9 @@ func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 	}
 	if alone {
 		return true
+	}
+	if s.writes.Stalled() > maxDownloadStall {
+		return false
 	}
 	c := s.Consumer(seg.Name)
 	return c == nil || !c.h.Refilling.Load() && !c.reporter.failing()

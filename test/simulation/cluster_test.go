@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -69,6 +70,7 @@ type cluster struct {
 	machines []*machine
 
 	deepStore     string
+	encryption    node.Encryption
 	deepStoreDown atomic.Bool
 	streams       sync.Map // table name to *servertest.Stream
 	// exiting counts killed nodes whose goroutines are still running.
@@ -78,6 +80,10 @@ type cluster struct {
 func startCluster(t *testing.T, seed uint64, log *slog.Logger) *cluster {
 	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 2)), log: log, net: newNetwork(), settings: chooseSettings(seed)}
 	c.deepStore = "file://" + filepath.ToSlash(t.TempDir())
+	if c.settings.encrypted {
+		c.encryption.ClusterKey, c.encryption.Dir = "file:cluster", t.TempDir()
+		must(t, os.WriteFile(filepath.Join(c.encryption.Dir, "cluster"), bytes.Repeat([]byte("5a"), 32), 0o600))
+	}
 	c.client = c.net.newProcess(clientHost, netip.MustParseAddr("10.0.9.1"))
 	c.http = &http.Client{Transport: &http.Transport{DialContext: c.client.dialContext}, Timeout: requestTimeout}
 	for subnet, role := range []struct {
@@ -132,7 +138,7 @@ func (c *cluster) wipe(m *machine) {
 
 func (c *cluster) config(m *machine) node.Config {
 	cfg := node.Config{
-		DataDir: m.dataDir, DeepStore: c.deepStore, Secret: clusterSecret, AdminPassword: password,
+		DataDir: m.dataDir, DeepStore: c.deepStore, Secret: clusterSecret, AdminPassword: password, Encryption: c.encryption,
 		ControllerAddr: m.addr(httpPort), ControllerGRPCAddr: m.addr(grpcPort), RaftAddr: m.addr(raftPort),
 		BrokerAddr: m.addr(httpPort), PGAddr: m.addr(pgPort),
 		ServerAddr: m.addr(grpcPort), ServerHTTPAddr: m.addr(httpPort), MinionAddr: m.addr(httpPort),
@@ -242,6 +248,13 @@ func (c *cluster) eventually(check func() error) {
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
+}
+
+// id returns the ID of the running cluster, which a restore changes.
+func (c *cluster) id(ctx context.Context) string {
+	var info struct{ ClusterID string }
+	c.eventually(func() error { return c.Call(ctx, "GET", "/cluster/info", nil, &info) })
+	return info.ClusterID
 }
 
 func (c *cluster) stream(table string) *servertest.Stream {

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io/fs"
@@ -17,6 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/security/crypt"
+	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
 // objectKinds are the kinds of objects that a fault can damage. Each function lists the keys of the
@@ -58,10 +61,7 @@ func (c *cluster) damageObjects(ctx context.Context, choose func(*state.State, o
 	store, err := objstore.Open(ctx, c.deepStore, objstore.Options{ReadOnly: true})
 	must(c.t, err)
 	defer store.Close()
-	clusters, err := archive.Clusters(ctx, store)
-	must(c.t, err)
-	st, err := archive.Read(ctx, store, clusters[0], clusterSecret)
-	must(c.t, err)
+	st := c.readArchive(ctx, store)
 	sizes := map[string]int64{}
 	must(c.t, store.List(ctx, "", func(o objstore.Info) error {
 		sizes[o.Key] = o.Bytes
@@ -86,10 +86,47 @@ func (c *cluster) damageObjects(ctx context.Context, choose func(*state.State, o
 	return func() { c.awaitCompleteBackup(ctx) }
 }
 
+// readArchive returns the archived state of the running cluster.
+func (c *cluster) readArchive(ctx context.Context, store objstore.Store) *state.State {
+	if c.settings.encrypted {
+		keys, err := keyring.New(c.encryption.Config)
+		must(c.t, err)
+		defer keys.Close()
+		store = crypt.Store(keys, store, false)
+	}
+	st, err := archive.Read(ctx, store, c.id(ctx), clusterSecret)
+	must(c.t, err)
+	return st
+}
+
+// findInDeepStore returns the files of the deep store that contain text.
+func (c *cluster) findInDeepStore(text string) (paths []string) {
+	files := os.DirFS(strings.TrimPrefix(c.deepStore, "file://"))
+	err := fs.WalkDir(files, ".", func(path string, entry fs.DirEntry, err error) error {
+		var content []byte
+		if err == nil && !entry.IsDir() {
+			content, err = fs.ReadFile(files, path)
+		}
+		if bytes.Contains(content, []byte(text)) {
+			paths = append(paths, path)
+		}
+		if errors.Is(err, fs.ErrNotExist) { // the cluster has just deleted it
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		c.t.Error(err)
+	}
+	return paths
+}
+
 // awaitCompleteBackup waits until a dry run of a restore finds every object that it needs.
 func (c *cluster) awaitCompleteBackup(ctx context.Context) {
+	id := c.id(ctx)
 	c.eventually(func() error {
-		restored, err := node.Restore(ctx, node.Config{DeepStore: c.deepStore, Secret: clusterSecret, Logger: c.log}, recovery.RestoreOptions{DryRun: true})
+		cfg := node.Config{DeepStore: c.deepStore, Secret: clusterSecret, Encryption: c.encryption, Logger: c.log}
+		restored, err := node.Restore(ctx, cfg, recovery.RestoreOptions{Cluster: id, DryRun: true})
 		if err == nil {
 			err = checkComplete(restored)
 		}

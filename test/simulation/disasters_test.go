@@ -18,7 +18,7 @@ import (
 // recoveryPointObjective is the age after which an acknowledged SQL write must survive a restore.
 const recoveryPointObjective = 10 * time.Second
 
-// disasters are the failures that only a restore can repair. Each seed ends with one. A disaster
+// disasters are the failures that only a restore can repair. Each seed has one. A disaster
 // strikes under load, stops the clients, and restores the cluster as docs/operations/backup-restore.md
 // describes. It returns when the history that it restored has ended.
 var disasters = map[string]func(context.Context, *cluster, *workload.Runner) time.Time{

@@ -19,7 +19,7 @@ type settings struct {
 	segmentRows, maxBuckets int
 	largeRows               int64
 	cluster                 map[string]string // cluster settings
-	hedging                 bool
+	hedging, encrypted      bool
 	deepStoreLatency        time.Duration
 	linkFaults              bool
 	// trimsStreams lets faults delete records that are not sealed yet. Their rows then depend on the
@@ -49,6 +49,7 @@ func chooseSettings(seed uint64) settings {
 		disaster:         pick(rng, disasterNames()...),
 	}
 	s.trimsStreams = s.replication != 1 && pick(rng, true, false)
+	s.encrypted = pick(rng, true, false, false)
 	return s
 }
 

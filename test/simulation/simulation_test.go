@@ -28,7 +28,7 @@ import (
 var (
 	duration    = flag.Duration("sim-time", 0, "start new random seeds for this long; 0 runs one fixed seed")
 	firstSeed   = flag.Uint64("sim-seed", 0, "run this seed, or with -sim-time start at this seed")
-	rounds      = flag.Int("sim-rounds", 4, "rounds of overlapping faults for each seed")
+	rounds      = flag.Int("sim-rounds", 3, "rounds of overlapping faults before the disaster; one more follows the restore")
 	hedging     = flag.Bool("sim-hedging", true, "let some seeds hedge slow requests, which can hide a replica that hangs")
 	overlap     = flag.Bool("sim-overlap", true, "let faults overlap; availability is checked only in rounds with one fault")
 	faultTime   = flag.Duration("sim-fault-time", time.Minute, "the longest duration of a fault, in virtual time")
@@ -152,7 +152,7 @@ func startWatchdog(log io.Writer) (tick func(context.Context)) {
 		}
 	}()
 	return func(ctx context.Context) {
-		limit := time.Duration(*rounds+2) * (*faultTime + recoveryAllowance)
+		limit := time.Duration(*rounds+3) * (*faultTime + recoveryAllowance)
 		for began := time.Now(); ctx.Err() == nil; time.Sleep(time.Second) {
 			advanced.Store(true)
 			if time.Since(began) > limit {
@@ -178,7 +178,7 @@ func simulate(t *testing.T, seed uint64, log *slog.Logger) {
 	runner, err := workload.New(ctx, c, workload.Config{
 		Seed: seed, Brokers: len(c.role("broker")), Interval: 1500 * time.Millisecond,
 		Workloads: s.workloads, Replication: s.replication, LargeRows: s.largeRows, Settings: s.cluster,
-		SegmentRows: s.segmentRows, MaxBuckets: s.maxBuckets, MaxFaultDuration: *faultTime, Logf: record,
+		SegmentRows: s.segmentRows, MaxBuckets: s.maxBuckets, MaxFaultDuration: *faultTime, FindInDeepStore: c.findInDeepStore, Logf: record,
 		Errorf: func(format string, args ...any) {
 			record("VIOLATION: "+format, args...)
 			t.Fail()
@@ -202,10 +202,16 @@ func simulate(t *testing.T, seed uint64, log *slog.Logger) {
 	record("compared %d histories with the temporal model", model.finish())
 
 	recoverFromDisaster(ctx, c, runner, record)
+	// A restored cluster must be as sound as a new one.
+	runner.Start(ctx)
+	must(t, runner.AwaitConvergence(ctx))
+	must(t, runner.RunRound(ctx, schedule))
+	runner.Stop()
+	must(t, runner.Verify(ctx))
 	record("simulated %v with %s", time.Since(began).Round(time.Second), runner.Summary())
 }
 
-// recoverFromDisaster ends the simulation with the seed's disaster, and checks the restored cluster.
+// recoverFromDisaster lets the seed's disaster strike, and checks the restored cluster.
 func recoverFromDisaster(ctx context.Context, c *cluster, runner *workload.Runner, record func(string, ...any)) {
 	runner.Start(ctx)
 	time.Sleep(recoveryPointObjective + time.Duration(c.rng.Int64N(int64(5*time.Second))))

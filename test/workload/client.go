@@ -103,8 +103,6 @@ type client struct {
 	inTransaction bool
 	// final is set once writers have stopped: every record of a stream must then be visible.
 	final bool
-	// recoveryPoint is set after a restore, which may lose writes that were acknowledged later.
-	recoveryPoint time.Time
 }
 
 type connKey struct {
@@ -112,14 +110,25 @@ type connKey struct {
 	linearizable bool
 }
 
-// horizon returns the time before which acknowledged writes must be visible to a linearizable read
-// that starts now.
-func (c *client) horizon() time.Time {
-	if !c.recoveryPoint.IsZero() {
-		return c.recoveryPoint
-	}
-	return time.Now()
+// period is the time from start, inclusive, to end.
+type period struct{ start, end time.Time }
+
+func (p period) contains(t time.Time) bool { return !t.Before(p.start) && t.Before(p.end) }
+
+// horizon says which acknowledged writes a read must see. The zero value requires none.
+type horizon struct {
+	end  time.Time
+	lost period // see Runner.lost
 }
+
+// covers reports whether the read must see a write that was acknowledged at the given time. The zero
+// time stands for a write that was not acknowledged.
+func (h horizon) covers(acked time.Time) bool {
+	return !acked.IsZero() && acked.Before(h.end) && !h.lost.contains(acked)
+}
+
+// horizon returns the horizon of a linearizable read that starts now.
+func (c *client) horizon() horizon { return horizon{end: time.Now(), lost: c.runner.lost} }
 
 // exec runs a statement on the client's broker with the default read consistency.
 func (c *client) exec(ctx context.Context, format string, args ...any) (Result, error) {

@@ -67,7 +67,7 @@ func (m *migrations) check(ctx context.Context, c *client) error {
 		return err
 	}
 	for _, row := range rows {
-		if at, ok := m.dropped.Load(row[0]); ok && at.(time.Time).Before(horizon) {
+		if at, ok := m.dropped.Load(row[0]); ok && horizon.covers(at.(time.Time)) {
 			return violationf("migration_%d exists although it was dropped %v ago", row[0], time.Since(at.(time.Time)))
 		}
 	}

@@ -57,7 +57,7 @@ type Config struct {
 	// MaxBuckets, if above 1, gives each table that accepts SQL writes between 1 and MaxBuckets
 	// hash buckets.
 	MaxBuckets int
-	// Workloads holds some of Names. Nil selects those with short transactions and no partial upserts.
+	// Workloads holds some of Names. Nil selects those with short transactions, and without partial upserts and erasure.
 	Workloads []string
 	// Replication is the replication factor of the tables, or 0 for the cluster's default of two. With
 	// one replica, no statement has to succeed during a fault.
@@ -68,6 +68,8 @@ type Config struct {
 	Settings map[string]string
 	// MaxFaultDuration bounds how long a fault lasts.
 	MaxFaultDuration time.Duration
+	// FindInDeepStore, if not nil, returns the keys of the objects that contain text.
+	FindInDeepStore func(text string) []string
 	// Logf records the fault history. Errorf reports a violated guarantee.
 	Logf, Errorf func(format string, args ...any)
 }
@@ -88,7 +90,7 @@ func (cfg Config) withReplication(options string) string {
 
 // Names returns the names of all workloads.
 func Names() []string {
-	return []string{"events", "devices", "quotes", "meters", "ledger", "bank", "counters", "queue", "prices", "migrations", "stock", "tickets"}
+	return []string{"events", "devices", "quotes", "meters", "ledger", "bank", "counters", "queue", "prices", "migrations", "stock", "tickets", "people"}
 }
 
 // selects reports whether the workload with the given name runs.
@@ -96,7 +98,7 @@ func (cfg Config) selects(name string) bool {
 	if cfg.Workloads != nil {
 		return slices.Contains(cfg.Workloads, name)
 	}
-	return !slices.Contains([]string{"meters", "stock", "tickets"}, name) && (name != "quotes" || cfg.MaxBuckets > 1)
+	return !slices.Contains([]string{"meters", "stock", "tickets", "people"}, name) && (name != "quotes" || cfg.MaxBuckets > 1)
 }
 
 // workload is a set of tables with an invariant. Every broker has one client that calls write in a
@@ -130,6 +132,10 @@ type Runner struct {
 	streams, tables []workload
 	// tableNames holds the tables that each workload in tables has created, by the workload's name.
 	tableNames map[string][]string
+
+	// lost is the period whose acknowledged writes a restore was allowed to lose. It changes only while
+	// the clients are stopped.
+	lost period
 
 	loops []*loop
 	stop  func()
@@ -171,7 +177,7 @@ func New(ctx context.Context, cluster Cluster, cfg Config) (*Runner, error) {
 	if cfg.selects("meters") {
 		r.streams = append(r.streams, newMeters(cluster, cfg))
 	}
-	r.tables = slices.DeleteFunc([]workload{&ledger{}, bank{}, &counters{}, &queue{}, &prices{}, &migrations{}, newStock(cfg), &tickets{}},
+	r.tables = slices.DeleteFunc([]workload{&ledger{}, bank{}, &counters{}, &queue{}, &prices{}, &migrations{}, newStock(cfg), &tickets{}, &people{}},
 		func(w workload) bool { return !cfg.selects(w.name()) })
 	if err := poll(ctx, func() error { return cluster.Ready(ctx) }); err != nil {
 		return nil, err
@@ -366,27 +372,29 @@ func (l *loop) progressSince(since time.Time) error {
 // Verify checks through every broker that the tables hold all acknowledged writes and all records
 // of their streams. The clients must be stopped.
 func (r *Runner) Verify(ctx context.Context) error {
-	return r.verify(ctx, r.workloads(), time.Time{})
+	return r.verify(ctx, r.workloads())
 }
 
 // VerifyRestoredStreams is like Verify, but checks only the stream tables, after a restore from the
 // deep store.
 func (r *Runner) VerifyRestoredStreams(ctx context.Context) error {
-	return r.verify(ctx, r.streams, time.Time{})
+	return r.verify(ctx, r.streams)
 }
 
 // VerifyRestoredTables is like Verify, but checks only the tables that are written with SQL, after
 // a restore from the deep store. Writes that were acknowledged after recoveryPoint may be missing.
+// The clients can then be started again.
 func (r *Runner) VerifyRestoredTables(ctx context.Context, recoveryPoint time.Time) error {
-	return r.verify(ctx, r.tables, recoveryPoint)
+	r.lost = period{recoveryPoint, time.Now()}
+	return r.verify(ctx, r.tables)
 }
 
-func (r *Runner) verify(ctx context.Context, workloads []workload, recoveryPoint time.Time) error {
+func (r *Runner) verify(ctx context.Context, workloads []workload) error {
 	r.ExpectOutage()
 	for _, w := range workloads {
 		for broker := range r.cfg.Brokers {
 			c := r.newClient(broker)
-			c.final, c.recoveryPoint = true, recoveryPoint
+			c.final = true
 			err := poll(ctx, func() error { return w.check(ctx, c) })
 			c.close()
 			if err != nil {

@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"time"
@@ -198,14 +199,31 @@ func (d devices) check(ctx context.Context, c *client) error {
 // every record exactly once.
 type quotes struct{ devices }
 
+// One record in largeQuoteInterval has a note of largeQuoteBytes. Its batch is too large for the Raft
+// log, so the server must upload it.
+const (
+	largeQuoteInterval = 100
+	largeQuoteBytes    = 40 << 10
+)
+
 func newQuotes(cluster Cluster, cfg Config) quotes {
-	t := newTopic(cluster, cfg, "quotes", deviceRecord)
+	t := newTopic(cluster, cfg, "quotes", func(partition int, seq int64) string {
+		record := deviceRecord(partition, seq)
+		if seq%largeQuoteInterval != 0 {
+			return record
+		}
+		note, random := make([]byte, largeQuoteBytes), rand.New(rand.NewPCG(uint64(partition), uint64(seq)))
+		for i := range note {
+			note[i] = 'a' + byte(random.IntN(26))
+		}
+		return strings.Replace(record, "}", fmt.Sprintf(`,"note":"%s"}`, note), 1)
+	})
 	t.options, t.committed = fmt.Sprint(t.options, ", buckets = ", cfg.MaxBuckets), true
 	return quotes{devices{t}}
 }
 
 func (q quotes) setup(string) []string {
-	return []string{"CREATE TABLE quotes (id int PRIMARY KEY, seq bigint) WITH SYSTEM VERSIONING WITH (" + q.options + ")"}
+	return []string{"CREATE TABLE quotes (id int PRIMARY KEY, seq bigint, note text) WITH SYSTEM VERSIONING WITH (" + q.options + ")"}
 }
 
 func (q quotes) check(ctx context.Context, c *client) error {

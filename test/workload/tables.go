@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -77,7 +78,7 @@ func (l *ledger) check(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	if err := l.checkBatches(rows, first, end, time.Time{}); err != nil {
+	if err := l.checkBatches(rows, first, end, horizon{}); err != nil {
 		return err
 	}
 	horizon := c.horizon()
@@ -87,9 +88,9 @@ func (l *ledger) check(ctx context.Context, c *client) error {
 	return l.checkBatches(rows, first, end, horizon)
 }
 
-// checkBatches checks the result for the batches in [first, end). Batches that were confirmed before
-// horizon must be present.
-func (l *ledger) checkBatches(rows [][]int64, first, end int, horizon time.Time) error {
+// checkBatches checks the result for the batches in [first, end). The batches that horizon covers must
+// be present.
+func (l *ledger) checkBatches(rows [][]int64, first, end int, horizon horizon) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	present := map[int]bool{}
@@ -107,7 +108,7 @@ func (l *ledger) checkBatches(rows [][]int64, first, end int, horizon time.Time)
 		present[id] = true
 	}
 	for id := first; id < end; id++ {
-		if at := l.batches[id].confirmed; !present[id] && !at.IsZero() && at.Before(horizon) {
+		if at := l.batches[id].confirmed; !present[id] && horizon.covers(at) {
 			return violationf("batch %d is missing although it was committed %v ago", id, time.Since(at))
 		}
 	}
@@ -273,9 +274,11 @@ func (cs *counters) check(ctx context.Context, c *client) error {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for id, key := range cs.keys {
-		acked := len(key.acks)
-		for acked > 0 && !key.acks[acked-1].Before(horizon) {
-			acked--
+		acked := 0
+		for _, at := range key.acks {
+			if horizon.covers(at) {
+				acked++
+			}
 		}
 		if n := values[int64(id)]; n < int64(acked) || n > key.attempts {
 			return violationf("counter %d is %d after %d acknowledged and %d attempted increments", id, n, acked, key.attempts)
@@ -320,7 +323,7 @@ func (q *queue) check(ctx context.Context, c *client) error {
 		return err
 	}
 	for _, row := range rows {
-		if at, ok := q.deleted.Load(row[0]); ok && at.(time.Time).Before(horizon) {
+		if at, ok := q.deleted.Load(row[0]); ok && horizon.covers(at.(time.Time)) {
 			return violationf("row %d is visible although it was deleted %v ago", row[0], time.Since(at.(time.Time)))
 		}
 	}
@@ -389,11 +392,8 @@ func (p *prices) check(ctx context.Context, c *client) error {
 		return err
 	}
 	p.mu.Lock()
-	commits := p.commits
+	commits := slices.DeleteFunc(slices.Clone(p.commits), func(commit priceCommit) bool { return !horizon.covers(commit.acked) })
 	p.mu.Unlock()
-	for len(commits) > 0 && !commits[len(commits)-1].acked.Before(horizon) {
-		commits = commits[:len(commits)-1]
-	}
 	if len(commits) == 0 {
 		return nil
 	}

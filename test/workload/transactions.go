@@ -158,7 +158,7 @@ func (s *stock) check(ctx context.Context, c *client) error {
 		return violationf("revision %d is visible although it was not committed", visible)
 	}
 	for later := visible + 1; later < len(revisions); later++ {
-		if at := revisions[later].acked; !at.IsZero() && at.Before(horizon) {
+		if at := revisions[later].acked; horizon.covers(at) {
 			return violationf("revision %d is visible although revision %d was committed %v ago", visible, later, time.Since(at))
 		}
 	}
@@ -220,7 +220,7 @@ func (ts *tickets) write(ctx context.Context, c *client) error {
 	}
 	// Compare only acknowledged transactions, because a COMMIT that is in flight when its session ends
 	// can succeed after the session's locks have been released.
-	if _, twice := ts.drawn.LoadOrStore(t, time.Now()); twice {
+	if earlier, twice := ts.drawn.Swap(t, time.Now()); twice && !c.runner.lost.contains(earlier.(time.Time)) {
 		return violationf("two transactions with the guard %q drew the number %d", guard, t.number)
 	}
 	return nil
@@ -239,7 +239,7 @@ func (ts *tickets) check(ctx context.Context, c *client) error {
 		}
 	}
 	for key, at := range ts.drawn.Range {
-		if t := key.(ticket); t.number > highest[t.series] && at.(time.Time).Before(horizon) {
+		if t := key.(ticket); t.number > highest[t.series] && horizon.covers(at.(time.Time)) {
 			return violationf("number %d of series %d is missing although it was drawn %v ago", t.number, t.series, time.Since(at.(time.Time)))
 		}
 	}

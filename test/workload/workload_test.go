@@ -64,6 +64,7 @@ func TestCheckers(t *testing.T) {
 	}
 	drawn := &tickets{}
 	drawn.drawn.Store(ticket{series: 0, number: 2}, earlier)
+	someErased := &people{all: []*person{{inserted: earlier}, {inserted: earlier, doomed: true, erased: earlier}}}
 	deletedRow, droppedTable := &queue{}, &migrations{}
 	deletedRow.deleted.Store(int64(1), earlier)
 	droppedTable.dropped.Store(int64(1), earlier)
@@ -96,6 +97,8 @@ func TestCheckers(t *testing.T) {
 		{"open transaction is visible", newTestStock(), rows{{1, 2, 3}}, rows{{2, 2, 3}}},
 		{"last ticket is lost", drawn, rows{{0, 2, 2}}, rows{{0, 1, 1}}},
 		{"earlier ticket is lost", drawn, rows{{0, 2, 2}}, rows{{0, 2, 1}}},
+		{"erased person comes back", someErased, rows{{0, 1}}, rows{{0, 1}, {1, 1}}},
+		{"erasure removes another person", someErased, rows{{0, 1}}, nil},
 		{"dropped table comes back", droppedTable, rows{{2}}, rows{{1}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -109,6 +112,16 @@ func TestCheckers(t *testing.T) {
 				t.Errorf("wrong result: got %v, want a violation", err)
 			}
 		})
+	}
+}
+
+func TestHorizonExcusesOnlyTheWritesThatARestoreMayLose(t *testing.T) {
+	at := func(second int64) time.Time { return time.Unix(second, 0) }
+	h := horizon{end: at(9), lost: period{at(3), at(6)}}
+	for second, want := range map[int64]bool{2: true, 3: false, 5: false, 6: true, 8: true, 9: false} {
+		if got := h.covers(at(second)); got != want {
+			t.Errorf("a write at second %d: covered is %t, want %t", second, got, want)
+		}
 	}
 }
 

@@ -119,7 +119,7 @@ func TestWritableUpsertTable(t *testing.T) {
 
 func testWritableUpsertTable(t *testing.T, buckets int) {
 	t.Parallel()
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "facts", "sums"))
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "facts", "sums", "own", "idle"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,11 +155,18 @@ func testWritableUpsertTable(t *testing.T, buckets int) {
 			}
 			awaitValue(t, conn, shown, f.text())
 		} else {
-			sql := f.write()
-			script(t, conn, sql)
-			if got := one[string](t, conn, shown); got != f.text() {
-				t.Fatalf("%s\ngives %s\nwant  %s", sql, got, f.text())
+			check := func(sql string) {
+				script(t, conn, sql)
+				if got := one[string](t, conn, shown); got != f.text() {
+					t.Fatalf("%s\ngives %s\nwant  %s", sql, got, f.text())
+				}
 			}
+			check(f.write())
+			check("BEGIN")
+			for range 3 {
+				check(f.write())
+			}
+			check("COMMIT")
 		}
 		if round%9 == 8 {
 			c.do("POST", "/tables/facts/forceCommit", nil, nil)
@@ -168,6 +175,7 @@ func testWritableUpsertTable(t *testing.T, buckets int) {
 	refusedWrites(t, conn)
 	lostWrites(t, conn, c.connect())
 	partialWrites(t, conn, cl, with)
+	ownWrites(t, conn, c.connect(), cl, with)
 	conn.Close(t.Context())
 	c.restart()
 	conn = c.connect()
@@ -192,13 +200,11 @@ func refusedWrites(t *testing.T, conn *pgx.Conn) {
 	for sql, state := range map[string]string{
 		"UPDATE facts SET k = 1": "0A000",
 		"TRUNCATE facts":         "0A000",
-		"INSERT INTO facts VALUES (1, 1, 1, false) ON CONFLICT (n) DO NOTHING":                 "42P10",
-		"BEGIN; INSERT INTO facts VALUES (1, 1, 1, false); SELECT count(*) FROM facts; COMMIT": "0A000",
+		"INSERT INTO facts VALUES (1, 1, 1, false) ON CONFLICT (n) DO NOTHING": "42P10",
 	} {
 		if _, err := answers(conn, sql); sqlState(err) != state {
 			t.Errorf("%s: %v, want %s", sql, err, state)
 		}
-		answers(conn, "ROLLBACK")
 	}
 }
 
@@ -208,7 +214,13 @@ func lostWrites(t *testing.T, a, b *pgx.Conn) {
 	for _, other := range []string{
 		"UPDATE facts SET n = n + 1 WHERE k = 100",
 		"MERGE INTO facts f USING (VALUES (100)) v(k) ON f.k = v.k WHEN MATCHED THEN UPDATE SET n = f.n + 1",
+		"INSERT INTO facts VALUES (100, 0, 0, false) ON CONFLICT (k) DO UPDATE SET n = facts.n + 1",
 	} {
+		script(t, a, "INSERT INTO facts VALUES (100, 5, 1000000, false)", "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM facts")
+		script(t, b, other)
+		script(t, a, other)
+		expectAnswer(t, a, "COMMIT", "ERROR 40001")
+
 		script(t, a, "INSERT INTO facts VALUES (100, 5, 1000000, false), (101, 5, 1000000, false)")
 		script(t, a, "BEGIN; UPDATE facts SET n = n + 1 WHERE k = 100")
 		script(t, b, other)
@@ -217,8 +229,8 @@ func lostWrites(t *testing.T, a, b *pgx.Conn) {
 		}
 		script(t, a, "BEGIN; UPDATE facts SET n = n + 1 WHERE k = 101")
 		script(t, b, other)
-		script(t, a, "COMMIT")
-		if got := one[string](t, a, "SELECT string_agg(k || ':' || n, ' ' ORDER BY k) FROM facts WHERE k >= 100"); got != "100:7 101:6" {
+		script(t, a, other, "COMMIT") // no conflict, because the statement sees the other session's row
+		if got := one[string](t, a, "SELECT string_agg(k || ':' || n, ' ' ORDER BY k) FROM facts WHERE k >= 100"); got != "100:8 101:6" {
 			t.Errorf("%s: %s", other, got)
 		}
 	}
@@ -248,4 +260,43 @@ func partialWrites(t *testing.T, conn *pgx.Conn, cl *kgo.Client, with string) {
 	if _, err := answers(conn, "UPDATE sums SET n = 1"); sqlState(err) != "0A000" {
 		t.Errorf("UPDATE of a summed column: got %v, want 0A000", err)
 	}
+}
+
+// ownWrites checks what a transaction sees of its own writes to a partial upsert table, and to a table
+// with several comparison columns.
+func ownWrites(t *testing.T, conn, other *pgx.Conn, cl *kgo.Client, with string) {
+	t.Helper()
+	script(t, conn, "CREATE TABLE own (k int PRIMARY KEY, a text, n int NOT NULL, at int, gone boolean) WITH ("+with+
+		`, stream.topic = own, mode = partial_upsert, compare_by = at, deleted_by = gone,
+		config = '{"upsertConfig":{"partialUpsertStrategies":{"n":"INCREMENT"}}}')`)
+	table := "own"
+	step := func(sql, want string) {
+		t.Helper()
+		script(t, conn, sql)
+		expectAnswer(t, conn, "SELECT k, a, n FROM "+table+" ORDER BY k", want)
+	}
+	step("INSERT INTO own VALUES (1, 'x', 5, 10), (2, 'y', 1, 10)", "1|x|5, 2|y|1")
+	step("BEGIN; UPDATE own SET a = a || '1'", "1|x1|5, 2|y1|1")
+	step("INSERT INTO own (k, n, at) VALUES (1, 2, 10), (2, 7, 9), (3, 3, 1)", "1|x1|7, 2|y1|1, 3|NULL|3")
+	step("SAVEPOINT s; DELETE FROM own WHERE n > 2", "2|y1|1")
+	step("INSERT INTO own (k, n, at) VALUES (1, 4, 10), (3, 4, 0)", "1|NULL|4, 2|y1|1")
+	step("ROLLBACK TO s; UPDATE own SET a = a || '2' WHERE n = 7", "1|x12|7, 2|y1|1, 3|NULL|3")
+	// The transaction's rows are merged into the first record, and lose against the second.
+	for _, record := range []string{`{"k":1,"n":100,"at":10}`, `{"k":2,"a":"z","n":100,"at":11}`} {
+		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "own", Value: []byte(record)}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitAnswer(t, other, "SELECT k, a, n FROM own ORDER BY k", "1|x|105\n2|z|101")
+	step("SELECT", "1|x12|107, 2|z|101, 3|NULL|3")
+	step("COMMIT", "1|x12|107, 2|z|101, 3|NULL|3")
+	scripted(t, conn, "BEGIN\nALTER TABLE own ADD b int\nUPDATE own SET b = 1\nSELECT FROM own -- 0A000\nROLLBACK")
+
+	table = "clocks"
+	script(t, conn, "CREATE TABLE clocks (k int PRIMARY KEY, a text, n int, m int) WITH ("+with+
+		`, stream.topic = idle, mode = upsert, config = '{"upsertConfig":{"comparisonColumns":["n","m"]}}')`)
+	step("INSERT INTO clocks VALUES (1, 'first', 5, NULL)", "1|first|5")
+	step("BEGIN; INSERT INTO clocks VALUES (1, 'other clock', NULL, 1), (1, 'late', 4, NULL)", "1|other clock|5")
+	step("UPDATE clocks SET a = upper(a)", "1|OTHER CLOCK|5")
+	step("COMMIT", "1|OTHER CLOCK|5")
 }

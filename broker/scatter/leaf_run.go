@@ -131,10 +131,6 @@ func (l *leafRun) routeRows(ctx *fn.Context, st *clusterview.State) (*routing.Ro
 	if err != nil {
 		return nil, err
 	}
-	if len(l.ownWrites().Blocks) > 0 && l.leaf.Table.Model() == schema.ModelUpsert {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot read upsert table %s in a transaction that has written to it", l.leaf.Table.Name).
-			WithHint("Upserts to a stream table take effect only when the transaction commits.")
-	}
 	if err := l.checkOwnDeletes(); err != nil {
 		return nil, err
 	}

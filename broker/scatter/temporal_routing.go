@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -49,7 +48,7 @@ func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routin
 	if err != nil {
 		return nil, err
 	}
-	return l.withOwnBuckets(route), nil
+	return l.withOwnWrites(route), nil
 }
 
 // sameHistory reports whether the temporal table still has, in the newer cluster state st, all the
@@ -57,33 +56,6 @@ func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routin
 func (l *leafRun) sameHistory(st *clusterview.State) bool {
 	then, now := l.src.st.Tables[l.leaf.Table.ID], st.Tables[l.leaf.Table.ID]
 	return now != nil && proto.Equal(then.Horizon(), now.Horizon()) && len(now.Erasures(l.src.st.Head())) == 0
-}
-
-// withOwnBuckets adds the transaction's uncommitted writes to the route of a temporal leaf. Each
-// bucket's writes are read together with its segments. Buckets that have only uncommitted rows get
-// an additional assignment.
-func (l *leafRun) withOwnBuckets(route *routing.Route) *routing.Route {
-	own := l.ownWrites()
-	if own.Truncated || len(own.Blocks) == 0 {
-		return l.withOwnWrites(route)
-	}
-	var written, unserved routing.BucketSet
-	for _, b := range own.Blocks {
-		written.Add(schema.Bucket(b.Bucket))
-	}
-	for _, name := range route.Unserved {
-		unserved.Add(schema.BucketOfPartition(l.src.st.Segment(l.leaf.Table.ID, name).GetPartition()))
-	}
-	out, rest := *route, written.Without(unserved).Without(route.PrunedBuckets)
-	out.Parts = slices.Clone(route.Parts)
-	for i := range out.Parts {
-		asg := &out.Parts[i]
-		asg.Uncommitted, rest = !written.Intersect(asg.Buckets).Empty(), rest.Without(asg.Buckets)
-	}
-	if !rest.Empty() {
-		out.Parts = append(out.Parts, l.uncommittedPart(rest))
-	}
-	return &out
 }
 
 // place reassigns the segments of asg for a retry or a hedge. See Router.Place.
@@ -94,7 +66,7 @@ func (l *leafRun) place(st *clusterview.State, asg routing.Assignment, avoid []s
 		parts, unserved, gone = l.r.s.router.Place(st, l.leaf.Table.ID, asg, avoid)
 	}
 	for i := range parts {
-		// In a temporal table, one request reads both segments and the transaction's uncommitted
+		// In a versioned table, one request reads both segments and the transaction's uncommitted
 		// rows, so the reassigned requests must keep this flag.
 		parts[i].Uncommitted = asg.Uncommitted
 	}

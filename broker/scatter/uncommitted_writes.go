@@ -16,7 +16,8 @@ import (
 
 // A transaction reads its uncommitted writes through an additional request, next to the requests
 // for the leaf's segments. Any server can execute that request, because each block is sent with
-// the request or is in the deep store.
+// the request or is in the deep store. The exception is a versioned (temporal or upsert) table, whose
+// uncommitted rows supersede committed ones and are therefore read together with them.
 
 // ownWrites returns the transaction's changes to the leaf's table. Explicit snapshots and reads of
 // past commits exclude them.
@@ -37,11 +38,40 @@ func (l *leafRun) withOwnWrites(route *routing.Route) *routing.Route {
 	out := *route
 	if own.Truncated {
 		out.Parts, out.Unserved = nil, nil
+	} else if l.leaf.Table.Model().Versioned() {
+		out.Parts = l.withOwnBuckets(route, own.Blocks)
+		return &out
 	}
 	if len(own.Blocks) > 0 {
 		out.Parts = append(slices.Clip(out.Parts), l.uncommittedPart(routing.BucketSet{}))
 	}
 	return &out
+}
+
+// withOwnBuckets returns the assignments of a versioned table's route, with each bucket's uncommitted
+// blocks added to the assignment of its segments. A bucket without segments in the route gets its own
+// assignment, because only a replica of the bucket knows the committed versions of its keys.
+func (l *leafRun) withOwnBuckets(route *routing.Route, blocks []*pb.WriteBlock) []routing.Assignment {
+	var written, unserved routing.BucketSet
+	for _, b := range blocks {
+		written.Add(schema.Bucket(b.Bucket))
+	}
+	for _, name := range route.Unserved {
+		unserved.Add(schema.BucketOfPartition(l.src.st.Segment(l.leaf.Table.ID, name).GetPartition()))
+	}
+	parts, rest := slices.Clone(route.Parts), written.Without(unserved).Without(route.PrunedBuckets)
+	for i := range parts {
+		asg := &parts[i]
+		asg.Uncommitted, rest = !written.Intersect(asg.Buckets).Empty(), rest.Without(asg.Buckets)
+	}
+	for b := range l.leaf.Table.Buckets() {
+		if rest.Has(b) {
+			var one routing.BucketSet
+			one.Add(b)
+			parts = append(parts, l.uncommittedPart(one))
+		}
+	}
+	return parts
 }
 
 // uncommittedPart returns an assignment that has no segments and reads the transaction's

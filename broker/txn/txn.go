@@ -171,6 +171,17 @@ func (tx *Txn) CommittedRows(table uint32) uint64 {
 	return tx.Writer.Written(table)
 }
 
+// VisibleRows returns how many committed rows of a table the next query is guaranteed to see. Unlike
+// CommittedRows, it does not count the rows that are newer than the query's snapshot.
+func (tx *Txn) VisibleRows(table uint32) uint64 {
+	if snap := tx.ReadSnapshot(false); snap != nil {
+		if _, written, pinned := snap.Version(table); pinned {
+			return written
+		}
+	}
+	return tx.CommittedRows(table)
+}
+
 // CatalogIndex returns the log index up to which the broker has applied all DDL. A statement that
 // deletes rows records this index before it resolves foreign keys, so that the commit can detect a
 // foreign key that was added later.

@@ -145,6 +145,11 @@ func (s *WriteSet) commands() (out []*pb.Command) {
 		if of := c.addTo(w); c.Truncate {
 			delete(keys, of)
 		} else if c.Keys != nil {
+			if c.checked != nil {
+				// The table's keys are validated from the oldest version that any change needs. Skip the
+				// commits that are known not to conflict, which may have written the keys of later changes.
+				c.Keys.Written = c.checked.written.Load()
+			}
 			keys[of] = append(keys[of], c.Keys)
 		}
 	}

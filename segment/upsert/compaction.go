@@ -111,15 +111,7 @@ func Purged(rule Rule, segs []segment.Segment, late, gone []*roaring.Bitmap) err
 
 // indexOf builds an index over consecutive segments of a partition.
 func indexOf(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) (*Index, error) {
-	x := New(rule, segs[0].Metadata().FirstSeq, func(row uint64) segment.Segment {
-		for _, s := range segs {
-			if end, err := End(s); err == nil && row >= s.Metadata().FirstSeq && row < end {
-				s.Retain()
-				return s
-			}
-		}
-		return nil
-	}, nil)
+	x := New(rule, segs[0].Metadata().FirstSeq, func(row uint64) segment.Segment { return findIn(segs, row) }, nil)
 	if late == nil {
 		late = make([]*roaring.Bitmap, len(segs))
 	}

@@ -36,6 +36,20 @@ import (
 // The caller must release the segment.
 type Find func(row uint64) segment.Segment
 
+// findIn is like Find, but searches segs.
+func findIn(segs []segment.Segment, row uint64) segment.Segment {
+	for _, s := range segs {
+		if row < s.Metadata().FirstSeq {
+			continue
+		}
+		if end, err := End(s); err == nil && row < end {
+			s.Retain()
+			return s
+		}
+	}
+	return nil
+}
+
 // Index tracks the visible rows of one partition. It is safe for concurrent use.
 type Index struct {
 	rule        Rule

@@ -300,16 +300,22 @@ func (m *Merger) prepareFetch(x *Index, old []uint64) ([]uint64, error) {
 	return old, nil
 }
 
-// read returns the values of column f for the rows with the sequence numbers in old. A row that has
-// been purged from its segment reads as NULL and is flagged in m.void, so that it is not merged.
+// read returns the values of column f for the rows with the sequence numbers in old. It flags purged
+// rows in m.void, so that they are not merged.
 func (m *Merger) read(x *Index, old []uint64, f schema.Field) (*column.Vector, error) {
+	return readField(x.find, old, f, m.void)
+}
+
+// readField returns the values of column f for the rows with the ascending sequence numbers in old. A
+// row that has been purged from its segment reads as NULL and is flagged in purged.
+func readField(find Find, old []uint64, f schema.Field, purged []bool) (*column.Vector, error) {
 	out := column.New(f.Type, len(old))
 	var part column.Vector
 	for out.N < len(old) {
-		rows, void := old[out.N:], m.void[out.N:]
-		seg := x.find(rows[0])
+		rows := old[out.N:]
+		seg := find(rows[0])
 		if seg == nil {
-			return nil, fmt.Errorf("could not apply partial upsert: previous row %d is not in any segment", rows[0])
+			return nil, fmt.Errorf("could not read the previous version of an upserted row: row %d is not in any segment", rows[0])
 		}
 		n, err := gather(seg, rows, f, &part)
 		seg.Release()
@@ -317,7 +323,7 @@ func (m *Merger) read(x *Index, old []uint64, f schema.Field) (*column.Vector, e
 			return nil, err
 		}
 		if n == 0 {
-			void[0] = true
+			purged[out.N] = true
 			out.AppendNull()
 		}
 		for i := range n {

@@ -2,6 +2,7 @@ package upsert
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -75,6 +76,11 @@ func RuleOf(t *schema.Table) *Rule {
 		r.ttl, r.deletedTTL = r.ttl*1000, r.deletedTTL*1000
 	}
 	return r
+}
+
+// reads reports whether the rule depends on the column with the given ID.
+func (r *Rule) reads(column uint32) bool {
+	return column == r.Compare || column == r.Deleted || slices.Contains(r.Key, column)
 }
 
 // before subtracts period from a comparison value. It returns math.MinInt64 if period is 0 or on

@@ -57,7 +57,7 @@ type appender struct {
 func newAppender(env *instance.Env, table *schema.Table, seg *pb.Segment, live *mutable.Segment, dec ingest.Decoder) appender {
 	at := live.Snapshot().Position()
 	return appender{
-		env: env, table: table, seg: seg, live: live, dec: dec, merger: newMerger(table),
+		env: env, table: table, seg: seg, live: live, dec: dec, merger: pkindex.NewMerger(table),
 		next: ingest.Offset(at.NextOffset), mark: cmp.Or(at.Mark, seg.StartMark), records: at.Records, rejected: at.Rejected,
 	}
 }

@@ -8,8 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/security/privacy"
 	"github.com/alluviumdb/alluvium/segment/upsert"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/streams"
@@ -18,17 +16,6 @@ import (
 // A partial upsert merges each row with the previous version of its key before appending it. The
 // result depends only on earlier rows, so all replicas append the same values. A replayed segment
 // uses the primary-key index as of the segment's first row.
-
-// newMerger returns the table's row merger, or nil if rows are appended unchanged.
-func newMerger(t *schema.Table) *upsert.Merger {
-	m := upsert.NewMerger(t)
-	if m != nil {
-		for field, is := range privacy.Erased(t.Config, t.Schema) {
-			m.Erased(field, is)
-		}
-	}
-	return m
-}
 
 // waitForKeyIndex pauses the consumer of a partial-upsert table briefly if the primary-key index
 // does not yet cover all earlier segments. It reports whether it paused.

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/privacy"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/segment/upsert"
@@ -298,6 +299,18 @@ func (part *Partition) setFirstRow(row uint64) {
 		part.reset()
 	}
 	part.Index().Begin(row)
+}
+
+// NewMerger returns the table's row merger, or nil if rows are appended unchanged. It never merges
+// the values of an erased row into a new one.
+func NewMerger(t *schema.Table) *upsert.Merger {
+	m := upsert.NewMerger(t)
+	if m != nil {
+		for field, is := range privacy.Erased(t.Config, t.Schema) {
+			m.Erased(field, is)
+		}
+	}
+	return m
 }
 
 // ErrBehind is returned when a partial upsert needs rows that are not indexed yet.

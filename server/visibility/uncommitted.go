@@ -80,9 +80,8 @@ func (u *Uncommitted) find(first string, now time.Time) *uncommittedRows {
 func isUncommitted(seg segment.Segment) bool { return seg.Metadata().FirstSeq >= uncommittedSeq }
 
 // Segments returns the rows that a fragment's transaction has written to the table, as one segment
-// for each schema version and, in a temporal table, for each bucket. Sequence numbers continue from
-// one schema version to the next, because they order the writes to a temporal table and make ctid
-// unique.
+// for each schema version and, in a temporal or upsert table, for each bucket. Sequence numbers continue
+// from one schema version to the next, because they order the versions of a key and make ctid unique.
 func (u *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
 	for b, list := range u.blocksByBucket(f) {
 		bucket := schema.Bucket(b)
@@ -103,11 +102,11 @@ func (u *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []seg
 	return out, nil
 }
 
-// blocksByBucket groups the uncommitted blocks of a fragment's transaction by bucket. Only temporal
+// blocksByBucket groups the uncommitted blocks of a fragment's transaction by bucket. Only versioned
 // tables are processed bucket by bucket, so the blocks of other tables all count as bucket 0.
 func (u *Uncommitted) blocksByBucket(f *plan.Fragment) [][]plan.UncommittedBlock {
 	t := u.env.View.State().Tables[f.Leaf.Table.ID]
-	if t == nil || t.Def.Model() != schema.ModelTemporal {
+	if t == nil || !t.Def.Model().Versioned() {
 		return [][]plan.UncommittedBlock{f.UncommittedBlocks}
 	}
 	out := make([][]plan.UncommittedBlock, t.Def.Buckets())

@@ -45,6 +45,7 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment,
 		return nil, err
 	}
 	out := slices.Clone(segs)
+	pending := map[uint32]bool{} // partitions to which the transaction has written
 	for i, seg := range segs {
 		m := seg.Metadata()
 		part, end := s.keys.ForPartition(t.Def, m.Partition), ends[m.Partition]
@@ -56,28 +57,75 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment,
 		if part.Index().Next() < end {
 			return nil, part.NotReadyError(f.Segments)
 		}
-		seen, err := part.Index().Visible(seg, end)
-		if errors.Is(err, upsert.ErrClosed) && part.Index().Next() >= end { // the index was just replaced
-			seen, err = part.Index().Visible(seg, end)
+		if isUncommitted(seg) {
+			pending[m.Partition] = true
+			continue
 		}
-		switch {
-		case !m.Consuming && pkindex.ReplacedByPurge(s.env.View.State().Tables[t.Def.ID], m):
+		out[i], err = part.Index().Visible(seg, end)
+		if errors.Is(err, upsert.ErrClosed) && part.Index().Next() >= end { // the index was just replaced
+			out[i], err = part.Index().Visible(seg, end)
+		}
+		if !m.Consuming && pkindex.ReplacedByPurge(s.env.View.State().Tables[t.Def.ID], m) {
 			// After a purge, the index may no longer know which rows of the old segment are
 			// superseded.
 			return nil, &segstore.MissingError{Segments: []string{m.Name}}
-		case errors.Is(err, upsert.ErrSnapshotTooOld):
-			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: the row versions of table %q at that snapshot are no longer available", t.Name)
-		case errors.Is(err, upsert.ErrClosed):
-			return nil, part.NotReadyError(f.Segments)
-		case err != nil:
+		}
+		if err != nil {
+			return nil, indexError(err, f, part)
+		}
+	}
+	for partition := range pending {
+		if err := s.applyUncommitted(f, t.Def, partition, ends[partition], out); err != nil {
 			return nil, err
 		}
-		out[i] = seen
 	}
 	return out, nil
 }
 
-// readPoints returns, by partition, the sequence number after the last row that a fragment sees.
+// applyUncommitted resolves the rows that the fragment's transaction has written to a partition against
+// the committed rows before end. It replaces the partition's elements of segs, in which the uncommitted
+// segments must follow the others.
+func (s *supersededFilter) applyUncommitted(f *plan.Fragment, t *schema.Table, partition uint32, end uint64, segs []segment.Segment) error {
+	merger := pkindex.NewMerger(t)
+	if merger != nil && slices.ContainsFunc(f.UncommittedBlocks, func(b plan.UncommittedBlock) bool { return b.SchemaVersion > t.Schema.Version }) {
+		// A fragment does not carry the transaction's table config, which has the merge strategies.
+		return sqlerr.New(sqlerr.FeatureNotSupported,
+			"cannot read table %q in a transaction that has changed its columns and then written to it, because the table merges rows", t.Name).
+			WithHint("Commit the ALTER TABLE first.")
+	}
+	var places []int
+	var stored, pending []segment.Segment
+	for i, seg := range segs {
+		switch {
+		case seg.Metadata().Partition != partition:
+			continue
+		case isUncommitted(seg):
+			pending = append(pending, seg)
+		default:
+			stored = append(stored, seg)
+		}
+		places = append(places, i)
+	}
+	part := s.keys.ForPartition(t, partition)
+	resolved, err := part.Index().Overlay(t, merger, end, stored, pending)
+	for i, seg := range resolved {
+		segs[places[i]] = seg
+	}
+	return indexError(err, f, part)
+}
+
+// indexError converts an error of a partition's primary-key index to the error of the fragment.
+func indexError(err error, f *plan.Fragment, part *pkindex.Partition) error {
+	switch {
+	case errors.Is(err, upsert.ErrSnapshotTooOld):
+		return sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: the row versions of table %q at that snapshot are no longer available", f.Leaf.Table.Name)
+	case errors.Is(err, upsert.ErrClosed):
+		return part.NotReadyError(f.Segments)
+	}
+	return err
+}
+
+// readPoints returns, by partition, the sequence number after the last committed row that a fragment sees.
 func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) (map[uint32]uint64, error) {
 	ends, open := map[uint32]uint64{}, map[uint32]bool{}
 	for _, seg := range segs {
@@ -85,6 +133,9 @@ func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) 
 		end, err := upsert.End(seg)
 		if err != nil {
 			return nil, err
+		}
+		if isUncommitted(seg) {
+			end = schema.BucketOfPartition(m.Partition).FirstSeq()
 		}
 		ends[m.Partition] = max(ends[m.Partition], end)
 		open[m.Partition] = open[m.Partition] || slices.Contains(f.Consuming, m.Name)

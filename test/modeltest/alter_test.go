@@ -14,7 +14,8 @@ const dependentObjectsStillExist = "2BP01"
 func (r *runner) alter(st step, plan func(columns []column) (action string, a *alteration)) error {
 	session := r.session(st)
 	view, ok := r.view(session)
-	if !ok {
+	// A transaction cannot read a partial upsert stream table after altering and writing it.
+	if !ok || r.writable && r.model == partialModel && r.inTransaction(session) {
 		return nil
 	}
 	action, a := plan(slices.Clone(view.columns))

@@ -28,7 +28,7 @@ const (
 	// batchSize is the number of random test programs that run concurrently on one node. Programs
 	// mostly wait for background work, and a batch shares the cost of starting and restarting the
 	// node.
-	batchSize = 13
+	batchSize = 15
 	// shortPrograms is the number of test programs that run by default. Their seeds start at 1.
 	shortPrograms = 3 * batchSize
 	// maxFindings is the number of failures after which a run stops. Further failures are usually

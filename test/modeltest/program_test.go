@@ -20,8 +20,10 @@ const (
 // A definition holds the properties of the test table that stay fixed while a test program runs.
 type definition struct {
 	model tableModel
-	// partitions is the number of partitions of the table's topic, or 0 if SQL writes the table.
+	// partitions is the number of partitions of the table's topic, or 0 if only SQL writes the table.
 	partitions int
+	// writable is true if both a stream and SQL write the table.
+	writable bool
 	// flushRows is the row count at which a stream segment is sealed, or 0 for the default.
 	flushRows       int
 	buckets         int
@@ -91,7 +93,7 @@ type operation struct {
 }
 
 func always(definition) bool         { return true }
-func writtenBySQL(d definition) bool { return !d.hasStream() }
+func writtenBySQL(d definition) bool { return !d.hasStream() || d.writable }
 func takesFiles(d definition) bool {
 	return d.model == appendModel && !d.hasStream() && d.jsonTypesOnly
 }
@@ -124,27 +126,37 @@ var (
 	}
 )
 
-// tableKinds are the tested combinations of table model and data source (stream or SQL).
-// Consecutive seeds cycle through them.
+// A source says what writes a table.
+type source int
+
+const (
+	sqlOnly source = iota
+	streamOnly
+	streamAndSQL
+)
+
+// tableKinds are the tested combinations of table model and source. Consecutive seeds cycle through
+// them.
 var tableKinds = []struct {
 	model  tableModel
-	stream bool
+	source source
 }{
-	{appendModel, false}, {upsertModel, true}, {temporalModel, false}, {keyedModel, false},
-	{partialModel, true}, {appendModel, true}, {upsertModel, false}, {hybridModel, true},
-	{appendModel, false}, {dedupModel, true}, {temporalModel, false}, {partialModel, false},
-	{dedupModel, false},
+	{appendModel, sqlOnly}, {upsertModel, streamOnly}, {temporalModel, sqlOnly}, {keyedModel, sqlOnly},
+	{partialModel, streamOnly}, {appendModel, streamOnly}, {upsertModel, sqlOnly}, {hybridModel, streamOnly},
+	{appendModel, sqlOnly}, {dedupModel, streamOnly}, {temporalModel, sqlOnly}, {partialModel, sqlOnly},
+	{dedupModel, sqlOnly}, {upsertModel, streamAndSQL}, {partialModel, streamAndSQL},
 }
 
 func newDefinition(number uint64) definition {
 	s, kind := seed(number), tableKinds[number%uint64(len(tableKinds))]
-	d := definition{model: kind.model, keys: pick(s, "keys", 3, 8, 8, 100), jsonTypesOnly: kind.stream}
-	if kind.stream {
+	d := definition{model: kind.model, keys: pick(s, "keys", 3, 8, 8, 100), writable: kind.source == streamAndSQL}
+	if kind.source != sqlOnly {
+		d.jsonTypesOnly = true
 		d.partitions, d.flushRows = pick(s, "partitions", 1, 1, 2), pick(s, "flush", 0, 0, 0, 25)
 	} else if d.model == appendModel {
 		d.jsonTypesOnly = s.chance("files", 40)
 	}
-	if !d.hasStream() {
+	if writtenBySQL(d) {
 		d.buckets = pick(s, "buckets", 1, 1, 2, 5)
 	}
 	d.hasTimeColumn = d.model == hybridModel || d.model != temporalModel && s.chance("time", 80)
@@ -219,7 +231,7 @@ func (g *generator) addAction(inTransaction bool) {
 	s := g.draw()
 	op := pick(s, "operation", g.choices...)
 	// Favor writes inside a transaction, because read-only transactions never conflict.
-	if inTransaction && !g.hasStream() && s.chance("write", 50) {
+	if inTransaction && writtenBySQL(g.definition) && s.chance("write", 50) {
 		op = pick(s, "write", opInsert, opInsert, opModify, opModify, opAdd, opRetype)
 	}
 	switch {

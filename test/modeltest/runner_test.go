@@ -157,7 +157,12 @@ func (r *runner) createTable(columns []column) error {
 		timeColumn:   {id: timeColumn, name: "ts", field: "ts", typ: timestampType},
 		numberColumn: {id: numberColumn, name: "n", field: "n", typ: bigintType},
 	}, columns...)
-	elements := join(r.committed.columns, ", ", func(c column) string { return c.name + " " + c.typ.name })
+	elements := join(r.committed.columns, ", ", func(c column) string {
+		if r.writable && !isRandom(c) {
+			return c.name + " " + c.typ.name + " NOT NULL" // or a partial UPDATE would write NULL
+		}
+		return c.name + " " + c.typ.name
+	})
 	var versioning string
 	var options []string
 	switch {
@@ -190,6 +195,9 @@ func (r *runner) createTable(columns []column) error {
 	brokers := r.cluster.kafka.ListenAddrs()[0]
 	if r.hasStream() && r.model != hybridModel {
 		options = append(options, fmt.Sprintf("stream = kafka, stream.topic = '%s', stream.brokers = '%s'", r.name, brokers))
+		if r.writable {
+			options = append(options, "stream.writable = true, stream.commit_time = '20ms'")
+		}
 		if r.flushRows > 0 {
 			options = append(options, fmt.Sprint("stream.flush_rows = ", r.flushRows))
 		}

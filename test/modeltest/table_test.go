@@ -94,6 +94,9 @@ type change struct {
 	// overwrites is true if an added row replaces an existing row with the same key instead of
 	// conflicting with it.
 	overwrites bool
+	// resolvedBy is set for a table that both a stream and SQL write. Its added rows are upserted when
+	// the change is applied, so their effect can differ between a statement and the commit.
+	resolvedBy *definition
 	truncates  bool
 	alteration *alteration
 }
@@ -123,6 +126,9 @@ func (t table) apply(hasKey bool, changes ...change) (_ table, ok bool) {
 		if c.alteration != nil {
 			t = table{c.alteration.columns, c.alteration.convert(t.rows)}
 			continue
+		}
+		if c.resolvedBy != nil {
+			c = t.insert(*c.resolvedBy, c.added)
 		}
 		removed := serials(c.removed)
 		rows := filter(t.rows, func(r row) bool { return !removed[r.serial] && !c.truncates })

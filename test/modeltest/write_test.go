@@ -81,10 +81,10 @@ func (r *runner) renew(old row) row {
 }
 
 func (r *runner) insert(st step) error {
-	if r.hasStream() {
+	if r.hasStream() && (!r.writable || st.seed.chance("stream", 50)) {
 		return r.produce(st)
 	}
-	if r.hasKey() && r.model != temporalModel && r.inTransaction(r.session(st)) && r.tx.snapshot != nil {
+	if r.hasKey() && !r.writable && r.model != temporalModel && r.inTransaction(r.session(st)) && r.tx.snapshot != nil {
 		return r.writePlanned(st, r.planSnapshotInsert)
 	}
 	return r.writePlanned(st, r.planInsert)
@@ -135,6 +135,10 @@ func (r *runner) planInsert(st step, view table) statement {
 			sql:    fmt.Sprintf("PUT INTO %s (%s, vf, vt) VALUES %s", r.name, names, strings.Join(tuples, ", ")),
 			change: view.insert(r.definition, days),
 		}
+	}
+	if r.writable {
+		tuples := join(rows, ", ", func(r row) string { return fmt.Sprintf("(%s, %t)", tuple(r, view.columns), r.tombstone) })
+		return statement{sql: fmt.Sprintf("INSERT INTO %s (%s, gone) VALUES %s", r.name, names, tuples), change: r.appendVersions(rows)}
 	}
 	var s statement
 	var onConflict string
@@ -203,6 +207,9 @@ func (r *runner) planSnapshotInsert(st step, view table) statement {
 // planModify returns a random statement that acts on the rows matching a predicate, such as an
 // UPDATE or DELETE.
 func (r *runner) planModify(st step, view table) statement {
+	if r.writable {
+		return r.planVersions(st, view)
+	}
 	s, target := st.seed, r.name
 	p := newPredicate(s, view.columns)
 	matched := p.filter(view.rows)
@@ -237,6 +244,39 @@ func (r *runner) planModify(st step, view table) statement {
 	return statement{sql: fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s", target, c.name, quote(v), p.sql), change: change{
 		removed: matched, added: derive(func(old row) row { return old.with(c.id, v) }),
 	}}
+}
+
+// planVersions is planModify for a table that both a stream and SQL write. Its statements append a
+// version of each matching row.
+func (r *runner) planVersions(st step, view table) statement {
+	p := newPredicate(st.seed, view.columns)
+	write := func(action string, edit func(row) row) statement {
+		var versions []row
+		for _, version := range p.filter(view.visible()) {
+			for _, c := range view.columns {
+				if r.model == partialModel && isRandom(c) && c.strategy != "FORCE_OVERWRITE" {
+					version = version.with(c.id, null)
+				}
+			}
+			versions = append(versions, r.renew(edit(version)))
+		}
+		return statement{sql: action + " WHERE " + p.sql, change: r.appendVersions(versions)}
+	}
+	c, assignable := pickColumn(st.seed.derive("target"), view.columns, func(c column) bool {
+		return isRandom(c) && (c.strategy == "" || c.strategy == "FORCE_OVERWRITE")
+	})
+	switch form := st.seed.intn("statement", 3); {
+	case form == 0:
+		return write("DELETE FROM "+r.name, func(old row) row { old.tombstone = true; return old })
+	case form == 1 || !assignable:
+		return write("UPDATE "+r.name+" SET n = n + 1", func(old row) row { return old.with(numberColumn, strconv.Itoa(old.integer(numberColumn)+1)) })
+	}
+	v := pick(st.seed, "value", append([]string{null}, c.typ.values...)...)
+	return write(fmt.Sprintf("UPDATE %s SET %s = %s", r.name, c.name, quote(v)), func(old row) row { return old.with(c.id, v) })
+}
+
+func (r *runner) appendVersions(rows []row) change {
+	return change{added: rows, resolvedBy: &r.definition}
 }
 
 // toJSON encodes a row for a stream or a file. Half of the NULLs become JSON nulls, and the other

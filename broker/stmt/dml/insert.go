@@ -237,11 +237,7 @@ func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Exec
 			return err
 		}
 	}
-	times := stmt.MaxAttempts
-	if _, ok := ins.conflict.(*onConflict); ok { // allow more attempts, because conflicts on hot keys can recur
-		times = maxConflictAttempts
-	}
-	return env.Retry(ex, p, times, func(w stmt.Statement) error {
+	return env.Retry(ex, p, maxConflictAttempts, func(w stmt.Statement) error {
 		ins := w.(*insertPlan)
 		if done, err := ins.runBatch(env, ex, p, params); done {
 			return err

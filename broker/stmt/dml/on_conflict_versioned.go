@@ -243,6 +243,7 @@ func (vc *versionedConflict) begin(ex *stmt.Execution, w *tableWriter) {
 		// Buffer all rows until the conflict action runs. The KeyCollector checks no keys here; it
 		// only accounts for the rows' memory.
 		w.keys, w.bufferOnly = constraint.NewKeyCollector(w.table, ex.FnCtx.Memory), true
+		w.keys.Written = w.env.Txn.VisibleRows(w.table.ID)
 	}
 }
 
@@ -255,12 +256,13 @@ func (vc *versionedConflict) resolve(ex *stmt.Execution, w *tableWriter, params 
 
 // applyAction decides which of the rows that w has buffered are written.
 func (vc *versionedConflict) applyAction(env *stmt.Env, ex *stmt.Execution, w *tableWriter, params []column.Value) error {
-	rows := w.rows
+	rows, seen := w.rows, w.keys.Written
 	w.keys.Release()
 	w.rows, w.keys, w.bufferOnly = nil, nil, false
 	if rows == nil {
 		return nil
 	}
+	w.watchUpsertKeys(ex, seen)
 	overlaps := make([]spans, rows.N)
 	err := eachConflict(env, ex, w.table, rows, vc.action == skipUnchanged, nil, func(b *column.Batch) error {
 		for i := range b.N {

@@ -36,9 +36,15 @@ func (s upsertStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) erro
 func (s upsertStrategy) unchanged() []*pg.Node {
 	t := s.table
 	u, how, values := t.Config.Upsert, t.MergedBy(), make([]*pg.Node, len(t.Schema.Fields))
-	for i, by := range how { // in a partial upsert, NULL keeps the previous value
-		if by != "" && by != schema.ForceOverwrite && !t.Schema.Fields[i].NotNull && u.Partial {
-			values[i] = sql.Null()
+	for i, by := range how {
+		switch {
+		case !u.Partial || by == "" || by == schema.ForceOverwrite:
+		case !t.Schema.Fields[i].NotNull:
+			values[i] = sql.Null() // keeps the previous value
+		case by == schema.Increment: // the stored value would be added to itself
+			values[i] = sql.Int(0)
+		case by == schema.Append:
+			values[i] = sql.String("{}")
 		}
 	}
 	return values

@@ -7,7 +7,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -63,17 +62,10 @@ type versionApplier struct {
 	inserted *column.Batch // the inserted rows, which validate checks for overlaps with stored versions
 }
 
-// begin makes the commit fail if the same keys are written concurrently. In an upsert table, only
-// SQL writes count as conflicts. Against a row from the stream, the row with the greater comparison
-// values simply wins.
 func (a *versionApplier) begin(verb string, _ []string) {
 	w, t := a.w, a.w.table
-	if w.setBase(); w.read == nil {
-		w.keysUnchecked = true
-		w.keys = constraint.NewKeyCollector(t, a.ex.FnCtx.Memory)
-		w.keys.Written = w.env.Txn.Writer.Written(t.ID)
-		w.keys.AddKey(schema.Unique{Name: t.PrimaryKeyName(), Columns: t.Schema.PrimaryKey})
-	}
+	w.setBase()
+	w.watchUpsertKeys(a.ex, w.env.Txn.VisibleRows(t.ID))
 	if verb == "MERGE" {
 		a.deletes, a.matched, a.inserted = newTableWriter(w.ctx, w.env, t), newPeriodIndex(t, emptyRows(t)), emptyRows(t)
 		a.deletes.op, a.deletes.read = schema.OpDelete, w.read

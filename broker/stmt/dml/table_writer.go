@@ -62,7 +62,7 @@ type tableWriter struct {
 	// detection.
 	op   schema.Op
 	read *txn.TemporalRead
-	// keysUnchecked is true for an update of an upsert table. Its keys exist already, and are
+	// keysUnchecked is true for a write that depends on the rows of an upsert table. Its keys are
 	// collected only for conflict detection at commit.
 	keysUnchecked bool
 }
@@ -294,9 +294,10 @@ func (w *tableWriter) finish() error {
 
 // ownCommit reports whether the rows must bypass group commit and the transaction's write buffer. A
 // commit to a temporal table records a single author and a single base commit for conflict
-// detection, so these rows cannot be combined with others.
+// detection, so these rows cannot be combined with others. The keys of an upsert table reach the commit
+// only through takeChanges.
 func (w *tableWriter) ownCommit() bool {
-	return w.read != nil || w.table.Model() == schema.ModelTemporal && !w.env.Txn.DefersCommit()
+	return w.read != nil || w.keysUnchecked || w.table.Model() == schema.ModelTemporal && !w.env.Txn.DefersCommit()
 }
 
 // setBase enables conflict detection for a write to a temporal table. It records the commit that
@@ -313,6 +314,17 @@ func (w *tableWriter) setBase() {
 		w.read.AddWholeTable()
 	} else if w.rows != nil {
 		w.read.AddRows(w.rows)
+	}
+}
+
+// watchUpsertKeys enables conflict detection for a write to an upsert table. The write fails if a
+// statement that read the table has written one of the same keys after the table's first seen rows.
+// Stream records and plain INSERTs never conflict: the row with the greater comparison values wins.
+func (w *tableWriter) watchUpsertKeys(ex *stmt.Execution, seen uint64) {
+	if t := w.table; t.Model() == schema.ModelUpsert {
+		w.keys, w.keysUnchecked = constraint.NewKeyCollector(t, ex.FnCtx.Memory), true
+		w.keys.Written = seen
+		w.keys.AddKey(schema.Unique{Name: t.PrimaryKeyName(), Columns: t.Schema.PrimaryKey})
 	}
 }
 

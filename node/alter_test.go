@@ -67,7 +67,7 @@ func TestAlterCatchesUpWithWriters(t *testing.T) {
 		"CREATE UNIQUE INDEX ON busy (id, s)",
 		"ALTER TABLE busy ADD PRIMARY KEY (id)",
 	} {
-		<-progress // an INSERT is retried only a few times, so it must not meet all of the changes
+		<-progress
 		if got := answer(ddl, change); strings.HasPrefix(got, "ERROR") {
 			t.Errorf("%s: %s", change, got)
 		}
@@ -76,6 +76,28 @@ func TestAlterCatchesUpWithWriters(t *testing.T) {
 	for range progress {
 	}
 	mustAnswer(t, ddl, "SELECT count(*), sum(s), sum(c), count(r) FROM busy", fmt.Sprintf("%d|%[1]d|%[1]d|%[1]d", 20000+written))
+}
+
+// An INSERT that takes longer than the interval between two schema changes still succeeds.
+func TestInsertOutlastsSchemaChanges(t *testing.T) {
+	n := sharedNode(t)
+	ddl, writer := connect(t, n), connect(t, n)
+	run(t, ddl, "CREATE TABLE restless (id int, c int)")
+	var stop atomic.Bool
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for !stop.Load() {
+			if got := answer(ddl, "ALTER TABLE restless DROP c, ADD c int"); got != "ALTER TABLE" {
+				t.Errorf("ALTER TABLE: %s", got)
+				return
+			}
+		}
+	}()
+	expectAnswer(t, writer, "INSERT INTO restless (id) SELECT 1 FROM pg_sleep(0.2)", "INSERT 0 1")
+	stop.Store(true)
+	<-done
+	mustAnswer(t, ddl, "SELECT count(*) FROM restless", "1")
 }
 
 func TestAddColumnBesideOpenTransaction(t *testing.T) {

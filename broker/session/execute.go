@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -106,12 +107,10 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 	if p.IsWrite() {
 		s.txn.WriteIndex = s.txn.CatalogIndex()
 	}
-	if p.Kind == stmt.KindDDL {
-		// The DDL may rename or change what the pending checks refer to.
-		if err := s.checkDeferred(ctx); err != nil {
-			return err
-		}
+	if err := constraint.CheckAlterable(ctx, s.env, p.Parsed.Node.GetAlterTableStmt().GetRelation()); err != nil {
+		return err
 	}
+	s.sequences.order.reset()
 	if r.exec.Pipeline.Ahead() {
 		s.env.Begin(ctx, &r.exec, p.Text())
 		r.exec.Pipeline.Deliver(&r.exec)

@@ -46,6 +46,10 @@ func (f sessionFuncs) ErasuresSinceTag(name string) ([]uint64, error) {
 	return w.Erasures(tag.Table, tag.Commit), nil
 }
 
+func (f sessionFuncs) CheckCallOrder(function string, oid uint32, row int) error {
+	return f.s.sequences.order.add(function, oid, row)
+}
+
 func (f sessionFuncs) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) {
 	return f.s.sequences.NextValue(ctx, oid)
 }

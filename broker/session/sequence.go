@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -98,12 +99,12 @@ func valueAt(name string, seq *catalog.Sequence, n uint64) (int64, error) {
 	return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached maximum value of sequence %q (%d)", catalog.BaseName(name), seq.Max)
 }
 
-// lastValues holds a session's currval for each sequence, and the name of the most recently used
-// sequence, which lastval needs.
+// lastValues holds a session's currval for each sequence by OID, and the sequence that nextval has
+// most recently advanced, which lastval needs.
 type lastValues struct {
 	mu   sync.Mutex
-	of   map[string]int64
-	last string
+	of   map[uint32]int64
+	last uint32
 }
 
 // sessionSequences executes the sequence functions of one session.
@@ -113,6 +114,7 @@ type sessionSequences struct {
 	txn      *txn.Txn
 	authz    *authz.Checker
 	numbers  lastValues
+	order    callOrder
 }
 
 // newSessionSequences returns the sequence functions of a session. All sessions of a broker share
@@ -126,16 +128,28 @@ func (s *sessionSequences) Discard() {
 	l := &s.numbers
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.of, l.last = nil, ""
+	l.of, l.last = nil, 0
 }
 
-func (l *lastValues) set(name string, v int64) {
+// set records the current value of a sequence. advanced is true if nextval returned it.
+func (l *lastValues) set(oid uint32, v int64, advanced bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.of == nil {
-		l.of = map[string]int64{}
+		l.of = map[uint32]int64{}
 	}
-	l.of[name], l.last = v, name
+	if l.of[oid] = v; advanced {
+		l.last = oid
+	}
+}
+
+// get returns the current value of a sequence, or of the most recently advanced one if oid is 0.
+func (l *lastValues) get(oid uint32) (sequence uint32, v int64, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	sequence = cmp.Or(oid, l.last)
+	v, ok = l.of[sequence]
+	return sequence, v, ok
 }
 
 // checkWritable rejects nextval and setval in a read-only session or transaction.
@@ -176,31 +190,21 @@ func (s *sessionSequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err 
 	} else if v, err = s.cache.get(seq.Object.Id).nextValue(ctx, s.txn.DDLApplier, seq); err != nil {
 		return 0, err
 	}
-	s.numbers.set(seq.Object.Name, v)
+	s.numbers.set(oid, v, true)
 	return v, nil
 }
 
 // CurrentValue implements fn.Sequences.
 func (s *sessionSequences) CurrentValue(oid uint32) (int64, error) {
-	l, name := &s.numbers, ""
-	if oid != 0 {
-		seq, err := s.authz.Sequence(oid, access.Usage|access.Select)
-		if err != nil {
-			return 0, err
-		}
-		name = seq.Object.Name
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if oid == 0 {
-		name = l.last
-	}
-	v, ok := l.of[name]
+	sequence, v, ok := s.numbers.get(oid)
+	seq, err := s.authz.Sequence(sequence, access.Usage|access.Select)
 	switch {
-	case !ok && oid == 0:
+	case oid == 0 && (!ok || sqlerr.Code(err) == sqlerr.WrongObjectType): // or it has been dropped
 		return 0, sqlerr.New(sqlerr.ObjectNotInState, "lastval is not yet defined in this session")
+	case err != nil:
+		return 0, err
 	case !ok:
-		return 0, sqlerr.New(sqlerr.ObjectNotInState, "currval of sequence %q is not yet defined in this session", catalog.BaseName(name))
+		return 0, sqlerr.New(sqlerr.ObjectNotInState, "currval of sequence %q is not yet defined in this session", catalog.BaseName(seq.Object.Name))
 	}
 	return v, nil
 }
@@ -222,7 +226,7 @@ func (s *sessionSequences) SetValue(ctx *fn.Context, oid uint32, value int64, ca
 		next := *seq.Sequence
 		next.Last, next.Called, next.Set = value, called, next.Set+1
 		if called {
-			s.numbers.set(seq.Object.Name, value)
+			s.numbers.set(oid, value, false)
 		}
 		put, err := ddl.PutObjectCommand(ddl.CopyObject(seq.Object, seq.Object.Name), catalog.Definition{Sequence: &next})
 		if err != nil {

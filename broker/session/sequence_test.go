@@ -23,3 +23,51 @@ func TestSequenceFunctions(t *testing.T) {
 		select nextval('s') => 25006
 	`)
 }
+
+// A statement returns what PostgreSQL's row-by-row evaluation would, or is rejected.
+func TestSequenceCallOrder(t *testing.T) {
+	testengine.RunScript(t, `
+		create sequence s
+		create sequence other
+		select nextval('s'), currval('s'), lastval(), currval('s') => 1|1|1|1
+		select currval('s'), nextval('s') => 1|2
+		select setval('s', nextval('s') + 7) => 10
+		select max(a), min(b), max(b) from (select nextval('other') a, currval('s') b from generate_series(1, 5)) x => 5|10|10
+		select min(currval('s')) from (select nextval('s')) x, generate_series(1, 5) => 11
+		select sum(setval(q, nextval(q))) from unnest('{s,other}'::regclass[]) q => 18
+		select nextval('s'), currval('s') from generate_series(1, 5) => 0A000
+		select currval('s'), nextval('s') from generate_series(1, 5) => 0A000
+		select nextval('s'), lastval() from generate_series(1, 5) => 0A000
+		select lastval(), nextval('other') from generate_series(1, 5) => 0A000
+		select setval('s', g), nextval('s') from generate_series(1, 5) g => 0A000
+		select setval('s', g), currval('s') from generate_series(1, 5) g => 0A000
+		select currval('s') from generate_series(1, 5) where nextval('s') > 0 => 0A000
+		select case when g = 3 then nextval('s') end, currval('s') from generate_series(1, 5) g => 0A000
+		select (select nextval('s') where g > 0), (select currval('s') where g > 0) from generate_series(1, 5) g => 0A000
+		create table t (id serial, v int)
+		insert into t (v) values (1), (2) returning currval('t_id_seq') => 0A000
+	`)
+}
+
+func TestCurrentValueBelongsToSequence(t *testing.T) {
+	testengine.RunScript(t, `
+		create sequence s
+		create sequence other
+		select setval('other', 50) => 50
+		select lastval() => 55000
+		select nextval('s'), setval('other', 70), lastval() => 1|70|1
+		alter sequence s rename to renamed
+		select currval('renamed') => 1
+		drop sequence renamed
+		select lastval() => 55000
+		begin
+		create sequence s start 7
+		select currval('s') => 55000
+		rollback
+		begin
+		create sequence s start 7
+		select nextval('s') => 7
+		commit
+		select currval('s') => 7
+	`)
+}

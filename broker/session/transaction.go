@@ -169,10 +169,9 @@ func (s *Session) commitBlock(ctx context.Context, chain bool) error {
 	return nil
 }
 
-// checkDeferred runs the pending checks of deferred foreign keys, which stay deferred afterwards.
+// checkDeferred runs the pending checks of deferred foreign keys.
 func (s *Session) checkDeferred(ctx context.Context) error {
-	before := s.txn.Deferred
-	if len(before.Pending) == 0 {
+	if len(s.txn.Deferred.Pending) == 0 {
 		return nil
 	}
 	stmts, err := s.Parse("SET CONSTRAINTS ALL IMMEDIATE")
@@ -185,8 +184,6 @@ func (s *Session) checkDeferred(ctx context.Context) error {
 	if err := p.Statement.Execute(ctx, s.env, &r.exec, p, nil); err != nil {
 		return r.exec.ClientError(err)
 	}
-	before.Pending = nil
-	s.txn.Deferred = before
 	return nil
 }
 

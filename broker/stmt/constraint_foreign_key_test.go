@@ -81,10 +81,75 @@ func TestDeferredForeignKey(t *testing.T) {
 		commit => 23503
 		begin
 		insert into c values (7)
-		alter table c rename k to renamed => 23503
+		alter table c add x int => 55006
 		rollback
 		set constraints missing deferred => 42704
 		set constraints p_pkey deferred => 42809
 		select count(*) from c => 1
+	`)
+}
+
+func TestDeferredForeignKeySurvivesDDL(t *testing.T) {
+	const changes = `
+		begin
+		insert into c values (7)
+		create table unrelated (k int)
+		alter table p add v int
+		alter table p rename k to id
+		alter table p rename to parent
+		alter table c rename k to parent_id
+		alter table c rename constraint c_k_fkey to renamed
+		alter table c rename to child`
+	testengine.RunScript(t, `
+		create table p (k int primary key)
+		create table c (k int references p deferrable initially deferred)`+changes+`
+		commit => 23503
+		begin
+		insert into c values (7)
+		drop table p cascade
+		set constraints all immediate
+		rollback`+changes+`
+		insert into parent values (7)
+		commit => COMMIT
+	`)
+}
+
+func TestForeignKeyIsCheckedAfterAllCTEs(t *testing.T) {
+	testengine.RunScript(t, `
+		create table p (k int primary key)
+		create table c (k int references p)
+		with x as (insert into c values (1)) insert into p values (1) => INSERT 0 1
+		with x as (insert into c values (2)) insert into p values (3) => 23503
+		with x as (delete from p) select 1 => 23503
+		with x as (delete from p returning k) insert into p select k from x => INSERT 0 1
+		begin
+		with x as (update p set k = 4) update c set k = 4 => UPDATE 1
+		with x as (insert into c values (5)) select 1 => 23503
+		rollback
+		with x as (delete from p) delete from c => DELETE 1
+		select (select count(*) from p), count(*) from c => 0|0
+	`)
+}
+
+func TestUpdateKeepsKeyThatViolatesNotValid(t *testing.T) {
+	testengine.RunScript(t, `
+		create table p (k int primary key)
+		create table c (id int primary key, k bigint default 1, v int)
+		insert into p values (1)
+		insert into c values (1, 1, 0), (2, 8, 0), (3, 9, 0), (4, 5000000000, 0), (5, 6000000000, 0)
+		alter table c add foreign key (k) references p on delete set default not valid
+		update c set id = id, k = k, v = 1 => UPDATE 5
+		update c set k = 8, v = 2 where id = 2 => UPDATE 1
+		update c set k = 8 where id in (2, 3) => 23503
+		update c set k = 8 where id = 1 => 23503
+		insert into c values (2, 8, 3) on conflict (id) do update set k = excluded.k, v = excluded.v => INSERT 0 1
+		insert into c values (2, 8, 3), (6, 8, 3) on conflict (id) do update set v = 4 => 23503
+		merge into c using (values (3)) s (n) on id = n when matched then update set v = 5 => MERGE 1
+		delete from p => 23503
+		create table tree (k int primary key, parent int)
+		insert into tree values (1, 1), (2, 9)
+		alter table tree add foreign key (parent) references tree not valid
+		update tree set k = k, parent = parent => UPDATE 2
+		update tree set k = k + 10, parent = parent => 23503
 	`)
 }

@@ -77,3 +77,18 @@ func TestConflictReturnsRowsInInputOrder(t *testing.T) {
 		insert into u values (2, 'c'), (3, 'd'), (1, 'e') returning * => 2|c 3|d 1|e
 	`)
 }
+
+// A repeated key is an error only if the statement has already inserted or updated its row.
+func TestOnConflictRepeatedKey(t *testing.T) {
+	for _, options := range []string{"", "with system versioning"} {
+		testengine.RunScript(t, `
+			create table t (k int primary key, v int) `+options+`
+			insert into t values (1, 5)
+			insert into t values (1, 1), (1, 2), (2, 0) on conflict (k) do update set v = excluded.v where false => INSERT 0 1
+			insert into t values (3, 1), (3, 2) on conflict (k) do update set v = excluded.v where false => 21000
+			insert into t values (1, 9), (1, 2) on conflict (k) do update set v = excluded.v where excluded.v > t.v => 21000
+			insert into t values (1, 2), (1, 3), (1, 9) on conflict (k) do update set v = excluded.v where excluded.v > t.v returning v => 9
+			select k, v from t order by k => 1|9 2|0
+		`)
+	}
+}

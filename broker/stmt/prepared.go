@@ -134,20 +134,30 @@ func (p *Prepared) readsWritableTables() bool {
 	return p.IsWrite()
 }
 
-// MaxAttempts bounds the attempts of an autocommit statement that conflicts with a schema change.
-const MaxAttempts = 4
+const (
+	// MaxAttempts bounds the attempts of a DDL statement that conflicts with another session.
+	MaxAttempts = 4
+	// maxWriteAttempts bounds the attempts of an autocommit write. Conflicts on hot keys can recur.
+	maxWriteAttempts = 10
+)
 
-// Retry executes p, making at most the given number of attempts. The callback, once, performs a
-// single attempt. In autocommit mode, a serialization failure causes p to be prepared again and
-// retried. A failed attempt commits nothing.
-func (env *Env) Retry(ex *Execution, p *Prepared, times int, once func(Statement) error) error {
+// Retry executes p, which writes to the tables with the given IDs. The callback, once, performs a single attempt. In
+// autocommit mode, a serialization failure causes p to be prepared again and retried. A failed attempt
+// commits nothing.
+func (env *Env) Retry(ex *Execution, p *Prepared, tables []uint32, once func(Statement) error) error {
 	if err := env.ReprepareIfStale(ex.Ctx, p); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
 		err := once(p.Statement)
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == times {
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == maxWriteAttempts {
 			return err
+		}
+		// A series of schema changes could defeat every attempt, so make the next one wait.
+		if attempt > 1 && p.SharedVersion != env.Txn.SharedVersion() {
+			if err := env.Txn.LockForWrite(ex.Ctx, tables); err != nil {
+				return err
+			}
 		}
 		// Open a new runner, because the previous one is pinned to the cluster state that the
 		// failed attempt saw.

@@ -11,8 +11,8 @@ import (
 // DeferredChecks is the state of a transaction's deferrable foreign keys. Statements check these
 // keys like any others, and record only the values that fail. A savepoint copies and restores it.
 type DeferredChecks struct {
-	// Pending lists the key values to check again. Its elements are immutable. It is empty whenever
-	// the transaction runs DDL, so the definitions in it are current.
+	// Pending lists the key values to check again. Its elements are immutable. DDL may since have
+	// renamed or dropped the tables and constraints in it.
 	Pending []PendingKeys
 	// modes holds, by constraint name, what SET CONSTRAINTS has deferred or made immediate. The
 	// empty name stands for ALL. The map is replaced instead of modified.
@@ -39,8 +39,12 @@ func (d *DeferredChecks) SetMode(deferred bool, names []string) {
 	d.modes = modes
 }
 
-// Defers reports whether a violation of a foreign key is tolerated until the commit.
-func (tx *Txn) Defers(f *schema.ForeignKey) bool {
+// Defers reports whether a violation of a foreign key is tolerated for now. The parts of a statement
+// with data-modifying CTEs may violate any foreign key until that statement ends.
+func (tx *Txn) Defers(f *schema.ForeignKey) bool { return tx.View != nil || tx.DefersToCommit(f) }
+
+// DefersToCommit reports whether a violation of a foreign key is tolerated until the commit.
+func (tx *Txn) DefersToCommit(f *schema.ForeignKey) bool {
 	if !f.Deferrable || !tx.open {
 		return false
 	}

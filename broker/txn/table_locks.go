@@ -18,14 +18,26 @@ func (tx *Txn) WhenUnlocked(ctx context.Context, written func() []uint32, commit
 	if err := commit(); !errors.Is(err, errLockHeld) {
 		return err
 	}
-	var wanted []locks.Table
-	for _, id := range written() {
-		wanted = append(wanted, locks.Table{ID: id, Mode: clusterstate.RowExclusive})
-	}
-	if err := tx.AwaitTableLocks(ctx, wanted); err != nil {
+	if err := tx.LockForWrite(ctx, written()); err != nil {
 		return err
 	}
 	return commit()
+}
+
+// LockForWrite takes the ROW EXCLUSIVE lock on tables, which writers normally do without. It waits for
+// running schema changes and holds off later ones until the transaction ends. It ignores the ID 0 of
+// temporary tables.
+func (tx *Txn) LockForWrite(ctx context.Context, tables []uint32) error {
+	var wanted []locks.Table
+	for _, id := range tables {
+		if id != 0 {
+			wanted = append(wanted, locks.Table{ID: id, Mode: clusterstate.RowExclusive})
+		}
+	}
+	if len(wanted) == 0 {
+		return nil
+	}
+	return tx.AwaitTableLocks(ctx, wanted)
 }
 
 // writtenTables returns the IDs of the tables in the write set's row changes.

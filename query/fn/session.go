@@ -120,6 +120,10 @@ type PrivilegeCheck struct {
 
 // Sequences is the part of Session that uses sequences, which are named by their object IDs.
 type Sequences interface {
+	// CheckCallOrder is called before each call of nextval, currval or setval. It fails if the result
+	// could differ from that of a row-by-row evaluation. lastval counts as currval of sequence 0. row
+	// is the position of the calling row in its batch.
+	CheckCallOrder(function string, oid uint32, row int) error
 	// NextValue implements nextval.
 	NextValue(ctx *Context, oid uint32) (int64, error)
 	// CurrentValue implements currval, or lastval if oid is 0.

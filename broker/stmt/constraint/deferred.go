@@ -10,12 +10,13 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Defer records keys that violate a deferred foreign key. When the transaction commits, each of them
-// must exist or no longer be referenced.
+// Defer records keys that violate a deferred foreign key. When the statement ends or the transaction
+// commits, each of them must exist or no longer be referenced.
 func Defer(env *stmt.Env, ref catalog.Referrer, keys *KeyRows) {
 	d := &env.Txn.Deferred
 	d.Pending = append(d.Pending, txn.PendingKeys{Referrer: ref, Keys: &column.Batch{N: keys.N, Cols: keys.Cols}})
@@ -56,16 +57,55 @@ func (SetConstraints) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 		return nil
 	}
 	env.Txn.Deferred.SetMode(n.Deferred, names)
-	return checkImmediate(env, ex)
+	return CheckImmediate(env, ex)
 }
 
-// checkImmediate checks and removes the pending keys of the foreign keys that are no longer deferred.
-func checkImmediate(env *stmt.Env, ex *stmt.Execution) error {
+// CheckAlterable rejects ALTER TABLE on a table whose foreign keys have pending checks, because it could
+// convert the referencing values. name is nil for other statements.
+func CheckAlterable(ctx context.Context, env *stmt.Env, name *pg.RangeVar) error {
+	if name == nil || len(env.Txn.Deferred.Pending) == 0 {
+		return nil
+	}
+	rel, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), name.Schemaname, name.Relname)
+	if err != nil || rel == nil || !slices.ContainsFunc(env.Txn.Deferred.Pending, func(p txn.PendingKeys) bool { return p.Table.ID == rel.ID }) {
+		return err
+	}
+	return sqlerr.New(objectInUse, "cannot ALTER TABLE %q because it has pending foreign key checks", name.Relname).
+		WithHint("Run SET CONSTRAINTS ALL IMMEDIATE first.")
+}
+
+const objectInUse = "55006"
+
+// currentReferrer returns the current definition of a foreign key, which DDL may have renamed together
+// with its tables and columns. ok is false if it has been dropped.
+func currentReferrer(env *stmt.Env, old catalog.Referrer) (_ catalog.Referrer, ok bool) {
+	rel := env.Catalog().ByID(old.Table.ID)
+	if rel == nil || rel.Table == nil {
+		return old, false
+	}
+	was, now := old.Table.Schema, rel.Table.Schema
+	sameColumn := func(a, b string) bool { return was.Fields[was.Index(a)].ID == now.Fields[now.Index(b)].ID }
+	at := slices.IndexFunc(now.ForeignKeys, func(f schema.ForeignKey) bool { return f.Name == old.Key.Name })
+	if at < 0 {
+		at = slices.IndexFunc(now.ForeignKeys, func(f schema.ForeignKey) bool {
+			existed := slices.ContainsFunc(was.ForeignKeys, func(o schema.ForeignKey) bool { return o.Name == f.Name })
+			return !existed && slices.EqualFunc(old.Key.Columns, f.Columns, sameColumn)
+		})
+	}
+	if at < 0 {
+		return old, false
+	}
+	return catalog.Referrer{Table: rel.Table, Key: now.ForeignKeys[at]}, true
+}
+
+// CheckImmediate checks and removes the pending keys of the foreign keys that are not deferred until
+// the commit.
+func CheckImmediate(env *stmt.Env, ex *stmt.Execution) error {
 	var deferred, due []txn.PendingKeys
 	for _, p := range env.Txn.Deferred.Pending {
 		at := slices.IndexFunc(due, func(d txn.PendingKeys) bool { return d.Table == p.Table && d.Key.Name == p.Key.Name })
 		switch {
-		case env.Txn.Defers(&p.Key):
+		case env.Txn.DefersToCommit(&p.Key):
 			deferred = append(deferred, p)
 		case at < 0:
 			due = append(due, txn.PendingKeys{Referrer: p.Referrer, Keys: p.Keys.CloneFlat()})
@@ -85,6 +125,10 @@ func checkImmediate(env *stmt.Env, ex *stmt.Execution) error {
 // checkPending fails if one of the keys is still referenced and missing. The statements that deferred
 // the keys have listed their hashes, so the commit detects concurrent changes.
 func checkPending(env *stmt.Env, ex *stmt.Execution, p txn.PendingKeys) error {
+	var exists bool
+	if p.Referrer, exists = currentReferrer(env, p.Referrer); !exists {
+		return nil
+	}
 	defer env.ReadLatest(ex)()
 	to, err := referencedTable(ex.Ctx, env, p.Table, &p.Key)
 	if err != nil {

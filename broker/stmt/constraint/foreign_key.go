@@ -35,6 +35,9 @@ const ForeignKeyViolation = "23503"
 type ForeignKeyChecker struct {
 	KeyChecker
 	of []schema.ForeignKey
+	// Strict rejects a row that violates a NOT VALID constraint even if it keeps the key of the row that
+	// it replaces. ON DELETE SET DEFAULT needs that, because the default may be the deleted key.
+	Strict bool
 }
 
 // NewForeignKeyChecker returns a checker for the foreign keys that involve a column in set, or for
@@ -61,6 +64,7 @@ type KeyRows struct {
 	N       int
 	First   []int    // for each distinct key, the index of the first input row that has it
 	Encoded []string // the comparable encoding of each value
+	counts  []int    // the number of input rows with each value; set only by DistinctKeys
 }
 
 // DistinctKeys returns the distinct keys in cols that contain no NULL. It casts them to the types
@@ -80,16 +84,18 @@ func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Tabl
 	for _, v := range as {
 		out.Cols = append(out.Cols, column.New(v.Type, 0))
 	}
-	seen := map[string]bool{}
+	seen := map[string]int{}
 	var buf []byte
 	for row := range n {
 		if slices.ContainsFunc(cols, func(v *column.Vector) bool { return v.IsNull(row) }) {
 			continue
 		}
-		if buf = rel.AppendRowKey(buf[:0], as, row); seen[string(buf)] {
+		buf = rel.AppendRowKey(buf[:0], as, row)
+		if at, again := seen[string(buf)]; again {
+			out.counts[at]++
 			continue
 		}
-		seen[string(buf)] = true
+		seen[string(buf)], out.counts = out.N, append(out.counts, 1)
 		for i, v := range as {
 			out.Cols[i].AppendFrom(v, row)
 		}
@@ -215,7 +221,7 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 		if err != nil {
 			return nil, nil, err
 		}
-		found := make([]bool, values.N)
+		found, freed := make([]bool, values.N), make([]bool, values.N)
 		markPendingKeys(env, to, f.Keys, values, found, own)
 		// If the statement assigns the referenced key, the rows that it replaces no longer provide
 		// their old values. markPendingKeys has covered their new values. A reference to an old value
@@ -224,7 +230,7 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 			slices.ContainsFunc(own.Keys, func(u UniqueKey) bool { return u.prefix == KeyPrefixOf(to, f.Keys) })
 		err = env.LookUpKeys(ex, to, f.Keys, values.Cols, values.N, func(segment []byte, row int64, place int) error {
 			if assigned && deleted.Has(segment, row) {
-				found[place] = found[place] || f.OnUpdate != ""
+				found[place], freed[place] = found[place] || f.OnUpdate != "", true
 				return nil
 			}
 			found[place] = true
@@ -233,6 +239,15 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 		})
 		if err != nil {
 			return nil, nil, err
+		}
+		if f.NotValid && !k.Strict && deleted != nil && slices.Contains(found, false) {
+			added, err := k.addedKeys(env, ex, i, to, deleted)
+			if err != nil {
+				return nil, nil, err
+			}
+			for place, key := range values.Encoded {
+				found[place] = found[place] || !freed[place] && !added[key]
+			}
 		}
 		switch at := slices.Index(found, false); {
 		case at < 0:
@@ -256,6 +271,36 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 		claim.ReferencedIndex = k.Index
 	}
 	return claim, held, nil
+}
+
+// addedKeys returns the values of foreign key i that more new rows have than replaced rows did, encoded
+// as keys of the referenced table to. An UPDATE has left the other values unchanged, so as in PostgreSQL
+// they may go on violating a NOT VALID constraint.
+func (k *ForeignKeyChecker) addedKeys(env *stmt.Env, ex *stmt.Execution, i int, to *schema.Table, replaced *txn.RowSet) (map[string]bool, error) {
+	f := &k.of[i]
+	own, err := DistinctKeys(ex.FnCtx, k.Keys[i].cols, k.rows.N, k.table, f.Columns)
+	if err != nil {
+		return nil, err
+	}
+	err = env.LookUpKeys(ex, k.table, f.Columns, own.Cols, own.N, func(segment []byte, row int64, place int) error {
+		if replaced.Has(segment, row) {
+			own.counts[place]--
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	more := own.Where(func(place int) bool { return own.counts[place] > 0 })
+	values, err := DistinctKeys(ex.FnCtx, more.Cols, more.N, to, f.Keys)
+	if err != nil {
+		return nil, err
+	}
+	added := make(map[string]bool, values.N)
+	for _, key := range values.Encoded {
+		added[key] = true
+	}
+	return added, nil
 }
 
 // missingKeyError reports that a row of t references a key that is not in the table to. key is a

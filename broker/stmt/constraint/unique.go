@@ -225,6 +225,21 @@ rows:
 	return nil
 }
 
+// Repeated returns the rows that have the same value for a unique key as a later row.
+func (k *KeyChecker) Repeated() map[int]bool {
+	unique, latest, repeated := k.uniqueRows(), map[string]int{}, map[int]bool{}
+	k.each(func(_ *UniqueKey, row int, text []byte) {
+		if unique.Get(row) {
+			return
+		}
+		if earlier, again := latest[string(text)]; again {
+			repeated[earlier] = true
+		}
+		latest[string(text)] = row
+	})
+	return repeated
+}
+
 // each calls f with all keys of all rows.
 func (k *KeyChecker) each(f func(key *UniqueKey, row int, text []byte)) {
 	var buf []byte

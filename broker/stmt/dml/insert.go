@@ -237,7 +237,7 @@ func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Exec
 			return err
 		}
 	}
-	return env.Retry(ex, p, maxConflictAttempts, func(w stmt.Statement) error {
+	return env.Retry(ex, p, []uint32{ins.table.ID}, func(w stmt.Statement) error {
 		ins := w.(*insertPlan)
 		if done, err := ins.runBatch(env, ex, p, params); done {
 			return err
@@ -309,11 +309,6 @@ func (ins *insertPlan) writeQuery(env *stmt.Env, ex *stmt.Execution, w *tableWri
 func (ins *insertPlan) defaultValues(ctx *fn.Context, i, n int) (*column.Vector, error) {
 	if x, ok := ins.fixed[i]; ok {
 		return column.NewConst(x, n), nil
-	}
-	if n > 1 && ins.table.Schema.Fields[i].Computed != "" && ins.rules.ReadsSequences() {
-		if err := ins.checkDefaultOrder(i); err != nil {
-			return nil, err
-		}
 	}
 	if v, ok, err := ins.rules.EvalDefault(ctx, i, n); ok {
 		return v, err

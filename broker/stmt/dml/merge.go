@@ -243,7 +243,7 @@ func (m *mergePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Executi
 		return err
 	}
 	env.BeginWithRunner(ctx, ex, p.Text(), false)
-	return env.Retry(ex, p, maxConflictAttempts, func(w stmt.Statement) error { return w.(*mergePlan).once(env, ex, params) })
+	return env.Retry(ex, p, []uint32{m.table.ID}, func(w stmt.Statement) error { return w.(*mergePlan).once(env, ex, params) })
 }
 
 func (m *mergePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Value) error {

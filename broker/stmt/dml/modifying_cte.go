@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -24,7 +25,8 @@ import (
 
 // Each data-modifying CTE runs exactly once, whether or not its result is read. The CTEs run in the
 // order of the text, followed by the main statement. All parts see the data as it was before the
-// first part, plus the RETURNING rows of earlier parts. Their writes commit atomically.
+// first part, plus the RETURNING rows of earlier parts. Foreign keys are checked after the last part,
+// and all writes commit atomically.
 
 // ctePlan is a prepared statement with data-modifying or locking CTEs.
 type ctePlan struct{ parts []*ctePart }
@@ -246,7 +248,13 @@ func (c *ctePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution
 			return err
 		}
 	}
-	return env.Retry(ex, p, maxConflictAttempts, func(w stmt.Statement) error {
+	var tables []uint32
+	for _, part := range c.parts {
+		if t := writtenTable(part.Prepared); t != nil {
+			tables = append(tables, t.ID)
+		}
+	}
+	return env.Retry(ex, p, tables, func(w stmt.Statement) error {
 		return env.Txn.Atomically(ex.Ctx, func() error { return w.(*ctePlan).once(env, ex, params) })
 	})
 }
@@ -278,7 +286,7 @@ func (c *ctePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Value)
 			}
 		}
 	}
-	return nil
+	return constraint.CheckImmediate(env, ex)
 }
 
 // mutation is the plan of an INSERT, UPDATE, DELETE or MERGE. The grammar allows no other writing

@@ -218,6 +218,14 @@ func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column
 	if err != nil {
 		return err
 	}
+	if c.update != nil {
+		w.repeated = keys.Repeated()
+		for row := range w.repeated {
+			if !taken[row] {
+				return errUpdatedTwice
+			}
+		}
+	}
 	fresh := rows.Where(func(i int) bool { return !taken[i] && !duplicate[i] })
 	if fresh.N > 0 {
 		if err := w.add(fresh); err != nil {
@@ -243,8 +251,8 @@ func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column
 	return w.checkKeys(ex)
 }
 
-// classify reports for each row whether it conflicts with a stored row (taken) or with an earlier
-// row of the statement (duplicate).
+// classify reports for each row whether it conflicts with a stored row (taken) or, for DO NOTHING,
+// with an earlier row of the statement (duplicate).
 func (c *onConflict) classify(env *stmt.Env, ex *stmt.Execution, keys *constraint.KeyChecker) (taken, duplicate []bool, err error) {
 	keys.Keys = slices.DeleteFunc(keys.Keys, func(key constraint.UniqueKey) bool {
 		return !slices.ContainsFunc(c.keys, func(u schema.Unique) bool { return u.Name == key.Name })
@@ -272,9 +280,7 @@ func (c *onConflict) classify(env *stmt.Env, ex *stmt.Execution, keys *constrain
 		return nil, nil, err
 	}
 	if c.update != nil {
-		return taken, duplicate, keys.EachDuplicate(nil, func(*constraint.UniqueKey, int) error {
-			return errUpdatedTwice
-		})
+		return taken, duplicate, nil
 	}
 	return taken, duplicate, keys.EachDuplicate(func(row int) bool { return taken[row] },
 		func(_ *constraint.UniqueKey, row int) error { duplicate[row] = true; return nil })

@@ -299,9 +299,12 @@ func (vc *versionedConflict) applyAction(env *stmt.Env, ex *stmt.Execution, w *t
 // periods the new row.
 func (vc *versionedConflict) write(ex *stmt.Execution, w *tableWriter, rows *column.Batch, overlaps []spans, params []column.Value) error {
 	times := newPeriodIndex(w.table, rows)
-	for i := range rows.N {
+	w.repeated = map[int]bool{}
+	for i := rows.N - 1; i >= 0; i-- {
 		if times.overlaps(i) {
-			return errUpdatedTwice
+			if w.repeated[i] = true; !overlaps[i].cover(times.of(i)) {
+				return errUpdatedTwice
+			}
 		}
 		times.add(i)
 	}

@@ -288,7 +288,7 @@ func runAction(
 		set = append(set, sql.As(to, c))
 	}
 	query := sql.Select{From: sql.From(stmt.VirtualRef(v.Name)), Where: where}.Node()
-	up, verb := &updatePlan{extra: v, except: deleted}, "UPDATE"
+	up, verb := &updatePlan{extra: v, except: deleted, isAction: true}, "UPDATE"
 	if action == cascade && next == nil {
 		verb, set = "DELETE", nil
 	}

@@ -12,8 +12,9 @@ import (
 )
 
 // PostgreSQL evaluates the values and defaults of an INSERT row by row, in the order of the table's
-// columns. Alluvium evaluates the source first, and then each default for a whole batch. Only currval
-// and lastval can observe the difference, so the statements in which they would are rejected.
+// columns. Alluvium evaluates the source first, and then the defaults. Only currval and lastval can
+// observe the difference, so the statements in which they would are rejected. The session rejects those
+// that would observe the evaluation in batches (see fn.Sequences.CheckCallOrder).
 
 // checkSourceOrder rejects a source that would have to see a default's call of nextval. cols maps the
 // source's columns to fields.
@@ -31,16 +32,6 @@ func (ins *insertPlan) checkSourceOrder(source *pg.Node, cols []int) error {
 		}
 	}
 	return nil
-}
-
-// checkDefaultOrder rejects the default of a field if it would have to see another default's call of
-// nextval for each row of a batch.
-func (ins *insertPlan) checkDefaultOrder(field int) error {
-	e, err := sql.ParseExpression(ins.table.Schema.Fields[field].Computed, false)
-	if err != nil {
-		return err
-	}
-	return ins.checkSequenceReads(e.Root(), len(ins.from))
 }
 
 // checkSequenceReads fails if n reads the last value of a sequence that the default of one of the first

@@ -39,6 +39,9 @@ type tableWriter struct {
 	// origins has one element for each row that a conflict action has written. It is nil if the rows
 	// are those of the input, in order.
 	origins []origin
+	// repeated holds the input rows of ON CONFLICT DO UPDATE whose key occurs again in a later row. As
+	// in PostgreSQL, that is an error only if such a row is inserted or passes the WHERE clause.
+	repeated map[int]bool
 	// batched is true if the rows come from several executions of a statement (see stmt.Pipeline).
 	batched bool
 	// keys collects the unique keys of the rows, and is nil if the table has none. keyWrites holds

@@ -71,6 +71,7 @@ type updatePlan struct {
 	extra     *plan.Virtual   // an additional relation in scope, such as EXCLUDED, or nil
 	frees     []freedKey      // foreign keys that reference the table
 	except    *pendingDeletes // rows that the enclosing statements delete
+	isAction  bool            // the statement is a referential action
 	// onConflict is true if extra is EXCLUDED. The last output of query is then the index of the
 	// input row that causes the update.
 	onConflict bool
@@ -78,9 +79,6 @@ type updatePlan struct {
 	transform    func(found *column.Batch) *column.Batch
 	catalogIndex uint64 // Txn.CatalogIndex at prepare time
 }
-
-// maxConflictAttempts bounds the attempts of an autocommit statement that loses write conflicts.
-const maxConflictAttempts = 10
 
 // prepare plans the statement and sets p.Statement.
 func (up *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, u updateClauses) (err error) {
@@ -234,7 +232,7 @@ func (up *updatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 		return err
 	}
 	env.BeginWithRunner(ctx, ex, p.Text(), false)
-	return env.Retry(ex, p, maxConflictAttempts, func(w stmt.Statement) error {
+	return env.Retry(ex, p, []uint32{up.table.ID}, func(w stmt.Statement) error {
 		up := w.(*updatePlan)
 		if !up.hasActions() {
 			return up.once(env, ex, params)
@@ -250,7 +248,9 @@ func (up *updatePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Va
 	if up.returning != nil {
 		w.retained = emptyRows(up.table)
 	}
-	a.begin(up.verb, up.set)
+	if a.begin(up.verb, up.set); w.refs != nil {
+		w.refs.Strict = up.isAction
+	}
 	frees := up.newFreed(env)
 	n, err := up.collect(ex, a, w, params, frees)
 	if err == nil {
@@ -292,6 +292,11 @@ func (up *updatePlan) collect(ex *stmt.Execution, a applier, w *tableWriter, par
 		return up.collectMoved(ex, w, params)
 	}
 	err = up.forEachTarget(w.env, ex, up.query, up.rows, params, func(b *column.Batch) error {
+		for i := 0; len(w.repeated) > 0 && i < b.N; i++ {
+			if w.repeated[inputRow(b, i)] {
+				return errUpdatedTwice
+			}
+		}
 		b = a.retire(up, b)
 		n += int64(b.N)
 		frees.add(b)
@@ -308,12 +313,15 @@ func (up *updatePlan) collect(ex *stmt.Execution, a applier, w *tableWriter, par
 		}
 		frees.addNew(up.table, out)
 		for i := 0; up.onConflict && i < b.N; i++ {
-			w.origins = append(w.origins, origin{input: int(b.Cols[len(b.Cols)-1].Value(i).I), updated: true})
+			w.origins = append(w.origins, origin{input: inputRow(b, i), updated: true})
 		}
 		return w.add(out)
 	})
 	return n, err
 }
+
+// inputRow returns the index of the input row that causes row i of the query of ON CONFLICT DO UPDATE.
+func inputRow(found *column.Batch, i int) int { return int(found.Cols[len(found.Cols)-1].Value(i).I) }
 
 // forEachTarget runs the query that finds the rows to update or delete, and passes its batches to
 // f.

@@ -31,6 +31,18 @@ func registerSequences(r *fn.Registry) {
 			return f(s, c, i)
 		}
 	}
+	ordered := func(function string, f func(s fn.Sequences, c *fn.Call, i int) error) fn.RowFunc {
+		return with(func(s fn.Sequences, c *fn.Call, i int) error {
+			var oid uint32
+			if len(c.Args) > 0 {
+				oid = uint32(c.Int64(0, i))
+			}
+			if err := s.CheckCallOrder(function, oid, i); err != nil {
+				return err
+			}
+			return f(s, c, i)
+		})
+	}
 	number := func(c *fn.Call, v int64, err error) error {
 		if err != nil {
 			return err
@@ -42,20 +54,20 @@ func registerSequences(r *fn.Registry) {
 		return number(c, v, s.SetValue(c.Ctx, uint32(c.Int64(0, i)), v, len(c.Args) < 3 || c.Bool(2, i)))
 	}
 	for _, f := range []*fn.Func{
-		r.Row("nextval(regclass) int8 session", with(func(s fn.Sequences, c *fn.Call, i int) error {
+		r.Row("nextval(regclass) int8 session", ordered("nextval", func(s fn.Sequences, c *fn.Call, i int) error {
 			v, err := s.NextValue(c.Ctx, uint32(c.Int64(0, i)))
 			return number(c, v, err)
 		})),
-		r.Row("currval(regclass) int8 session", with(func(s fn.Sequences, c *fn.Call, i int) error {
+		r.Row("currval(regclass) int8 session", ordered("currval", func(s fn.Sequences, c *fn.Call, i int) error {
 			v, err := s.CurrentValue(uint32(c.Int64(0, i)))
 			return number(c, v, err)
 		})),
-		r.Row("lastval() int8 session", with(func(s fn.Sequences, c *fn.Call, _ int) error {
+		r.Row("lastval() int8 session", ordered("currval", func(s fn.Sequences, c *fn.Call, _ int) error {
 			v, err := s.CurrentValue(0)
 			return number(c, v, err)
 		})),
-		r.Row("setval(regclass,int8) int8 session", with(set)),
-		r.Row("setval(regclass,int8,bool) int8 session", with(set)),
+		r.Row("setval(regclass,int8) int8 session", ordered("setval", set)),
+		r.Row("setval(regclass,int8,bool) int8 session", ordered("setval", set)),
 	} {
 		f.Volatility = fn.Volatile
 	}

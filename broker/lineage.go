@@ -12,7 +12,7 @@ import (
 func (s *source) Lineage() []catalog.LineageEntry {
 	var out []catalog.LineageEntry
 	for _, t := range sortedTables(s.b.view.State()) {
-		if t.Def.Model() == schema.ModelTemporal {
+		if t.Def.Model().KeepsHistory() {
 			out = append(out, segmentLineage(t)...)
 		}
 	}

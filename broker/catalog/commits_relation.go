@@ -157,7 +157,7 @@ func (r relation) filteredTable(log commitlog.Log, filter plan.Expr) *clustervie
 			continue
 		}
 		for _, t := range log.State.Tables {
-			if t.Name == string(name.Value.B) && t.Def.Temporal() != nil {
+			if t.Name == string(name.Value.B) && t.Def.Model().KeepsHistory() {
 				return t
 			}
 		}

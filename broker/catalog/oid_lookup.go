@@ -278,9 +278,11 @@ func (c *Catalog) IsUpdatable(oid uint32) bool {
 	return e != nil && e.oid == oid && e.isWritable()
 }
 
-// isWritable reports whether SQL statements can write to the relation. That is true for temporary
-// tables and for tables without a REALTIME part.
-func (e *entry) isWritable() bool { return e.temp != nil || e.isTable() && e.realtime == nil }
+// isWritable reports whether SQL statements can write to the relation. A hybrid table has the source
+// of its REALTIME part.
+func (e *entry) isWritable() bool {
+	return e.temp != nil || e.isTable() && e.table.Source().AcceptsSQL()
+}
 
 // RelationBytes returns the stored size of a table.
 func (c *Catalog) RelationBytes(oid uint32) int64 {

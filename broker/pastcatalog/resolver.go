@@ -105,7 +105,7 @@ func (r *Resolver) resolve(ctx *fn.Context, ref plan.RelationRef) (found *plan.R
 		return nil, err
 	case r.pinned != nil:
 		return found, r.checkCovered(found, ref)
-	case found.Table != nil && found.Table.Model() != schema.ModelTemporal, found.Virtual != nil && found.Virtual.Schema == catalog.TempSchema:
+	case found.Table != nil && !found.Table.Model().KeepsHistory(), found.Virtual != nil && found.Virtual.Schema == catalog.TempSchema:
 		r.uncovered = append(r.uncovered, `table "`+ref.Name+`" is not temporal, so the query reads its current rows`)
 	}
 	return found, nil

@@ -44,7 +44,7 @@ func (s BucketSet) Intersect(o BucketSet) BucketSet { return s.Without(s.Without
 
 // hashesKeys reports whether every row of t is in the bucket that its key selects.
 func hashesKeys(t *clusterview.Table) bool {
-	return isColocated(t) && t.Def.Source() != schema.SourceStream
+	return isColocated(t) && t.Def.Source().AcceptsSQL()
 }
 
 // PlaceBuckets is like Place, but reassigns whole buckets of the leaf's table, which must exist in

@@ -318,7 +318,7 @@ func (r *runner) admit(t *schema.Table) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.readNonTemporal = r.readNonTemporal || t.Model() != schema.ModelTemporal
+	r.readNonTemporal = r.readNonTemporal || !t.Model().KeepsHistory()
 	if !slices.Contains(r.charged, t.Name) {
 		if err := r.opt.Charge.Admit(metering.TableRefOf(t)); err != nil {
 			return err

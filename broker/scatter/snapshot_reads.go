@@ -54,7 +54,7 @@ func (r *runner) checkColumns(leaf *plan.Leaf, src *tableSource) error {
 	if t == nil || t.SchemaVersionAsOf(0) == t.SchemaVersionAsOf(math.MaxUint64) {
 		return nil // the schema has never changed
 	}
-	if leaf.Table.Model() == schema.ModelTemporal && (src.at == nil || leaf.Temporal == nil || leaf.Temporal.Clauses.System != nil) {
+	if leaf.Table.Model().KeepsHistory() && (src.at == nil || leaf.Temporal == nil || leaf.Temporal.Clauses.System != nil) {
 		return nil // reads of a temporal table's history choose the columns by commit
 	}
 	if err := checkSchemaVersion(leaf, t, t.SchemaVersionAsOf(src.index), src.explicit); err != nil {
@@ -369,7 +369,7 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 	if p == nil || p.of != now && !p.of.SameLayout(now) {
 		p = &cachedSnapshot{of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Fork()}
 		ends := p.table.Cut
-		if t.Model() == schema.ModelUpsert {
+		if t.Model().HasKeyIndex() {
 			// In an upsert table, rows in pruned segments still supersede rows in other segments.
 			// Servers therefore need the snapshot's end position for every partition, even where it
 			// falls on a segment boundary.

@@ -122,7 +122,7 @@ func (p *Prepared) policyReads() bool {
 }
 
 // readsWritableTables reports whether the statement reads tables that SQL statements can modify. Only for
-// such tables is it worth waiting for the broker to catch up with recent commits; tables fed by a
+// such tables is it worth waiting for the broker to catch up with recent commits; tables fed only by a
 // stream lag behind their source anyway.
 func (p *Prepared) readsWritableTables() bool {
 	switch {

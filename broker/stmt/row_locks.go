@@ -239,7 +239,7 @@ func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *s
 	case err != nil || found == nil || found.Virtual != nil:
 	case found.Table == nil || found.View != nil:
 		lp.unlockable = "a view"
-	case found.Offline != nil || found.Table.Model() == schema.ModelUpsert || found.Table.Source() == schema.SourceStream:
+	case found.Offline != nil || !found.Table.Model().SupportsRowLocks() || !found.Table.Source().AcceptsSQL():
 		lp.unlockable = "a stream table"
 	default:
 		// A row lock makes concurrent writers fail, so locking requires the UPDATE privilege, as in

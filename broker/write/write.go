@@ -152,7 +152,7 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 		Id: clusterstate.BlockID(w.id, n), TableId: t.ID, Bucket: uint32(bucket), Rows: uint64(rows.N), Bytes: uint64(len(data)),
 		SchemaVersion: t.Schema.Version,
 	}
-	if t.Model() == schema.ModelTemporal {
+	if t.Model().KeepsHistory() {
 		b.Digest = rowblock.Digest(rows)
 		b.KeyHashes = rowblock.KeyHashes(rowblock.KeyColumns(t, rows), clusterstate.MaxCommitKeys)
 	}

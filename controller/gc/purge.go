@@ -48,10 +48,12 @@ type purgeProgress struct {
 // filtered is true and the table filters out the erased values during ingestion.
 func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, filtered bool) error {
 	filtered = filtered && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
-	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !filtered {
-		feature := "partial upserts"
-		if !u.Partial {
-			feature = "several comparison columns"
+	if def.MergesRows() && tab.Pause == nil && !filtered {
+		feature := "several comparison columns"
+		if def.Config.PartialUpsert() {
+			feature = "partial upserts"
+		} else if def.Config.MergesChanges() {
+			feature = "change events that omit unchanged values"
 		}
 		return apierr.Conflict("cannot purge table %q while it is ingesting: it uses %s, which could copy purged values into new rows; "+
 			"pause it until the purge is done", tab.Name, feature)
@@ -198,7 +200,7 @@ func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) 
 	if tab.Temporal {
 		kind = schema.TaskErase
 	}
-	if tab.Temporal || def.Model() == schema.ModelUpsert {
+	if def.Model().Versioned() {
 		of := map[uint32][]*pb.Segment{}
 		for _, seg := range segs {
 			of[seg.Partition] = append(of[seg.Partition], seg)

@@ -92,7 +92,7 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 			"load a staging table, then run INSERT INTO %s SELECT from the staging table",
 			tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
-	case def.Source() != schema.SourceStream || def.Model() == schema.ModelUpsert:
+	case def.Source().AcceptsSQL() || def.Model().Versioned():
 		return apierr.Conflict("cannot load files into table %q: file loads are not supported for REALTIME tables that use upsert, dedup or SQL writes",
 			lookup.TypedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:

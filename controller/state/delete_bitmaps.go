@@ -66,8 +66,7 @@ func (s *State) chosenSegment(tab *pb.Table, d *pb.SegmentRows) (*pb.Segment, er
 // hide another row with the same key. When the segment of the winning row is deleted, a server
 // marks the hidden row as deleted so that it does not reappear.
 func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
-	return len(w.Deletes) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
-		tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) && t.Counterpart(tab) == nil
+	return len(w.Deletes) > 0 && len(w.Blocks) == 0 && !w.Truncate && t.streamOnly(tab) && t.Counterpart(tab) == nil
 }
 
 // blockDeletes holds rows that one transaction both inserted and deleted.

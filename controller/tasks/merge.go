@@ -64,8 +64,8 @@ type mergeSettings struct {
 func planMerge(s *Scope) ([]Subtask, error) {
 	m := &merger{s: s, maxSubtasks: s.Settings.Int(schema.TaskMaxSubtasks, maxSubtasks)}
 	levels := mergeLevels(s.Settings)
-	if s.Def.Model().Versioned() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
-		return nil, fmt.Errorf("table %q: upsert and dedup tables cannot be rolled up", s.Def.Name)
+	if !s.Def.CanRollUp() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
+		return nil, fmt.Errorf("table %q cannot be rolled up because it has a primary, unique or foreign key", s.Def.Name)
 	}
 	if len(levels) == 0 {
 		for run := range m.runs() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // day returns the start of day n of a fixed month, in Unix microseconds.
@@ -89,6 +90,15 @@ func TestMergeLevels(t *testing.T) {
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.mergeType":"rollup"}}`, "s0", at(3, 1))
 	// The daily level is planned first and takes all segments.
 	f(`{"MergeRollupTask":{"1week.bucketTimePeriod":"7d","1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...)
+}
+
+// A rollup rounds times and sums metrics, so it could give two rows the same key.
+func TestKeyedTableIsNotRolledUp(t *testing.T) {
+	def := &schema.Table{Schema: &schema.Schema{PrimaryKey: []string{"at"}}, Config: &schema.TableConfig{UniqueKey: true}}
+	_, err := planMerge(&Scope{Def: def, Settings: map[string]string{"1day.bucketTimePeriod": "1d", "1day.mergeType": "rollup"}})
+	if err == nil || !strings.Contains(err.Error(), "cannot be rolled up") {
+		t.Errorf("got %v, want a refusal", err)
+	}
 }
 
 func TestSchedule(t *testing.T) {

@@ -91,5 +91,5 @@ func (t *Table) OnlyGainsColumns(next *Schema) bool {
 // merges substitute that value, so the table must not resolve row versions, whose readers take an
 // absent column for NULL. A stream's records can be read again, and would then get another value.
 func (c *TableConfig) AllowsMissingValues() bool {
-	return c.Stream == nil && (c.Model() == ModelAppend || c.Model() == ModelKeyed)
+	return !c.Source().HasStream() && !c.Model().Versioned()
 }

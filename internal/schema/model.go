@@ -18,13 +18,41 @@ const (
 	ModelTemporal
 )
 
-// Versioned reports whether a row is changed by appending a new version of it. A row can then be
-// superseded by a row in another segment, so all segments of a table partition must be on the same
-// server and be read together.
-func (m Model) Versioned() bool { return m == ModelUpsert || m == ModelTemporal }
+// modelTraits are the answers that the methods of Model give.
+type modelTraits struct {
+	versioned, uniquePrimaryKey, keyIndex, history, truncate, rowLocks bool
+}
 
-// UniquePrimaryKey reports whether queries never see two rows with the same primary key.
-func (m Model) UniquePrimaryKey() bool { return m == ModelKeyed || m == ModelUpsert }
+// traits has an entry for every model. Code outside this package compares a Model with a constant only
+// to select the model's strategy or to use its config.
+var traits = [...]modelTraits{
+	ModelAppend:   {truncate: true, rowLocks: true},
+	ModelKeyed:    {uniquePrimaryKey: true, truncate: true, rowLocks: true},
+	ModelUpsert:   {versioned: true, uniquePrimaryKey: true, keyIndex: true},
+	ModelTemporal: {versioned: true, history: true, truncate: true, rowLocks: true},
+}
+
+// Versioned reports whether a row is changed by appending a new version of it, instead of through a
+// delete bitmap. A row can then be superseded by a row in another segment, so all segments of a table
+// partition must be on the same server, and be read, purged and expired together.
+func (m Model) Versioned() bool { return traits[m].versioned }
+
+// UniquePrimaryKey reports whether the primary key identifies a row in the results of queries.
+func (m Model) UniquePrimaryKey() bool { return traits[m].uniquePrimaryKey }
+
+// HasKeyIndex reports whether servers keep a primary-key index of each partition (server/pkindex), which
+// decides whether a row is visible.
+func (m Model) HasKeyIndex() bool { return traits[m].keyIndex }
+
+// KeepsHistory reports whether every write is a numbered commit, as of which the table can be read. No
+// statement but ERASE and EXPIRE then removes a stored row.
+func (m Model) KeepsHistory() bool { return traits[m].history }
+
+// SupportsTruncate reports whether the TRUNCATE statement can empty the table.
+func (m Model) SupportsTruncate() bool { return traits[m].truncate }
+
+// SupportsRowLocks reports whether SELECT … FOR UPDATE can protect rows from concurrent SQL writes.
+func (m Model) SupportsRowLocks() bool { return traits[m].rowLocks }
 
 // Source says how rows reach a table's consuming segments, and selects a server's ingestion path
 // (server/consume). Files are not a source: a file load adds sealed segments, and tables of every
@@ -46,6 +74,11 @@ const (
 
 // HasStream reports whether the table ingests from a stream, with or without SQL writes.
 func (s Source) HasStream() bool { return s != SourceSQL }
+
+// AcceptsSQL reports whether SQL statements can write to the table. All of its new rows then pass through
+// commits to its write partitions, even those of a stream. A hybrid table, which consists of two tables,
+// accepts no SQL writes regardless of their sources.
+func (s Source) AcceptsSQL() bool { return s != SourceStream }
 
 // Model returns the table model, or ModelAppend if c is nil. It is not a cached field because
 // configs are also built as literals, and are inspected while they are being parsed.
@@ -91,3 +124,11 @@ func (t *Table) MergesRows() bool {
 	u := t.Config.Upsert
 	return u != nil && (u.Partial || len(u.Comparisons) > 0 || t.Config.MergesChanges()) && t.Model() == ModelUpsert
 }
+
+// InsertOverwrites reports whether a write can change or yield to a stored row that it has not read,
+// because the table resolves rows with the same key by itself.
+func (t *Table) InsertOverwrites() bool { return t.Model().Versioned() || t.Config.Overwrites() }
+
+// CanRollUp reports whether background tasks may combine rows, which also rounds their times and sums
+// their metrics. That would bypass key constraints and the resolution of versions.
+func (t *Table) CanRollUp() bool { return !t.Model().Versioned() && !t.HasKeyConstraints() }

@@ -33,3 +33,15 @@ func TestModelAndSource(t *testing.T) {
 		t.Errorf("nil table: got model %d", m)
 	}
 }
+
+func TestOmittedAsNull(t *testing.T) {
+	table := &Table{
+		Schema: &Schema{PrimaryKey: []string{"k"}, Fields: []Field{{Name: "k"}, {Name: "at"}, {Name: "gone"}, {Name: "required", NotNull: true}, {Name: "v"}}},
+		Config: &TableConfig{Upsert: &UpsertConfig{Partial: true, Default: Overwrite, Compare: "at", Deleted: "gone"}},
+	}
+	for i, f := range table.Schema.Fields {
+		if got := table.OmittedAsNull(i); got != (f.Name == "v") {
+			t.Errorf("column %s: got %t", f.Name, got)
+		}
+	}
+}

@@ -44,6 +44,18 @@ type DedupConfig struct {
 // of failing.
 func (c *TableConfig) Overwrites() bool { return (c.Upsert != nil || c.Dedup != nil) && c.UniqueKey }
 
+// PartialUpsert reports whether a new row is merged with the stored row of its key, by servers or by
+// brokers.
+func (c *TableConfig) PartialUpsert() bool { return c.Upsert != nil && c.Upsert.Partial }
+
+// TombstoneColumn returns the name of the column that marks a row as the deletion of its key, or "".
+func (c *TableConfig) TombstoneColumn() string {
+	if c.Upsert == nil {
+		return ""
+	}
+	return c.Upsert.Deleted
+}
+
 // ReadsChanges reports whether the records of the table's stream are change events of a database.
 func (c *TableConfig) ReadsChanges() bool { return c.Stream != nil && c.Stream.Decoder == "debezium" }
 
@@ -63,22 +75,32 @@ func (t *Table) AppliesTruncate() bool {
 
 // MergedBy returns each column's partial upsert strategy, or "" if the column is not merged.
 func (t *Table) MergedBy() []Strategy {
-	u, out := t.Config.Upsert, make([]Strategy, len(t.Schema.Fields))
+	out := make([]Strategy, len(t.Schema.Fields))
 	for i := range out {
-		name := t.Schema.Fields[i].Name
-		if slices.Contains(u.Comparisons, name) {
-			out[i] = Overwrite
-			continue
-		}
-		if !u.Partial || name == u.Compare || name == u.Deleted || slices.Contains(t.Schema.PrimaryKey, name) {
-			continue
-		}
-		out[i] = u.Default
-		if s, own := u.Strategies[name]; own {
-			out[i] = s
-		}
+		out[i] = t.mergeStrategy(t.Schema.Fields[i].Name)
 	}
 	return out
+}
+
+func (t *Table) mergeStrategy(column string) Strategy {
+	u := t.Config.Upsert
+	switch {
+	case slices.Contains(u.Comparisons, column):
+		return Overwrite
+	case !u.Partial || column == u.Compare || column == u.Deleted || slices.Contains(t.Schema.PrimaryKey, column):
+		return ""
+	}
+	if s, own := u.Strategies[column]; own {
+		return s
+	}
+	return u.Default
+}
+
+// OmittedAsNull reports whether a write that omits field i gives it NULL instead of its default, so that
+// a partial upsert keeps the stored value. The key, comparison and tombstone columns are not merged, so
+// they get their defaults.
+func (t *Table) OmittedAsNull(i int) bool {
+	return t.Config.PartialUpsert() && !t.Schema.Fields[i].NotNull && t.mergeStrategy(t.Schema.Fields[i].Name) != ""
 }
 
 // Strategy defines how a partial upsert merges the old and new value.

@@ -55,8 +55,7 @@ type Query struct {
 	// if it depends on a schema as of a relative time, or on how much history a temporal table
 	// still retains.
 	Uncacheable bool
-	// Written is true if the query reads a table that is not ingested from a stream, such as a
-	// table written with SQL.
+	// Written is true if the query reads a table that accepts SQL writes.
 	Written bool
 	// NestedLocking is true if a subquery, CTE or view has a locking clause such as FOR UPDATE.
 	NestedLocking bool
@@ -174,7 +173,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		Repeated:      rescannedTables(root),
 		Volatile:      logical.IsVolatile(b.Query),
 		Uncacheable:   b.Uncacheable,
-		Written:       readsStreamlessTable(root),
+		Written:       readsWritableTable(root),
 		NestedLocking: b.NestedLocking,
 	}
 	if p.HasLeafJoins {

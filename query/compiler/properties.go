@@ -37,10 +37,10 @@ func (q *Query) ReadsTables() (reads bool) {
 	return reads
 }
 
-// readsStreamlessTable reports whether a plan reads a table that has no stream.
-func readsStreamlessTable(root plan.Node) (yes bool) {
+// readsWritableTable reports whether a plan reads a table that accepts SQL writes.
+func readsWritableTable(root plan.Node) (yes bool) {
 	plan.EachLeafIn(root, map[*plan.CTE]bool{}, false, func(l *plan.Leaf, _ bool) {
-		yes = yes || !l.Table.Source().HasStream()
+		yes = yes || l.Table.Source().AcceptsSQL()
 	})
 	return yes
 }

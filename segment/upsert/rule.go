@@ -41,7 +41,7 @@ func UndoRetention(t *schema.Table) time.Duration {
 // RuleOf returns the rule of t, or nil if t uses neither upsert nor deduplication.
 func RuleOf(t *schema.Table) *Rule {
 	cfg := t.Config
-	if cfg.Model() != schema.ModelUpsert {
+	if !cfg.Model().HasKeyIndex() {
 		return nil
 	}
 	id := func(name string) (schema.Type, uint32) {

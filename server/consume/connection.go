@@ -40,7 +40,7 @@ func (rt *tableRuntime) open(ctx context.Context) (*tableStream, error) {
 }
 
 func (rt *tableRuntime) openSource(ctx context.Context, def *schema.Table) (ingest.Source, error) {
-	if def.Source() != schema.SourceStream {
+	if def.Source().AcceptsSQL() {
 		return rt.svc.writes.Source(def.ID), nil
 	}
 	src, warnings, err := rt.OpenStream(ctx, def, streamEvents{rt})

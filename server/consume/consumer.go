@@ -205,7 +205,7 @@ func SegmentConfig(t *clusterview.Table, seg *pb.Segment) (*schema.Table, mutabl
 		return nil, none, nil, err
 	}
 	var dec ingest.Decoder = &writelog.Decoder{Fields: table.Schema.Fields}
-	if table.Source() == schema.SourceStream {
+	if !table.Source().AcceptsSQL() {
 		dec, err = transform.NewDecoder(table.Config, table.Schema, transform.Options(table))
 	}
 	return table, mutable.Config{

@@ -212,7 +212,7 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 	ctx, cancel := context.WithTimeout(ctx, lagProbeTimeout)
 	defer cancel()
 	offsets := rt.stalledOffsets()
-	if def := rt.Def(); len(offsets) > 0 && def.Source() != schema.SourceStream {
+	if def := rt.Def(); len(offsets) > 0 && def.Source().AcceptsSQL() {
 		// This table ingests its stream through transactions (package feed), so src supplies
 		// committed writes and is not the external stream. The feeder has closed its connection to
 		// that stream, so open a new one.
@@ -229,7 +229,7 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 // stalledOffsets returns the positions of the table's stream partitions that are not being read.
 func (rt *tableRuntime) stalledOffsets() map[uint32]string {
 	reports := rt.feed.Reports()
-	if rt.Def().Source() == schema.SourceStream {
+	if !rt.Def().Source().AcceptsSQL() {
 		for _, c := range rt.svc.consumersOf(rt.Def().ID) {
 			if c.rt == rt {
 				reports = append(reports, c.Describe())

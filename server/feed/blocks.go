@@ -156,7 +156,7 @@ func (f *feeder) encodeParts(parts []*feedPart) ([]*encodedBlock, error) {
 			return nil, err
 		}
 	}
-	hashKeys := f.table.Temporal() != nil && rows <= clusterstate.MaxCommitKeys
+	hashKeys := f.table.Model().KeepsHistory() && rows <= clusterstate.MaxCommitKeys
 	byBucket := make([][]*encodedBlock, f.table.Buckets())
 	var encoders safego.Group
 	encoders.SetLimit(resource.Cores())

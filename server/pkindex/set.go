@@ -119,7 +119,7 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 func (s *Set) Reconcile(st *clusterview.State) {
 	wanted := map[partitionID]*Partition{}
 	for _, t := range st.Tables {
-		if t.Def.Model() != schema.ModelUpsert {
+		if !t.Def.Model().HasKeyIndex() {
 			continue
 		}
 		for partition, span := range s.spans(t) {

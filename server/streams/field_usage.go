@@ -77,6 +77,5 @@ func (u *FieldUsage) AppendRows(b *column.Batch, t *schema.Table) {
 
 // isOptionalByDesign reports whether ordinary records are not expected to have a value for a column.
 func isOptionalByDesign(cfg *schema.TableConfig, f *schema.Field) bool {
-	return f.ID == schema.OpColumnID || cfg.Upsert != nil && f.Name == cfg.Upsert.Deleted ||
-		cfg.Temporal != nil && f.Name == cfg.Temporal.ValidTo
+	return f.ID == schema.OpColumnID || f.Name == cfg.TombstoneColumn() || cfg.Temporal != nil && f.Name == cfg.Temporal.ValidTo
 }

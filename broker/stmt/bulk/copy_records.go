@@ -140,7 +140,7 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 // takesDefault reports whether a record without a value for f gets the column's SQL default. In a
 // partial upsert, a missing value keeps the stored one instead.
 func (c *CopyIn) takesDefault(f *schema.Field) bool {
-	if u := c.table.Config.Upsert; u != nil && u.Partial && !f.NotNull {
+	if c.table.OmittedAsNull(c.table.Schema.Index(f.Name)) {
 		return false
 	}
 	return f.Computed != "" || f.HasDefault && c.table.Schema.ColumnNulls

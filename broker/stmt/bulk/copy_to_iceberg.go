@@ -46,7 +46,7 @@ func newCopyToIceberg(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *p
 			// view, is exported like a query.
 			ci.table = known.Table
 		}
-		if ci.table.Model() == schema.ModelTemporal {
+		if ci.table.Model().KeepsHistory() {
 			if ci.asOf, err = copiedCommit(env, p.Parsed, c.Relation); err != nil {
 				return nil, err
 			}
@@ -174,7 +174,7 @@ func (ci *copyToIceberg) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Ex
 // snapshot writes the rows as a snapshot of t and returns their number.
 func (ci *copyToIceberg) snapshot(env *stmt.Env, ex *stmt.Execution, t *iceberg.Table, params []column.Value) (n int64, err error) {
 	state, then := &iceberg.Snapshot{At: env.Now()}, ci.table
-	if ci.table.Model() == schema.ModelTemporal {
+	if ci.table.Model().KeepsHistory() {
 		if state, then, err = ci.commit(env, ex); err != nil {
 			return 0, err
 		}
@@ -224,7 +224,7 @@ func (ci *copyToIceberg) tableQuery(env *stmt.Env, shape *iceberg.Shape, by []ic
 	}
 	table := env.TableRef(ci.table, "")
 	switch {
-	case ci.table.Model() != schema.ModelTemporal:
+	case !ci.table.Model().KeepsHistory():
 	case commit == 0: // No commit has written to the table.
 		q.Limit = sql.Int(0)
 	default:

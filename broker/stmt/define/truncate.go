@@ -38,7 +38,7 @@ func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg
 		if err != nil {
 			return err
 		}
-		if t.Model() == schema.ModelUpsert {
+		if !t.Model().SupportsTruncate() {
 			return sqlerr.Unsupported("TRUNCATE of a stream table").
 				WithHint("Use DELETE instead. A deleted key reappears if the stream delivers a newer row for it.")
 		}
@@ -70,7 +70,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 			continue
 		}
 		c := txn.Change{Table: tab.ID, Truncate: true, CatalogIndex: t.catalogIndex}
-		if tab.Model() == schema.ModelTemporal { // the table becomes empty but keeps its history
+		if tab.Model().KeepsHistory() { // the table becomes empty but keeps its history
 			c.Rollback = clusterstate.RollbackToEmpty
 		}
 		changes = append(changes, c)

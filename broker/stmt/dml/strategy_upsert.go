@@ -80,11 +80,11 @@ func (s upsertStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
 // nullOmittedColumns replaces the defaults of omitted columns with NULL in a partial upsert stream
 // table, so that the stored values remain.
 func (ins *insertPlan) nullOmittedColumns() {
-	if c := ins.table.Config; c.Model() != schema.ModelUpsert || c.Upsert == nil || !c.Upsert.Partial {
+	if !ins.table.MergesRows() {
 		return
 	}
-	for i, how := range ins.table.MergedBy() {
-		if f := &ins.table.Schema.Fields[i]; how != "" && ins.from[i] < 0 && !f.NotNull {
+	for i := range ins.table.Schema.Fields {
+		if f := &ins.table.Schema.Fields[i]; ins.from[i] < 0 && ins.table.OmittedAsNull(i) {
 			if ins.fixed == nil {
 				ins.fixed = map[int]column.Value{}
 			}
@@ -95,7 +95,7 @@ func (ins *insertPlan) nullOmittedColumns() {
 
 // checkMerge rejects MERGE into a partial upsert stream table.
 func checkMerge(t *schema.Table) error {
-	if t.Model() == schema.ModelUpsert && t.Config.Upsert.Partial {
+	if t.MergesRows() && t.Config.PartialUpsert() {
 		return sqlerr.Unsupported("MERGE into a stream table with partial upserts").
 			WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
 	}

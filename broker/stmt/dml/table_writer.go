@@ -300,7 +300,7 @@ func (w *tableWriter) finish() error {
 // detection, so these rows cannot be combined with others. The keys of an upsert table reach the commit
 // only through takeChanges.
 func (w *tableWriter) ownCommit() bool {
-	return w.read != nil || w.keysUnchecked || w.table.Model() == schema.ModelTemporal && !w.env.Txn.DefersCommit()
+	return w.read != nil || w.keysUnchecked || w.table.Model().KeepsHistory() && !w.env.Txn.DefersCommit()
 }
 
 // setBase enables conflict detection for a write to a temporal table. It records the commit that

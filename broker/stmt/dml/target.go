@@ -54,7 +54,7 @@ func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.R
 	if err := AuthorizeWrite(env, p, rel, need, columns); err != nil {
 		return nil, err
 	}
-	if rel.Offline != nil || rel.Table.Source() == schema.SourceStream {
+	if rel.Offline != nil || !rel.Table.Source().AcceptsSQL() {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it ingests from a stream",
 			r.Relname).At(loc).
 			WithHint("%s", streamHint(rel.Table))
@@ -111,7 +111,8 @@ func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need ac
 // authorizeTombstones checks the DELETE privilege if one of the rows deletes its key from an upsert
 // table, which any statement can do by setting the table's deleted_by column.
 func authorizeTombstones(env *stmt.Env, t *schema.Table, rows *column.Batch) error {
-	if t.Model() != schema.ModelUpsert || t.Config.Upsert.Deleted == "" {
+	name := t.Config.TombstoneColumn()
+	if name == "" {
 		return nil
 	}
 	privileges := env.Authz.Privileges()
@@ -119,10 +120,10 @@ func authorizeTombstones(env *stmt.Env, t *schema.Table, rows *column.Batch) err
 	if !ok || privileges.Key() == "" || privileges.On(o, 0).Has(access.Delete) {
 		return nil
 	}
-	deleted := rows.Cols[t.Schema.Index(t.Config.Upsert.Deleted)]
+	deleted := rows.Cols[t.Schema.Index(name)]
 	for i := range rows.N {
 		if v := deleted.Value(i); !v.Null && v.I != 0 {
-			return authz.Denied(o).WithHint("Setting column %q to true deletes the row, so it requires DELETE.", t.Config.Upsert.Deleted)
+			return authz.Denied(o).WithHint("Setting column %q to true deletes the row, so it requires DELETE.", name)
 		}
 	}
 	return nil
@@ -132,7 +133,7 @@ func authorizeTombstones(env *stmt.Env, t *schema.Table, rows *column.Batch) err
 // statement must modify only rows that its own query finds, because only these rows have been
 // filtered by the policies.
 func supportsRowSecurity(parsed *sql.Statement, t *schema.Table) bool {
-	if t.Model().Versioned() || t.Config.Overwrites() {
+	if t.InsertOverwrites() {
 		return false
 	}
 	switch n := parsed.Node.Node.(type) {

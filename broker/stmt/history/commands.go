@@ -114,7 +114,7 @@ func temporalTable(env *stmt.Env, ex *stmt.Execution, v *pg.RangeVar) (*schema.T
 	switch {
 	case err != nil:
 		return nil, err
-	case rel.Table.Model() != schema.ModelTemporal:
+	case !rel.Table.Model().KeepsHistory():
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", v.Relname).At(int(v.Location))
 	}
 	return rel.Table, nil

@@ -30,7 +30,7 @@ func alterTemporal(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if err != nil {
 		return err
 	}
-	if rel.Table.Model() != schema.ModelTemporal || rel.Object != nil {
+	if !rel.Table.Model().KeepsHistory() || rel.Object != nil {
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", c.Table.Relname).At(int(c.Table.Location))
 	}
 	return object.EditTable(ex.Ctx, env, ex, rel, func(t *ddl.Table) error {

@@ -181,7 +181,7 @@ func (t *target) storedValue(name string, value column.Value) (column.Value, err
 
 // from returns the table's FROM clause, which covers the entire history of a temporal table.
 func (t *target) from() string {
-	if t.def.Model() == schema.ModelTemporal {
+	if t.def.Model().KeepsHistory() {
 		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
 	}
 	if view, _, keepsRows := strings.Cut(t.def.Name, "~"); keepsRows {

@@ -143,7 +143,7 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *rest.Client, t *target) (err 
 		}
 		e.Filtered = true
 	}
-	if cfg.Model() == schema.ModelTemporal {
+	if cfg.Model().KeepsHistory() {
 		e.Job, err = t.eraseKeys(cmd, c)
 		return err
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
@@ -58,7 +57,7 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if def.Model() == schema.ModelTemporal {
+	if def.Model().KeepsHistory() {
 		return nil, apierr.Invalid("table %q is temporal: use ERASE FROM %s WHERE … to erase rows by key", tab.Name, tab.Name)
 	}
 	if strings.TrimSpace(req.Where) == "" {
@@ -77,10 +76,8 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 		}
 		return h.countMatches(r, tab, req.Where)
 	}
-	if def.Model() == schema.ModelUpsert {
-		if err := h.GC.CheckUpsertPurge(tab, def, req.Filtered); err != nil {
-			return nil, err
-		}
+	if err := h.GC.CheckUpsertPurge(tab, def, req.Filtered); err != nil {
+		return nil, err
 	}
 	params, err := json.Marshal(gc.PurgeParameters{Where: req.Where, Now: h.Now().UnixMicro(), Erasure: req.Filtered})
 	if err != nil {

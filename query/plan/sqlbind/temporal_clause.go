@@ -165,7 +165,7 @@ func (b *binder) resolveAtTag(r *pg.RangeVar, own *plan.TimeClause, ref plan.Rel
 // time. This works for literals and stable functions, but not for parameters. A view always sees
 // the columns that it was defined with.
 func (b *binder) historicalSchema(found *plan.Relation) (*plan.Relation, error) {
-	if found.Table.Model() != schema.ModelTemporal || b.nested > 0 || b.opt.TableAt == nil {
+	if !found.Table.Model().KeepsHistory() || b.nested > 0 || b.opt.TableAt == nil {
 		return found, nil
 	}
 	c := b.opt.SystemTime

@@ -44,7 +44,7 @@ func (b *binder) historyOf(f *pg.FuncCall, sc *scope) (*logical.Relation, error)
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", strings.Join(table, ".")).At(loc)
 	case found.View != nil:
 		space, name = found.View.Schema, found.View.Name
-	case found.Table.Model() != schema.ModelTemporal:
+	case !found.Table.Model().KeepsHistory():
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", found.Qualifier()).At(loc)
 	default:
 		space, _ = schema.SplitSchema(found.Table.Name)

@@ -3,7 +3,6 @@ package typecheck
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -87,7 +86,7 @@ func (g *groupCheck) functionallyDependent(v *logical.ColumnVar) bool {
 		return false
 	}
 	t := v.Rel.Table.Table
-	if t.Model() != schema.ModelKeyed || len(t.Schema.PrimaryKey) == 0 {
+	if !t.Model().UniquePrimaryKey() || len(t.Schema.PrimaryKey) == 0 {
 		return false
 	}
 	for _, name := range t.Schema.PrimaryKey {

@@ -36,9 +36,15 @@ func (s upsertStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) erro
 func (s upsertStrategy) unchanged() []*pg.Node {
 	t := s.table
 	u, how, values := t.Config.Upsert, t.MergedBy(), make([]*pg.Node, len(t.Schema.Fields))
-	for i, by := range how { // in a partial upsert, NULL keeps the previous value
-		if by != "" && by != schema.ForceOverwrite && !t.Schema.Fields[i].NotNull && u.Partial {
-			values[i] = sql.Null()
+	for i, by := range how {
+		switch {
+		case !u.Partial || by == "" || by == schema.ForceOverwrite:
+		case !t.Schema.Fields[i].NotNull:
+			values[i] = sql.Null() // keeps the previous value
+		case by == schema.Increment: // the stored value would be added to itself
+			values[i] = sql.Int(0)
+		case by == schema.Append:
+			values[i] = sql.String("{}")
 		}
 	}
 	return values
@@ -74,11 +80,11 @@ func (s upsertStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
 // nullOmittedColumns replaces the defaults of omitted columns with NULL in a partial upsert stream
 // table, so that the stored values remain.
 func (ins *insertPlan) nullOmittedColumns() {
-	if c := ins.table.Config; c.Model() != schema.ModelUpsert || c.Upsert == nil || !c.Upsert.Partial {
+	if !ins.table.MergesRows() {
 		return
 	}
-	for i, how := range ins.table.MergedBy() {
-		if f := &ins.table.Schema.Fields[i]; how != "" && ins.from[i] < 0 && !f.NotNull {
+	for i := range ins.table.Schema.Fields {
+		if f := &ins.table.Schema.Fields[i]; ins.from[i] < 0 && ins.table.OmittedAsNull(i) {
 			if ins.fixed == nil {
 				ins.fixed = map[int]column.Value{}
 			}
@@ -89,7 +95,7 @@ func (ins *insertPlan) nullOmittedColumns() {
 
 // checkMerge rejects MERGE into a partial upsert stream table.
 func checkMerge(t *schema.Table) error {
-	if t.Model() == schema.ModelUpsert && t.Config.Upsert.Partial {
+	if t.MergesRows() && t.Config.PartialUpsert() {
 		return sqlerr.Unsupported("MERGE into a stream table with partial upserts").
 			WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
 	}

@@ -22,9 +22,8 @@ import (
 // replace this policy. In both cases, a segment with many deleted rows is rewritten on its own.
 
 func init() {
-	Add(&Type{Name: schema.TaskMerge, Plan: planMerge, Always: func(s *Scope) bool {
-		return s.Def.Type == schema.Realtime || s.State.Partition(s.Table.Id, clusterstate.WritePartition) != nil
-	}})
+	// The task applies even to a table that has only loaded segments, because DELETE can empty them.
+	Add(&Type{Name: schema.TaskMerge, Plan: planMerge, Always: func(*Scope) bool { return true }})
 }
 
 // SettingMergeAge is the cluster setting that overrides mergeAge.

@@ -58,7 +58,7 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, path []string) (tex
 	}
 	text = visibleName(e.namespace, name, path)
 	cols := refs[i].columnsOf(e.table.Schema)
-	if e.isTable() && cols != nil {
+	if cols != nil {
 		list := make([]string, 0, len(cols))
 		for _, c := range cols {
 			f := fieldByID(e.table.Schema, c.ID)

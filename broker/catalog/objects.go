@@ -105,7 +105,7 @@ type Ref struct {
 	// TableType identifies the OFFLINE or REALTIME part of a hybrid table if the name has the
 	// corresponding suffix, and is otherwise empty.
 	TableType schema.TableType `json:"tableType,omitempty"`
-	// Columns lists the columns that the referenced table had when the view or function was
+	// Columns lists the columns that the referenced table or view had when the definition was
 	// created.
 	Columns []RefColumn `json:"columns,omitempty"`
 }
@@ -404,6 +404,10 @@ func (c *boundCatalog) Relation(ctx context.Context, schemaName, name string, qu
 		}
 		if err == nil && rel.Table != nil {
 			rel.Columns = r.columnsOf(rel.Table.Schema)
+		}
+		if err == nil && rel.View != nil && len(r.Columns) > 0 {
+			// Leave out the columns that CREATE OR REPLACE VIEW has appended since.
+			rel.View.Names = rel.View.Names[:min(len(r.Columns), len(rel.View.Names))]
 		}
 		return rel, err
 	}

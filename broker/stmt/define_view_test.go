@@ -38,3 +38,19 @@ func TestMaterializedViews(t *testing.T) {
 		drop table t
 	`)
 }
+
+// A view keeps its columns when a view that it reads with * gains a column.
+func TestReplacedViewKeepsDependents(t *testing.T) {
+	testengine.RunScript(t, `
+		create view inner_view as select 1 a
+		create view starred as select *, 'last' z from inner_view
+		create view joined as select b from inner_view, (select 5 b) other
+		create view whole as select to_json(v) j from inner_view v
+		create or replace view inner_view as select 2 a, 3 b
+		select * from inner_view => 2|3
+		select * from starred => 2|last
+		select * from joined => 5
+		select * from whole => {"a":2}
+		select pg_get_viewdef('starred') ~ 'from .SELECT a FROM inner_view. inner_view' => t
+	`)
+}

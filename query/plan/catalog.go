@@ -149,7 +149,7 @@ type View struct {
 	// Stmt is the view's query. Catalog resolves its names as of the view's creation.
 	Stmt    *sql.Statement
 	Catalog Catalog
-	// Names overrides the column names of the query.
+	// Names, if set, overrides the column names of the query. Any further columns are hidden.
 	Names []string
 	// Barrier and Invoker are the options security_barrier and security_invoker.
 	Barrier, Invoker bool

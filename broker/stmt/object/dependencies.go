@@ -49,6 +49,10 @@ func (rec *Recorder) Relation(ctx context.Context, schemaName, name string, quot
 				f := &resolved.Table.Schema.Fields[i]
 				ref.Columns = append(ref.Columns, catalog.RefColumn{ID: f.ID, Name: f.Name})
 			}
+		} else if rel.View != nil {
+			for i, name := range rel.View.Names {
+				ref.Columns = append(ref.Columns, catalog.RefColumn{ID: uint32(i + 1), Name: name})
+			}
 		}
 	}
 	if !slices.ContainsFunc(rec.Refs, func(r catalog.Ref) bool { return r.Schema == schemaName && r.Name == name }) {

@@ -83,5 +83,10 @@ func (b *binder) view(v *plan.View) (*logical.Relation, error) {
 		}
 	}
 	rel := logical.NewQueryRelation(v.Name, q)
+	if visible := rel.Visible(); 0 < len(v.Names) && len(v.Names) < len(visible) {
+		for _, i := range visible[len(v.Names):] {
+			rel.Cols[i].Hidden = true
+		}
+	}
 	return rel, rel.Rename(v.Names)
 }

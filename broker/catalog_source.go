@@ -283,7 +283,7 @@ func (s *source) Sessions(ctx context.Context) []catalog.Session {
 	var out []catalog.Session
 	for _, a := range s.b.activities(ctx) {
 		out = append(out, catalog.Session{PID: a.PID, User: a.User, App: a.App, Client: a.Remote, State: a.State, Text: a.Query,
-			Opened: a.Opened, Started: a.Started, Changed: a.Change})
+			Opened: a.Opened, Started: a.Started, Changed: a.Change, TLS: a.TLS, Locks: a.Locks})
 	}
 	return out
 }

@@ -201,7 +201,10 @@ func TestSideChannels(t *testing.T) {
 	f.expectHTTP("ana", "POST /v1/tables/vault/purge", `{"where": "tenant = 'a'", "dryRun": true}`, "403", true)
 
 	run(t, f.admin, "GRANT SELECT ON mine TO ana", "ALTER ROLE ana SET statement_timeout = '1h'")
+	run(t, ana, "SELECT pg_advisory_lock(7303)")
 	for _, sql := range []string{
+		"pg_locks WHERE objid = 7303", "pg_authid WHERE rolname = 'ana'", "pg_shadow WHERE usename = 'ana'",
+		fmt.Sprint("pg_stat_ssl WHERE NOT ssl AND pid = ", ana.PgConn().PID()),
 		"pg_roles WHERE rolname = 'ana'", "pg_user WHERE usename = 'ana'", "pg_auth_members", "pg_db_role_setting", "pg_stat_activity WHERE usename = 'ana'",
 		"information_schema.table_privileges WHERE grantee = 'ana'", "information_schema.table_privileges WHERE table_name = 'mine' AND grantee = 'ana'",
 	} {

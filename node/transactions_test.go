@@ -269,6 +269,37 @@ DISCARD ALL`)
 	script(t, b, "SELECT pg_advisory_lock(1)")
 }
 
+func TestLocksAreListed(t *testing.T) {
+	n := sharedNode(t)
+	a, b, observer := connect(t, n), connect(t, n), connect(t, n)
+	locksOf := func(conn *pgx.Conn) string {
+		return fmt.Sprintf(`SELECT coalesce(string_agg(concat_ws(' ', locktype, relation::regclass, classid, objid, objsubid, mode, granted,
+			waitstart IS NULL), '; ' ORDER BY locktype, objid, mode), 'none') FROM pg_locks WHERE pid = %d`, conn.PgConn().PID())
+	}
+	scripted(t, a, `
+CREATE TABLE listed (id int PRIMARY KEY)
+INSERT INTO listed VALUES (1), (2)
+SELECT pg_advisory_lock(-4294967295), pg_advisory_lock(-4294967295)
+BEGIN
+SELECT pg_advisory_xact_lock_shared(7302, 2)
+LOCK listed IN SHARE MODE
+SELECT * FROM listed WHERE id = 1 FOR UPDATE
+SELECT * FROM listed WHERE id = 2 FOR SHARE`)
+	const sessionLock = "advisory 4294967295 1 1 ExclusiveLock t t"
+	expectAnswer(t, observer, locksOf(a), sessionLock+"; advisory 7302 2 2 ShareLock t t; relation listed RowShareLock t t; relation listed ShareLock t t")
+
+	scripted(t, b, "SET LOCAL lock_timeout = 1; SELECT pg_advisory_lock(7302, 2) -- 55P03")
+	expectAnswer(t, observer, locksOf(b), "none")
+	granted := answerLater(b, "SELECT pg_advisory_lock(7302, 2)")
+	awaitAnswer(t, observer, locksOf(b), "advisory 7302 2 2 ExclusiveLock f f")
+	script(t, a, "COMMIT")
+	granted()
+	expectAnswer(t, observer, locksOf(a), sessionLock)
+	expectAnswer(t, observer, locksOf(b), "advisory 7302 2 2 ExclusiveLock t t")
+	script(t, b, "SELECT pg_advisory_unlock_all()")
+	expectAnswer(t, observer, locksOf(b), "none")
+}
+
 func TestRowLocks(t *testing.T) {
 	n := sharedNode(t)
 	a, b := connect(t, n), connect(t, n)

@@ -42,7 +42,14 @@ func (s *snapshot) eachGrant(e *entry, column uint32, some access.Privileges, f 
 	if e != nil {
 		acl = s.aclOf(e)
 	}
-	owner, all := cmp.Or(acl.Owner, s.roleSet().admin), access.Table.All()&^acl.Waived
+	s.eachGrantOf(acl, access.Table, column, some, f)
+}
+
+// eachGrantOf is like eachGrant, for the ACL of an object of any kind.
+func (s *snapshot) eachGrantOf(
+	acl access.ACL, kind access.Kind, column uint32, some access.Privileges, f func(grantor, grantee, privilege, grantable string),
+) {
+	owner, all := cmp.Or(acl.Owner, s.roleSet().admin), kind.All()&^acl.Waived
 	for _, g := range append(acl.Grants, access.Grant{Role: owner, Privileges: all, Options: all}) {
 		if g.Column != 0 && g.Column != column {
 			continue
@@ -89,13 +96,49 @@ func columnPrivilegeRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch 
 	return r.Done(map[string]any{"table_catalog": c.src.Database()})
 }
 
+// functionACL returns the ACL of a user-defined function. stored is false if it is the default ACL.
+func (s *snapshot) functionACL(p userProc) (acl access.ACL, stored bool) {
+	return s.roleSet().model.ACL(access.Object{Kind: access.Function, ID: p.Id})
+}
+
+func routinePrivilegeRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "specific_schema", "specific_name", "routine_schema", "routine_name", "grantor", "grantee", "privilege_type", "is_grantable")
+	for _, p := range s.userProcs() {
+		acl, _ := s.functionACL(p)
+		s.eachGrantOf(acl, access.Function, 0, access.Execute, func(grantor, grantee, privilege, grantable string) {
+			r.Add(p.namespace, p.specificName(), p.namespace, p.name, grantor, grantee, privilege, grantable)
+		})
+	}
+	return c.doneInDatabase(r)
+}
+
+// usagePrivilegeRows lists the USAGE privileges on sequences, and on collations, which everyone may
+// use.
+func usagePrivilegeRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "object_schema", "object_name", "object_type", "grantor", "grantee", "privilege_type", "is_grantable")
+	for _, name := range collations {
+		r.Add("pg_catalog", name, "COLLATION", s.roleSet().admin, "PUBLIC", "USAGE", "NO")
+	}
+	for _, e := range s.entries {
+		if e.seq != nil {
+			s.eachGrantOf(s.aclOf(e), access.Sequence, 0, access.Usage, func(grantor, grantee, privilege, grantable string) {
+				r.Add(e.namespace, e.name, "SEQUENCE", grantor, grantee, privilege, grantable)
+			})
+		}
+	}
+	return c.doneInDatabase(r)
+}
+
+// firstDefaultACLOID is the OID of the first row of pg_default_acl.
+const firstDefaultACLOID = 1 << 29
+
 func defaultACLRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "oid", "defaclrole", "defaclnamespace", "defaclobjtype", "defaclacl")
 	letters := map[access.Kind]string{access.Table: "r", access.Sequence: "S", access.Function: "f", access.Schema: "n"}
 	for o, acl := range s.roleSet().model.ACLs() {
 		if acl.For != "" {
 			space, _ := s.namespaceOID(access.DefaultsSchema(o))
-			r.Add(1<<29+r.Len(), s.roleOID(acl.For), space, letters[o.Kind], acl.Items(o.Kind, 0, acl.For, pgtype.QuoteIdent))
+			r.Add(firstDefaultACLOID+r.Len(), s.roleOID(acl.For), space, letters[o.Kind], acl.Items(o.Kind, 0, acl.For, pgtype.QuoteIdent))
 		}
 	}
 	return r.Done(nil)

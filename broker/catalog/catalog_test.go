@@ -142,6 +142,28 @@ func TestRelDefs(t *testing.T) {
 	}
 }
 
+// TestEveryRelationIsFilledOrHasReason fails if a relation is empty by omission, or if the reason for
+// being empty outlives the relation's emptiness.
+func TestEveryRelationIsFilledOrHasReason(t *testing.T) {
+	for _, d := range relationDefs() {
+		key := d.Schema + "." + d.Name
+		// Some system tables have their own scans instead of a builder; see virtualOf.
+		filled := tableRelations[key] != nil || liveRelations[key] != nil || d.Schema == "system"
+		if reason := emptyReasons()[key]; filled == (reason != "") {
+			t.Errorf("%s needs either a builder or an entry in emptyRelations: has a builder: %v, reason: %q", key, filled, reason)
+		}
+	}
+	for key := range emptyReasons() {
+		if !exists(key) {
+			t.Errorf("a reason for %s, which does not exist", key)
+		}
+	}
+	got := mustQuery(t, New(newFakeSource()), "select obj_description('pg_trigger'::regclass)")
+	if want := "Always empty. Alluvium has no triggers or rules."; got[0] != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func exists(key string) bool {
 	for _, d := range relationDefs() {
 		if d.Schema+"."+d.Name == key {

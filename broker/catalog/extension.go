@@ -11,10 +11,33 @@ const (
 	oidExtension   = 13999
 )
 
+type extension struct{ name, version, comment string }
+
+var (
+	systemExtension     = extension{"alluvium", "1.0", "the tables of the system schema"}
+	availableExtensions = []extension{systemExtension, {"uuid-ossp", "1.1", "uuid_generate_v4, which is built in"}}
+)
+
 func extensionRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
-	r := newRowset(d, "oid", "extname", "extnamespace")
-	r.Add(oidExtension, "alluvium", oidSystem)
-	return r.Done(map[string]any{"extowner": oidOwner, "extrelocatable": false, "extversion": "1.0"})
+	r := newRowset(d, "oid", "extname", "extnamespace", "extversion")
+	r.Add(oidExtension, systemExtension.name, oidSystem, systemExtension.version)
+	return r.Done(map[string]any{"extowner": oidOwner, "extrelocatable": false})
+}
+
+func availableExtensionRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "name", "default_version", "installed_version", "comment")
+	for _, x := range availableExtensions {
+		r.Add(x.name, x.version, ifKnown(x == systemExtension, x.version), x.comment)
+	}
+	return r.Done(nil)
+}
+
+func extensionVersionRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "name", "version", "installed", "comment")
+	for _, x := range availableExtensions {
+		r.Add(x.name, x.version, x == systemExtension, x.comment)
+	}
+	return r.Done(map[string]any{"superuser": false, "trusted": true, "relocatable": false})
 }
 
 // extensionParts adds the pg_depend rows of the extension's members.

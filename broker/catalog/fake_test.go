@@ -2,6 +2,9 @@ package catalog
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"fmt"
 	"strings"
 	"testing"
@@ -149,8 +152,12 @@ func (f *fakeSource) Queries() []Query {
 	return []Query{{ID: "q1", PID: 1001, User: "admin", App: "psql", Client: "127.0.0.1:5000", Text: "select 1", Started: now}}
 }
 func (f *fakeSource) Sessions(context.Context) []Session {
+	encrypted := TLSStatusOf(&tls.ConnectionState{
+		Version: tls.VersionTLS13, CipherSuite: tls.TLS_AES_128_GCM_SHA256, PeerCertificates: []*x509.Certificate{{Subject: pkix.Name{CommonName: "admin"}}},
+	})
 	return []Session{
-		{PID: 1001, User: "admin", App: "psql", Client: "127.0.0.1:5000", Text: "select 1", State: "active", Opened: now, Started: now, Changed: now},
+		{PID: 1001, User: "admin", App: "psql", Client: "127.0.0.1:5000", Text: "select 1", State: "active", Opened: now, Started: now, Changed: now,
+			TLS: encrypted},
 		{PID: 1002, User: "reader", Client: "127.0.0.1:5001", State: "idle", Opened: now, Changed: now},
 	}
 }

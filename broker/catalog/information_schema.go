@@ -56,12 +56,15 @@ func infoTablesRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 }
 
 func infoViewsRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
-	r := newRowset(d, "table_schema", "table_name")
-	eachRelation(s, func(schemaName, name string, view, _ bool) {
-		if view {
-			r.Add(schemaName, name)
+	r := newRowset(d, "table_schema", "table_name", "view_definition")
+	for _, v := range s.defs {
+		if v.Kind == "v" {
+			r.Add(v.Schema, v.Name, nil)
 		}
-	})
+	}
+	for _, e := range s.plainViews() {
+		r.Add(e.namespace, e.name, s.viewText(e, []string{schema.PublicSchema}))
+	}
 	return r.Done(map[string]any{
 		"table_catalog": c.src.Database(), "check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO",
 		"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
@@ -72,8 +75,8 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "table_schema", "table_name", "column_name", "ordinal_position", "is_nullable", "data_type",
 		"character_maximum_length", "character_octet_length", "numeric_precision", "numeric_precision_radix",
 		"numeric_scale", "datetime_precision", "udt_name", "dtd_identifier", "column_default", "is_identity", "identity_generation", "is_updatable",
-		"is_generated", "generation_expression")
-	add := func(schemaName, table string, f *schema.Field, num int, required bool, def, identity any, writes bool, expression any) {
+		"is_generated", "generation_expression", "identity_start", "identity_increment", "identity_minimum", "identity_maximum", "identity_cycle")
+	add := func(schemaName, table string, f *schema.Field, num int, required bool, def, identity any, writes bool, expression any, seq *Sequence) {
 		name, t := f.Name, f.Type
 		is := "NEVER"
 		if expression != nil {
@@ -87,12 +90,17 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		if f.HasTimePrecision && !t.List {
 			x.TimePrecision = f.TimeDigits()
 		}
+		var start, increment, minimum, maximum any
+		if seq != nil {
+			start, increment, minimum, maximum = itoa64(seq.Start), itoa64(seq.Increment), itoa64(seq.Min), itoa64(seq.Max)
+		}
 		r.Add(schemaName, table, name, num, nullable, dataTypeName(t), x.Length, x.Octets, x.Precision, x.Radix, x.Scale,
-			x.TimePrecision, pgtype.InternalName(t), itoa(num), def, yesNo(identity != nil), identity, yesNo(writes), is, expression)
+			x.TimePrecision, pgtype.InternalName(t), itoa(num), def, yesNo(identity != nil), identity, yesNo(writes), is, expression,
+			start, increment, minimum, maximum, yesNo(seq != nil && seq.Cycle))
 	}
 	for _, v := range s.defs {
 		for i, col := range v.Cols {
-			add(v.Schema, v.Name, &schema.Field{Name: col.Name, Type: col.Type}, i+1, false, nil, nil, false, nil)
+			add(v.Schema, v.Name, &schema.Field{Name: col.Name, Type: col.Type}, i+1, false, nil, nil, false, nil, nil)
 		}
 	}
 	for _, e := range s.entries {
@@ -105,22 +113,30 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 			if ddl.Generated(f) {
 				expression = f.Computed
 			}
-			add(e.namespace, e.name, f, i+1, notNull(e, f), defaultOf(e, f), identityOf(f), e.isWritable(), expression)
+			var seq *Sequence
+			if o := s.owned[columnKey{e.id(), f.ID}]; o != nil && identityOf(f) != nil {
+				seq = o.Sequence
+			}
+			add(e.namespace, e.name, f, i+1, notNull(e, f), defaultOf(e, f), identityOf(f), e.isWritable(), expression, seq)
 		}
 	}
 	db := c.src.Database()
 	return r.Done(map[string]any{
 		"table_catalog": db, "udt_catalog": db, "udt_schema": "pg_catalog", "is_self_referencing": "NO",
-		"identity_cycle": "NO",
 	})
 }
 
+var collations = []string{"default", "C", "POSIX"}
+
+// infoCollationRows builds collations and collation_character_set_applicability.
 func infoCollationRows(c *Catalog, _ *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "collation_name")
-	for _, name := range []string{"default", "C", "POSIX"} {
+	for _, name := range collations {
 		r.Add(name)
 	}
-	return r.Done(map[string]any{"collation_catalog": c.src.Database(), "collation_schema": "pg_catalog", "pad_attribute": "NO PAD"})
+	return r.Done(map[string]any{
+		"collation_catalog": c.src.Database(), "collation_schema": "pg_catalog", "pad_attribute": "NO PAD", "character_set_name": "UTF8",
+	})
 }
 
 func characterSetRows(c *Catalog, _ *snapshot, d *relationDef) *column.Batch {

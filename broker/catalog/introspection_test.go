@@ -27,6 +27,23 @@ func TestRelationSizes(t *testing.T) {
 	check("relname = 'events'", "1010|16")
 }
 
+// withDeletes is a source in which 400 rows of the first segment are deleted, and a merge has replaced
+// another segment.
+type withDeletes struct{ *fakeSource }
+
+func (s withDeletes) Segments() []Segment {
+	list := s.fakeSource.Segments()
+	list[0].Deleted = 400
+	return append(list, Segment{Table: "events_REALTIME", Name: "replaced", State: "RETIRED", Rows: 50, Deleted: 50})
+}
+
+func TestDeadRows(t *testing.T) {
+	got := mustQuery(t, New(withDeletes{newFakeSource()}), "SELECT n_live_tup, n_dead_tup FROM pg_stat_user_tables WHERE relname = 'events'")
+	if want := "612|400"; got[0] != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // stalledServers is a source whose servers never respond.
 type stalledServers struct {
 	*fakeSource
@@ -91,6 +108,27 @@ func TestNpgsqlLoadsTypes(t *testing.T) {
 		if rows := mustQuery(t, c, query); len(rows) > 0 {
 			t.Errorf("%s: %q", query, rows)
 		}
+	}
+}
+
+func TestConnectionStatistics(t *testing.T) {
+	c := New(newFakeSource())
+	for query, want := range map[string]string{
+		"SELECT pid, ssl, version, cipher, bits, client_dn FROM pg_stat_ssl ORDER BY pid": "1001|t|TLSv1.3|TLS_AES_128_GCM_SHA256|128|CN=admin 1002|f||||",
+		"SELECT count(*), bool_or(gss_authenticated) FROM pg_stat_gssapi":                 "2|f",
+		"SELECT datname, numbackends, xact_commit IS NULL FROM pg_stat_database":          "alluvium|2|t",
+	} {
+		if got := strings.Join(mustQuery(t, c, query), " "); got != want {
+			t.Errorf("%s: got %q, want %q", query, got, want)
+		}
+	}
+}
+
+func TestEveryAggregateIsInPgAggregate(t *testing.T) {
+	got := mustQuery(t, New(newFakeSource()), `SELECT DISTINCT proname, aggkind, aggnumdirectargs FROM pg_proc LEFT JOIN pg_aggregate ON aggfnoid = oid
+		WHERE prokind = 'a' AND aggkind IS DISTINCT FROM 'n' ORDER BY 1`)
+	if want := "mode|o|0 percentile_cont|o|1 percentile_disc|o|1"; strings.Join(got, " ") != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -22,6 +22,7 @@ var keyColumns = map[string]bool{
 	"table_privileges.table_name": true, "role_table_grants.table_name": true,
 	"column_privileges.table_name": true, "role_column_grants.table_name": true,
 	"table_constraints.table_name": true, "key_column_usage.table_name": true, "constraint_column_usage.table_name": true,
+	"column_udt_usage.table_name": true,
 }
 
 func isKeyColumn(d *relationDef, col int) bool { return keyColumns[d.Name+"."+d.Cols[col].Name] }
@@ -178,7 +179,7 @@ func (s *snapshot) byName() map[string][]*entry {
 
 // rowsPerTable estimates how many rows each table contributes to the catalog relations that list
 // columns.
-var rowsPerTable = map[string]int{"pg_catalog.pg_attribute": 32, "information_schema.columns": 32}
+var rowsPerTable = map[string]int{"pg_catalog.pg_attribute": 32, "information_schema.columns": 32, "information_schema.column_udt_usage": 32}
 
 // liveRows is the row estimate for relations that show runtime state.
 const liveRows = 100
@@ -238,7 +239,7 @@ func (s *snapshot) only(entries []*entry, defs []*relationDef) *snapshot {
 	return &snapshot{
 		version: s.version, entries: entries, exact: s.exact, folded: s.folded, byOID: s.byOID, indexed: s.indexed,
 		namespaces: s.namespaces, objects: s.objects, functions: s.functions, comments: s.comments, refers: s.refers, defs: defs, names: s.names,
-		roleSet: s.roleSet,
+		roleSet: s.roleSet, owned: s.owned,
 	}
 }
 

@@ -199,6 +199,9 @@ func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual) {
 			if o.Sequence == nil {
 				continue
 			}
+			if key := (columnKey{o.Sequence.Table, o.Sequence.Column}); key.table != 0 && s.owned[key] == nil {
+				s.owned[key] = o
+			}
 			s.addEntry(o.SQLObject.Name, &entry{
 				namespace: o.namespace,
 				name:      o.name,
@@ -236,6 +239,9 @@ func (s *snapshot) takeStore(id uint32) *schema.Table {
 	delete(s.exact, t.Name)
 	return t
 }
+
+// columnKey identifies a column by its ID and that of its table.
+type columnKey struct{ table, column uint32 }
 
 type commentKey struct{ id, column uint32 }
 

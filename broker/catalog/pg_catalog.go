@@ -12,12 +12,13 @@ import (
 )
 
 // tableRelations maps catalog relations to the functions that build their rows, for the relations
-// whose contents change only with DDL. A relation that is neither here nor in liveRelations is
-// empty.
+// whose contents change only with DDL. A relation that is neither here nor in liveRelations must
+// be in emptyRelations.
 var tableRelations = map[string]func(*Catalog, *snapshot, *relationDef) *column.Batch{
 	"pg_catalog.pg_type":            typeRows,
 	"pg_catalog.pg_range":           rangeRows,
 	"pg_catalog.pg_proc":            procRows,
+	"pg_catalog.pg_aggregate":       aggregateRows,
 	"pg_catalog.pg_operator":        operatorRows,
 	"pg_catalog.pg_cast":            castRows,
 	"pg_catalog.pg_namespace":       namespaceRows,
@@ -27,6 +28,7 @@ var tableRelations = map[string]func(*Catalog, *snapshot, *relationDef) *column.
 	"pg_catalog.pg_constraint":      constraintRows,
 	"pg_catalog.pg_description":     descriptionRows,
 	"pg_catalog.pg_depend":          dependRows,
+	"pg_catalog.pg_shdepend":        roleDependencyRows,
 	"pg_catalog.pg_rewrite":         rewriteRows,
 	"pg_catalog.pg_extension":       extensionRows,
 	"pg_catalog.pg_am":              amRows,
@@ -52,6 +54,9 @@ var tableRelations = map[string]func(*Catalog, *snapshot, *relationDef) *column.
 	"pg_catalog.pg_stat_all_indexes":  statIndexRows,
 	"pg_catalog.pg_stat_user_indexes": statIndexRows,
 
+	"pg_catalog.pg_available_extensions":         availableExtensionRows,
+	"pg_catalog.pg_available_extension_versions": extensionVersionRows,
+
 	"information_schema.information_schema_catalog_name": catalogNameRows,
 	"information_schema.schemata":                        schemataRows,
 	"information_schema.tables":                          infoTablesRows,
@@ -71,6 +76,23 @@ var tableRelations = map[string]func(*Catalog, *snapshot, *relationDef) *column.
 	"information_schema.role_table_grants":               privilegeRows,
 	"information_schema.column_privileges":               columnPrivilegeRows,
 	"information_schema.role_column_grants":              columnPrivilegeRows,
+	"information_schema.routine_privileges":              routinePrivilegeRows,
+	"information_schema.role_routine_grants":             routinePrivilegeRows,
+	"information_schema.usage_privileges":                usagePrivilegeRows,
+	"information_schema.role_usage_grants":               usagePrivilegeRows,
+	"information_schema.column_udt_usage":                columnTypeRows,
+	"information_schema.data_type_privileges":            typeDescriptorRows,
+	"information_schema.element_types":                   elementTypeRows,
+	"information_schema.column_column_usage":             generatedColumnRows,
+	"information_schema.constraint_table_usage":          constraintTableRows,
+	"information_schema.check_constraint_routine_usage":  checkRoutineRows,
+	"information_schema.view_table_usage":                viewTableRows,
+	"information_schema.view_routine_usage":              viewRoutineRows,
+	"information_schema.routine_table_usage":             routineTableRows,
+	"information_schema.routine_sequence_usage":          routineSequenceRows,
+	"information_schema.routine_routine_usage":           routineRoutineRows,
+
+	"information_schema.collation_character_set_applicability": infoCollationRows,
 }
 
 func namespaceRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {

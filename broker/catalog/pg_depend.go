@@ -1,7 +1,10 @@
 package catalog
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // OIDs of the catalogs that pg_depend refers to.
@@ -10,6 +13,10 @@ const (
 	oidPgConstraint = 2606
 	oidPgRewrite    = 2618
 	oidPgAttrdef    = 2604
+	oidPgAuthid     = 1260
+	oidPgDatabase   = 1262
+	oidPgDefaultACL = 826
+	oidPgPolicy     = 3256
 )
 
 // dependRows builds pg_depend, which records that:
@@ -108,4 +115,62 @@ func (s *snapshot) addSequenceDependency(r *rowset, e *entry) {
 		kind = "i"
 	}
 	r.Add(oidPgClass, e.oid, oidPgClass, table.oid, at+1, kind)
+}
+
+// roleDependencyRows builds pg_shdepend, which records the roles that own an object (o), or that an
+// ACL (a) or a policy (r) names. As in PostgreSQL, it omits the first administrator.
+func roleDependencyRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "dbid", "classid", "objid", "objsubid", "refobjid", "deptype")
+	add := func(class int, oid uint32, position int, kind string, roles ...string) {
+		database := oidDatabase
+		if class == oidPgDatabase {
+			database = 0
+		}
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(roles))) {
+			if role := s.roleOID(name); role != 0 && role != oidOwner {
+				r.Add(database, class, oid, position, role, kind)
+			}
+		}
+	}
+	addGrants := func(class int, oid uint32, position int, acl *access.ACL, column uint32) {
+		var roles []string
+		for _, g := range acl.Grants {
+			if g.Column == column {
+				roles = append(roles, g.Role, g.By)
+			}
+		}
+		add(class, oid, position, "a", slices.DeleteFunc(roles, func(name string) bool { return name == acl.Owner || name == acl.For })...)
+	}
+	addACL := func(class int, oid uint32, acl access.ACL) {
+		add(class, oid, 0, "o", acl.Owner, acl.For)
+		addGrants(class, oid, 0, &acl, 0)
+	}
+
+	model := s.roleSet().model
+	acl, _ := model.ACL(access.Cluster)
+	addACL(oidPgDatabase, oidDatabase, acl)
+	for _, x := range s.namespaces {
+		acl, _ := model.ACL(model.Schema(x.name))
+		addACL(oidPgNamespace, x.oid, acl)
+	}
+	for _, e := range s.entries {
+		acl := s.aclOf(e)
+		addACL(oidPgClass, e.oid, acl)
+		for i := range e.table.Schema.Fields {
+			addGrants(oidPgClass, e.oid, i+1, &acl, e.table.Schema.Fields[i].ID)
+		}
+	}
+	for _, p := range s.userProcs() {
+		acl, _ := s.functionACL(p)
+		addACL(oidPgProc, tableOID(p.Id), acl)
+	}
+	next := uint32(firstDefaultACLOID)
+	for _, acl := range model.ACLs() {
+		if acl.For != "" {
+			addACL(oidPgDefaultACL, next, acl)
+			next++
+		}
+	}
+	s.eachPolicy(false, func(_ *entry, p *access.Policy) { add(oidPgPolicy, tableOID(p.ID), 0, "r", p.Roles...) })
+	return r.Done(map[string]any{"refclassid": oidPgAuthid})
 }

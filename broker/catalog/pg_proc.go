@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 	"github.com/alluviumdb/alluvium/query/window"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 const (
@@ -160,7 +161,7 @@ func procTypeOID(t schema.Type) uint32 {
 func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "oid", "proname", "prokind", "prorettype", "proretset", "proisstrict", "provolatile", "pronargs",
 		"proargtypes", "provariadic", "prosrc", "pronamespace", "prolang", "proargnames", "proargmodes", "proallargtypes",
-		"procost", "proparallel", "pronargdefaults", "proargdefaults")
+		"procost", "proparallel", "pronargdefaults", "proargdefaults", "proowner", "proacl")
 	for _, p := range procs().list {
 		args := make([]uint32, len(p.args))
 		for i, a := range p.args {
@@ -175,16 +176,37 @@ func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 			ret = p.ret.OID()
 		}
 		r.Add(p.oid, p.name, p.kind, ret, p.set, p.strict, p.volatile, len(args), args, variadic, p.name,
-			oidPgCatalog, oidInternal, nil, nil, nil, 1, "s", 0, nil)
+			oidPgCatalog, oidInternal, nil, nil, nil, 1, "s", 0, nil, oidOwner, nil)
 	}
 	for _, p := range s.userProcs() {
 		space, _ := s.namespaceOID(p.namespace)
+		acl, stored := s.functionACL(p)
+		grants := ifKnown(stored, append([]string{}, acl.Items(access.Function, 0, s.roleSet().admin, pgtype.QuoteIdent)...))
 		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, s.definitionSQL(p.object, nil), space, oidSQL,
-			listOrNull(p.names), listOrNull(p.modes), listOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")))
+			listOrNull(p.names), listOrNull(p.modes), listOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")),
+			s.ownerOID(&acl), grants)
+	}
+	return r.Done(map[string]any{"prorows": 0, "prosupport": 0, "prosecdef": false, "proleakproof": false})
+}
+
+// directArguments holds, for each ordered-set aggregate, the number of arguments before WITHIN GROUP.
+var directArguments = map[string]int{"mode": 0, "percentile_cont": 1, "percentile_disc": 1}
+
+// aggregateRows builds pg_aggregate. Aggregates are not composed of SQL functions, so the columns
+// that name support functions and state types are 0.
+func aggregateRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "aggfnoid", "aggkind", "aggnumdirectargs")
+	for _, p := range procs().list {
+		if direct, ordered := directArguments[p.name]; ordered {
+			r.Add(p.oid, "o", direct)
+		} else if p.kind == "a" {
+			r.Add(p.oid, "n", 0)
+		}
 	}
 	return r.Done(map[string]any{
-		"proowner": oidOwner, "prorows": 0, "prosupport": 0,
-		"prosecdef": false, "proleakproof": false,
+		"aggtransfn": 0, "aggfinalfn": 0, "aggcombinefn": 0, "aggserialfn": 0, "aggdeserialfn": 0, "aggmtransfn": 0, "aggminvtransfn": 0,
+		"aggmfinalfn": 0, "aggfinalextra": false, "aggmfinalextra": false, "aggfinalmodify": "r", "aggmfinalmodify": "r", "aggsortop": 0,
+		"aggtranstype": 0, "aggtransspace": 0, "aggmtranstype": 0, "aggmtransspace": 0,
 	})
 }
 

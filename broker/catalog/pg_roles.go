@@ -6,6 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
+// rolesRows builds pg_roles and pg_authid. Password verifiers are never shown, so pg_authid needs no
+// more privileges than pg_roles.
 func rolesRows(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
 	r := newRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit",
 		"rolbypassrls", "rolvaliduntil", "rolconnlimit")
@@ -14,11 +16,12 @@ func rolesRows(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error)
 			validUntil(u), access.ConnectionLimit(u.User))
 	}
 	r.Add(databaseOwner, false, false, false, oidDatabaseOwner, false, true, false, nil, -1)
-	return r.Done(map[string]any{"rolreplication": false, "rolpassword": "********"}), nil
+	return r.Done(map[string]any{"rolreplication": false, "rolpassword": ifKnown(d.Name == "pg_roles", "********")}), nil
 }
 
 func validUntil(u role) any { return ifKnown(u.ValidUntilMicros != 0, u.ValidUntilMicros) }
 
+// userRows builds pg_user and pg_shadow.
 func userRows(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
 	r := newRowset(d, "usename", "usesysid", "usecreatedb", "usesuper", "usebypassrls", "valuntil")
 	for _, u := range c.roles() {
@@ -26,7 +29,7 @@ func userRows(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) 
 			r.Add(u.Name, u.oid, u.Admin, u.Admin, u.BypassRowSecurity, validUntil(u))
 		}
 	}
-	return r.Done(map[string]any{"userepl": false, "passwd": "********"}), nil
+	return r.Done(map[string]any{"userepl": false, "passwd": ifKnown(d.Name == "pg_user", "********")}), nil
 }
 
 func memberRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
@@ -79,4 +82,13 @@ func applicableRoleRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Ba
 		}
 	}
 	return r.Done(nil), nil
+}
+
+func administrableRoleRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	rows, err := applicableRoleRows(c, ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	grantable := rows.Cols[d.Index["is_grantable"]]
+	return rows.Where(func(i int) bool { return string(grantable.Bytes(i)) == "YES" }), nil
 }

@@ -2,6 +2,9 @@ package catalog
 
 import (
 	"context"
+	"crypto/tls"
+	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -45,9 +48,70 @@ func activityRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, e
 	return r.Done(map[string]any{"datid": oidDatabase, "datname": c.src.Database(), "backend_type": "client backend"}), nil
 }
 
+// visibleSessions returns the sessions that pg_stat_activity shows to the querying session.
+func (c *Catalog) visibleSessions(ctx *fn.Context) []Session {
+	privileges := sessionPrivileges(ctx)
+	return slices.DeleteFunc(slices.Clone(c.src.Sessions(ctx)), func(s Session) bool {
+		return privileges != nil && !privileges.Can(access.Monitor) && s.User != ctx.User && !privileges.CanViewRole(s.User)
+	})
+}
+
+// TLSStatus describes an encrypted connection for pg_stat_ssl. The distinguished names are "" if
+// the client sent no certificate.
+type TLSStatus struct {
+	Version, Cipher    string
+	ClientDN, IssuerDN string
+}
+
+// TLSStatusOf describes a connection. It returns nil if state is nil.
+func TLSStatusOf(state *tls.ConnectionState) *TLSStatus {
+	if state == nil {
+		return nil
+	}
+	out := &TLSStatus{Version: strings.Replace(tls.VersionName(state.Version), " ", "v", 1), Cipher: tls.CipherSuiteName(state.CipherSuite)}
+	if certs := state.PeerCertificates; len(certs) > 0 {
+		out.ClientDN, out.IssuerDN = certs[0].Subject.String(), certs[0].Issuer.String()
+	}
+	return out
+}
+
+func statSSLRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "pid", "ssl", "version", "cipher", "bits", "client_dn", "issuer_dn")
+	for _, s := range c.visibleSessions(ctx) {
+		if s.TLS == nil {
+			r.Add(s.PID, false, nil, nil, nil, nil, nil)
+			continue
+		}
+		bits := 256
+		if strings.Contains(s.TLS.Cipher, "_128_") {
+			bits = 128
+		}
+		r.Add(s.PID, true, s.TLS.Version, s.TLS.Cipher, bits, optional(s.TLS.ClientDN), optional(s.TLS.IssuerDN))
+	}
+	return r.Done(nil), nil
+}
+
+// statGSSAPIRows lists the sessions, none of which can use GSSAPI.
+func statGSSAPIRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "pid")
+	for _, s := range c.visibleSessions(ctx) {
+		r.Add(s.PID)
+	}
+	return r.Done(map[string]any{"gss_authenticated": false, "encrypted": false}), nil
+}
+
+// statDatabaseRows builds pg_stat_database. The counters that Alluvium does not keep are NULL.
+func statDatabaseRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "datid", "datname", "numbackends")
+	r.Add(oidDatabase, c.src.Database(), len(c.src.Sessions(ctx)))
+	return r.Done(nil), nil
+}
+
 // tableStats are sums over the segments of a table.
 type tableStats struct {
 	segments, consuming, rows, bytes int64
+	// hidden counts the rows that are stored, but deleted or superseded.
+	hidden int64
 	// partial is true if no server reported the size of some consuming segment.
 	partial bool
 }
@@ -71,7 +135,9 @@ func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
 			t.consuming++
 		}
 		rows, bytes, ok := seen.Size(&s)
-		t.rows += seen.LiveRows(&s, rows)
+		live := seen.LiveRows(&s, rows)
+		t.rows += live
+		t.hidden += rows - live
 		t.bytes += bytes
 		t.partial = t.partial || !ok
 	}
@@ -80,25 +146,26 @@ func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
 
 func statTableRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	stats := c.stats(ctx)
-	r := newRowset(d, "relid", "schemaname", "relname", "n_live_tup", "n_tup_ins")
+	r := newRowset(d, "relid", "schemaname", "relname", "n_live_tup", "n_tup_ins", "n_dead_tup")
 	for _, e := range c.snapshot().entries {
 		if kind := e.kind(); kind != "r" && kind != "m" {
 			continue
 		}
-		rows := int64(0)
+		var rows, hidden int64
 		for _, part := range []*schema.Table{e.realtime, e.offline} {
 			if part != nil && stats[part.NameWithType()] != nil {
 				rows += stats[part.NameWithType()].rows
+				hidden += stats[part.NameWithType()].hidden
 			}
 		}
 		if !c.CanViewSize(sessionPrivileges(ctx), e.oid) {
-			rows = 0
+			rows, hidden = 0, 0
 		}
-		r.Add(e.oid, e.namespace, e.name, rows, rows)
+		r.Add(e.oid, e.namespace, e.name, rows, rows, hidden)
 	}
 	return r.Done(map[string]any{
 		"seq_scan": 0, "seq_tup_read": 0, "idx_scan": 0, "idx_tup_fetch": 0, "n_tup_upd": 0,
-		"n_tup_del": 0, "n_tup_hot_upd": 0, "n_dead_tup": 0, "n_mod_since_analyze": 0, "n_ins_since_vacuum": 0,
+		"n_tup_del": 0, "n_tup_hot_upd": 0, "n_mod_since_analyze": 0, "n_ins_since_vacuum": 0,
 		"vacuum_count": 0, "autovacuum_count": 0, "analyze_count": 0, "autoanalyze_count": 0,
 	}), nil
 }

@@ -116,9 +116,12 @@ func columnType(name string) schema.Type {
 	return schema.Text
 }
 
-// Description returns the built-in comment on a system table, or on its column sub (from 1). It
-// returns "" for the relations of other schemas.
+// Description returns the built-in comment on a system table, or on its column sub (from 1). The
+// relations of other schemas have a comment only if they are always empty.
 func (d *relationDef) Description(sub int) string {
+	if reason := emptyReasons()[d.Schema+"."+d.Name]; reason != "" && sub == 0 {
+		return "Always empty. " + reason
+	}
 	if d.Schema != "system" || sub < 0 || sub > len(d.Cols) {
 		return ""
 	}

@@ -2,23 +2,30 @@ package catalog
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // specificName identifies one overload of a function in information_schema.
 func (p userProc) specificName() string { return p.name + "_" + itoa(int(tableOID(p.Id))) }
 
+// resultType returns the type of a function's result. ok is false if the result has several columns.
+func (p userProc) resultType() (t schema.Type, ok bool) {
+	switch len(p.Columns) {
+	case 0:
+		return columnOf(Column{Type: p.Returns}).Type, true
+	case 1:
+		return columnOf(p.Columns[0]).Type, true
+	}
+	return t, false
+}
+
 // routineRows lists the user-defined functions. The built-in ones are only in pg_proc.
 func routineRows(c *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "specific_schema", "specific_name", "routine_schema", "routine_name", "data_type", "type_udt_name", "routine_definition")
 	for _, p := range s.userProcs() {
-		result := Column{Type: p.Returns}
-		if len(p.Columns) > 0 {
-			result = p.Columns[0]
-		}
 		dataType, udtName := "record", "record"
-		if len(p.Columns) <= 1 {
-			t := columnOf(result).Type
+		if t, ok := p.resultType(); ok {
 			dataType, udtName = dataTypeName(t), pgtype.InternalName(t)
 		}
 		r.Add(p.namespace, p.specificName(), p.namespace, p.name, dataType, udtName, s.definitionSQL(p.object, nil))

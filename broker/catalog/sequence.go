@@ -106,10 +106,8 @@ func (c *Catalog) Sequence(oid uint32) *ResolvedSequence {
 
 // SequenceOf returns the OID of the sequence that a column owns, or 0.
 func (c *Catalog) SequenceOf(table, column uint32) uint32 {
-	for _, e := range c.snapshot().entries {
-		if e.seq != nil && e.seq.Sequence.Table == table && e.seq.Sequence.Column == column {
-			return e.oid
-		}
+	if o := c.snapshot().owned[columnKey{table, column}]; o != nil {
+		return tableOID(o.Id)
 	}
 	return 0
 }

@@ -73,7 +73,8 @@ type snapshot struct {
 	objects    map[uint32]*object
 	functions  map[string][]*object // overloads of each user-defined function, by lower-case name
 	comments   map[commentKey]string
-	settings   map[string]*object // session defaults, keyed by "role@database"
+	owned      map[columnKey]*object // sequences by their owning columns
+	settings   map[string]*object    // session defaults, keyed by "role@database"
 
 	roleSet func() *roleSet
 	defs    []*relationDef             // built-in relations
@@ -89,6 +90,7 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 		objects:    map[uint32]*object{},
 		functions:  map[string][]*object{},
 		comments:   map[commentKey]string{},
+		owned:      map[columnKey]*object{},
 		settings:   map[string]*object{},
 		namespaces: slices.Clone(schemas),
 		version:    version,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
+	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -236,6 +237,8 @@ type Session struct {
 	// Text is the running or most recent statement, or "" if there has been none.
 	Text                     string
 	Opened, Started, Changed time.Time
+	TLS                      *TLSStatus // nil if the connection is not encrypted
+	Locks                    []locks.Status
 }
 
 // Setting is a session setting.

@@ -13,8 +13,10 @@ import (
 // is shown only if the session may see that role.
 var roleColumns = map[string]string{
 	"pg_roles": "rolname", "pg_user": "usename", "pg_auth_members": "member", "pg_db_role_setting": "setrole",
+	"pg_authid": "rolname", "pg_shadow": "usename", "pg_group": "groname", "pg_shdepend": "refobjid",
 	"pg_stat_activity": "usename", "queries": "user_name",
 	"table_privileges": "grantee", "role_table_grants": "grantee", "column_privileges": "grantee", "role_column_grants": "grantee",
+	"routine_privileges": "grantee", "role_routine_grants": "grantee", "usage_privileges": "grantee", "role_usage_grants": "grantee",
 }
 
 // withVisibleRoles removes the rows about roles that the session may not see.

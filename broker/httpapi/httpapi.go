@@ -285,7 +285,7 @@ func (h *Handler) openInDialect(r *http.Request, dialect fn.Dialect, limit int64
 	}
 	return h.cfg.Engine.Open(session.Options{
 		User: h.cfg.User(r), Principal: auth.PrincipalOf(r.Context()), Reader: h.reader(r), Database: h.cfg.Database, Remote: r.RemoteAddr,
-		Dialect: dialect, DefaultLimit: limit, SingleRequest: true, ReadsOnly: header != "", Author: author,
+		TLS: r.TLS, Dialect: dialect, DefaultLimit: limit, SingleRequest: true, ReadsOnly: header != "", Author: author,
 		Params: map[string]string{"application_name": r.UserAgent()},
 	})
 }

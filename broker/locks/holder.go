@@ -100,6 +100,8 @@ type Holder struct {
 	// granted points to the broker's lease while the session holds a lock, and is nil otherwise. It
 	// is atomic so that Check does not need mu.
 	granted atomic.Pointer[lease]
+	// listed is what Status reports. It is atomic because a waiting session holds mu.
+	listed atomic.Pointer[lockList]
 
 	mu sync.Mutex // guards the fields below, and orders the session's commands
 	// lease is the broker lease under which the session holds or requests locks. It is nil while
@@ -306,6 +308,7 @@ func (h *Holder) publish() {
 		return
 	}
 	held := h.held()
+	h.listed.Store(&lockList{held: held})
 	ctx, cancel := context.WithTimeout(h.m.ctx, releaseTimeout)
 	defer cancel()
 	_, _, err := h.m.update(ctx, h.lease, &pb.SessionLocks{Session: h.id, Held: held}, false)
@@ -346,9 +349,11 @@ func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bo
 	if h.lease == nil {
 		h.lease, h.id = h.m.attach(h)
 	}
-	granted, err := h.poll(ctx, &pb.SessionLocks{Session: h.id, Held: h.held(), Requested: wanted}, wait)
+	held := h.held()
+	granted, err := h.poll(ctx, &pb.SessionLocks{Session: h.id, Held: held, Requested: wanted}, wait)
 	switch {
 	case granted:
+		h.listed.Store(&lockList{held: slices.Concat(held, wanted)})
 		h.granted.Store(h.lease)
 	case err != nil:
 		h.publish() // withdraws the request, which may have been granted or recorded as waiting
@@ -379,6 +384,7 @@ func (h *Holder) poll(ctx context.Context, request *pb.SessionLocks, wait *Wait)
 			return false, nil
 		}
 		if attempt == 0 {
+			h.listed.Store(&lockList{held: request.Held, requested: request.Requested, waitStart: time.Now()})
 			if wait.Timeout > 0 {
 				timeout = time.After(wait.Timeout)
 			}

@@ -74,8 +74,8 @@ func listCipher(clusterSecret string) cipher.AEAD {
 }
 
 // maxForwardedResponse bounds a response. It allows for 1,000 sessions with up to 500 bytes of SQL
-// each.
-const maxForwardedResponse = 4 << 20
+// each, and a million locks.
+const maxForwardedResponse = 64 << 20
 
 // forward sends r to the broker at addr. It returns the response without its leading status byte,
 // and whether that byte is 1 (success).

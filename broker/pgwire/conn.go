@@ -239,9 +239,14 @@ func (c *conn) open() error {
 		return sqlerr.New(sqlerr.InvalidCatalogName, "database %q does not exist", db).
 			WithHint("The database is named %q.", c.srv.cfg.Database)
 	}
-	if c.session, err = c.srv.cfg.Engine.Open(session.Options{
+	opt := session.Options{
 		User: c.principal.User, Principal: c.principal, Reader: c.reader, Database: c.srv.cfg.Database, Remote: c.raw.RemoteAddr().String(), Params: st.params,
-	}); err != nil {
+	}
+	if c.tls != nil {
+		state := c.tls.ConnectionState()
+		opt.TLS = &state
+	}
+	if c.session, err = c.srv.cfg.Engine.Open(opt); err != nil {
 		return err
 	}
 	c.greet()

@@ -6,7 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/locks"
 )
 
 // idleState is what pg_stat_activity shows for a session between statements.
@@ -24,7 +26,8 @@ func (s *Session) MarkIdle() {
 	s.idle.since.Store(s.eng.now().UnixMicro())
 }
 
-// Activity is a row of pg_stat_activity. Brokers exchange it as JSON.
+// Activity describes a session for pg_stat_activity, pg_stat_ssl and pg_locks. Brokers exchange
+// it as JSON.
 type Activity struct {
 	PID               int32
 	User, Remote, App string
@@ -32,6 +35,8 @@ type Activity struct {
 	// Query is the running statement, or the last one.
 	Query                   string
 	Opened, Started, Change time.Time
+	TLS                     *catalog.TLSStatus `json:",omitzero"`
+	Locks                   []locks.Status     `json:",omitzero"`
 }
 
 // Activities lists the sessions of this broker, ordered by process ID.
@@ -49,7 +54,7 @@ func (e *Engine) Activities() []Activity {
 // activity describes the session. The caller holds the engine's lock.
 func (s *Session) activity() Activity {
 	a := Activity{PID: s.pid, User: s.opt.User, Remote: s.opt.Remote, App: cmp.Or(s.idle.app, s.opt.Params["application_name"]), Opened: s.opened,
-		Query: s.idle.query, Started: s.idle.began, Change: s.opened, State: "idle"}
+		Query: s.idle.query, Started: s.idle.began, Change: s.opened, State: "idle", TLS: catalog.TLSStatusOf(s.opt.TLS), Locks: s.txn.Locks.Load().Status()}
 	if q := s.running.Load(); q != nil {
 		a.App, a.Query, a.Started, a.Change, a.State = q.App, syntax.Clip(q.Text), q.Start, q.Start, "active"
 		return a

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"crypto/tls"
 	"maps"
 	"slices"
 	"strings"
@@ -31,6 +32,8 @@ type Options struct {
 	Reader   bool
 	Database string
 	Remote   string
+	// TLS describes the client's connection. It is nil if the connection is not encrypted.
+	TLS *tls.ConnectionState
 	// Params are the settings from the startup message. Unknown ones are ignored, because drivers
 	// send settings that are meant for other servers.
 	Params  map[string]string

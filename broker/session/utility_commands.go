@@ -77,7 +77,7 @@ func (s *Session) mustExist(ctx context.Context, name *pg.RangeVar) error {
 }
 
 // builtInExtensions are the extensions for which CREATE EXTENSION is a no-op.
-var builtInExtensions = []string{"plpgsql", "uuid-ossp"}
+var builtInExtensions = []string{"alluvium", "plpgsql", "uuid-ossp"}
 
 // createExtension accepts built-in extensions, so that scripts written for PostgreSQL keep working.
 func createExtension(r *Result, n *pg.CreateExtensionStmt) error {

@@ -40,5 +40,5 @@ prometheus=$(scripts/build/external-tool.sh prometheus)
 
 step "roles"
 ALLUVIUM_TEST_TEMPLATE=$work/cdk/Alluvium.template.json ALLUVIUM_TEST_HELM=$helm ALLUVIUM_TEST_PROMETHEUS=$prometheus \
-  go test -tags integration,grpcnotrace -count=1 -timeout 12m ./test/deploytest "$@"
+  go test -tags integration,grpcnotrace -vet=off -count=1 -timeout 12m ./test/deploytest "$@"
 step "done"

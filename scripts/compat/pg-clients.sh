@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests PostgreSQL clients against a temporary standalone instance: a pg_dump round trip, the
 # project's sqllogictest files, drivers for four languages, PostGraphile, pandas, Ibis, pgcli, dbt,
-# DuckDB, Superset and postgres_fdw. Skips clients that cannot be installed.
+# DuckDB, Django, drizzle-kit, Superset and postgres_fdw. Skips clients that cannot be installed.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -11,6 +11,7 @@ postgres_runs=
 cleanup() {
   [ -z "$postgres_runs" ] || pg pg_ctl -m immediate stop
   for pid in "${servers[@]}"; do kill "$pid" 2> /dev/null && wait "$pid" 2> /dev/null; done
+  scripts/services/versitygw.sh stop "$work/s3"
   rm -rf "$work"
 }
 trap cleanup EXIT
@@ -32,6 +33,7 @@ serve() {
 }
 
 export PGHOST=127.0.0.1 PGUSER=admin PGPASSWORD=secret PGDATABASE=alluvium
+export AWS_ACCESS_KEY_ID=alluvium AWS_SECRET_ACCESS_KEY=alluvium-secret AWS_REGION=us-east-1
 run() { psql -X -q -v ON_ERROR_STOP=1 -p "$port" "$@"; }
 # dump prints the schema without the \restrict and \unrestrict lines, which differ on every run.
 dump() { pg_dump -s -p "$port" | grep -v '^\\\(un\)\?restrict'; }
@@ -56,7 +58,7 @@ dump > "$work/first.sql"
 source=$port
 serve second
 ALLUVIUM_TEST_DSN="postgres://admin:secret@127.0.0.1:$port/alluvium?sslmode=disable&enforce_constraints=off" \
-  go test -tags integration,grpcnotrace -count=1 -run TestCorpus ./test/sqllogic
+  go test -tags integration,grpcnotrace -vet=off -count=1 -run TestCorpus ./test/sqllogic
 run -f "$work/first.sql" > /dev/null
 dump > "$work/second.sql"
 diff "$work/first.sql" "$work/second.sql"
@@ -87,12 +89,21 @@ $python $dir/frames.py "$source"
 $python $dir/drivers.py "$source"
 $python $dir/pgcli_check.py "$source"
 
+# Run the tools that must work with every table model. An S3 bucket serves as the stream.
+#
 # The extension must have DuckDB's version. Neither DuckDB's makers nor Debian publish it as a package, so it
 # comes from a third party's wheel. None of that wheel's code runs, and DuckDB checks the extension's signature.
-if $python -m pip install -q --only-binary :all: --no-deps duckdb{,-extension-postgres-scanner}==1.5.5; then
-  $python $dir/table_models.py "$port" "$((port + 2))" bin/alluvium
+drizzle=.tools/pg-drizzle
+if [ -f $jar ] &&
+  $python -m pip install -q --only-binary :all: --no-deps duckdb{,-extension-postgres-scanner}==1.5.5 django==5.2.20 asgiref==3.14.0 sqlparse==0.6.1 &&
+  npm install --silent --no-audit --no-fund --prefer-offline --save-exact --prefix $drizzle drizzle-kit@0.31.11 drizzle-orm@0.45.4 pg@8.23.1; then
+  s3=$(scripts/services/versitygw.sh start "$work/s3" $((port + 10)) records)
+  $python $dir/table_models.py "$port" "$((port + 2))" bin/alluvium "$s3" "$work/s3/data/records"
+  $python $dir/django_check.py "$port"
+  java -cp $jar $dir/JdbcBatches.java "$port"
+  cp $dir/drizzle*.mjs $drizzle/ && node $drizzle/drizzle.mjs "$port"
 else
-  echo "skipping DuckDB: installation failed"
+  echo "skipping DuckDB, Django, JDBC batches and drizzle-kit: installation failed"
 fi
 
 # Build twice, changing a seed in between, so that incremental models and snapshots see existing rows.

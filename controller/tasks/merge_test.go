@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -59,4 +61,25 @@ func TestWorthReclaiming(t *testing.T) {
 	f(true, 100, old, old)
 	f(true, 20, old)
 	f(false, 100, old, old, &pb.DeleteBitmap{Count: 1, TimeMicros: day(3)})
+}
+
+// A table that has only been loaded from files has no write partition, but DELETE can still empty its
+// segments.
+func TestLoadedSegmentsAreReclaimed(t *testing.T) {
+	st := offline(t, `{}`, [2]int64{day(3), day(3)}, [2]int64{day(3), day(3)})
+	half := roaring.New()
+	half.AddRange(0, 50)
+	rows, err := half.ToBytes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	st, res := st.Apply(st.Index+1, &pb.Command{TimeMicros: day(4), Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{
+		Tables: []*pb.TableWrites{{TableId: 1, Deletes: []*pb.SegmentRows{{Segment: "s1", Version: st.Index, Rows: rows}}}},
+	}}})
+	if err := res.Err(); err != nil {
+		t.Fatal(err)
+	}
+	if got := planned(t, NewPlanner(), st, time.UnixMicro(day(10))); got != "s1" {
+		t.Errorf("planned %q, want s1", got)
+	}
 }

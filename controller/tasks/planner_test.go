@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/RoaringBitmap/roaring/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -90,27 +89,6 @@ func TestMergeLevels(t *testing.T) {
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.mergeType":"rollup"}}`, "s0", at(3, 1))
 	// The daily level is planned first and takes all segments.
 	f(`{"MergeRollupTask":{"1week.bucketTimePeriod":"7d","1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...)
-}
-
-// A table that has only been loaded from files has no write partition, but DELETE can still empty its
-// segments.
-func TestLoadedSegmentsAreReclaimed(t *testing.T) {
-	st := offline(t, `{}`, [2]int64{day(3), day(3)}, [2]int64{day(3), day(3)})
-	half := roaring.New()
-	half.AddRange(0, 50)
-	rows, err := half.ToBytes()
-	if err != nil {
-		t.Fatal(err)
-	}
-	st, res := st.Apply(st.Index+1, &pb.Command{TimeMicros: day(4), Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{
-		Tables: []*pb.TableWrites{{TableId: 1, Deletes: []*pb.SegmentRows{{Segment: "s1", Version: st.Index, Rows: rows}}}},
-	}}})
-	if err := res.Err(); err != nil {
-		t.Fatal(err)
-	}
-	if got := planned(t, NewPlanner(), st, time.UnixMicro(day(10))); got != "s1" {
-		t.Errorf("planned %q, want s1", got)
-	}
 }
 
 func TestSchedule(t *testing.T) {

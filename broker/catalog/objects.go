@@ -105,7 +105,7 @@ type Ref struct {
 	// TableType identifies the OFFLINE or REALTIME part of a hybrid table if the name has the
 	// corresponding suffix, and is otherwise empty.
 	TableType schema.TableType `json:"tableType,omitempty"`
-	// Columns lists the columns that the referenced table had when the view or function was
+	// Columns lists the columns that the referenced table or view had when the definition was
 	// created.
 	Columns []RefColumn `json:"columns,omitempty"`
 }
@@ -199,6 +199,9 @@ func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual) {
 			if o.Sequence == nil {
 				continue
 			}
+			if key := (columnKey{o.Sequence.Table, o.Sequence.Column}); key.table != 0 && s.owned[key] == nil {
+				s.owned[key] = o
+			}
 			s.addEntry(o.SQLObject.Name, &entry{
 				namespace: o.namespace,
 				name:      o.name,
@@ -236,6 +239,9 @@ func (s *snapshot) takeStore(id uint32) *schema.Table {
 	delete(s.exact, t.Name)
 	return t
 }
+
+// columnKey identifies a column by its ID and that of its table.
+type columnKey struct{ table, column uint32 }
 
 type commentKey struct{ id, column uint32 }
 
@@ -404,6 +410,10 @@ func (c *boundCatalog) Relation(ctx context.Context, schemaName, name string, qu
 		}
 		if err == nil && rel.Table != nil {
 			rel.Columns = r.columnsOf(rel.Table.Schema)
+		}
+		if err == nil && rel.View != nil && len(r.Columns) > 0 {
+			// Leave out the columns that CREATE OR REPLACE VIEW has appended since.
+			rel.View.Names = rel.View.Names[:min(len(r.Columns), len(rel.View.Names))]
 		}
 		return rel, err
 	}

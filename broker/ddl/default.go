@@ -46,7 +46,10 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 func constant(n *pg.Node, typ schema.Type) (text string, null, ok bool) {
 	switch e := n.GetNode().(type) {
 	case *pg.Node_AConst:
-		return sql.ConstText(e.AConst), e.AConst.Isnull, true
+		// A number such as 2.5 or 1e3 is not valid input for an integer, but the assignment cast
+		// rounds it.
+		rounded := typ.IsInteger() && strings.ContainsAny(e.AConst.GetFval().GetFval(), ".eE")
+		return sql.ConstText(e.AConst), e.AConst.Isnull, !rounded
 	case *pg.Node_TypeCast:
 		text, null, ok = constant(e.TypeCast.Arg, typ)
 		return text, null, ok && (null || redundantCast(text, e.TypeCast.TypeName, typ))

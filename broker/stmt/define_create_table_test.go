@@ -80,3 +80,14 @@ func TestInvalidStoredExpressions(t *testing.T) {
 		create table t (a int check (a)) => 42804
 	`)
 }
+
+func TestFractionalDefaultOfInteger(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int, a smallint default 2.5, b int default -1.5, c bigint default 1e3, d bigint default 5000000000)
+		insert into t (k) values (1)
+		alter table t add e int default 0.5, alter a set default 3.4
+		insert into t (k) values (2)
+		select * from t order by k => 1|3|-2|1000|5000000000|1 2|3|-2|1000|5000000000|1
+		create table u (a smallint default '2.5') => 22P02
+	`)
+}

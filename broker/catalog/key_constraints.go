@@ -111,8 +111,8 @@ func (con *constraint) text(path []string) string {
 // actionCodes maps referential actions to pg_constraint codes. actionRules maps the codes to
 // standard SQL names.
 var (
-	actionCodes = map[string]string{"": "a", "cascade": "c", "set null": "n", "set default": "d"}
-	actionRules = map[string]string{"a": "NO ACTION", "c": "CASCADE", "n": "SET NULL", "d": "SET DEFAULT"}
+	actionCodes = map[string]string{"": "a", schema.Restrict: "r", "cascade": "c", "set null": "n", "set default": "d"}
+	actionRules = map[string]string{"a": "NO ACTION", "r": "RESTRICT", "c": "CASCADE", "n": "SET NULL", "d": "SET DEFAULT"}
 )
 
 // keyConstraints returns a table's unique and foreign key constraints.

@@ -295,7 +295,7 @@ func withAttributes(list []*pg.Node) (out []*pg.Constraint, _ error) {
 	return out, nil
 }
 
-var referentialActions = map[string]string{"": "", "a": "", "r": "", "c": "cascade", "n": "set null", "d": "set default"}
+var referentialActions = map[string]string{"": "", "a": "", "r": schema.Restrict, "c": "cascade", "n": "set null", "d": "set default"}
 
 // addForeignKey applies a FOREIGN KEY or REFERENCES constraint.
 func (t *Table) addForeignKey(c *pg.Constraint, f *schema.Field) error {

@@ -64,8 +64,33 @@ func TestRestrictAndNoAction(t *testing.T) {
 		update p set k = 3 - k => UPDATE 2
 		update c set lax = null, strict = 2
 		update p set k = 5 where k = 2 => 23503
-		update p set v = 1 => UPDATE 2
+		update p set k = 3 - k => 23503
+		update p set k = k, v = 1 => UPDATE 2
 		delete from p where k = 1 => DELETE 1
+	`)
+}
+
+func TestRestrictIsNeverDeferred(t *testing.T) {
+	testengine.RunScript(t, `
+		create table p (k int primary key)
+		create table c (k int references p on delete restrict deferrable initially deferred)
+		select confdeltype, confupdtype from pg_constraint where conname = 'c_k_fkey' => r|a
+		select pg_get_constraintdef(oid) like '% ON DELETE RESTRICT DEFERRABLE%' from pg_constraint where conname = 'c_k_fkey' => t
+		select delete_rule from information_schema.referential_constraints where constraint_name = 'c_k_fkey' => RESTRICT
+		begin
+		insert into c values (1)
+		insert into p values (1)
+		update p set k = 2
+		update p set k = 1
+		commit => COMMIT
+		begin
+		delete from p => 23503
+		rollback
+		create table tree (k int primary key, parent int references tree on delete restrict on update restrict)
+		insert into tree values (1, null), (2, 1)
+		update tree set k = k + 10 => 23503
+		delete from tree where k = 1 => 23503
+		delete from tree => DELETE 2
 	`)
 }
 

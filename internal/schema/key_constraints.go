@@ -37,8 +37,8 @@ type ForeignKey struct {
 	Columns []string `json:"columns"`
 	Table   string   `json:"table,omitempty"` // referenced table; "" for a self-reference
 	Keys    []string `json:"keys"`
-	// OnDelete and OnUpdate are referential actions: cascade, set null, set default, or "" to
-	// reject the change.
+	// OnDelete and OnUpdate are referential actions: cascade, set null, set default, Restrict, or
+	// "" for NO ACTION.
 	OnDelete string `json:"onDelete,omitempty"`
 	OnUpdate string `json:"onUpdate,omitempty"`
 	// Deferrable lets a transaction postpone the check until it commits. InitiallyDeferred makes
@@ -48,6 +48,13 @@ type ForeignKey struct {
 	// NotValid is true if rows that are older than the constraint may violate it.
 	NotValid bool `json:"notValid,omitempty"`
 }
+
+// Restrict is the referential action that rejects a change to a referenced row at once. Unlike NO
+// ACTION, it cannot be deferred, and it does not accept another row that takes over the key.
+const Restrict = "restrict"
+
+// ChangesRows reports whether a referential action deletes or updates the referencing rows.
+func ChangesRows(action string) bool { return action != "" && action != Restrict }
 
 // PrimaryKeyName returns the name of the table's primary key constraint.
 func (t *Table) PrimaryKeyName() string { return t.Schema.PrimaryKeyNameOf(t.Name) }

@@ -224,7 +224,7 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 			slices.ContainsFunc(own.Keys, func(u UniqueKey) bool { return u.prefix == KeyPrefixOf(to, f.Keys) })
 		err = env.LookUpKeys(ex, to, f.Keys, values.Cols, values.N, func(segment []byte, row int64, place int) error {
 			if assigned && deleted.Has(segment, row) {
-				found[place] = found[place] || f.OnUpdate != ""
+				found[place] = found[place] || schema.ChangesRows(f.OnUpdate)
 				return nil
 			}
 			found[place] = true

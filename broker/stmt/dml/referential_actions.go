@@ -174,7 +174,7 @@ func (f *freedKeys) enforce(env *stmt.Env, ex *stmt.Execution, up *updatePlan, w
 		if up.verb != "UPDATE" || action == "" {
 			values = ended
 		} else {
-			// An ON UPDATE action such as CASCADE applies to every referenced key that changed,
+			// An ON UPDATE action such as CASCADE or RESTRICT applies to every referenced key that changed,
 			// even if the same UPDATE gives the old key value to another row.
 			values = values.Where(func(k int) bool { return f.changes(i, values.First[k]) })
 		}
@@ -194,7 +194,7 @@ func (f *freedKeys) enforce(env *stmt.Env, ex *stmt.Execution, up *updatePlan, w
 			return nil, err
 		}
 		referenced := found >= 0
-		if !referenced && action != "" && ref.Table.ID == up.table.ID {
+		if !referenced && schema.ChangesRows(action) && ref.Table.ID == up.table.ID {
 			// The action also applies to the statement's new rows, which the lookup cannot see.
 			if referenced, err = w.refs.ReferencesAny(ex.FnCtx, ref.Key.Name, ended); err != nil {
 				return nil, err
@@ -204,7 +204,7 @@ func (f *freedKeys) enforce(env *stmt.Env, ex *stmt.Execution, up *updatePlan, w
 		case !referenced:
 		case action == "" && env.Txn.Defers(&ref.Key):
 			constraint.Defer(env, ref.Referrer, values)
-		case action == "":
+		case !schema.ChangesRows(action):
 			return nil, f.stillReferencedError(ex, up.table, ref, values, found)
 		case up.verb == "UPDATE":
 			next := f.nextOf(i, values)
@@ -247,8 +247,7 @@ func (f *freedKeys) stillReferencedError(ex *stmt.Execution, t *schema.Table, re
 		On(constraint.ErrorFields(ref.Table, "", ref.Key.Name))
 }
 
-// Referential actions, as stored in a foreign key's definition. The empty string means that
-// deleting or updating a referenced key is an error.
+// Referential actions, as stored in a foreign key's definition. The empty string is NO ACTION.
 const (
 	cascade    = "cascade"
 	setDefault = "set default"
@@ -311,5 +310,5 @@ func runAction(
 // hasActions reports whether the statement can trigger referential actions, which must commit with
 // it.
 func (up *updatePlan) hasActions() bool {
-	return slices.ContainsFunc(up.frees, func(f freedKey) bool { return up.action(&f) != "" })
+	return slices.ContainsFunc(up.frees, func(f freedKey) bool { return schema.ChangesRows(up.action(&f)) })
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -24,9 +25,9 @@ func (oneServerCluster) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*p
 	err := f(&pb.WatchEvent{Index: 1, ClusterId: "c", Snapshot: true, SnapshotEnd: true, Changes: []*pb.Change{
 		{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: "Server_1", Role: pb.Role_ROLE_SERVER}}},
 		{Entity: &pb.Change_Table{Table: &pb.Table{Id: 1, Name: "t_OFFLINE", Type: "OFFLINE",
-			Version: 1, SchemaVersion: 1, NextColumnId: 2, ColumnIds: []*pb.ColumnID{{Name: "a", Id: 1}},
+			Version: 1, SchemaVersion: 1,
 			ConfigJson: []byte(`{"tableName":"t","tableType":"OFFLINE"}`),
-			SchemaJson: []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`)}}},
+			Schema:     clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`)}}},
 		{Entity: &pb.Change_Segment{Segment: &pb.Segment{TableId: 1, Name: "s", Replicas: []string{"Server_1"}}}},
 	}})
 	<-ctx.Done()

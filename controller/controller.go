@@ -288,7 +288,7 @@ func (c *Controller) EnsureTable(ctx context.Context, schemaJSON, tableJSON []by
 	if c.State().TableOfType(d.Name, string(d.Type)) != nil {
 		return false, nil
 	}
-	_, err = c.tables.Create(ctx, d, true)
+	_, err = c.tables.Create(ctx, d)
 	if errors.Is(err, api.ErrConflict) && c.State().TableOfType(d.Name, string(d.Type)) != nil {
 		return false, nil
 	}

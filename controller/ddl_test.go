@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -19,7 +20,10 @@ const (
 )
 
 func defined(name string, pending bool) *pb.Command {
-	tab := &pb.Table{SchemaJson: []byte(strings.ReplaceAll(plainSchema, "NAME", name)), ConfigJson: []byte(strings.ReplaceAll(plainTable, "NAME", name))}
+	tab := &pb.Table{
+		Name: name, Type: "OFFLINE", ConfigJson: []byte(strings.ReplaceAll(plainTable, "NAME", name)),
+		Schema: clusterstate.MustParseSchema(strings.ReplaceAll(plainSchema, "NAME", name)),
+	}
 	if pending {
 		tab.Pending = &pb.PendingTable{Broker: "b"}
 	}
@@ -27,9 +31,8 @@ func defined(name string, pending bool) *pb.Command {
 }
 
 func takesName(tab *pb.Table, name string) *pb.Command {
-	next := defined(name, false).GetCreateTable().Table
 	return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: &pb.ChangeTable{
-		TableId: tab.Id, ExpectedVersion: tab.Version, Name: name, SchemaJson: next.SchemaJson, ConfigJson: next.ConfigJson}}}
+		TableId: tab.Id, ExpectedVersion: tab.Version, Name: name}}}
 }
 
 // Retrying a DDL request with the same idempotency key returns the original result. The same

@@ -81,7 +81,7 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	// A column may be added to a live table, not dropped or changed.
 	more := strings.Replace(testSchema, `{"name":"user","dataType":"STRING"}`, `{"name":"user","dataType":"STRING"},{"name":"extra","dataType":"LONG"}`, 1)
 	f("PUT", "/schemas/events", more, 200)
-	if tab := n.State().TableByName("events"); tab.SchemaVersion != 2 || len(tab.ColumnIds) != 4 || len(tab.SchemaHistory) != 1 {
+	if tab := n.State().TableByName("events"); tab.SchemaVersion != 2 || len(tab.Schema.Columns) != 4 || len(tab.SchemaHistory) != 1 {
 		t.Errorf("after adding a column: %v", tab)
 	}
 	f("PUT", "/schemas/events", testSchema, 409, "dropping column extra", "force=true")

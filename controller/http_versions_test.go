@@ -67,7 +67,7 @@ func testLiveChanges(t *testing.T) {
 	f("POST", v1+"/columns/user/rename?to=customer&dryRun=true", "", 200, `"dryRun":true`, `config.tableIndexConfig.invertedIndexColumns`)
 	f("GET", "/schemas/events", "", 200, `"user"`)
 	f("POST", v1+"/columns/user/rename?to=customer", "", 200, `"to":4`)
-	f("GET", "/schemas/events", "", 200, `{"dataType":"STRING","name":"customer","path":"user"}`, `"granularity":"1:MILLISECONDS"`)
+	f("GET", "/schemas/events", "", 200, `"name": "customer"`, `"path": "user"`, `"granularity": "1:MILLISECONDS"`)
 	f("GET", "/tables/events", "", 200, `"invertedIndexColumns":["customer"]`)
 	for version, want := range map[uint32]string{1: "customer<user price ts", 4: "customer<user ts"} {
 		if got := columnsOf(t, table(), version); got != want {
@@ -90,7 +90,7 @@ func testLiveChanges(t *testing.T) {
 		t.Errorf("columns after the rollback: %s", got)
 	}
 	ids := map[string]uint32{}
-	for _, c := range tab.ColumnIds {
+	for _, c := range tab.Schema.Columns {
 		ids[c.Name] = c.Id
 	}
 	if ids["user"] != 1 || ids["price"] != 2 {

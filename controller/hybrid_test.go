@@ -66,7 +66,8 @@ func testHybridOverHTTP(t *testing.T) {
 	f("PUT", "/schemas/events", strings.Replace(testSchema, `[{"name":"user"`, `[{"name":"city","dataType":"STRING"},{"name":"user"`, 1), 200)
 	f("POST", "/v1/tables/events/columns/user/rename?to=who", "", 200)
 	for _, tab := range l.State().TablesNamed("events") {
-		if s := string(tab.ConfigJson); tab.SchemaVersion != 3 || !strings.Contains(s, `"who"`) || strings.Contains(s, `"user"`) || len(tab.ColumnIds) != 4 {
+		s := string(tab.ConfigJson)
+		if tab.SchemaVersion != 3 || !strings.Contains(s, `"who"`) || strings.Contains(s, `"user"`) || len(tab.Schema.Columns) != 4 {
 			t.Errorf("%s does not match the other table of the hybrid pair: %v", lookup.TypedName(tab), tab)
 		}
 	}
@@ -86,7 +87,7 @@ func testHybridOverHTTP(t *testing.T) {
 	daily := strings.ReplaceAll(both, `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"30"`)
 	f("PUT", "/tableConfigs/events", strings.Replace(daily, `"INT"`, `"LONG"`, 1), 200, "offline.config.segmentsConfig.retentionTimeValue")
 	for _, tab := range l.State().TablesNamed("events") {
-		if !strings.Contains(string(tab.ConfigJson), `"30"`) || !strings.Contains(string(tab.SchemaJson), `"LONG"`) {
+		if !strings.Contains(string(tab.ConfigJson), `"30"`) || !strings.Contains(string(tab.Schema.Document), `"LONG"`) {
 			t.Errorf("%s has still %s", lookup.TypedName(tab), tab.ConfigJson)
 		}
 	}

@@ -241,7 +241,7 @@ func TestOldestFirst(t *testing.T) {
 			t.Fatal(res.Err())
 		}
 	}
-	apply(tables.CreateCommand(def, true))
+	apply(tables.CreateCommand(def))
 	tab := st.TableOfType("events", "REALTIME")
 	apply(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{
 		Request: &pb.ProposePartitionsRequest{TableId: tab.Id, Partitions: []*pb.Partition{{}}}, Placements: []*pb.Placement{{Replicas: []string{"a"}}}}}})

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -24,7 +25,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	table := instancetest.Table("")
-	table.GetTable().SchemaJson = []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"n","dataType":"JSON"}]}`)
+	table.GetTable().Schema = clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"n","dataType":"JSON"}]}`)
 	seg := &pb.Segment{Name: "seg", TableId: instancetest.TableID, Replicas: []string{"a", "b"}}
 	env := instancetest.NewEnv(t, "a", table, &pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
 	f := &fixture{state: env.View.State(), segments: segstore.NewSet()}

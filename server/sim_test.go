@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -193,8 +194,7 @@ func (l *simLog) apply(cmd *pb.Command, out proto.Message) error {
 func (l *simLog) makeTable(t *testing.T, config []byte) {
 	t.Helper()
 	err := l.apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
-		Table:   &pb.Table{Name: "events", Type: "REALTIME", SchemaJson: []byte(eventSchema), ConfigJson: config},
-		Columns: []string{"user", "n"}, Schema: &pb.Schema{Name: "events", Json: []byte(eventSchema)},
+		Table: &pb.Table{Name: "events", Type: "REALTIME", Schema: clusterstate.MustParseSchema(eventSchema), ConfigJson: config},
 	}}}, nil)
 	if err != nil {
 		t.Fatal(err)

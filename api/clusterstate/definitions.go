@@ -128,22 +128,15 @@ func tableBody(t *pb.Table) []byte {
 	var past HashInput
 	for _, s := range t.SchemaHistory {
 		past.Number(uint64(s.Version))
-		past.Bytes(s.Json)
-		past.Number(uint64(len(s.ColumnIds)))
-		for _, c := range s.ColumnIds {
-			past.Text(c.Name)
-			past.Number(uint64(c.Id))
-		}
+		content, _ := json.Marshal(contentOf(s)) // protobuf's own encodings are not canonical
+		past.Bytes(content)
 	}
-	columns, ancestors := map[string]uint32{}, [][2]uint64{}
-	for _, c := range t.ColumnIds {
-		columns[c.Name] = c.Id
-	}
+	ancestors := [][2]uint64{}
 	for _, a := range t.Ancestors {
 		ancestors = append(ancestors, [2]uint64{uint64(a.TableId), a.Last})
 	}
 	fields := map[string]any{
-		"config": config, "schemaVersion": t.SchemaVersion, "schema": string(t.SchemaJson), "columnIds": columns,
+		"config": config, "schemaVersion": t.SchemaVersion, "schema": contentOf(t.Schema),
 		"earlierSchemas": hex.EncodeToString(past.Sum()), "ancestors": ancestors,
 	}
 	if t.LastBucket > 0 {

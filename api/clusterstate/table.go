@@ -12,8 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/security/redact"
 )
 
-// DecodeTable parses a table of the cluster state: schema and config from
-// their documents, with the table's id, versions and column ids filled in.
+// DecodeTable returns the current definition of a table of the cluster state.
 func DecodeTable(t *pb.Table) (*schema.Table, error) {
 	return DecodeTableAt(t, t.GetSchemaVersion())
 }
@@ -32,14 +31,16 @@ func DecodeTableAsOf(t *pb.Table, version uint32) (*schema.Table, error) {
 }
 
 func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) {
-	doc := schemaAt(t, version)
-	if doc == nil {
+	stored := SchemaAt(t, version)
+	if stored == nil {
 		return nil, fmt.Errorf("table %q has no schema version %d", t.GetName(), version)
 	}
-	sch, _, err := pinotconf.ParsePinotSchema(doc)
+	past, err := DecodeSchema(stored)
 	if err != nil {
 		return nil, fmt.Errorf("invalid schema of table %q: %w", t.GetName(), err)
 	}
+	past.Name, past.Version = t.GetName(), version
+	past.NextColumnID, past.NextConstraintID = t.GetSchema().GetNextColumnId(), t.GetSchema().GetNextConstraintId()
 	config, err := fullConfig(t)
 	if err != nil {
 		return nil, fmt.Errorf("could not read the config of table %q: %w", t.GetName(), err)
@@ -48,17 +49,14 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	if err != nil {
 		return nil, fmt.Errorf("invalid config of table %q: %s", t.GetName(), redact.Secrets(t.GetSecrets()).Redact(err.Error()))
 	}
-	sch.Version = version
-	sch.NextColumnID = t.GetNextColumnId()
-	if err := bindColumnIDs(sch, t, version); err != nil {
-		return nil, err
-	}
+	sch, names := past.Clone(), currentNames(t, stored)
+	sch.UseCurrentNames(names)
 	cfg.Indexing = cfg.Indexing.For(sch)
 	if err := ingestionAt(t, version, cfg); err != nil {
 		return nil, err
 	}
 	if then {
-		cfg = cfg.Renamed(renameBack(sch, t, version))
+		sch, cfg = past, cfg.Renamed(names)
 	}
 	return schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg), nil
 }
@@ -74,13 +72,10 @@ func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 		if err != nil {
 			return fmt.Errorf("invalid config of table %q at schema version %d: %w", t.GetName(), h.GetVersion(), err)
 		}
-		was, names := map[uint32]string{}, map[string]string{}
-		for _, c := range ColumnIDsAt(t, h.GetVersion()) {
-			was[c.GetId()] = c.GetName()
-		}
-		for _, c := range t.GetColumnIds() {
-			if name := was[c.GetId()]; name != "" && name != c.GetName() {
-				names[c.GetName()] = name
+		names := map[string]string{}
+		for _, was := range h.Columns {
+			if now := ColumnOf(t.GetSchema(), was.Id); now != nil && now.Name != was.Name {
+				names[now.Name] = was.Name
 			}
 		}
 		cfg.Ingestion = old.Ingestion.Renamed(names)
@@ -89,75 +84,36 @@ func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 	return nil
 }
 
-// ColumnIDsAt returns the ids of a table's columns under the names that they had in
-// a version of its schema, nil for an unknown version.
-func ColumnIDsAt(t *pb.Table, version uint32) []*pb.ColumnID {
-	for _, h := range t.GetSchemaHistory() {
-		if h.GetVersion() == version && len(h.GetColumnIds()) > 0 {
-			return h.GetColumnIds()
-		}
-	}
-	if schemaAt(t, version) == nil {
-		return nil
-	}
-	return t.GetColumnIds()
-}
-
-func schemaAt(t *pb.Table, version uint32) []byte {
+// SchemaAt returns a version of a table's schema, or nil if the table has no such version.
+func SchemaAt(t *pb.Table, version uint32) *pb.Schema {
 	if version == t.GetSchemaVersion() {
-		return t.GetSchemaJson()
+		return t.GetSchema()
 	}
 	for _, h := range t.GetSchemaHistory() {
 		if h.GetVersion() == version {
-			return h.GetJson()
+			return h
 		}
 	}
 	return nil
 }
 
-// bindColumnIDs sets the column IDs in a possibly older version of a schema, and renames its
-// columns to their current names, which configs and queries use. Each column still reads the same
-// field of the input records.
-func bindColumnIDs(sch *schema.Schema, t *pb.Table, version uint32) error {
-	ids := map[string]uint32{}
-	for _, c := range ColumnIDsAt(t, version) {
-		ids[c.GetName()] = c.GetId()
-	}
+// currentNames maps the column names of a possibly older version of a table's schema to the current
+// names, which configs and queries use. It omits the names that have not changed.
+func currentNames(t *pb.Table, past *pb.Schema) map[string]string {
 	names, taken := map[uint32]string{}, map[string]bool{}
-	for _, c := range t.GetColumnIds() {
-		names[c.GetId()], taken[c.GetName()] = c.GetName(), true
+	for _, c := range t.GetSchema().GetColumns() {
+		names[c.Id], taken[c.Name] = c.Name, true
 	}
 	renames := map[string]string{}
-	for i := range sch.Fields {
-		f := &sch.Fields[i]
-		if f.ID = ids[f.Name]; f.ID == 0 {
-			return fmt.Errorf("table %q: column %q has no id", t.GetName(), f.Name)
-		}
-		switch now := names[f.ID]; {
-		case now != "" && now != f.Name:
-			renames[f.Name] = now
-		case now == "" && taken[f.Name]: // the column was dropped and its name was reused
-			renames[f.Name] = fmt.Sprintf("%s (dropped column %d)", f.Name, f.ID)
+	for _, c := range past.Columns {
+		switch now := names[c.Id]; {
+		case now != "" && now != c.Name:
+			renames[c.Name] = now
+		case now == "" && taken[c.Name]: // the column was dropped and its name was reused
+			renames[c.Name] = fmt.Sprintf("%s (dropped column %d)", c.Name, c.Id)
 		}
 	}
-	sch.UseCurrentNames(renames)
-	return nil
-}
-
-// renameBack restores the field names of an older schema version, and returns a map from old to
-// current names.
-func renameBack(sch *schema.Schema, t *pb.Table, version uint32) map[string]string {
-	names, now := map[uint32]string{}, map[string]string{}
-	for _, c := range ColumnIDsAt(t, version) {
-		names[c.GetId()] = c.GetName()
-	}
-	for i := range sch.Fields {
-		if f := &sch.Fields[i]; names[f.ID] != "" && names[f.ID] != f.Name {
-			now[names[f.ID]] = f.Name
-			f.Name = names[f.ID]
-		}
-	}
-	return now
+	return renames
 }
 
 // Visible reports whether new queries see seg: it is neither staged nor retired.

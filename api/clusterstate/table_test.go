@@ -1,17 +1,23 @@
 package clusterstate
 
 import (
+	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 func TestDecodeTable(t *testing.T) {
-	const schemaV1 = `{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}],"dateTimeFieldSpecs":[{"name":"ts","dataType":"TIMESTAMP","format":"TIMESTAMP"}]}`
-	const schemaV2 = `{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"},{"name":"b","dataType":"LONG"}],"dateTimeFieldSpecs":[{"name":"ts","dataType":"TIMESTAMP","format":"TIMESTAMP"}]}`
-	tab := &pb.Table{Id: 3, Version: 2, Name: "t", SchemaVersion: 2, SchemaJson: []byte(schemaV2), NextColumnId: 4,
-		SchemaHistory: []*pb.Schema{{Version: 1, Json: []byte(schemaV1)}},
-		ColumnIds:     []*pb.ColumnID{{Name: "a", Id: 1}, {Name: "ts", Id: 2}, {Name: "b", Id: 3}},
+	first := MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"old","dataType":"INT"}],"primaryKeyColumns":["old"],
+		"dateTimeFieldSpecs":[{"name":"ts","dataType":"TIMESTAMP","format":"TIMESTAMP"}]}`)
+	first.Version = 1
+	second := proto.CloneOf(first)
+	second.Columns[0].Name = "a"
+	second.Columns, second.NextColumnId = slices.Insert(second.Columns, 1, &pb.Column{Id: 3, Name: "b", Type: uint32(schema.TypeInt64)}), 4
+	tab := &pb.Table{Id: 3, Version: 2, Name: "t", SchemaVersion: 2, Schema: second, SchemaHistory: []*pb.Schema{first},
 		ConfigJson: []byte(`{"tableName":"t_OFFLINE","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts"},
  "ingestionConfig":{"transformConfigs":[{"columnName":"ts","transformFunction":"__metadata$recordTimestamp"}]}}`)}
 	def, err := DecodeTable(tab)
@@ -23,13 +29,16 @@ func TestDecodeTable(t *testing.T) {
 		t.Errorf("table %+v, schema %+v", def, s)
 	}
 	old, err := DecodeTableAt(tab, 1)
-	if err != nil || len(old.Schema.Fields) != 2 || old.Schema.Fields[1].ID != 2 || old.Schema.Version != 1 {
+	if err != nil || len(old.Schema.Fields) != 2 || old.Schema.Fields[1].ID != 2 || old.Schema.Version != 1 || old.Schema.PrimaryKey[0] != "a" {
 		t.Errorf("version 1: %+v, %v", old, err)
+	}
+	if then, err := DecodeTableAsOf(tab, 1); err != nil || then.Schema.Fields[0].Name != "old" || then.Schema.PrimaryKey[0] != "old" {
+		t.Errorf("version 1 with its own names: %+v, %v", then, err)
 	}
 	if _, err := DecodeTableAt(tab, 9); err == nil {
 		t.Error("an unknown version is decoded")
 	}
-	tab.ColumnIds = tab.ColumnIds[:1]
+	second.Columns[1].Id = 0
 	if _, err := DecodeTable(tab); err == nil {
 		t.Error("a column without id is decoded")
 	}

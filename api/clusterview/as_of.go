@@ -1,7 +1,6 @@
 package clusterview
 
 import (
-	"slices"
 	"sort"
 
 	"google.golang.org/protobuf/proto"
@@ -52,7 +51,7 @@ func (t *Table) DefAsOf(index uint64) (*schema.Table, error) {
 // LacksColumn reports whether a column that the table has had at some time is missing from a
 // version of its schema. It returns false for a column that is not committed yet.
 func (t *Table) LacksColumn(version, id uint32) bool {
-	return id < t.msg.GetNextColumnId() && !slices.ContainsFunc(clusterstate.ColumnIDsAt(t.msg, version), func(c *pb.ColumnID) bool { return c.Id == id })
+	return id < t.msg.GetSchema().GetNextColumnId() && clusterstate.ColumnOf(clusterstate.SchemaAt(t.msg, version), id) == nil
 }
 
 // AsOf returns a snapshot of the table as of a Raft log index. For partitions whose rows are

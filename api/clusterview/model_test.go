@@ -189,7 +189,7 @@ func TestFollowingEqualsSnapshots(t *testing.T) {
 // A table with an unparsable definition reports the error and keeps its segments.
 func TestUnreadableTableIsVisible(t *testing.T) {
 	bad := tableChange(1, "t", false)
-	bad.GetTable().SchemaJson = []byte("{")
+	bad.GetTable().Schema = nil
 	st := newState().apply(step(1, segmentChange(1, "s0", 0, false), bad))
 	tab := st.TableByName("t")
 	if tab == nil || tab.Def != nil || tab.Err == nil || tab.NumSegments() != 1 {

@@ -24,11 +24,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
 func tableChange(id uint32, name string, deleted bool) *pb.Change {
+	first := clusterstate.MustParseSchema(schemaDoc(name, "a"))
+	first.Version = 1
 	return &pb.Change{Deleted: deleted, Entity: &pb.Change_Table{Table: &pb.Table{
-		Id: id, Version: 1, Name: name, Type: "REALTIME", SchemaVersion: 2, NextColumnId: 3,
-		SchemaJson:    schemaDoc(name, "a", "b"),
-		SchemaHistory: []*pb.Schema{{Name: name, Version: 1, Json: schemaDoc(name, "a")}},
-		ColumnIds:     []*pb.ColumnID{{Name: "a", Id: 1}, {Name: "b", Id: 2}},
+		Id: id, Version: 1, Name: name, Type: "REALTIME", SchemaVersion: 2,
+		Schema: clusterstate.MustParseSchema(schemaDoc(name, "a", "b")), SchemaHistory: []*pb.Schema{first},
 		ConfigJson: fmt.Appendf(nil, `{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"schemaName":%q},
 			"tableIndexConfig":{},"tenants":{},"metadata":{}}`, name, name),
 	}}}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -22,78 +21,6 @@ func editObject(doc []byte, edit func(root map[string]any)) ([]byte, error) {
 	}
 	edit(root)
 	return json.Marshal(root)
-}
-
-// RenameField renames a column in a schema document. The column's values are still read from the
-// old key in input records.
-func RenameField(doc []byte, old, now string, rename schema.ExpressionRenamer) ([]byte, error) {
-	s, _, err := ParsePinotSchema(doc)
-	if err != nil {
-		return nil, err
-	}
-	at := s.Index(old)
-	if at < 0 {
-		return nil, fmt.Errorf("schema %q: cannot rename column %q to %q: the column does not exist", s.Name, old, now)
-	}
-	if s.Index(now) >= 0 {
-		return nil, fmt.Errorf("schema %q: cannot rename column %q to %q: the new name is already in use", s.Name, old, now)
-	}
-	if err := RenameColumn(s, at, now, rename); err != nil {
-		return nil, err
-	}
-	return editObject(doc, func(root map[string]any) {
-		for _, key := range []string{"dimensionFieldSpecs", "metricFieldSpecs", "dateTimeFieldSpecs"} {
-			list, _ := root[key].([]any)
-			for _, part := range list {
-				spec, _ := part.(map[string]any)
-				if spec["name"] == old {
-					spec["name"], spec["path"] = now, s.Fields[at].Path
-				}
-				name, _ := spec["name"].(string)
-				if i := s.Index(name); i >= 0 {
-					f := &s.Fields[i]
-					if f.Transform != "" {
-						spec["transformFunction"] = f.Transform
-					}
-					if f.Computed != "" {
-						spec["defaultExpression"] = f.Computed
-					}
-				}
-			}
-		}
-		checks, _ := root[keyChecks].([]any)
-		for i, part := range checks {
-			if check, _ := part.(map[string]any); i < len(s.Checks) {
-				check["expression"] = s.Checks[i].Expression
-			}
-		}
-		indexes, _ := root[keyUniqueIndexes].([]any)
-		for i, part := range indexes {
-			if x, _ := part.(map[string]any); i < len(s.UniqueIndexes) {
-				x["parts"], x["where"] = s.UniqueIndexes[i].Parts, s.UniqueIndexes[i].Where
-			}
-		}
-		for _, key := range []string{"primaryKeyColumns", keyOrder} {
-			renameInList(root[key], old, now)
-		}
-		for _, key := range []string{keyUniques, keyForeign} {
-			list, _ := root[key].([]any)
-			for _, part := range list {
-				constraint, _ := part.(map[string]any)
-				renameInList(constraint["columns"], old, now)
-				if constraint["table"] == nil {
-					renameInList(constraint["keys"], old, now)
-				}
-			}
-		}
-	})
-}
-
-func renameInList(list any, old, now string) {
-	names, _ := list.([]any)
-	if i := slices.Index(names, any(old)); i >= 0 {
-		names[i] = now
-	}
 }
 
 // RenameSchema returns a schema document with another name.

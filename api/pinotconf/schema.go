@@ -1,7 +1,9 @@
 package pinotconf
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +29,50 @@ func ParsePinotSchema(b []byte) (*schema.Schema, []string, error) {
 		return nil, warnings, err
 	}
 	return s, warnings, nil
+}
+
+// CheckSchema applies the rules of ParsePinotSchema to a schema that was defined without a document.
+// A schema that passes has a document that ParsePinotSchema accepts.
+func CheckSchema(s *schema.Schema) error {
+	d := &document{}
+	for i := range s.Fields {
+		f := &s.Fields[i]
+		o := d.object("column "+strconv.Quote(f.Name), nil)
+		if _, err := parseDataType(schema.DataTypeName(f.Type)); err != nil {
+			o.fail("dataType", "%v", err)
+		}
+		checkFieldSpec(o, f)
+	}
+	return errors.Join(append(d.errs, s.Validate())...)
+}
+
+// MatchByName gives the columns and constraints of s, a schema from a document, the IDs that those
+// with the same names have in old. Documents have no IDs, because names are all that Pinot knows. old
+// is the table's current schema, or an empty one for a new table.
+func MatchByName(s, old *schema.Schema) {
+	s.NextColumnID, s.NextConstraintID = old.NextColumnID, old.NextConstraintID
+	matchByName(s.Fields, old.Fields, func(f *schema.Field) (string, *uint32) { return f.Name, &f.ID })
+	matchByName(s.Checks, old.Checks, func(k *schema.Check) (string, *uint32) { return k.Name, &k.ID })
+	matchByName(s.Uniques, old.Uniques, func(u *schema.Unique) (string, *uint32) { return u.Name, &u.ID })
+	matchByName(s.UniqueIndexes, old.UniqueIndexes, func(x *schema.UniqueIndex) (string, *uint32) { return x.Name, &x.ID })
+	matchByName(s.ForeignKeys, old.ForeignKeys, func(f *schema.ForeignKey) (string, *uint32) { return f.Name, &f.ID })
+	s.PrimaryKeyID = 0
+	if slices.Equal(s.PrimaryKey, old.PrimaryKey) {
+		s.PrimaryKeyID, s.PrimaryKeyName = old.PrimaryKeyID, cmp.Or(s.PrimaryKeyName, old.PrimaryKeyName)
+	}
+}
+
+func matchByName[T any](list, old []T, identity func(*T) (name string, id *uint32)) {
+	ids := map[string]uint32{}
+	for i := range old {
+		name, id := identity(&old[i])
+		ids[name] = *id
+	}
+	for i := range list {
+		name, id := identity(&list[i])
+		*id = ids[name]
+		delete(ids, name) // the constraints of a document need not have distinct names
+	}
 }
 
 func readSchema(o *object) *schema.Schema {
@@ -122,9 +168,6 @@ func readField(o *object, role schema.Role) schema.Field {
 	}
 	f.Type = readType(o)
 	if !o.boolean("singleValueField", true) {
-		if role != schema.Dimension {
-			o.fail("singleValueField", "only dimensions can be multi-value")
-		}
 		f.Type = f.Type.AsList()
 	}
 	f.MaxLength, _ = o.integer("maxLength", 0)
@@ -136,9 +179,7 @@ func readField(o *object, role schema.Role) schema.Field {
 	readFormat(o, role, &f)
 	readDefault(o, &f)
 	f.Missing, _ = o.str("missingValue")
-	if _, err := column.DecodeMissing(f.Missing, f.Type); err != nil {
-		o.fail("missingValue", "%v", err)
-	}
+	checkFieldSpec(o, &f)
 	f.Transform = o.expression("transformFunction")
 	o.ignore("virtualColumnProvider", "maxLengthExceedStrategy", "allowTrailingZeros")
 	if kind, ok := o.str("fieldType"); ok && !strings.EqualFold(kind, role.String()) {
@@ -147,6 +188,22 @@ func readField(o *object, role schema.Role) schema.Field {
 	o.silent("tags")
 	o.done()
 	return f
+}
+
+// checkFieldSpec checks the attributes of a field against its type.
+func checkFieldSpec(o *object, f *schema.Field) {
+	switch {
+	case f.Type.List && f.Role != schema.Dimension:
+		o.fail("singleValueField", "only dimensions can be multi-value")
+	case f.Role == schema.DateTime:
+		checkFormatType(o, f)
+	}
+	if f.HasDefault && checkDefault(f.Type.Elem(), f.Default) != nil {
+		o.fail("defaultNullValue", "%q is not a valid value of type %s", f.Default, schema.DataTypeName(f.Type.Elem()))
+	}
+	if _, err := column.DecodeMissing(f.Missing, f.Type); err != nil {
+		o.fail("missingValue", "%v", err)
+	}
 }
 
 func readType(o *object) schema.Type {
@@ -179,7 +236,6 @@ func readFormat(o *object, role schema.Role, f *schema.Field) {
 			o.fail("format", "%v", err)
 		}
 		f.Format = format
-		checkFormatType(o, f)
 	}
 	if g, ok := o.str("granularity"); ok {
 		if err := schema.CheckFieldGranularity(g); err != nil {
@@ -195,8 +251,6 @@ func checkFormatType(o *object, f *schema.Field) {
 	}
 	number := t.IsInteger()
 	switch {
-	case t.List:
-		o.fail("singleValueField", "a date-time field must be single-value")
 	case f.Format.Kind == schema.FormatEpoch && !(number || t.IsTime() || t.IsText()):
 		o.fail("format", "%s is not compatible with type %s", f.Format, schema.DataTypeName(t))
 	case f.Format.Kind == schema.FormatTimestamp && !(t.IsTime() || t.IsText() || t.ID == schema.TypeInt64):
@@ -206,7 +260,7 @@ func checkFormatType(o *object, f *schema.Field) {
 	}
 }
 
-// readDefault reads defaultNullValue, which must be a value of the type.
+// readDefault reads defaultNullValue as text.
 func readDefault(o *object, f *schema.Field) {
 	v, ok := o.take("defaultNullValue")
 	if !ok {
@@ -224,10 +278,6 @@ func readDefault(o *object, f *schema.Field) {
 			return
 		}
 		text = string(raw)
-	}
-	if err := checkDefault(f.Type.Elem(), text); err != nil {
-		o.fail("defaultNullValue", "%q is not a valid value of type %s", text, schema.DataTypeName(f.Type.Elem()))
-		return
 	}
 	f.Default, f.HasDefault = text, true
 }

@@ -73,7 +73,6 @@ func marshalSchema(s *schema.Schema, typeName func(schema.Type) string, order []
 		Order:         order,
 		Checks:        s.Checks,
 		PrimaryKey:    s.PrimaryKey,
-		KeyName:       s.PrimaryKeyName,
 		Nulls:         s.ColumnNulls,
 		Uniques:       s.Uniques,
 		ForeignKeys:   s.ForeignKeys,
@@ -81,6 +80,9 @@ func marshalSchema(s *schema.Schema, typeName func(schema.Type) string, order []
 		Dimensions:    []fieldSpec{},
 		Metrics:       []fieldSpec{},
 		DateTimes:     []fieldSpec{},
+	}
+	if s.PrimaryKeyName != schema.DefaultPrimaryKeyName(s.Name) {
+		doc.KeyName = s.PrimaryKeyName
 	}
 	for i := range s.Fields {
 		f := &s.Fields[i]

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/ingest/file"
@@ -29,10 +30,9 @@ var table = &pb.Table{
 	Name:          "t",
 	Type:          "OFFLINE",
 	SchemaVersion: 1,
-	NextColumnId:  4,
-	ColumnIds:     []*pb.ColumnID{{Name: "id", Id: 1}, {Name: "city", Id: 2}, {Name: "long_dict", Id: 3}},
-	SchemaJson:    []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"id","dataType":"LONG"},{"name":"city","dataType":"STRING"},{"name":"long_dict","dataType":"LONG"}]}`),
-	ConfigJson:    []byte(`{"tableName":"t","tableType":"OFFLINE","task":{"taskTypeConfigsMap":{"MergeRollupTask":{"maxNumRecordsPerSegment":"8000"}}}}`),
+	Schema: clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[
+		{"name":"id","dataType":"LONG"},{"name":"city","dataType":"STRING"},{"name":"long_dict","dataType":"LONG"}]}`),
+	ConfigJson: []byte(`{"tableName":"t","tableType":"OFFLINE","task":{"taskTypeConfigsMap":{"MergeRollupTask":{"maxNumRecordsPerSegment":"8000"}}}}`),
 }
 
 func serve(t *testing.T, g *grpc.Server) *pb.Instance {

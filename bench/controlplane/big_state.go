@@ -5,6 +5,7 @@ import (
 	"iter"
 	"math/rand/v2"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -59,15 +60,14 @@ func serverInstance(i int) *pb.Instance {
 func bigTable(i, columns int) *pb.Table {
 	name := fmt.Sprintf("table_%04d", i)
 	fields := ""
-	t := &pb.Table{Id: uint32(i) + 1, Version: 1, Name: name, Type: "OFFLINE", SchemaVersion: 1, NextColumnId: uint32(columns) + 1}
+	t := &pb.Table{Id: uint32(i) + 1, Version: 1, Name: name, Type: "OFFLINE", SchemaVersion: 1}
 	for c := range columns {
 		if c > 0 {
 			fields += ","
 		}
 		fields += fmt.Sprintf(`{"name":"column_%02d","dataType":%q}`, c, []string{"LONG", "STRING"}[c%2])
-		t.ColumnIds = append(t.ColumnIds, &pb.ColumnID{Name: fmt.Sprintf("column_%02d", c), Id: uint32(c) + 1})
 	}
-	t.SchemaJson = fmt.Appendf(nil, `{"schemaName":%q,"dimensionFieldSpecs":[%s]}`, name, fields)
+	t.Schema = clusterstate.MustParseSchema(fmt.Sprintf(`{"schemaName":%q,"dimensionFieldSpecs":[%s]}`, name, fields))
 	t.ConfigJson = fmt.Appendf(nil,
 		`{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"schemaName":%q,"replication":"2"},"tableIndexConfig":{},"tenants":{"broker":%q},"metadata":{}}`,
 		name, name, brokerTenant(i))

@@ -459,7 +459,6 @@ func (t *Table) RenameColumn(old, now string) error {
 	if err := t.checkNames(); err != nil {
 		return err
 	}
-	t.Renamed[now] = was
 	return t.editConfig(func(doc []byte) ([]byte, error) {
 		return pinotconf.RenameInConfig(doc, was, now, storedexpr.RenameColumns)
 	})

@@ -9,8 +9,8 @@ import (
 )
 
 // This file derives what a change of a table's definition requires of the existing rows. It compares
-// the definitions before and after the change, and matches their columns by ID. A new column has
-// the ID 0, even if a dropped column had the same name.
+// the definitions before and after the change, and matches their columns and constraints by ID. A
+// new one has the ID 0, even if a dropped one had the same name.
 
 // Fill gives the existing rows their values of a column that is new or whose type is converted.
 type Fill struct {
@@ -92,27 +92,25 @@ func (t *Table) Unverified() (out Constraints) {
 		}
 	}
 	for _, k := range t.Schema.Checks {
-		same := func(o schema.Check) bool { return o.Expression == k.Expression && !o.NotValid }
+		same := func(o schema.Check) bool { return o.ID == k.ID && !o.NotValid }
 		if !k.NotValid && (!slices.ContainsFunc(old.Checks, same) || !t.keepsResults(k.Expression)) {
 			out.Checks = append(out.Checks, k)
 		}
 	}
 	for _, u := range t.Keys() {
-		same := func(o schema.Unique) bool { return slices.Equal(o.Columns, u.Columns) }
+		same := func(o schema.Unique) bool { return o.ID == u.ID }
 		if !slices.ContainsFunc(t.old.Keys(), same) || !t.keepsColumns(u.Columns) {
 			out.Keys = append(out.Keys, u)
 		}
 	}
 	for _, x := range t.Schema.UniqueIndexes {
-		same := func(o schema.UniqueIndex) bool { return o.Where == x.Where && slices.Equal(o.Parts, x.Parts) }
-		if !slices.ContainsFunc(old.UniqueIndexes, same) || !t.keepsResults(x.Expressions()...) {
+		if x.ID == 0 || !t.keepsResults(x.Expressions()...) {
 			out.UniqueIndexes = append(out.UniqueIndexes, x)
 		}
 	}
 	for _, f := range t.Schema.ForeignKeys {
-		added := slices.ContainsFunc(t.References, func(r Reference) bool { return r.Name == f.Name })
-		wasNotValid := slices.ContainsFunc(old.ForeignKeys, func(o schema.ForeignKey) bool { return o.Name == f.Name && o.NotValid })
-		if !f.NotValid && (added || wasNotValid) {
+		same := func(o schema.ForeignKey) bool { return o.ID == f.ID && !o.NotValid }
+		if !f.NotValid && !slices.ContainsFunc(old.ForeignKeys, same) {
 			out.ForeignKeys = append(out.ForeignKeys, f)
 		}
 	}
@@ -124,6 +122,8 @@ func (t *Table) Unverified() (out Constraints) {
 // sees it.
 type Staging struct {
 	Table *Table
+	// Final is the new definition, in which the new and the converted columns have their IDs in Table.
+	Final *Table
 	// Names maps the final names of the new and the converted columns to their names in Table.
 	Names map[string]string
 	// Marker is a boolean column that is NULL in the rows that have not been rewritten yet, or "".
@@ -131,17 +131,25 @@ type Staging struct {
 }
 
 // Stage returns the intermediate definition that the change needs, or nil if the table can go
-// straight to its new definition. It sets t.Renamed to lead from there to the new definition.
-//
-// The controller identifies columns by name, so a new column that takes the name of a dropped one
-// needs this step too.
+// straight to its new definition.
 func (t *Table) Stage() (*Staging, error) {
+	if len(t.Fills) == 0 {
+		return nil, nil
+	}
 	staged, err := Open(t.old)
 	if err != nil {
 		return nil, err
 	}
-	s := &Staging{Table: staged, Names: map[string]string{}}
-	for _, f := range t.Schema.Fields {
+	final := *t
+	final.Schema = t.Schema.Clone()
+	s := &Staging{Table: staged, Final: &final, Names: map[string]string{}}
+	add := func(f schema.Field) uint32 {
+		f.ID = final.Schema.NextColumnID
+		final.Schema.NextColumnID++
+		staged.Schema.Fields, staged.Schema.NextColumnID = append(staged.Schema.Fields, f), final.Schema.NextColumnID
+		return f.ID
+	}
+	for at, f := range t.Schema.Fields {
 		if t.keepsValues(&f) {
 			continue
 		}
@@ -151,17 +159,13 @@ func (t *Table) Stage() (*Staging, error) {
 		name := f.Name
 		if hasColumn(t.old.Schema, name) {
 			f.Name = t.unusedColumnName(staged, name+"__next")
-			t.Renamed[name] = f.Name
 		}
 		f.NotNull, s.Names[name] = f.NotNull && f.Missing != "", f.Name
-		staged.Schema.Fields = append(staged.Schema.Fields, f)
-	}
-	if len(t.Fills)+len(t.Renamed) == 0 {
-		return nil, nil
+		final.Schema.Fields[at].ID = add(f)
 	}
 	for i := len(t.old.Schema.Fields); i < len(staged.Schema.Fields); i++ {
 		if f := &staged.Schema.Fields[i]; Generated(f) { // computed from the new values of the other columns
-			if f.Computed, err = storedexpr.RenameColumns(f.Computed, schema.ColumnExpression, t.Renamed); err != nil {
+			if f.Computed, err = storedexpr.RenameColumns(f.Computed, schema.ColumnExpression, s.Names); err != nil {
 				return nil, err
 			}
 		}
@@ -169,9 +173,9 @@ func (t *Table) Stage() (*Staging, error) {
 	// The rewritten rows are validated afterward, and need not satisfy NOT VALID constraints.
 	staged.Schema.Checks, staged.Schema.ForeignKeys = nil, nil
 	// A temporal table would keep the marker in its history.
-	if len(t.Fills) > 0 && t.old.Model() != schema.ModelTemporal {
+	if t.old.Model() != schema.ModelTemporal {
 		s.Marker = t.unusedColumnName(staged, "rewritten")
-		staged.Schema.Fields = append(staged.Schema.Fields, schema.Field{Name: s.Marker, Type: schema.Bool})
+		add(schema.Field{Name: s.Marker, Type: schema.Bool})
 	}
 	return s, nil
 }

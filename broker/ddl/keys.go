@@ -70,13 +70,13 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 			t.Schema.Fields[t.Schema.Index(name)].NotNull = true
 		}
 	}
-	t.Schema.PrimaryKey, t.Schema.PrimaryKeyName = key.Columns, key.Name
+	t.Schema.PrimaryKeyID, t.Schema.PrimaryKeyName, t.Schema.PrimaryKey = key.ID, key.Name, key.Columns
 	t.config["uniqueKey"] = true
 	return nil
 }
 
 // keyOf returns the columns and the declared name of a PRIMARY KEY or UNIQUE constraint. For USING
-// INDEX, it removes the index, whose place the constraint takes.
+// INDEX, it removes the index, whose place and ID the constraint takes.
 func (t *Table) keyOf(c *pg.Constraint, f *schema.Field, what string) (schema.Unique, error) {
 	loc := int(c.Location)
 	if c.Indexname == "" {
@@ -96,7 +96,7 @@ func (t *Table) keyOf(c *pg.Constraint, f *schema.Field, what string) (schema.Un
 	case !keys[i].Index:
 		return schema.Unique{}, sqlerr.New(sqlerr.ObjectNotInState, "index %q is already associated with a constraint", c.Indexname).At(loc)
 	}
-	key := schema.Unique{Name: cmp.Or(c.Conname, c.Indexname), Columns: keys[i].Columns}
+	key := schema.Unique{ID: keys[i].ID, Name: cmp.Or(c.Conname, c.Indexname), Columns: keys[i].Columns}
 	t.Schema.Uniques = slices.DeleteFunc(slices.Clone(t.Schema.Uniques), func(u schema.Unique) bool { return u.Name == c.Indexname })
 	t.AdoptedIndexes = append(t.AdoptedIndexes, c.Indexname)
 	return key, nil
@@ -122,19 +122,24 @@ func (t *Table) addUnique(u schema.Unique) (err error) {
 	return nil
 }
 
-// keyName checks the declared name of a new key, or generates one if declared is "". A key's name is
-// also that of its index, so a generated name avoids the indexes of other tables too. They can have
-// the table's name in theirs, because indexes keep their names when a table is renamed.
+// keyName checks the declared name of a new key, or generates one if declared is "".
 func (t *Table) keyName(declared, columns, label string) (string, error) {
 	switch {
 	case declared == "":
-		return t.unusedName(columns, label, func(name string) bool { return t.hasConstraint(name) || t.NameTaken != nil && t.NameTaken(name) }), nil
+		return t.unusedKeyName(columns, label), nil
 	case t.isKeyName(declared):
 		return "", sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", declared)
 	case t.hasConstraint(declared):
 		return "", sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", declared, t.Schema.Name)
 	}
 	return declared, nil
+}
+
+// unusedKeyName generates a name for a key. That is also the name of its index, so it avoids the
+// indexes of other tables too. They can have the table's name in theirs, because indexes keep their
+// names when a table is renamed.
+func (t *Table) unusedKeyName(columns, label string) string {
+	return t.unusedName(columns, label, func(name string) bool { return t.hasConstraint(name) || t.NameTaken != nil && t.NameTaken(name) })
 }
 
 // unusedConstraintName generates a name for a CHECK constraint or a foreign key.
@@ -169,7 +174,7 @@ func (t *Table) unusedName(columns, label string, taken func(string) bool) strin
 
 // isKeyName reports whether a key or a unique index of the table has the given name.
 func (t *Table) isKeyName(name string) bool {
-	return slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return u.Name == name }) ||
+	return name == t.Schema.PrimaryKeyName || slices.ContainsFunc(t.Schema.Uniques, func(u schema.Unique) bool { return u.Name == name }) ||
 		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return x.Name == name })
 }
 
@@ -177,14 +182,8 @@ func (t *Table) hasConstraint(name string) bool {
 	return t.isKeyName(name) || t.Foreign(name) != nil || slices.ContainsFunc(t.Schema.Checks, func(k schema.Check) bool { return k.Name == name })
 }
 
-// namesPrimaryKey reports whether name is the name of the table's primary key. It ignores case,
-// because the default name contains the table's name, which is not folded in Pinot's table configs.
-func (t *Table) namesPrimaryKey(name string) bool {
-	return len(t.Schema.PrimaryKey) > 0 && strings.EqualFold(name, t.Schema.PrimaryKeyNameOf(t.Schema.Name))
-}
-
 func (t *Table) dropPrimaryKey() {
-	t.Schema.PrimaryKey, t.Schema.PrimaryKeyName = nil, ""
+	t.Schema.PrimaryKeyID, t.Schema.PrimaryKeyName, t.Schema.PrimaryKey = 0, "", nil
 	delete(t.config, "uniqueKey")
 }
 
@@ -198,7 +197,7 @@ func (t *Table) dropConstraint(name string) (ok bool) {
 	if n > len(s.Checks)+len(s.Uniques)+len(s.ForeignKeys) {
 		return true
 	}
-	if t.namesPrimaryKey(name) {
+	if name == s.PrimaryKeyName && len(s.PrimaryKey) > 0 {
 		t.dropPrimaryKey()
 		return true
 	}
@@ -232,7 +231,7 @@ func (t *Table) RenameConstraint(old, now string) (ok bool, err error) {
 			x.Name, ok = now, true
 		}
 	}
-	if !ok && t.namesPrimaryKey(old) {
+	if old == t.Schema.PrimaryKeyName {
 		t.Schema.PrimaryKeyName, ok = now, true
 	}
 	return ok, nil

@@ -32,7 +32,7 @@ func (t *Table) like(l *pg.TableLikeClause, find func(*pg.RangeVar) (*schema.Tab
 			if t.hasConstraint(k.Name) {
 				return sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", k.Name, t.Schema.Name)
 			}
-			k.NotValid = false // the new table has no rows
+			k.ID, k.NotValid = 0, false // the new table has no rows
 			t.Schema.Checks = append(t.Schema.Checks, k)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -26,8 +28,6 @@ import (
 type Table struct {
 	Schema *schema.Schema
 	Type   schema.TableType
-	// Renamed maps new names of columns to old ones.
-	Renamed map[string]string
 	// Notices lists messages for the client about clauses that were ignored or adapted.
 	Notices []string
 	// UnenforcedKeys is true if the setting enforce_constraints is off. FOREIGN KEY clauses are
@@ -69,17 +69,14 @@ type Table struct {
 // New returns a table without columns.
 func New(name string) *Table {
 	return &Table{
-		Schema: &schema.Schema{Name: name, ColumnNulls: true}, Type: schema.Offline, Renamed: map[string]string{},
+		Schema: &schema.Schema{Name: name, ColumnNulls: true}, Type: schema.Offline,
 		config: map[string]any{"tableName": name, "tableType": string(schema.Offline)},
 	}
 }
 
 // Open returns a mutable copy of an existing table's definition.
 func Open(t *schema.Table) (*Table, error) {
-	s := *t.Schema
-	s.Fields, s.PrimaryKey, s.Checks = slices.Clone(s.Fields), slices.Clone(s.PrimaryKey), slices.Clone(s.Checks)
-	s.Uniques, s.UniqueIndexes, s.ForeignKeys = slices.Clone(s.Uniques), slices.Clone(s.UniqueIndexes), slices.Clone(s.ForeignKeys)
-	out := &Table{Schema: &s, Type: t.Type, Renamed: map[string]string{}, old: t}
+	out := &Table{Schema: t.Schema.Clone(), Type: t.Type, old: t}
 	if len(t.Config.Raw) == 0 { // A temporary table has no config document.
 		out.config = map[string]any{"uniqueKey": t.Config.UniqueKey}
 		return out, nil
@@ -89,13 +86,10 @@ func Open(t *schema.Table) (*Table, error) {
 	return out, d.Decode(&out.config)
 }
 
-// Documents returns the schema and the table config as JSON.
-func (t *Table) Documents() (schemaJSON, configJSON []byte, err error) {
-	if schemaJSON, err = pinotconf.MarshalSchema(t.Schema); err != nil {
-		return nil, nil, err
-	}
+// Stored returns the schema and the table config in the form that the cluster state stores.
+func (t *Table) Stored() (_ *pb.Schema, configJSON []byte, err error) {
 	configJSON, err = json.Marshal(t.config)
-	return schemaJSON, configJSON, err
+	return clusterstate.EncodeSchema(t.Schema), configJSON, err
 }
 
 // Rename changes the name under which the table is stored in the cluster state.
@@ -214,6 +208,10 @@ func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table,
 	t.mapDocumentColumn()
 	if err := t.makeTemporal(); err != nil {
 		return err
+	}
+	// The option primary_key and the KEY of a temporal table declare a key without a name.
+	if t.Schema.PrimaryKeyName == "" && (len(t.Schema.PrimaryKey) > 0 || t.Versioning != nil) {
+		t.Schema.PrimaryKeyName = t.unusedKeyName("", "pkey")
 	}
 	return t.checkRules()
 }

@@ -11,6 +11,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -18,20 +19,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// stored encodes a table definition as JSON and decodes it again, as a round trip through the
+// stored encodes a table definition and decodes it again, as a round trip through the
 // controller does.
 func stored(t *testing.T, def *ddl.Table) *schema.Table {
 	t.Helper()
-	schemaJSON, configJSON, err := def.Documents()
+	encoded, configJSON, err := def.Stored()
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, _, err := pinotconf.ParsePinotSchema(schemaJSON)
+	s, err := clusterstate.DecodeSchema(encoded)
+	if err == nil {
+		err = pinotconf.CheckSchema(s)
+	}
 	if err != nil {
 		t.Fatal(err)
-	}
-	for i := range s.Fields {
-		s.Fields[i].ID = uint32(i + 1)
 	}
 	config, name, typ, _, err := pinotconf.ParsePinotTable(configJSON)
 	if err != nil {
@@ -108,10 +109,7 @@ func describe(t *testing.T, def *ddl.Table) string {
 			add("rewrite %s using %s", x.Field.Name, x.Using)
 		}
 	}
-	var unverified ddl.Constraints
-	if len(def.Renamed) == 0 { // RENAME COLUMN reads no rows
-		unverified = def.Unverified()
-	}
+	unverified := def.Unverified()
 	for _, name := range unverified.NotNull {
 		add("validate %s", name)
 	}

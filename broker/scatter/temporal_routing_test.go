@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -31,9 +32,8 @@ func TestBucketsMoveDuringQuery(t *testing.T) {
 		}
 		written := plan.SnapshotMark{Partition: schema.Bucket(1).Partition(), Seq: schema.Bucket(1).FirstSeq() + 5}
 		apply(&pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{
-			Id: 2, Name: "h", Type: "OFFLINE", Temporal: true, LastBucket: 2, SchemaVersion: 1, NextColumnId: 3,
-			ColumnIds:  []*pb.ColumnID{{Name: "k", Id: 1}, {Name: "d", Id: 2}},
-			SchemaJson: []byte(`{"schemaName":"h","dimensionFieldSpecs":[{"name":"k","dataType":"INT"},{"name":"d","dataType":"DATE"}]}`),
+			Id: 2, Name: "h", Type: "OFFLINE", Temporal: true, LastBucket: 2, SchemaVersion: 1,
+			Schema:     clusterstate.MustParseSchema(`{"schemaName":"h","dimensionFieldSpecs":[{"name":"k","dataType":"INT"},{"name":"d","dataType":"DATE"}]}`),
 			ConfigJson: []byte(`{"tableName":"h","tableType":"OFFLINE","buckets":3,"temporalConfig":{"mode":"FORWARD","keyColumns":["k"],"validFrom":"d"}}`),
 		}}}, &pb.Change{Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: 2, Id: written.Partition, Written: written.Seq}}},
 			segment("old0", 0, "a"), segment("old1", 1, "b"), segment("old2", 2, "b"))

@@ -87,11 +87,42 @@ func TestDropPrimaryKeyByFormerName(t *testing.T) {
 		create table old (a int primary key)
 		alter table old rename to t
 		alter table t drop constraint other_pkey => 42704
+		alter table t drop constraint t_pkey => 42704
+		alter table t drop constraint "OLD_PKEY" => 42704
 		alter table t drop constraint if exists missing_pkey
 		insert into t values (1), (1) => 23505
 		alter table t drop constraint old_pkey
 		alter table t add constraint declared_pkey primary key (a)
 		alter table t drop constraint declared_pkey
 		insert into t values (1), (1) => INSERT 0 2
+	`)
+}
+
+func TestPrimaryKeyKeepsItsName(t *testing.T) {
+	testengine.RunScript(t, `
+		begin
+		create table old (a int, v int) with (mode = upsert, primary_key = a)
+		commit
+		alter table old rename to t
+		select conname from pg_constraint where conrelid = 't'::regclass => old_pkey
+		alter table t add constraint old_pkey check (v > 0) => 42710
+		alter table t rename constraint t_pkey to k => 42704
+		alter table t rename constraint old_pkey to k
+		select conname from pg_constraint where conrelid = 't'::regclass => k
+	`)
+}
+
+// A constraint that is added is validated, even if another one had its name or its definition.
+func TestReplacedConstraintIsValidated(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int constraint c check (a > 0), b int)
+		insert into t values (1, 1), (2, 1)
+		alter table t drop constraint c, add constraint c check (a > 1) => 23514
+		create table u (like t including constraints)
+		insert into u values (0) => 23514
+		create temporary table v (a int primary key check (a > 0))
+		insert into v values (1)
+		alter table v add check (a > 1) => 23514
+		alter table v add b int
 	`)
 }

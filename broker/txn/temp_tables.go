@@ -249,15 +249,11 @@ func (tx *Txn) RunOnCommitActions() {
 // AddTempTable creates an empty temporary table.
 func (tx *Txn) AddTempTable(t *ddl.Table, onCommit pg.OnCommitAction) {
 	tx.SaveTemps()
-	fields := slices.Clone(t.Schema.Fields)
-	for i := range fields {
-		fields[i].ID = uint32(i + 1)
-	}
-	own := *t.Schema
-	own.Fields = fields
+	own := t.Schema.Clone()
+	own.AssignIDs()
 	tx.Temps.made++
 	x := &TempTable{oid: catalog.FirstTempOID + 8*tx.Temps.made, onCommit: onCommit,
-		Table: &schema.Table{Name: t.Schema.Name, Type: schema.Offline, Schema: &own, Config: &schema.TableConfig{UniqueKey: t.UniqueKey()}}}
+		Table: &schema.Table{Name: t.Schema.Name, Type: schema.Offline, Schema: own, Config: &schema.TableConfig{UniqueKey: t.UniqueKey()}}}
 	tx.Temps.tables = append(slices.Clone(tx.Temps.tables), x)
 	tx.Temps.version++
 }
@@ -265,6 +261,7 @@ func (tx *Txn) AddTempTable(t *ddl.Table, onCommit pg.OnCommitAction) {
 // RedefineTemporary replaces the definition and the rows of a temporary table.
 func (tx *Txn) RedefineTemporary(x *TempTable, t *ddl.Table, blocks []TempBlock) {
 	tx.SaveTemps()
+	t.Schema.AssignIDs()
 	table := *x.Table
 	table.Name, table.Schema, table.Config = t.Schema.Name, t.Schema, &schema.TableConfig{UniqueKey: t.UniqueKey()}
 	x.Table, x.Blocks = &table, blocks

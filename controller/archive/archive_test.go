@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -121,14 +122,15 @@ const (
 
 func (h *history) random(t *testing.T, rng *rand.Rand) {
 	name := fmt.Sprintf("t%d", rng.IntN(20))
-	doc := fmt.Appendf(nil, `{"schemaName":%q}`, name)
+	doc := fmt.Appendf(nil, `{"schemaName":%q,"dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`, name)
 	switch rng.IntN(5) {
 	case 4:
 		h.apply(t, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: name, Admin: true, ScramVerifier: verifier}}}})
 	case 0:
 		h.apply(t, &pb.Command{Key: fmt.Sprint("create ", name, h.st.Index), Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
-			Table:   &pb.Table{Name: name, Type: "REALTIME", SchemaJson: doc, ConfigJson: []byte(`{}`), Secrets: map[string]string{"password": password}},
-			Columns: []string{"a"}, Schema: &pb.Schema{Name: name, Json: doc}}}})
+			Table: &pb.Table{Name: name, Type: "REALTIME", Schema: clusterstate.MustParseSchema(doc), ConfigJson: []byte(`{}`),
+				Secrets: map[string]string{"password": password}},
+		}}})
 	case 1:
 		h.apply(t, &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name}}})
 	default:

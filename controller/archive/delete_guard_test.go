@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -22,10 +23,10 @@ func TestGuardKeepsFilesOfOtherClusters(t *testing.T) {
 	}
 	defer store.Close()
 	h := newHistory(t, "original")
-	doc := []byte(`{"schemaName":"t"}`)
+	doc := []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`)
 	h.apply(t, &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
-		Table:   &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: doc, ConfigJson: []byte(`{}`)},
-		Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: doc}}}})
+		Table: &pb.Table{Name: "t", Type: "REALTIME", Schema: clusterstate.MustParseSchema(doc), ConfigJson: []byte(`{}`)},
+	}}})
 	h.apply(t, &pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{
 		Request: &pb.ProposePartitionsRequest{TableId: 1, Partitions: []*pb.Partition{{}}}}}})
 	h.apply(t, &pb.Command{Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: &pb.Backup{Name: "b", Uri: store.URI("backups/b.manifest")}}}})

@@ -55,10 +55,10 @@ func TestSmallTablesSpread(t *testing.T) {
 			Table: &pb.Table{
 				Name:       name,
 				Type:       "REALTIME",
-				SchemaJson: []byte(sch),
+				Schema:     clusterstate.MustParseSchema(sch),
 				ConfigJson: []byte(strings.Replace(realtime(oneReplica), `"t"`, `"`+name+`"`, 1)),
 			},
-			Columns: []string{"a", "ts"}, Schema: &pb.Schema{Name: name, Json: []byte(sch)}}}})
+		}}})
 		c.id = c.st.TableByName(name).Id
 		c.sealed(1, []string{"a"})
 	}

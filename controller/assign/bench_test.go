@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -47,7 +48,7 @@ func largeCluster(tables, segments, servers, used int) iter.Seq[*pb.Change] {
 		for t := range tables {
 			name := fmt.Sprintf("t%d", t)
 			yield(&pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{Id: uint32(t + 1), Name: name, Type: "REALTIME",
-				SchemaJson: []byte(strings.Replace(testSchema, `"t"`, `"`+name+`"`, 1)), ColumnIds: []*pb.ColumnID{{Name: "a", Id: 1}, {Name: "ts", Id: 2}},
+				Schema:     clusterstate.MustParseSchema(strings.Replace(testSchema, `"t"`, `"`+name+`"`, 1)),
 				ConfigJson: []byte(strings.Replace(realtime(`,"segmentsConfig":{"replication":2}`), `"t"`, `"`+name+`"`, 1))}}})
 			for s := range segments {
 				yield(&pb.Change{Entity: &pb.Change_Segment{Segment: &pb.Segment{

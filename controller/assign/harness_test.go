@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -34,8 +35,8 @@ type cluster struct {
 func newCluster(t testing.TB, config string, servers ...string) *cluster {
 	c := &cluster{t: t, st: state.New(), gone: map[string]bool{}}
 	c.apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
-		Table:   &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte(testSchema), ConfigJson: []byte(config)},
-		Columns: []string{"a", "ts"}, Schema: &pb.Schema{Name: "t", Json: []byte(testSchema)}}}})
+		Table: &pb.Table{Name: "t", Type: "REALTIME", Schema: clusterstate.MustParseSchema(testSchema), ConfigJson: []byte(config)},
+	}}})
 	c.id = c.st.TableByName("t").Id
 	c.join(servers...)
 	return c

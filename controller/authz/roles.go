@@ -116,7 +116,7 @@ func (d *RoleDoc) addGrant(o access.Object, column string, p access.Privileges, 
 func (s RoleState) Describe(o access.Object) (access.Object, map[uint32]string) {
 	columns := map[uint32]string{}
 	if tab := s.Table(o.ID); tab != nil {
-		for _, c := range tab.ColumnIds {
+		for _, c := range tab.Schema.GetColumns() {
 			columns[c.Id] = c.Name
 		}
 		o.Kind, o.Name = access.Table, tab.Name

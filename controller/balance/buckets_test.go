@@ -17,8 +17,8 @@ func (s *sim) createBucketedTable(name string, replication int, buckets schema.B
 	config := fmt.Appendf(nil, `{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"replication":%d},"buckets":%d,
 "temporalConfig":{"keyColumns":["a"],"mode":"SYSTEM"}}`, name, replication, buckets)
 	sch := fmt.Appendf(nil, `{"schemaName":%q,"dimensionFieldSpecs":[{"name":"a","dataType":"INT","notNull":true}]}`, name)
-	return s.create(&pb.Table{Name: name, Type: "OFFLINE", SchemaJson: sch, ConfigJson: config, Temporal: true, LastBucket: uint32(buckets - 1)},
-		clusterstate.WritePartitions(buckets))
+	return s.create(&pb.Table{Name: name, Type: "OFFLINE", Schema: clusterstate.MustParseSchema(sch), ConfigJson: config,
+		Temporal: true, LastBucket: uint32(buckets - 1)}, clusterstate.WritePartitions(buckets))
 }
 
 // addServers adds reliable servers in one pool.

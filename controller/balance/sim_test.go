@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -136,13 +137,13 @@ func (s *sim) createTable(name string, replication, partitions int) {
 	for i := range partitions {
 		list = append(list, &pb.Partition{Id: uint32(i)})
 	}
-	s.create(&pb.Table{Name: name, Type: "REALTIME", SchemaJson: sch, ConfigJson: simConfig(name, replication, "DefaultTenant")}, list)
+	s.create(&pb.Table{Name: name, Type: "REALTIME", Schema: clusterstate.MustParseSchema(sch),
+		ConfigJson: simConfig(name, replication, "DefaultTenant")}, list)
 	s.logf("table %s with %d partitions, replication %d", name, partitions, replication)
 }
 
 func (s *sim) create(tab *pb.Table, partitions []*pb.Partition) *pb.Table {
-	s.apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
-		Table: tab, Columns: []string{"a"}, Schema: &pb.Schema{Name: tab.Name, Json: tab.SchemaJson}}}})
+	s.apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Table: tab}}})
 	tab = s.st.TableByName(tab.Name)
 	r := &pb.ProposePartitionsRequest{TableId: tab.Id, Partitions: partitions}
 	var segs []*pb.Segment

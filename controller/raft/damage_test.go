@@ -50,7 +50,7 @@ func populate(t *testing.T, dir string) []string {
 
 func schemas(n *Node) (out []string) {
 	for s := range n.State().Schemas() {
-		out = append(out, s.Name+"="+string(s.Json))
+		out = append(out, s.Name+"="+string(s.Document))
 	}
 	return out
 }

@@ -53,7 +53,7 @@ func lead(t testing.TB, n *Node) {
 func set(t *testing.T, n *Node, name string) {
 	t.Helper()
 	apply(t, n, &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
-		Schema: &pb.Schema{Name: name, Json: []byte(name)}, Columns: []string{"a"}}}})
+		Schema: &pb.Schema{Name: name, Document: []byte(name), Columns: []*pb.Column{{Id: 1, Name: "a"}}}}}})
 }
 
 func apply(t *testing.T, n *Node, cmd *pb.Command) {
@@ -221,8 +221,8 @@ func testBrokerGetsTableWithIndex(t *testing.T) {
 	lead(t, n)
 	set(t, n, "other")
 	first := n.State().Index
-	apply(t, n, &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: []byte("a")},
-		Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte("a"), ConfigJson: []byte("{}")}}}})
+	apply(t, n, &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
+		Table: &pb.Table{Name: "t", Type: "REALTIME", Schema: &pb.Schema{Columns: []*pb.Column{{Id: 1, Name: "a"}}}, ConfigJson: []byte("{}")}}}})
 	apply(t, n, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "k", Value: "v"}}})
 	of := state.Interest{Broker: state.NewBrokerFilter(&pb.Instance{Id: "b", Role: pb.Role_ROLE_BROKER}, nil)}
 	stop := errors.New("stop")

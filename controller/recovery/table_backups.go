@@ -228,9 +228,15 @@ func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string
 	if config, err = pinotconf.RenameTable(config, name); err != nil {
 		return nil, apierr.Invalid("table config: %v", err)
 	}
-	schemaJSON, err := pinotconf.RenameSchema(m.Table.SchemaJson, name)
+	renamed, err := tables.RenamedSchema(m.Table.Schema, name)
 	if err != nil {
 		return nil, err
+	}
+	for _, k := range renamed.Constraints {
+		// The name of a key is also that of its index, which the source table may still have.
+		if k.Kind == pb.Constraint_PRIMARY_KEY && k.Name == schema.DefaultPrimaryKeyName(m.Table.Name) {
+			k.Name = schema.DefaultPrimaryKeyName(name)
+		}
 	}
 	var source *pb.Table
 	for tab := range bk.Cluster.State().Tables() {
@@ -243,7 +249,7 @@ func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string
 		return nil, apierr.Invalid("backups do not contain stream secrets: supply the stream credentials in tableConfig (--table-config): %v",
 			apierr.OneLine(err))
 	}
-	d, err := bk.Tables.ParseWithSecrets(secrets, config, schemaJSON)
+	d, err := bk.Tables.Define(secrets, config, renamed)
 	if err != nil {
 		return nil, err
 	}
@@ -265,7 +271,7 @@ func (bk *Backups) Restore(ctx context.Context, list []*tables.Definition, m *pb
 		adopt.Pause = words
 	}
 	for _, d := range list {
-		all.Commands = append(all.Commands, tables.CreateCommand(d, true))
+		all.Commands = append(all.Commands, tables.CreateCommand(d))
 	}
 	all.Commands = append(all.Commands, &pb.Command{Body: &pb.Command_AdoptManifest{AdoptManifest: adopt}})
 	if err := bk.Cluster.ProposeLarge(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_Batch{Batch: all}}); err != nil {

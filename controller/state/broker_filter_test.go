@@ -65,8 +65,8 @@ func randomTenancy(rng *rand.Rand, st *State) *pb.Command {
 	tab := st.TableOfType(name, typ)
 	switch n := rng.IntN(12); {
 	case tab == nil && (typ == "REALTIME" || rng.IntN(3) == 0):
-		return &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: name, Json: []byte("a")},
-			Table: &pb.Table{Name: name, Type: typ, SchemaJson: []byte("a"), ConfigJson: tenantTable(name, tenant)}}}}
+		return &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
+			Table: &pb.Table{Name: name, Type: typ, Schema: schemaOf(nil, "a"), ConfigJson: tenantTable(name, tenant)}}}}
 	case tab == nil:
 		return propose(99)
 	case n == 0:
@@ -162,8 +162,8 @@ func checkTenancy(t *testing.T, st *State, self *pb.Instance, v *brokerView) {
 // clients have time to find the new brokers.
 func TestTablesLinger(t *testing.T) {
 	m := newMachine(t)
-	m.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: []byte("a")},
-		Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte("a"), ConfigJson: tenantTable("t", "x")}}}})
+	m.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
+		Table: &pb.Table{Name: "t", Type: "REALTIME", Schema: schemaOf(nil, "a"), ConfigJson: tenantTable("t", "x")}}}})
 	id := m.st.TableByName("t").Id
 	f := NewBrokerFilter(&pb.Instance{Id: "b", Tags: []string{"x"}}, nil)
 	of := Interest{Broker: f}

@@ -28,7 +28,6 @@ func newHistory(t testing.TB) history {
 	}{{"a", &h.a}, {"b", &h.b}} {
 		cmd := createTable(x.name, "k", "v")
 		cmd.GetCreateTable().Table.Temporal, cmd.GetCreateTable().Table.Type = true, "OFFLINE"
-		cmd.GetCreateTable().Schema = &pb.Schema{Name: x.name, Json: cmd.GetCreateTable().Table.SchemaJson}
 		h.must(cmd)
 		*x.id = h.st.TableByName(x.name).Id
 		h.must(propose(*x.id, &pb.Partition{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0)}))
@@ -132,7 +131,7 @@ func TestCommitOfDefinition(t *testing.T) {
 	h.commit(1, nil, h.writes(h.a, 3, "x"))
 	tab := h.st.Table(h.a)
 	h.must(&pb.Command{User: "ann", Body: &pb.Command_ChangeTable{ChangeTable: &pb.ChangeTable{
-		TableId: h.a, ExpectedVersion: tab.Version, SchemaJson: []byte(`{"schemaName":"a","x":1}`), Columns: []string{"k", "v", "w"},
+		TableId: h.a, ExpectedVersion: tab.Version, Schema: schemaOf(tab.Schema, "k", "v", "w"),
 	}}})
 	c := h.st.commits.Commit(2)
 	if c == nil || c.Author != "ann" || c.Tables[0].SchemaVersion != 2 || c.Tables[0].FirstSeq != 3 || c.Tables[0].EndSeq != 3 {
@@ -146,7 +145,6 @@ func TestTokenOfMixedCommit(t *testing.T) {
 	h := newHistory(t)
 	cmd := createTable("plain", "k")
 	cmd.GetCreateTable().Table.Type = "OFFLINE"
-	cmd.GetCreateTable().Schema = &pb.Schema{Name: "plain", Json: cmd.GetCreateTable().Table.SchemaJson}
 	h.must(cmd)
 	plain := h.st.TableByName("plain").Id
 	h.must(propose(plain, &pb.Partition{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0)}))

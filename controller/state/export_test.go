@@ -13,8 +13,8 @@ func TestExport(t *testing.T) {
 	s := New()
 	for i, cmd := range []*pb.Command{
 		{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c", Admin: &pb.User{Name: "admin", ScramVerifier: "SCRAM$x", Admin: true}}}},
-		{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Schema: &pb.Schema{Name: "t", Json: []byte("{}")}, Columns: []string{"a"},
-			Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte("{}"), ConfigJson: []byte("{}"), Secrets: map[string]string{"k": "hidden"}}}}},
+		{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
+			Table: &pb.Table{Name: "t", Type: "REALTIME", Schema: schemaOf(nil, "a"), ConfigJson: []byte("{}"), Secrets: map[string]string{"k": "hidden"}}}}},
 		{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a", Value: "b"}}},
 	} {
 		var res *Result

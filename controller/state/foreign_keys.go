@@ -1,9 +1,9 @@
 package state
 
 import (
+	"cmp"
+	"iter"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -15,21 +15,46 @@ import (
 // may be stale, so the authoritative check is here. It runs at the end of a command, so a
 // transaction may create and drop tables in any order.
 
-// setKeys sets a table's keys and marks the affected tables for checkForeignKeys.
-func (t *tx) setKeys(tab *pb.Table, k *pb.TableKeys) {
-	if !proto.Equal(&pb.TableKeys{Unique: tab.Keys.GetUnique()}, &pb.TableKeys{Unique: k.GetUnique()}) {
-		t.markKeysChanged(tab)
+// uniqueKeys returns the column names of each key of a table that a foreign key can reference.
+func uniqueKeys(tab *pb.Table) (keys [][]string) {
+	for _, k := range tab.GetSchema().GetConstraints() {
+		if k.Kind == pb.Constraint_UNIQUE || k.Kind == pb.Constraint_PRIMARY_KEY && tab.UniqueKey {
+			names := make([]string, len(k.Columns))
+			for i, id := range k.Columns {
+				names[i] = clusterstate.ColumnOf(tab.Schema, id).GetName()
+			}
+			keys = append(keys, names)
+		}
 	}
-	tab.Keys = k
-	for _, f := range k.GetReferences() {
-		t.refers = append(t.refers, f.Table)
+	return keys
+}
+
+// foreignKeys iterates over the foreign keys of a table, each with the name of the referenced table.
+func foreignKeys(tab *pb.Table) iter.Seq2[*pb.Constraint, string] {
+	return func(yield func(*pb.Constraint, string) bool) {
+		for _, k := range tab.GetSchema().GetConstraints() {
+			if k.Kind == pb.Constraint_FOREIGN_KEY && !yield(k, cmp.Or(k.ReferencedTable, tab.Name)) {
+				return
+			}
+		}
+	}
+}
+
+// markKeys marks the tables that checkForeignKeys must check because the definition old, which is nil
+// for a new table, has become tab.
+func (t *tx) markKeys(old, tab *pb.Table) {
+	if !slices.EqualFunc(uniqueKeys(old), uniqueKeys(tab), slices.Equal) {
+		t.markKeysChanged(old)
+	}
+	for _, to := range foreignKeys(tab) {
+		t.refers = append(t.refers, to)
 	}
 }
 
 // markKeysChanged records that the name or unique keys of tab have changed, so that
 // checkForeignKeys revalidates the foreign keys that reference it.
 func (t *tx) markKeysChanged(tab *pb.Table) {
-	if len(tab.Keys.GetUnique()) > 0 {
+	if len(uniqueKeys(tab)) > 0 {
 		t.lost = append(t.lost, tab.Name)
 	}
 }
@@ -41,11 +66,11 @@ func (t *tx) checkForeignKeys() error {
 		return nil
 	}
 	for tab := range t.Tables() {
-		for _, f := range tab.Keys.GetReferences() {
-			if tab.Pending != nil || !slices.Contains(t.lost, f.Table) && !slices.Contains(t.refers, f.Table) {
+		for f, to := range foreignKeys(tab) {
+			if tab.Pending != nil || !slices.Contains(t.lost, to) && !slices.Contains(t.refers, to) {
 				continue
 			}
-			if err := t.refersToKey(tab, f); err != nil {
+			if err := t.refersToKey(tab, f, to); err != nil {
 				return err
 			}
 		}
@@ -53,31 +78,31 @@ func (t *tx) checkForeignKeys() error {
 	return nil
 }
 
-func (t *tx) refersToKey(tab *pb.Table, f *pb.KeyReference) error {
+func (t *tx) refersToKey(tab *pb.Table, f *pb.Constraint, referenced string) error {
 	there := false
-	for _, to := range t.TablesNamed(f.Table) {
-		if to.Name != f.Table {
+	for _, to := range t.TablesNamed(referenced) {
+		if to.Name != referenced {
 			continue
 		}
 		there = true
-		if slices.ContainsFunc(to.Keys.GetUnique(), func(k *pb.KeyColumns) bool { return slices.Equal(k.Columns, f.Columns) }) {
+		if slices.ContainsFunc(uniqueKeys(to), func(key []string) bool { return slices.Equal(key, f.ReferencedColumns) }) {
 			return nil
 		}
 	}
-	what := "table " + f.Table
+	what := "table " + referenced
 	if there {
 		what = "a key of " + what
 	}
 	switch {
-	case slices.Contains(t.lost, f.Table):
+	case slices.Contains(t.lost, referenced):
 		return api.Errorf(clusterstate.CodeKeyReferenced,
 			"cannot drop %s because other objects depend on it: constraint %s on table %s", what, f.Name, tab.Name)
 	case !there:
-		return apierr.NotFound("relation %q does not exist but is referenced by foreign key %q of table %q", f.Table, f.Name, tab.Name)
+		return apierr.NotFound("relation %q does not exist but is referenced by foreign key %q of table %q", referenced, f.Name, tab.Name)
 	}
 	return api.Errorf(clusterstate.CodeNoUniqueKey,
 		"there is no unique constraint matching given keys for referenced table %q (foreign key %s of table %s)",
-		f.Table, f.Name, tab.Name)
+		referenced, f.Name, tab.Name)
 }
 
 // markReferenced records the current log index in each table that a new foreign key references.

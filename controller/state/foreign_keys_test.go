@@ -8,16 +8,23 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// keyed returns the command that creates a table with a unique key, and a foreign key to column
-// "id" of each table in refersTo.
-func keyed(name string, refersTo ...string) *pb.Command {
-	cmd := createTable(name, "id")
-	tab := cmd.GetCreateTable().Table
-	tab.Keys = &pb.TableKeys{Unique: []*pb.KeyColumns{{Columns: []string{"id"}}}}
+// withKeys returns a schema with a unique key on its column "id", and a foreign key from that column
+// to each table in refersTo.
+func withKeys(refersTo ...string) *pb.Schema {
+	s := schemaOf(nil, "id")
+	s.Constraints = []*pb.Constraint{{Kind: pb.Constraint_UNIQUE, Columns: []uint32{1}}}
 	for _, to := range refersTo {
-		tab.Keys.References = append(tab.Keys.References, &pb.KeyReference{Name: "f", Table: to, Columns: []string{"id"}})
+		s.Constraints = append(s.Constraints, &pb.Constraint{
+			Kind: pb.Constraint_FOREIGN_KEY, Name: "f", Columns: []uint32{1}, ReferencedTable: to, ReferencedColumns: []string{"id"},
+		})
 	}
-	cmd.GetCreateTable().Schema = &pb.Schema{Name: name, Json: tab.SchemaJson}
+	return s
+}
+
+// keyed returns the command that creates a table with the schema withKeys(refersTo...).
+func keyed(name string, refersTo ...string) *pb.Command {
+	cmd := createTable(name)
+	cmd.GetCreateTable().Table.Schema = withKeys(refersTo...)
 	return cmd
 }
 
@@ -35,21 +42,18 @@ func TestForeignKeyDefinitions(t *testing.T) {
 	m.must(keyed("c", "p", "c"))
 	m.rejected(code(clusterstate.CodeKeyReferenced), "cannot drop table p because other objects depend on it: constraint f on table c", deleteTable("p"))
 
-	change := func(name string, keys *pb.TableKeys, rename string) *pb.Command {
+	change := func(name string, s *pb.Schema, rename string) *pb.Command {
 		tab := m.st.TablesNamed(name)[0]
-		c := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, ConfigJson: []byte("{ }"), Keys: keys, Name: rename}
-		if rename != "" {
-			c.SchemaJson = tab.SchemaJson
-		}
+		c := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, ConfigJson: []byte("{ }"), Schema: s, Name: rename}
 		return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: c}}
 	}
-	m.rejected(code(clusterstate.CodeKeyReferenced), "cannot drop a key of table p", change("p", &pb.TableKeys{}, ""))
-	unique := keyed("").GetCreateTable().Table.Keys
+	m.rejected(code(clusterstate.CodeKeyReferenced), "cannot drop a key of table p", change("p", schemaOf(nil, "id"), ""))
+	unique := withKeys()
 	m.rejected(code(clusterstate.CodeKeyReferenced), "", change("p", unique, "q"))
-	m.must(together(change("p", unique, "q"), change("c", keyed("", "q", "c").GetCreateTable().Table.Keys, "")))
+	m.must(together(change("p", unique, "q"), change("c", withKeys("q", "c"), "")))
 	m.must(change("c", unique, ""))
-	m.must(change("q", &pb.TableKeys{}, ""))
-	m.rejected(code(clusterstate.CodeNoUniqueKey), "no unique constraint matching", change("c", keyed("", "q").GetCreateTable().Table.Keys, ""))
+	m.must(change("q", schemaOf(nil, "id"), ""))
+	m.rejected(code(clusterstate.CodeNoUniqueKey), "no unique constraint matching", change("c", withKeys("q"), ""))
 
 	// The order of DDL within a transaction does not matter, and the foreign keys of uncommitted
 	// tables are not checked.
@@ -58,7 +62,7 @@ func TestForeignKeyDefinitions(t *testing.T) {
 	pending.GetCreateTable().Table.Pending = &pb.PendingTable{Broker: "b"}
 	m.must(pending)
 	m.must(together(deleteTable("a"), deleteTable("b")))
-	m.rejected(missing, `"a" does not exist`, change("x", keyed("", "a").GetCreateTable().Table.Keys, "y"))
+	m.rejected(missing, `"a" does not exist`, change("x", withKeys("a"), "y"))
 
 	// A table that declares no keys cannot be referenced.
 	m.must(putSchema("plain", "id"))

@@ -63,8 +63,7 @@ func (s *State) Counterpart(tab *pb.Table) *pb.Table {
 // joinHybrid combines the tables tab and other into a hybrid table. It copies the column metadata
 // and sets a time boundary that keeps the existing OFFLINE rows visible.
 func (t *tx) joinHybrid(tab, other *pb.Table) {
-	tab.SchemaVersion, tab.SchemaHistory = other.SchemaVersion, other.SchemaHistory
-	tab.ColumnIds, tab.NextColumnId = other.ColumnIds, other.NextColumnId
+	tab.Schema, tab.SchemaVersion, tab.SchemaHistory = other.Schema, other.SchemaVersion, other.SchemaHistory
 	if other.Type == "OFFLINE" {
 		t.setBoundary(other, t.lastBoundary(other.Id))
 	}

@@ -57,27 +57,30 @@ func TestHybridTablesShareNameAndColumns(t *testing.T) {
 	if m.st.TableByName("t").Id != real || len(m.st.TablesNamed("t")) != 2 || m.st.Counterpart(m.st.Table(real)).Id != off {
 		t.Fatalf("tables named t: %v", m.st.TablesNamed("t"))
 	}
-	m.must(putSchema("t", "b", "a"))
-	m.must(putSchema("t", "a", "c"))
-	change := &pb.ChangeTable{TableId: real, ExpectedVersion: m.st.Table(real).Version, SchemaJson: []byte("a,d"), Columns: []string{"a", "d"},
-		Renamed: map[string]string{"d": "c"}, Counterpart: &pb.CounterpartConfig{ExpectedVersion: m.st.Table(off).Version, ConfigJson: []byte(`{"x":1}`)}}
+	m.must(setColumns(m.st.Table(real), "b", "a"))
+	next := schemaOf(m.st.Table(off).Schema, "a", "d")
+	change := &pb.ChangeTable{TableId: real, ExpectedVersion: m.st.Table(real).Version, Schema: next,
+		Counterpart: &pb.CounterpartConfig{ExpectedVersion: m.st.Table(off).Version, ConfigJson: []byte(`{"x":1}`)}}
 	cmd := func() *pb.Command { return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: change}} }
 	m.must(cmd())
 	change.ExpectedVersion++
 	m.rejected(api.ErrConflict, "t_OFFLINE was modified concurrently", cmd())
 	a, b := m.st.Table(off), m.st.Table(real)
-	if columnIDs(a) != columnIDs(b) || a.SchemaVersion != b.SchemaVersion || string(a.SchemaJson) != "a,d" || string(a.ConfigJson) != `{"x":1}` {
+	if columnIDs(a.Schema) != columnIDs(b.Schema) || a.SchemaVersion != b.SchemaVersion || string(a.ConfigJson) != `{"x":1}` {
 		t.Errorf("the tables of the hybrid pair differ: %v and %v", a, b)
 	}
-	if len(a.SchemaHistory) != len(b.SchemaHistory) || columnIDs(a) != "a=1 d=3" {
-		t.Errorf("columns %s", columnIDs(a))
+	if len(a.SchemaHistory) != len(b.SchemaHistory) || columnIDs(a.Schema) != "a=1 d=3" {
+		t.Errorf("columns %s", columnIDs(a.Schema))
 	}
 	for _, typ := range tableTypes {
-		// Re-creating one table of the hybrid pair copies the column IDs from the remaining table.
+		// Re-creating one table of the hybrid pair requires the column IDs of the remaining table.
 		m.must(deleteHalf("t", typ))
 		m.rejected(api.ErrConflict, "is used", &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "t"}}})
-		m.must(createHalf("t", typ, "a", "d"))
-		if a, b := m.st.TablesNamed("t")[0], m.st.TablesNamed("t")[1]; columnIDs(a) != columnIDs(b) || a.SchemaVersion != b.SchemaVersion {
+		create := createHalf("t", typ, "a", "d")
+		m.rejected(api.ErrConflict, "is also used", create)
+		create.GetCreateTable().Table.Schema = next
+		m.must(create)
+		if a, b := m.st.TablesNamed("t")[0], m.st.TablesNamed("t")[1]; columnIDs(a.Schema) != columnIDs(b.Schema) || a.SchemaVersion != b.SchemaVersion {
 			t.Errorf("after re-creating %s: %v and %v", typ, a, b)
 		}
 	}

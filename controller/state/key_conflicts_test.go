@@ -124,7 +124,7 @@ func TestDeleteRequiresCurrentForeignKeys(t *testing.T) {
 	}
 	m.must(remove(0, 0))
 	m.must(&pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: &pb.ChangeTable{
-		TableId: tab, ExpectedVersion: m.st.Table(tab).Version, ConfigJson: []byte("{ }"), Keys: keyed("").GetCreateTable().Table.Keys,
+		TableId: tab, ExpectedVersion: m.st.Table(tab).Version, Schema: withKeys(), KeepSchemaVersion: true,
 	}}})
 	child := keyed("child", "t", "child")
 	before := m.index

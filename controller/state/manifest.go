@@ -124,11 +124,9 @@ func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, erro
 	m := &pb.Manifest{Table: &pb.Table{
 		Name:          tab.Name,
 		Type:          tab.Type,
-		SchemaJson:    tab.SchemaJson,
+		Schema:        tab.Schema,
 		ConfigJson:    shown.ConfigJson,
 		SchemaVersion: tab.SchemaVersion,
-		ColumnIds:     tab.ColumnIds,
-		NextColumnId:  tab.NextColumnId,
 		SchemaHistory: tab.SchemaHistory,
 		Lineage:       clusterstate.Lineage(tab),
 		LastBucket:    tab.LastBucket,
@@ -298,7 +296,7 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	}
 	made, from := t.TableVersion(tab.Id, tab.Version), m.Table
 	tab = clone(tab)
-	tab.SchemaVersion, tab.SchemaHistory, tab.ColumnIds, tab.NextColumnId = from.SchemaVersion, clone(from).SchemaHistory, from.ColumnIds, from.NextColumnId
+	tab.SchemaVersion, tab.SchemaHistory = from.SchemaVersion, clone(from).SchemaHistory
 	for _, old := range tab.SchemaHistory {
 		old.ReplacedIndex = 0 // the manifest may come from a cluster with another log
 	}
@@ -307,8 +305,8 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 		tab.Pause = &pb.TablePause{Reason: c.Pause, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: PauseByHand}
 	}
 	t.define(tab, c.Change)
-	// Remove the table's first definition from its version history, because its column IDs differ
-	// from those just copied from the manifest.
+	// Remove the table's first definition from its version history, because its schema version
+	// differs from the one just copied from the manifest.
 	t.dropVersion(made)
 	if tab.Temporal {
 		t.recordTableChange(tab, nil)

@@ -50,8 +50,7 @@ func TestObjects(t *testing.T) {
 
 func renamed(name string) func(*pb.ChangeTable) {
 	return func(c *pb.ChangeTable) {
-		withColumns("a", "b")(c)
-		c.Name, c.ConfigJson = name, []byte("{}")
+		c.Name, c.Schema, c.ConfigJson = name, schemaOf(nil, "a", "b"), []byte("{}")
 	}
 }
 

@@ -10,7 +10,7 @@ func (t *tx) checkRename(tab *pb.Table, c *pb.ChangeTable) error {
 	if c.Name == "" {
 		return nil
 	}
-	if len(c.SchemaJson) == 0 || len(c.ConfigJson) == 0 {
+	if c.Schema == nil || len(c.ConfigJson) == 0 {
 		return apierr.Invalid("renaming a table requires both its schema and its config")
 	}
 	other := t.Counterpart(tab)

@@ -16,7 +16,7 @@ import (
 
 func bareTable(name string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
-		Table: &pb.Table{Name: name, Type: "OFFLINE", ConfigJson: []byte("{}")}, Schema: &pb.Schema{Name: name, Json: []byte("{}")}, Columns: []string{"a"}}}}
+		Table: &pb.Table{Name: name, Type: "OFFLINE", Schema: schemaOf(nil, "a"), ConfigJson: []byte("{}")}}}}
 }
 
 func adoption(name string, m *pb.Manifest) *pb.Command {

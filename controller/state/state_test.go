@@ -13,9 +13,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // machine is a test harness that applies a sequence of commands to a State.
@@ -87,17 +89,36 @@ func sameExceptIndex(t testing.TB, before []byte, after *State) bool {
 	return bytes.Equal(before, snapshotOf(t, &c))
 }
 
+// schemaOf returns a schema with the given columns. Those that old has keep their IDs. old may be nil.
+func schemaOf(old *pb.Schema, columns ...string) *pb.Schema {
+	s := &schema.Schema{NextColumnID: old.GetNextColumnId()}
+	for _, name := range columns {
+		f := schema.Field{Name: name, Type: schema.Text}
+		if i := slices.IndexFunc(old.GetColumns(), func(c *pb.Column) bool { return c.Name == name }); i >= 0 {
+			f.ID = old.Columns[i].Id
+		}
+		s.Fields = append(s.Fields, f)
+	}
+	return clusterstate.EncodeSchema(s)
+}
+
 func putSchema(name string, columns ...string) *pb.Command {
-	return &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
-		Schema: &pb.Schema{Name: name, Json: []byte(strings.Join(columns, ","))}, Columns: columns,
-	}}}
+	s := schemaOf(nil, columns...)
+	s.Name = name
+	return &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{Schema: s}}}
 }
 
 func createTable(name string, columns ...string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
-		Table:   &pb.Table{Name: name, Type: "REALTIME", SchemaJson: []byte(strings.Join(columns, ",")), ConfigJson: []byte("{}")},
-		Columns: columns,
+		Table: &pb.Table{Name: name, Type: "REALTIME", Schema: schemaOf(nil, columns...), ConfigJson: []byte("{}")},
 	}}}
+}
+
+// fromStoredSchema returns a command that creates a table from a version of the stored schema.
+func fromStoredSchema(name string, version uint32) *pb.Command {
+	cmd := createTable(name, "a")
+	cmd.GetCreateTable().ExpectedSchemaVersion = version
+	return cmd
 }
 
 func deleteTable(name string) *pb.Command {
@@ -156,31 +177,12 @@ func (m *machine) last(table, part uint32) *pb.Segment {
 	return last
 }
 
-func columnIDs(t *pb.Table) string {
+func columnIDs(s *pb.Schema) string {
 	var out []string
-	for _, c := range t.ColumnIds {
+	for _, c := range s.Columns {
 		out = append(out, fmt.Sprintf("%s=%d", c.Name, c.Id))
 	}
 	return strings.Join(out, " ")
-}
-
-func TestColumnIDs(t *testing.T) {
-	m := newMachine(t)
-	m.table()
-	f := func(want string, columns ...string) {
-		t.Helper()
-		m.must(putSchema("t", columns...))
-		if got := columnIDs(m.st.TableByName("t")); got != want {
-			t.Errorf("columns %s, want %s", got, want)
-		}
-	}
-	f("a=1 b=2 c=3", "a", "b", "c")
-	f("a=1 c=3", "a", "c")
-	f("a=1 b=4 c=3", "a", "b", "c") // a column that is dropped and added again gets a new ID
-	tab := m.st.TableByName("t")
-	if tab.SchemaVersion != 4 || len(tab.SchemaHistory) != 3 || tab.NextColumnId != 5 {
-		t.Errorf("table %v", tab)
-	}
 }
 
 func TestNames(t *testing.T) {
@@ -189,7 +191,7 @@ func TestNames(t *testing.T) {
 	m.must(putSchema("T", "a"))
 	m.rejected(api.ErrConflict, "differs only by case", createTable("T", "a"))
 	m.rejected(api.ErrConflict, "already exists", createTable("t", "a,b"))
-	m.rejected(api.ErrNotFound, `schema "u" does not exist`, createTable("u", "a"))
+	m.rejected(api.ErrNotFound, `schema "u" does not exist`, fromStoredSchema("u", 1))
 	m.rejected(api.ErrConflict, "is used by", &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "t"}}})
 	m.must(&pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "T"}}})
 	m.rejected(api.ErrNotFound, `table "u" does not exist`, deleteTable("u"))
@@ -210,7 +212,9 @@ func TestSchemaGuards(t *testing.T) {
 	stale.GetPutSchema().ExpectedVersion = 7
 	m.rejected(api.ErrConflict, "modified concurrently", stale)
 	m.rejected(api.ErrInvalid, "at least one column", putSchema("t"))
-	m.rejected(api.ErrConflict, "modified concurrently", createTable("t", "z"))
+	m.rejected(api.ErrConflict, "modified concurrently", fromStoredSchema("t", 7))
+	m.must(fromStoredSchema("t", 1))
+	m.rejected(api.ErrConflict, "a table now uses it", putSchema("t", "b"))
 }
 
 func TestIdempotencyKey(t *testing.T) {
@@ -276,7 +280,7 @@ func TestEndSegment(t *testing.T) {
 	m.rejected(api.ErrNotFound, `segment "x" does not exist`, end("x", "001", 1))
 	m.rejected(api.ErrInvalid, "offset to skip to", end(seg.Name, "005", 5, func(r *pb.EndSegmentRequest) { r.Gap = &pb.Gap{ToOffset: []byte("004")} }))
 
-	m.must(putSchema("t", "a", "b", "c"))
+	m.must(setColumns(m.st.Table(id), "a", "b", "c"))
 	m.must(end(seg.Name, "010", 12))
 	next := m.last(id, 0)
 	if next.Sequence != 1 || next.FirstSeq != 12 || string(next.StartOffset) != "010" || next.SchemaVersion != 2 || next.Replicas[0] != "s" {
@@ -497,10 +501,16 @@ func randomCommand(rng *rand.Rand, st *State) *pb.Command {
 	case 12, 13, 14:
 		return randomLoad(rng, st, name)
 	case 0:
-		return putSchema(name, "a", fmt.Sprintf("c%d", rng.IntN(5)))
+		other := fmt.Sprintf("c%d", rng.IntN(5))
+		if tab := st.TableByName(name); tab != nil {
+			return setColumns(tab, "a", other)
+		}
+		return putSchema(name, "a", other)
 	case 1:
 		if s := st.Schema(name); s != nil {
-			return createTable(name, strings.Split(string(s.Json), ",")...)
+			cmd := fromStoredSchema(name, s.Version)
+			cmd.GetCreateTable().Table.Schema = s
+			return cmd
 		}
 		cmd := createTable(name, "a")
 		if rng.IntN(2) == 0 {
@@ -606,13 +616,13 @@ func watch(m map[string]string, c *pb.Change) {
 	m[key] = string(raw)
 }
 
-// checkChains checks that the segments of every partition are contiguous, and that only the last
-// one can be consuming.
+// checkChains checks that the segments of every stream partition are contiguous, and that only the
+// last one can be consuming.
 func checkChains(t *testing.T, s *State) {
 	t.Helper()
 	var last *pb.Segment
 	for seg := range s.Segments() {
-		if last != nil && last.TableId == seg.TableId && last.Partition == seg.Partition {
+		if last != nil && last.TableId == seg.TableId && last.Partition == seg.Partition && s.Table(seg.TableId).Type == "REALTIME" {
 			if seg.Sequence != last.Sequence+1 || seg.FirstSeq != last.FirstSeq+last.Rows ||
 				last.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 				t.Errorf("%v does not follow %v", seg, last)

@@ -2,12 +2,9 @@ package state
 
 import (
 	"iter"
-	"maps"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
@@ -37,6 +34,7 @@ func (t *tx) define(tab *pb.Table, change string) {
 	old := t.Table(tab.Id)
 	tab.Version = old.GetVersion() + 1
 	t.setTable(tab)
+	t.markKeys(old, tab)
 	if old != nil && old.SchemaVersion != tab.SchemaVersion {
 		for _, seg := range t.writeSegments(tab) {
 			t.endWritten(tab, seg, "schema")
@@ -59,7 +57,7 @@ func (t *tx) firstVersion(tableID uint32) *pb.TableVersion {
 }
 
 func (t *tx) setVersion(v *pb.TableVersion, tab *pb.Table) {
-	v.TableId, v.SchemaVersion, v.SchemaJson, v.ConfigJson = tab.Id, tab.SchemaVersion, tab.SchemaJson, tab.ConfigJson
+	v.TableId, v.SchemaVersion, v.Schema, v.ConfigJson = tab.Id, tab.SchemaVersion, tab.Schema, tab.ConfigJson
 	t.versions.Set(versionKey(v), v)
 	t.changed(versionChange(v))
 }
@@ -84,7 +82,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case len(c.SchemaJson) > 0 && len(c.Columns) == 0 && c.Name == "":
+	case c.Schema != nil && len(c.Schema.Columns) == 0:
 		return nil, apierr.Invalid("the schema has no columns")
 	}
 	if err := t.checkRename(old, c); err != nil {
@@ -97,13 +95,9 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	if c.Name != "" {
 		t.rename(tab, c.Name)
 	}
-	if len(c.SchemaJson) > 0 {
-		known, err := knownColumns(old, c)
-		if err != nil {
-			return nil, err
-		}
-		t.applySchema(tab, c, known)
-		t.setSchema(&pb.Schema{Name: tab.Name, Version: t.Schema(tab.Name).GetVersion() + 1, Json: c.SchemaJson})
+	if c.Schema != nil {
+		t.applySchema(tab, c)
+		t.replaceSchema(tab.Name, c.Schema)
 	}
 	if len(c.ConfigJson) > 0 {
 		tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
@@ -113,26 +107,27 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 			return nil, err
 		}
 	}
-	t.setKeys(tab, c.Keys)
+	tab.UniqueKey = c.UniqueKey
 	t.define(tab, c.Change)
 	return tab, nil
 }
 
-// applySchema sets the table's schema. A change that lists no columns only renames the table, so it
-// does not increment the schema version.
-func (t *tx) applySchema(tab *pb.Table, c *pb.ChangeTable, known map[string]uint32) {
-	if len(c.Columns) == 0 {
-		tab.SchemaJson = c.SchemaJson
-		return
+// applySchema sets the table's schema, and keeps the old version for the existing segments.
+func (t *tx) applySchema(tab *pb.Table, c *pb.ChangeTable) {
+	if !c.KeepSchemaVersion {
+		old := clone(tab.Schema)
+		old.Version, old.ReplacedIndex, old.Document = tab.SchemaVersion, t.Index, nil
+		if c.NewIngestion {
+			old.ConfigJson = tab.ConfigJson
+		}
+		tab.SchemaHistory = append(tab.SchemaHistory, old)
+		tab.SchemaVersion++
+		tab.WritableOldVersions++
+		if !c.AppendsColumns {
+			tab.WritableOldVersions = 0
+		}
 	}
-	writable := tab.WritableOldVersions
-	t.changeSchema(tab, c.SchemaJson, c.Columns, known)
-	if c.AppendsColumns {
-		tab.WritableOldVersions = writable + 1
-	}
-	if c.NewIngestion {
-		tab.SchemaHistory[len(tab.SchemaHistory)-1].ConfigJson = tab.ConfigJson
-	}
+	tab.Schema = c.Schema
 }
 
 // changeOther applies the schema and config change to the other table of a hybrid table.
@@ -144,49 +139,21 @@ func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
 	case c.Counterpart != nil && c.Counterpart.ExpectedVersion != other.Version:
 		return apierr.Conflict("table %s_%s was modified concurrently (version %d, expected %d)",
 			other.Name, other.Type, other.Version, c.Counterpart.ExpectedVersion)
-	case other == nil || len(c.SchemaJson) == 0 && len(c.Counterpart.GetConfigJson()) == 0:
+	case other == nil || c.Schema == nil && len(c.Counterpart.GetConfigJson()) == 0:
 		return nil
-	}
-	known, err := knownColumns(other, c)
-	if err != nil {
-		return err
 	}
 	other = clone(other)
 	if c.Name != "" {
 		t.rename(other, c.Name)
 	}
-	if len(c.SchemaJson) > 0 {
-		t.applySchema(other, c, known)
+	if c.Schema != nil {
+		t.applySchema(other, c)
 	}
 	if len(c.Counterpart.GetConfigJson()) > 0 {
 		other.ConfigJson, other.Secrets = c.Counterpart.ConfigJson, c.Counterpart.Secrets
 	}
-	t.setKeys(other, c.Keys)
 	t.define(other, c.Change)
 	return nil
-}
-
-// knownColumns maps column names to the IDs that they must keep: those of renamed columns, and of
-// columns restored from an older schema.
-func knownColumns(tab *pb.Table, c *pb.ChangeTable) (map[string]uint32, error) {
-	out := map[string]uint32{}
-	if c.RestoreSchemaVersion != 0 {
-		for _, old := range clusterstate.ColumnIDsAt(tab, c.RestoreSchemaVersion) {
-			out[old.Name] = old.Id
-		}
-	}
-	for _, next := range slices.Sorted(maps.Keys(c.Renamed)) { // sorted, because errors must be deterministic
-		old := c.Renamed[next]
-		for _, col := range tab.ColumnIds {
-			if col.Name == old {
-				out[next] = col.Id
-			}
-		}
-		if out[next] == 0 {
-			return nil, apierr.NotFound("table %q has no column %q to rename", tab.Name, old)
-		}
-	}
-	return out, nil
 }
 
 // batch applies several commands atomically.

@@ -1,22 +1,22 @@
 package state
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
-// putSchema creates or replaces a schema. Tables with the same name get a new schema version. The
-// proposer has checked that they support the change.
+// putSchema creates or replaces a schema that no table uses. The schema of a table changes with
+// changeTable, because its IDs continue those of one version of the table.
 func (t *tx) putSchema(c *pb.PutSchema) (proto.Message, error) {
 	in := c.Schema
-	if in.GetName() == "" || len(c.Columns) == 0 {
+	if in.GetName() == "" || len(in.Columns) == 0 {
 		return nil, apierr.Invalid("a schema must have a name and at least one column")
 	}
 	old := t.Schema(in.Name)
@@ -27,53 +27,24 @@ func (t *tx) putSchema(c *pb.PutSchema) (proto.Message, error) {
 		return nil, apierr.Conflict("schema %q already exists", in.Name)
 	case old != nil && c.ExpectedVersion != 0 && c.ExpectedVersion != old.Version:
 		return nil, apierr.Conflict("schema %q was modified concurrently (version %d, expected %d)", in.Name, old.Version, c.ExpectedVersion)
+	case len(t.schemaUsers(in.Name)) > 0:
+		return nil, apierr.Conflict("schema %q was modified concurrently: a table now uses it", in.Name)
 	}
-	next := &pb.Schema{Name: in.Name, Version: old.GetVersion() + 1, Json: in.Json}
+	return t.replaceSchema(in.Name, in), nil
+}
+
+// replaceSchema stores s as the next version of the schema with the given name, and returns that
+// version.
+func (t *tx) replaceSchema(name string, s *pb.Schema) *pb.Schema {
+	next := clone(s)
+	next.Name, next.Version = name, t.Schema(name).GetVersion()+1
 	t.setSchema(next)
-	for _, tab := range t.schemaUsers(in.Name) {
-		tab = clone(tab)
-		t.setKeys(tab, c.Keys)
-		t.changeSchema(tab, in.Json, c.Columns, nil)
-		t.define(tab, "schema")
-	}
-	return next, nil
+	return next
 }
 
 // schemaUsers returns the tables that use a schema.
 func (s *State) schemaUsers(name string) []*pb.Table {
 	return slices.DeleteFunc(s.TablesNamed(name), func(tab *pb.Table) bool { return tab.Name != name })
-}
-
-// changeSchema adds a schema version, keeping the old one for existing segments. known holds the
-// IDs of renamed or restored columns.
-func (t *tx) changeSchema(tab *pb.Table, json []byte, columns []string, known map[string]uint32) {
-	old := &pb.Schema{Name: tab.Name, Version: tab.SchemaVersion, Json: tab.SchemaJson, ColumnIds: tab.ColumnIds, ReplacedIndex: t.Index}
-	tab.SchemaHistory = append(tab.SchemaHistory, old)
-	tab.SchemaJson = json
-	tab.SchemaVersion++
-	tab.WritableOldVersions = 0
-	bindColumns(tab, columns, known)
-}
-
-// bindColumns assigns column IDs. Existing columns keep theirs. IDs are never reused, so a column
-// that is dropped and added again gets a new ID, unless known supplies the old one.
-func bindColumns(tab *pb.Table, columns []string, known map[string]uint32) {
-	ids := make(map[string]uint32, len(tab.ColumnIds))
-	for _, c := range tab.ColumnIds {
-		ids[c.Name] = c.Id
-	}
-	maps.Copy(ids, known)
-	tab.NextColumnId = max(tab.NextColumnId, 1)
-	bound := make([]*pb.ColumnID, 0, len(columns))
-	for _, name := range columns {
-		id, known := ids[name]
-		if !known {
-			id = tab.NextColumnId
-			tab.NextColumnId++
-		}
-		bound = append(bound, &pb.ColumnID{Name: name, Id: id})
-	}
-	tab.ColumnIds = bound
 }
 
 func (t *tx) deleteSchema(c *pb.DeleteSchema) (proto.Message, error) {
@@ -89,11 +60,11 @@ func (t *tx) deleteSchema(c *pb.DeleteSchema) (proto.Message, error) {
 	return nil, nil
 }
 
-// createTable creates a table from the schema of the same name, which the command may include. If a
-// table of the other type has that name, they form a hybrid table.
+// createTable creates a table, and stores its schema under the same name. If a table of the other
+// type has that name, they form a hybrid table.
 func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	in := c.Table
-	if in.GetName() == "" || len(c.Columns) == 0 {
+	if in.GetName() == "" || len(in.Schema.GetColumns()) == 0 {
 		return nil, apierr.Invalid("a table must have a name and at least one column")
 	}
 	if t.cmd.Owner != "" && !t.roles.Exists(t.cmd.Owner) {
@@ -108,29 +79,24 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 			return nil, err
 		}
 	}
-	sch := t.Schema(in.Name)
-	switch {
-	case other != nil && c.Schema != nil && string(sch.GetJson()) != string(c.Schema.Json):
-		return nil, apierr.Conflict("schema %q is also used by table %s_%s; update that table's schema first", in.Name, other.Name, other.Type)
-	case c.Schema != nil && (sch == nil || string(sch.Json) != string(c.Schema.Json)):
-		sch = &pb.Schema{Name: in.Name, Version: sch.GetVersion() + 1, Json: c.Schema.Json}
-		t.setSchema(sch)
-	case sch == nil:
+	switch sch := t.Schema(in.Name); {
+	case c.ExpectedSchemaVersion != 0 && sch == nil:
 		return nil, apierr.NotFound("schema %q does not exist; create it before the table", in.Name)
-	case string(sch.Json) != string(in.SchemaJson):
+	case c.ExpectedSchemaVersion != 0 && c.ExpectedSchemaVersion != sch.Version:
 		return nil, apierr.Conflict("schema %q was modified concurrently", in.Name)
+	case other != nil && !clusterstate.SameSchema(other.Schema, in.Schema):
+		return nil, apierr.Conflict("schema %q is also used by table %s_%s; update that table's schema first", in.Name, other.Name, other.Type)
 	}
 	tab := &pb.Table{
 		Id: t.nextTableID, Name: in.Name, Type: in.Type,
-		SchemaJson: sch.Json, ConfigJson: in.ConfigJson, Secrets: in.Secrets, SchemaVersion: 1,
-		CreatedMicros: t.cmd.TimeMicros, Pending: in.Pending, Temporal: in.Temporal, LastBucket: in.LastBucket,
+		Schema: in.Schema, ConfigJson: in.ConfigJson, Secrets: in.Secrets, SchemaVersion: 1,
+		CreatedMicros: t.cmd.TimeMicros, Pending: in.Pending, Temporal: in.Temporal, UniqueKey: in.UniqueKey, LastBucket: in.LastBucket,
 	}
 	if other == nil {
-		bindColumns(tab, c.Columns, nil)
+		t.replaceSchema(in.Name, in.Schema)
 	} else {
 		t.joinHybrid(tab, other)
 	}
-	t.setKeys(tab, in.Keys)
 	t.nextTableID++
 	t.tableNames.Set(nameKey(tab.Name, tab.Type), tab.Id)
 	t.define(tab, "created")
@@ -185,8 +151,7 @@ func (t *tx) updateTable(c *pb.UpdateTable) (proto.Message, error) {
 		return nil, apierr.Invalid("cannot update the table: the config is missing")
 	}
 	tab := clone(old)
-	tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
-	t.setKeys(tab, c.Keys)
+	tab.ConfigJson, tab.Secrets, tab.UniqueKey = c.ConfigJson, c.Secrets, c.UniqueKey
 	t.define(tab, "config")
 	return tab, nil
 }

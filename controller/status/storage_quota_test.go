@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 )
@@ -11,8 +12,8 @@ import (
 func TestTableQuota(t *testing.T) {
 	a := &Accountant{Cluster: &proposer.Proposer{}}
 	tab := &pb.Table{
-		Id: 1, Name: "t", Type: "OFFLINE", SchemaVersion: 1, ColumnIds: []*pb.ColumnID{{Id: 1, Name: "a"}},
-		SchemaJson: []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`),
+		Id: 1, Name: "t", Type: "OFFLINE", SchemaVersion: 1,
+		Schema:     clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`),
 		ConfigJson: []byte(`{"tableName":"t","tableType":"OFFLINE","quota":{"storage":"1K"}}`),
 	}
 	if err := a.CheckQuota(tab, 1024); err != nil {

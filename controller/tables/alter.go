@@ -1,8 +1,10 @@
 package tables
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,20 +21,18 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/security/redact"
 )
 
 // ChangeOptions controls how the definition of an existing table changes.
 type ChangeOptions struct {
-	// Renamed maps new names of columns to old ones.
-	Renamed map[string]string
 	// AllowDrop allows the schema to lack columns that the table has.
 	AllowDrop bool
 	// rowsValidated means that the broker has checked the existing rows, so columns may become
 	// notNull.
 	rowsValidated bool
-	// RestoreSchemaVersion is an older schema version whose dropped columns are restored.
-	RestoreSchemaVersion uint32
+	// Restore allows the schema to have columns that were dropped, which makes their data visible
+	// again.
+	Restore bool
 	// Other is the new definition of the other table of a hybrid pair. If it is nil, only renames
 	// apply to that table's config.
 	Other *Definition
@@ -42,6 +42,8 @@ type ChangeOptions struct {
 	// name is the new name if the table is being renamed, or "". The new schema and config already
 	// use it.
 	name string
+	// renamed maps the new names of columns to the old ones. PlanChange derives it from the IDs.
+	renamed map[string]string
 	// Description describes the change in the version history.
 	Description string
 }
@@ -97,36 +99,26 @@ func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 }
 
 // checkSchema rejects schema changes that would require rewriting rows.
-func (o *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema.TableConfig) error {
-	old, _, err := pinotconf.ParsePinotSchema(tab.SchemaJson)
-	if err != nil {
-		return err
-	}
-	names := map[string]string{} // old column name -> new column name
-	for now, was := range o.Renamed {
-		names[was] = now
-	}
-	known := map[string]bool{}
+func (o *ChangeOptions) checkSchema(tab *pb.Table, old, next *schema.Schema, cfg *schema.TableConfig) error {
 	var dropped []string
-	for i := range old.Fields {
-		f := &old.Fields[i]
-		name := f.Name
-		if now, ok := names[f.Name]; ok {
-			name = now
+	for _, f := range old.Fields {
+		at := next.IndexID(f.ID)
+		if at < 0 && o.Restore {
+			// Converting a column's type replaces it by one with another ID. A rollback cannot convert
+			// the values back, so it must not pass for dropping one column and restoring another.
+			at = next.Index(f.Name)
 		}
-		at := next.Index(name)
-		if was, taken := o.Renamed[name]; at < 0 || taken && was != f.Name {
+		if at < 0 {
 			dropped = append(dropped, f.Name)
 			continue
 		}
-		known[name] = true
 		if o.rowsValidated {
 			f.NotNull = next.Fields[at].NotNull
 		}
-		if err := pinotconf.CheckField(f, &next.Fields[at]); err != nil {
+		if err := pinotconf.CheckField(&f, &next.Fields[at]); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
-		if err := cfg.CheckComparisonType(name, f.Type, next.Fields[at].Type); err != nil {
+		if err := cfg.CheckComparisonType(next.Fields[at].Name, f.Type, next.Fields[at].Type); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
 	}
@@ -136,7 +128,9 @@ func (o *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 	}
 	for i := range next.Fields {
 		switch f := &next.Fields[i]; {
-		case known[f.Name]:
+		case old.IndexID(f.ID) >= 0:
+		case f.ID < old.NextColumnID && !o.Restore:
+			return apierr.Invalid("schema %q: new column %q has the ID of a dropped column", next.Name, f.Name)
 		case f.Missing != "" && !cfg.AllowsMissingValues():
 			return apierr.Conflict("schema %q: new column %q cannot have a missingValue, because the table has a stream or row versions", next.Name, f.Name)
 		case f.Missing == "" && f.NotNull && !o.rowsValidated:
@@ -145,11 +139,11 @@ func (o *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 	}
 	switch cfg.Model() {
 	case schema.ModelTemporal:
-		if err := cfg.Temporal.CheckHistory(old, next, names); err != nil {
+		if err := cfg.Temporal.CheckHistory(old, next); err != nil {
 			return api.Errorf(http.StatusUnprocessableEntity, "schema %q: %v", next.Name, err)
 		}
 	case schema.ModelUpsert:
-		if err := schema.CheckKey(old, next, names); err != nil {
+		if err := schema.CheckKey(old, next); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
 	}
@@ -164,30 +158,13 @@ func (o *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 func (mgr *Manager) PutSchema(ctx context.Context, d *Definition, create, drop bool) error {
 	st := mgr.Cluster.State()
 	old := st.Schema(d.Name)
-	if old != nil && string(old.Json) == string(d.SchemaJSON) && !create {
+	if tab := st.TableByName(d.Name); tab.GetName() == d.Name && !create {
+		return mgr.changeSchema(ctx, tab, d, drop)
+	}
+	if old != nil && bytes.Equal(old.Document, d.Stored.Document) && !create {
 		return nil
 	}
-	var cfg *schema.TableConfig
-	for _, tab := range st.TablesNamed(d.Name) {
-		if tab.Name != d.Name || old == nil {
-			continue
-		}
-		def, err := clusterstate.DecodeTable(tab)
-		if err != nil {
-			return err
-		}
-		if err := (&ChangeOptions{AllowDrop: drop}).checkSchema(tab, d.Schema, def.Config); err != nil {
-			return err
-		}
-		if err := mgr.checkExpressions(schema.NewTable(0, 0, def.Name, def.Type, d.Schema, def.Config)); err != nil {
-			return apierr.Invalid("schema: %v", apierr.OneLine(err))
-		}
-		cfg = def.Config
-	}
-	cmd := &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
-		Schema:  &pb.Schema{Name: d.Name, Json: d.SchemaJSON},
-		Columns: lookup.ColumnNames(d.Schema), Create: create, ExpectedVersion: old.GetVersion(), Keys: KeysOf(d.Schema, cfg),
-	}}}
+	cmd := &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{Schema: d.Stored, Create: create, ExpectedVersion: old.GetVersion()}}}
 	if t := FindLogical(st, d.Name); t != nil {
 		view, err := mgr.DefineLogical(ctx, t.Config, d.Schema, t)
 		if err != nil {
@@ -197,6 +174,21 @@ func (mgr *Manager) PutSchema(ctx context.Context, d *Definition, create, drop b
 	}
 	cmd.Key = proposer.NewKey()
 	_, err := mgr.Cluster.Propose(ctx, cmd)
+	return err
+}
+
+// changeSchema gives a table the schema of d, and keeps its config.
+func (mgr *Manager) changeSchema(ctx context.Context, tab *pb.Table, d *Definition, drop bool) error {
+	def, err := clusterstate.DecodeTable(tab)
+	if err != nil {
+		return err
+	}
+	if err := mgr.checkExpressions(schema.NewTable(0, 0, def.Name, def.Type, d.Schema, def.Config)); err != nil {
+		return apierr.Invalid("schema: %v", apierr.OneLine(err))
+	}
+	next := *d
+	next.Type, next.Config, next.ConfigJSON, next.secrets = def.Type, def.Config, tab.ConfigJson, tab.Secrets
+	_, err = mgr.Change(ctx, tab, &next, ChangeOptions{AllowDrop: drop, Description: "schema"})
 	return err
 }
 
@@ -227,7 +219,7 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 		return err
 	}
 	_, err = mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{
-		TableId: tab.Id, ConfigJson: d.ConfigJSON, Secrets: d.secrets, ExpectedVersion: tab.Version, Keys: KeysOf(d.Schema, d.Config),
+		TableId: tab.Id, ConfigJson: d.ConfigJSON, Secrets: d.secrets, ExpectedVersion: tab.Version, UniqueKey: d.Config.UniqueKey,
 	}}})
 	if err == nil {
 		mgr.Log.Info("table config changed", "table", d.TypedName())
@@ -264,13 +256,23 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	if err != nil {
 		return nil, err
 	}
-	if err := o.checkSchema(tab, d.Schema, d.Config); err != nil {
+	old, err := clusterstate.DecodeSchema(tab.Schema)
+	if err != nil {
 		return nil, err
 	}
+	if d, err = d.matchTo(tab.Schema); err != nil {
+		return nil, err
+	}
+	if err := o.checkSchema(tab, old, d.Schema, d.Config); err != nil {
+		return nil, err
+	}
+	o.renamed = d.Schema.RenamedSince(old)
 	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config); err != nil {
 		return nil, err
 	}
-	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: o.Description, Name: o.name, Validated: o.rowsValidated}
+	cmd := &pb.ChangeTable{
+		TableId: tab.Id, ExpectedVersion: tab.Version, Change: o.Description, Name: o.name, Validated: o.rowsValidated, UniqueKey: d.Config.UniqueKey,
+	}
 	cmd.NewIngestion = changesIngestion(o.withNewColumns(def), d.Config)
 	if other := mgr.Cluster.State().Counterpart(tab); other != nil && o.Other != nil {
 		counterpart, err := clusterstate.DecodeTable(other)
@@ -279,23 +281,30 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		}
 		cmd.NewIngestion = cmd.NewIngestion || changesIngestion(o.withNewColumns(counterpart), o.Other.Config)
 	}
-	if o.name != "" {
-		cmd.SchemaJson = d.SchemaJSON
-	} else if !jsondoc.Equal(tab.SchemaJson, d.SchemaJSON) || len(o.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
-		cmd.SchemaJson, cmd.Columns, cmd.Renamed, cmd.RestoreSchemaVersion = d.SchemaJSON, lookup.ColumnNames(d.Schema), o.Renamed, o.RestoreSchemaVersion
-		cmd.AppendsColumns = !o.rowsValidated && o.RestoreSchemaVersion == 0 && jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) && def.OnlyGainsColumns(d.Schema)
+	switch {
+	case !clusterstate.SameSchema(tab.Schema, d.Stored) || repartitions(def, d) || cmd.NewIngestion:
+		cmd.Schema = d.Stored
+		cmd.AppendsColumns = !o.rowsValidated && !o.Restore && jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) && def.OnlyGainsColumns(d.Schema)
+	case o.name != "" || !sameDocument(tab.Schema, d.Stored):
+		cmd.Schema, cmd.KeepSchemaVersion = d.Stored, true
 	}
-	if !jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) || !sameSecrets(tab.GetSecrets(), d.secrets) {
+	if !jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) || !maps.Equal(tab.GetSecrets(), d.secrets) {
 		cmd.ConfigJson, cmd.Secrets = d.ConfigJSON, d.secrets
 	}
 	if err := mgr.planOtherTable(ctx, cmd, tab, d, o); err != nil {
 		return nil, err
 	}
-	if cmd.SchemaJson == nil && cmd.ConfigJson == nil && cmd.Counterpart == nil {
+	if cmd.Schema == nil && cmd.ConfigJson == nil && cmd.Counterpart == nil {
 		return nil, nil
 	}
-	cmd.Keys = KeysOf(d.Schema, d.Config)
 	return &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_ChangeTable{ChangeTable: cmd}}, nil
+}
+
+// sameDocument reports whether the REST API shows the same document for two schemas.
+func sameDocument(a, b *pb.Schema) bool {
+	x, errA := clusterstate.SchemaDocument(a)
+	y, errB := clusterstate.SchemaDocument(b)
+	return errA == nil && errB == nil && jsondoc.Equal(x, y)
 }
 
 // withNewName returns tab or, if the change renames the table, a stub with only the new name and
@@ -309,24 +318,12 @@ func (o *ChangeOptions) withNewName(tab *pb.Table) *pb.Table {
 
 // withNewColumns returns def with renamed columns in its config.
 func (o *ChangeOptions) withNewColumns(def *schema.Table) *schema.Table {
-	if len(o.Renamed) == 0 {
+	if len(o.renamed) == 0 {
 		return def
 	}
 	t := *def
-	t.Config = def.Config.Renamed(o.Renamed)
+	t.Config = def.Config.Renamed(o.renamed)
 	return &t
-}
-
-func sameSecrets(a, b redact.Secrets) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for k, v := range a {
-		if b[k] != v {
-			return false
-		}
-	}
-	return true
 }
 
 // Change validates and applies a new definition, and returns the updated table.

@@ -34,24 +34,9 @@ func (mgr *Manager) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.Ap
 	if index, done := mgr.Cluster.State().Applied(r.Key); done && !r.Check && res.GetIndex() == 0 {
 		// The broker retried a request whose response was lost. The retry was checked against the
 		// state that the first attempt had already changed.
-		return mgr.repeatResponse(r, index)
+		return &pb.ApplyDDLResponse{Index: index, Changes: mgr.createdTables(r.Commands)}, nil
 	}
 	return res, err
-}
-
-// repeatResponse rebuilds the response to a request that was applied at index.
-func (mgr *Manager) repeatResponse(r *pb.ApplyDDLRequest, index uint64) (*pb.ApplyDDLResponse, error) {
-	var created []*pb.Command
-	for _, cmd := range r.Commands {
-		if t := cmd.GetCreateTable().GetTable(); t != nil {
-			def, err := mgr.Parse(t.ConfigJson, t.SchemaJson)
-			if err != nil {
-				return nil, err
-			}
-			created = append(created, CreateCommand(def, true))
-		}
-	}
-	return &pb.ApplyDDLResponse{Index: index, Changes: mgr.createdTables(created)}, nil
 }
 
 func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
@@ -135,7 +120,7 @@ func (d *ddlChecker) check(ctx context.Context, cmd *pb.Command) (*pb.Command, e
 }
 
 func (d *ddlChecker) create(ctx context.Context, c *pb.CreateTable) (*pb.Command, error) {
-	def, err := d.mgr.Parse(c.Table.GetConfigJson(), c.Table.GetSchemaJson())
+	def, err := d.mgr.Define(nil, c.Table.GetConfigJson(), c.Table.GetSchema())
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +134,7 @@ func (d *ddlChecker) create(ctx context.Context, c *pb.CreateTable) (*pb.Command
 		return nil, err
 	}
 	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
-	cmd := CreateCommand(def, true)
+	cmd := CreateCommand(def)
 	cmd.GetCreateTable().Table.Pending = c.Table.Pending
 	return cmd, nil
 }
@@ -160,20 +145,17 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 	switch {
 	case tab == nil:
 		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
-	case c.ExpectedVersion != 0 && tab.Version != c.ExpectedVersion:
+	case (c.ExpectedVersion != 0 || c.Schema != nil) && tab.Version != c.ExpectedVersion: // IDs are relative to a version
 		return nil, apierr.Conflict("table %q was modified concurrently", tab.Name)
 	}
-	schemaJSON, configJSON := tab.SchemaJson, tab.ConfigJson
 	if c.Name != "" {
 		return d.rename(ctx, tab, c)
 	}
-	if len(c.SchemaJson) > 0 {
-		schemaJSON = c.SchemaJson
-	}
+	configJSON := tab.ConfigJson
 	if len(c.ConfigJson) > 0 {
 		configJSON = c.ConfigJson
 	}
-	def, err := d.mgr.ParseWithSecrets(tab.GetSecrets(), configJSON, schemaJSON)
+	def, err := d.mgr.Define(tab.GetSecrets(), configJSON, cmp.Or(c.Schema, tab.Schema))
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +167,7 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 		}
 	}
 	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
-	o := ChangeOptions{Renamed: c.Renamed, AllowDrop: true, rowsValidated: c.Validated, Description: cmp.Or(c.Change, "by SQL")}
+	o := ChangeOptions{AllowDrop: true, rowsValidated: c.Validated, Description: cmp.Or(c.Change, "by SQL")}
 	return d.redefine(ctx, tab, def, o)
 }
 
@@ -203,7 +185,7 @@ func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definitio
 
 // rename changes the table name in the schema and the config.
 func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) (*pb.Command, error) {
-	schemaJSON, err := pinotconf.RenameSchema(tab.SchemaJson, c.Name)
+	renamed, err := RenamedSchema(tab.Schema, c.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +193,7 @@ func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTabl
 	if err != nil {
 		return nil, err
 	}
-	def, err := d.mgr.ParseWithSecrets(tab.GetSecrets(), configJSON, schemaJSON)
+	def, err := d.mgr.Define(tab.GetSecrets(), configJSON, renamed)
 	if err != nil {
 		return nil, err
 	}

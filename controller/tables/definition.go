@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -57,40 +58,114 @@ type Manager struct {
 
 // Definition is a validated schema, with or without a table config.
 type Definition struct {
-	Schema     *schema.Schema
-	SchemaJSON []byte
-	Config     *schema.TableConfig
-	Name       string
-	Type       schema.TableType
-	ConfigJSON []byte // the table config, with its secrets removed
-	secrets    redact.Secrets
-	Warnings   []string
+	Schema *schema.Schema
+	// Stored is Schema in the form that the cluster state stores.
+	Stored *pb.Schema
+	// byName is true if the schema comes from Pinot's API, which has no IDs. Its columns and
+	// constraints then take their IDs from the table that it is applied to; see matchTo.
+	byName bool
+	// schemaVersion is the version of the stored schema that Schema was read from, or 0.
+	schemaVersion uint32
+	Config        *schema.TableConfig
+	Name          string
+	Type          schema.TableType
+	ConfigJSON    []byte // the table config, with its secrets removed
+	secrets       redact.Secrets
+	Warnings      []string
 }
 
 // TypedName returns the table name with its type suffix.
 func (d *Definition) TypedName() string { return d.Name + "_" + string(d.Type) }
 
-// ParseSchema parses a schema document.
-func ParseSchema(b []byte) (*Definition, error) {
-	s, warnings, err := pinotconf.ParsePinotSchema(b)
+// ParseSchema parses a Pinot schema document.
+func ParseSchema(document []byte) (*Definition, error) {
+	s, warnings, err := pinotconf.ParsePinotSchema(document)
+	if err != nil {
+		return nil, apierr.Invalid("schema: %v", apierr.OneLine(err))
+	}
+	stored := clusterstate.EncodeSchema(s)
+	stored.Document = document
+	d, err := definitionOf(stored)
+	if err != nil {
+		return nil, err
+	}
+	d.byName, d.Warnings = true, warnings
+	return d, nil
+}
+
+// definitionOf validates a schema that is in its stored form.
+func definitionOf(stored *pb.Schema) (*Definition, error) {
+	s, err := clusterstate.DecodeSchema(stored)
+	if err == nil {
+		err = pinotconf.CheckSchema(s)
+	}
 	if err != nil {
 		return nil, apierr.Invalid("schema: %v", apierr.OneLine(err))
 	}
 	if err := schema.CheckTableName(s.Name); err != nil {
 		return nil, apierr.Invalid("schema: schemaName %v", err)
 	}
-	return &Definition{Schema: s, SchemaJSON: b, Name: s.Name, Warnings: warnings}, nil
+	return &Definition{Schema: s, Stored: stored, Name: s.Name}, nil
 }
 
-// Parse parses and validates a table config against schemaJSON, or against the stored schema if
-// that is nil. It removes secrets from the config, errors and warnings.
+// matchTo returns d as the successor of old, a table's current schema or nil for a new table. A schema
+// from Pinot's API gets its IDs here, and its key gets a name if it has none.
+func (d *Definition) matchTo(old *pb.Schema) (*Definition, error) {
+	was, err := clusterstate.DecodeSchema(old)
+	if err != nil {
+		return nil, err
+	}
+	out, s := *d, d.Schema.Clone()
+	if d.byName {
+		pinotconf.MatchByName(s, was)
+	}
+	if len(s.PrimaryKey) > 0 || d.Config != nil && d.Config.Temporal != nil {
+		s.PrimaryKeyName = s.PrimaryKeyNameOf(s.Name)
+	}
+	// An earlier version that is restored must not make the IDs of later ones available again.
+	s.NextColumnID, s.NextConstraintID = max(s.NextColumnID, was.NextColumnID), max(s.NextConstraintID, was.NextConstraintID)
+	s.AssignIDs()
+	out.Schema, out.Stored = s, clusterstate.EncodeSchema(s)
+	out.Stored.Document = d.Stored.Document
+	return &out, nil
+}
+
+// RenamedSchema returns a copy of s for a table with another name.
+func RenamedSchema(s *pb.Schema, name string) (_ *pb.Schema, err error) {
+	s = proto.CloneOf(s)
+	if len(s.Document) > 0 && s.Name != name {
+		s.Document, err = pinotconf.RenameSchema(s.Document, name)
+	}
+	s.Name = name
+	return s, err
+}
+
+// Parse parses and validates a table config against a Pinot schema document, or against the stored
+// schema if that is nil. It removes secrets from the config, errors and warnings.
 func (mgr *Manager) Parse(configJSON, schemaJSON []byte) (*Definition, error) {
-	return mgr.ParseWithSecrets(mgr.storedSecrets(configJSON), configJSON, schemaJSON)
+	st := mgr.Cluster.State()
+	d, err := mgr.parse(mgr.storedSecrets(configJSON), configJSON, func(name string) (*Definition, error) {
+		if schemaJSON == nil {
+			return storedDefinition(st, name)
+		}
+		return ParseSchema(schemaJSON)
+	})
+	if err != nil {
+		return nil, err
+	}
+	// A new table shares the IDs of the other table of its hybrid pair.
+	return d.matchTo(st.TableByName(d.Name).GetSchema())
 }
 
-// ParseWithSecrets is like Parse, but takes the values of masked secrets in the config from its
-// first argument.
-func (mgr *Manager) ParseWithSecrets(kept redact.Secrets, configJSON, schemaJSON []byte) (*Definition, error) {
+// Define is like Parse for a schema that has IDs. kept has the values of the config's masked secrets.
+func (mgr *Manager) Define(kept redact.Secrets, configJSON []byte, s *pb.Schema) (*Definition, error) {
+	return mgr.parse(kept, configJSON, func(string) (*Definition, error) { return definitionOf(s) })
+}
+
+// schemaSource returns the schema for the table config with the given table name.
+type schemaSource func(table string) (*Definition, error)
+
+func (mgr *Manager) parse(kept redact.Secrets, configJSON []byte, source schemaSource) (*Definition, error) {
 	full, err := redact.RestoreSecrets(configJSON, kept)
 	if err != nil {
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(err))
@@ -99,7 +174,7 @@ func (mgr *Manager) ParseWithSecrets(kept redact.Secrets, configJSON, schemaJSON
 	if err != nil {
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(err))
 	}
-	d, err := mgr.parseUnredacted(full, schemaJSON)
+	d, err := mgr.parseUnredacted(full, source)
 	if err == nil {
 		err = mgr.checkKeyName(d.Config.Encryption.Key)
 	}
@@ -145,11 +220,14 @@ func redacted(err error, secrets redact.Secrets) error {
 
 // parseUnredacted parses and validates a config that includes its secrets. It continues after errors, so
 // that all are reported together.
-func (mgr *Manager) parseUnredacted(configJSON, schemaJSON []byte) (*Definition, error) {
+func (mgr *Manager) parseUnredacted(configJSON []byte, source schemaSource) (*Definition, error) {
 	cfg, name, typ, warnings, faults := pinotconf.ParsePartialPinotTable(configJSON)
-	d, err := schemaFor(mgr.Cluster.State(), name, schemaJSON)
+	d, err := source(name)
+	if err == nil && d.Name != name {
+		err = apierr.Invalid("table config: tableName %q and schemaName %q differ", name, d.Name)
+	}
 	switch {
-	case faults != nil && err != nil && schemaJSON != nil && name != "":
+	case faults != nil && errors.Is(err, api.ErrInvalid) && name != "":
 		return nil, apierr.Invalid("%v; table config: %v", err, apierr.OneLine(faults))
 	case faults != nil && (cfg == nil || err != nil):
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(faults))
@@ -180,53 +258,35 @@ func (mgr *Manager) placementError(name string, typ schema.TableType, cfg *schem
 	return nil
 }
 
-// schemaFor parses schemaJSON or, if it is nil, the table's stored schema.
-func schemaFor(st *state.State, name string, schemaJSON []byte) (*Definition, error) {
-	if schemaJSON == nil {
-		sch := st.Schema(name)
-		if sch == nil {
-			return nil, apierr.NotFound("table config: tableName: schema %q does not exist; create it first%s",
-				name, apierr.DidYouMean(name, lookup.SchemaNames(st)))
-		}
-		schemaJSON = sch.Json
+// storedDefinition returns the stored schema for the table with the given name.
+func storedDefinition(st *state.State, name string) (*Definition, error) {
+	stored := st.Schema(name)
+	if stored == nil {
+		return nil, apierr.NotFound("table config: tableName: schema %q does not exist; create it first%s",
+			name, apierr.DidYouMean(name, lookup.SchemaNames(st)))
 	}
-	d, err := ParseSchema(schemaJSON)
-	if err == nil && d.Name != name {
-		return nil, apierr.Invalid("table config: tableName %q and schemaName %q differ", name, d.Name)
+	d, err := definitionOf(stored)
+	if err != nil {
+		return nil, err
 	}
-	return d, err
+	d.byName, d.schemaVersion = true, stored.Version
+	return d, nil
 }
 
-// KeysOf returns the unique keys and foreign keys of a table. cfg may be nil.
-func KeysOf(s *schema.Schema, cfg *schema.TableConfig) *pb.TableKeys {
-	out := &pb.TableKeys{}
-	for _, u := range s.KeysOf(s.Name, cfg != nil && cfg.UniqueKey) {
-		out.Unique = append(out.Unique, &pb.KeyColumns{Columns: u.Columns})
-	}
-	for i := range s.ForeignKeys {
-		f := &s.ForeignKeys[i]
-		out.References = append(out.References, &pb.KeyReference{Name: f.Name, Table: cmp.Or(f.Table, s.Name), Columns: f.Keys})
-	}
-	return out
-}
-
-// CreateCommand returns the command that creates a table and, if withSchema is set, its schema.
-func CreateCommand(d *Definition, withSchema bool) *pb.Command {
+// CreateCommand returns the command that creates a table.
+func CreateCommand(d *Definition) *pb.Command {
 	cmd := &pb.CreateTable{
 		Table: &pb.Table{
 			Name:       d.Name,
 			Type:       string(d.Type),
-			SchemaJson: d.SchemaJSON,
+			Schema:     d.Stored,
 			ConfigJson: d.ConfigJSON,
 			Secrets:    d.secrets,
 			Temporal:   d.Config.Model() == schema.ModelTemporal,
-			Keys:       KeysOf(d.Schema, d.Config),
+			UniqueKey:  d.Config.UniqueKey,
 			LastBucket: uint32(max(d.Config.Buckets, 1) - 1),
 		},
-		Columns: lookup.ColumnNames(d.Schema),
-	}
-	if withSchema {
-		cmd.Schema = &pb.Schema{Name: d.Name, Json: d.SchemaJSON}
+		ExpectedSchemaVersion: d.schemaVersion,
 	}
 	return &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_CreateTable{CreateTable: cmd}}
 }
@@ -241,14 +301,14 @@ func (mgr *Manager) CheckNew(ctx context.Context, d *Definition) error {
 }
 
 // Create validates and creates a table.
-func (mgr *Manager) Create(ctx context.Context, d *Definition, withSchema bool) (*pb.Table, error) {
+func (mgr *Manager) Create(ctx context.Context, d *Definition) (*pb.Table, error) {
 	if err := mgr.CheckHybrid([]*Definition{d}); err != nil {
 		return nil, err
 	}
 	if err := mgr.CheckNew(ctx, d); err != nil {
 		return nil, err
 	}
-	res, err := mgr.Cluster.Propose(ctx, CreateCommand(d, withSchema))
+	res, err := mgr.Cluster.Propose(ctx, CreateCommand(d))
 	if err != nil {
 		return nil, err
 	}
@@ -263,7 +323,7 @@ func (mgr *Manager) Create(ctx context.Context, d *Definition, withSchema bool) 
 // CreateAll atomically creates one table or a hybrid pair, with the schema.
 func (mgr *Manager) CreateAll(ctx context.Context, list []*Definition) error {
 	if len(list) == 1 {
-		_, err := mgr.Create(ctx, list[0], true)
+		_, err := mgr.Create(ctx, list[0])
 		return err
 	}
 	all := &pb.Batch{}
@@ -271,7 +331,7 @@ func (mgr *Manager) CreateAll(ctx context.Context, list []*Definition) error {
 		if err := mgr.CheckNew(ctx, d); err != nil {
 			return err
 		}
-		all.Commands = append(all.Commands, CreateCommand(d, true))
+		all.Commands = append(all.Commands, CreateCommand(d))
 	}
 	if err := mgr.CheckHybrid(list); err != nil {
 		return err

@@ -3,6 +3,7 @@ package tables
 import (
 	"cmp"
 	"context"
+	"maps"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -82,7 +83,7 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 	next := o.Other
 	if next == nil {
 		config, err := other.ConfigJson, error(nil)
-		for now, old := range o.Renamed {
+		for now, old := range o.renamed {
 			if config, err = pinotconf.RenameInConfig(config, old, now, mgr.RenameColumns); err != nil {
 				return err
 			}
@@ -92,7 +93,7 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 				return err
 			}
 		}
-		if next, err = mgr.ParseWithSecrets(other.GetSecrets(), config, d.SchemaJSON); err != nil {
+		if next, err = mgr.Define(other.GetSecrets(), config, d.Stored); err != nil {
 			return err
 		}
 	}
@@ -107,10 +108,10 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 		return err
 	}
 	counterpart := &pb.CounterpartConfig{ExpectedVersion: other.Version}
-	if !jsondoc.Equal(other.ConfigJson, next.ConfigJSON) || !sameSecrets(other.GetSecrets(), next.secrets) {
+	if !jsondoc.Equal(other.ConfigJson, next.ConfigJSON) || !maps.Equal(other.GetSecrets(), next.secrets) {
 		counterpart.ConfigJson, counterpart.Secrets = next.ConfigJSON, next.secrets
 	}
-	if counterpart.ConfigJson != nil || cmd.SchemaJson != nil {
+	if counterpart.ConfigJson != nil || cmd.Schema != nil {
 		cmd.Counterpart = counterpart
 	}
 	return nil

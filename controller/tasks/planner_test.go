@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -37,8 +38,8 @@ func offline(t *testing.T, tasks string, times ...[2]int64) *state.State {
 	sch := []byte(`{"schemaName":"t","dateTimeFieldSpecs":[{"name":"at","dataType":"TIMESTAMP","format":"TIMESTAMP","granularity":"1:MILLISECONDS"}]}`)
 	cfg := fmt.Appendf(nil,
 		`{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"at","replication":"1"},"task":{"taskTypeConfigsMap":%s}}`, tasks)
-	apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"at"}, Schema: &pb.Schema{Name: "t", Json: sch},
-		Table: &pb.Table{Name: "t", Type: "OFFLINE", SchemaJson: sch, ConfigJson: cfg}}}}, nil)
+	apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
+		Table: &pb.Table{Name: "t", Type: "OFFLINE", Schema: clusterstate.MustParseSchema(sch), ConfigJson: cfg}}}}, nil)
 	l := &pb.Load{}
 	apply(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: 1, Key: "k", Mode: pb.LoadMode_LOAD_APPEND}}}, l)
 	for i, at := range times {

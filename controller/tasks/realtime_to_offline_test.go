@@ -27,8 +27,8 @@ func newHybridFixture(t *testing.T) *hybridFixture {
 	doc := []byte(`{"schemaName":"t","dateTimeFieldSpecs":[{"name":"at","dataType":"LONG","format":"1:HOURS:EPOCH","granularity":"1:HOURS"}]}`)
 	config := `{"tableName":"t","tableType":"%s","segmentsConfig":{"timeColumnName":"at","replication":"1"}%s}`
 	table := func(id uint32, typ, more string) *pb.Table {
-		return &pb.Table{Id: id, Version: 1, Name: "t", Type: typ, SchemaJson: doc, SchemaVersion: 1, NextColumnId: 2,
-			ColumnIds: []*pb.ColumnID{{Name: "at", Id: 1}}, ConfigJson: fmt.Appendf(nil, config, typ, more)}
+		return &pb.Table{Id: id, Version: 1, Name: "t", Type: typ, Schema: clusterstate.MustParseSchema(doc), SchemaVersion: 1,
+			ConfigJson: fmt.Appendf(nil, config, typ, more)}
 	}
 	return &hybridFixture{t: t, offline: table(1, "OFFLINE", ""), realtime: table(2, "REALTIME",
 		`,"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"localhost:9092"}}`)}

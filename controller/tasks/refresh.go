@@ -85,8 +85,7 @@ func layoutOf(def *schema.Table) string {
 func layoutsOf(s *Scope) (l layouts) {
 	l.now = layoutOf(s.Def)
 	for v := range s.State.TableVersions(s.Table.Id) {
-		old := &pb.Table{Id: s.Table.Id, Name: s.Table.Name, Type: s.Table.Type, SchemaJson: s.Table.SchemaJson, ConfigJson: v.ConfigJson,
-			SchemaVersion: s.Table.SchemaVersion, ColumnIds: s.Table.ColumnIds, NextColumnId: s.Table.NextColumnId}
+		old := &pb.Table{Id: s.Table.Id, Name: s.Table.Name, Type: s.Table.Type, Schema: s.Table.Schema, ConfigJson: v.ConfigJson}
 		layout := "" // an unparsable config counts as outdated
 		if def, err := clusterstate.DecodeTable(old); err == nil {
 			layout = layoutOf(def)

@@ -131,11 +131,11 @@ func (s *sim) lead() {
 
 func (s *sim) create() {
 	sch := []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`)
-	s.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: sch},
+	s.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
 		Table: &pb.Table{
-			Name:       "t",
-			Type:       "REALTIME",
-			SchemaJson: sch,
+			Name:   "t",
+			Type:   "REALTIME",
+			Schema: clusterstate.MustParseSchema(sch),
 			ConfigJson: []byte(`{"tableName":"t","tableType":"REALTIME","segmentsConfig":{"replication":"1"},
 "tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"}}}`),
 		}}}})

@@ -28,6 +28,17 @@ func (s *Schema) RenameFields(names map[string]string) {
 	}
 }
 
+// RenamedSince maps the names of the columns that have another name in old to those old names.
+func (s *Schema) RenamedSince(old *Schema) map[string]string {
+	names := map[string]string{}
+	for i := range s.Fields {
+		if at := old.IndexID(s.Fields[i].ID); at >= 0 && old.Fields[at].Name != s.Fields[i].Name {
+			names[s.Fields[i].Name] = old.Fields[at].Name
+		}
+	}
+	return names
+}
+
 // keyPath returns the JSON path of a top-level key.
 func keyPath(key string) string {
 	switch {
@@ -67,8 +78,7 @@ func Widens(from, to Type) bool {
 }
 
 // OnlyGainsColumns reports whether next differs from the table's schema only by appended columns in
-// which a row that was written for the old schema can take the Field.Missing value. The fields of
-// next need no IDs.
+// which a row that was written for the old schema can take the Field.Missing value.
 func (t *Table) OnlyGainsColumns(next *Schema) bool {
 	n := len(t.Schema.Fields)
 	if !t.Config.AllowsMissingValues() || len(next.Fields) <= n {
@@ -80,10 +90,7 @@ func (t *Table) OnlyGainsColumns(next *Schema) bool {
 		}
 	}
 	rest := *next
-	rest.Version, rest.NextColumnID, rest.Fields = t.Schema.Version, t.Schema.NextColumnID, slices.Clone(next.Fields[:n])
-	for i := range rest.Fields {
-		rest.Fields[i].ID = t.Schema.Fields[i].ID
-	}
+	rest.Version, rest.NextColumnID, rest.Fields = t.Schema.Version, t.Schema.NextColumnID, next.Fields[:n]
 	return reflect.DeepEqual(&rest, t.Schema)
 }
 

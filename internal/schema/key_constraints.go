@@ -8,6 +8,7 @@ import (
 
 // Unique is a UNIQUE constraint or plain unique index, enforced on SQL writes. NULLs are distinct.
 type Unique struct {
+	ID      uint32   `json:"-"`
 	Name    string   `json:"name"`
 	Columns []string `json:"columns"`
 	// Index is true if it was created by CREATE UNIQUE INDEX.
@@ -16,6 +17,7 @@ type Unique struct {
 
 // UniqueIndex is a partial or expression unique index. A plain one is a Unique.
 type UniqueIndex struct {
+	ID   uint32 `json:"-"`
 	Name string `json:"name"`
 	// Parts are SQL expressions over a row, such as the names of columns.
 	Parts []string `json:"parts"`
@@ -33,6 +35,7 @@ func (x *UniqueIndex) Expressions() []string {
 // ForeignKey is a FOREIGN KEY constraint. Unless one of its columns is NULL, the referenced table
 // must have a row with the same values in the columns listed in Keys.
 type ForeignKey struct {
+	ID      uint32   `json:"-"`
 	Name    string   `json:"name"`
 	Columns []string `json:"columns"`
 	Table   string   `json:"table,omitempty"` // referenced table; "" for a self-reference
@@ -59,12 +62,17 @@ func ChangesRows(action string) bool { return action != "" && action != Restrict
 // PrimaryKeyName returns the name of the table's primary key constraint.
 func (t *Table) PrimaryKeyName() string { return t.Schema.PrimaryKeyNameOf(t.Name) }
 
-// PrimaryKeyNameOf returns the stored name of the primary key constraint or, if there is none,
-// PostgreSQL's default name for the given table.
+// PrimaryKeyNameOf returns the name of the primary key constraint. A schema that has not been stored
+// may lack one, and then has the default name for the given table.
 func (s *Schema) PrimaryKeyNameOf(table string) string {
 	if s.PrimaryKeyName != "" {
 		return s.PrimaryKeyName
 	}
+	return DefaultPrimaryKeyName(table)
+}
+
+// DefaultPrimaryKeyName returns PostgreSQL's name for a primary key that is declared without one.
+func DefaultPrimaryKeyName(table string) string {
 	_, name := SplitSchema(table)
 	return name + "_pkey"
 }
@@ -78,7 +86,7 @@ func (s *Schema) KeysOf(table string, primary bool) []Unique {
 	if !primary {
 		return s.Uniques
 	}
-	return append([]Unique{{Name: s.PrimaryKeyNameOf(table), Columns: s.PrimaryKey}}, s.Uniques...)
+	return append([]Unique{{ID: s.PrimaryKeyID, Name: s.PrimaryKeyNameOf(table), Columns: s.PrimaryKey}}, s.Uniques...)
 }
 
 // LooksUp reports whether writes look up values in column f to enforce a unique key, and f has a

@@ -3,13 +3,14 @@ package schema
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // Role classifies a field as a dimension, metric or date-time, as in Pinot.
 type Role uint8
 
-// The roles of a field.
+// The roles of a field. Their numbers are stored in the cluster state.
 const (
 	Dimension Role = iota
 	Metric
@@ -54,8 +55,8 @@ type TimeFormat struct {
 
 // Field is one column of a schema.
 type Field struct {
-	// ID identifies the column across renames. The controller assigns IDs in increasing order and
-	// never reuses them. 0 means not yet assigned.
+	// ID identifies the column across renames. IDs increase and are never reused. 0 marks a
+	// new column, which gets its ID when the schema is stored.
 	ID   uint32
 	Name string
 	Type Type
@@ -102,8 +103,9 @@ type Schema struct {
 	Version    uint32 // incremented by each schema change
 	Fields     []Field
 	PrimaryKey []string
-	// PrimaryKeyName is the name of the primary key constraint. It is "" if the key was not declared
-	// in SQL; see Table.PrimaryKeyName.
+	// PrimaryKeyID and PrimaryKeyName identify the primary key constraint, or the key of a temporal
+	// table. A key that is declared without a name gets one when it is created.
+	PrimaryKeyID   uint32 `json:"-"`
 	PrimaryKeyName string `json:",omitempty"`
 	// ColumnNulls enables column-based null handling: each field's NotNull, rather than the table
 	// config, decides whether NULLs are stored.
@@ -120,14 +122,55 @@ type Schema struct {
 	ExpressionNames map[string]string `json:",omitempty"`
 	// NextColumnID is the id the next added column gets.
 	NextColumnID uint32
+	// NextConstraintID is the same for constraints of all kinds. Their IDs follow the rules of
+	// Field.ID.
+	NextConstraintID uint32 `json:"-"`
 }
 
 // Check is a CHECK constraint: no row may make the expression false.
 type Check struct {
+	ID         uint32 `json:"-"`
 	Name       string `json:"name"`
 	Expression string `json:"expression"`
 	// NotValid is true if rows that are older than the constraint may violate it.
 	NotValid bool `json:"notValid,omitempty"`
+}
+
+// Clone returns a copy whose lists of fields and constraints can be changed without affecting s.
+func (s *Schema) Clone() *Schema {
+	c := *s
+	c.Fields, c.PrimaryKey, c.Checks = slices.Clone(s.Fields), slices.Clone(s.PrimaryKey), slices.Clone(s.Checks)
+	c.Uniques, c.UniqueIndexes, c.ForeignKeys = slices.Clone(s.Uniques), slices.Clone(s.UniqueIndexes), slices.Clone(s.ForeignKeys)
+	return &c
+}
+
+// AssignIDs gives the new columns and constraints, whose ID is 0, the next unused IDs.
+func (s *Schema) AssignIDs() {
+	s.NextColumnID, s.NextConstraintID = max(s.NextColumnID, 1), max(s.NextConstraintID, 1)
+	assign := func(id, next *uint32) {
+		if *id == 0 {
+			*id = *next
+			*next++
+		}
+	}
+	for i := range s.Fields {
+		assign(&s.Fields[i].ID, &s.NextColumnID)
+	}
+	if len(s.PrimaryKey) > 0 || s.PrimaryKeyName != "" {
+		assign(&s.PrimaryKeyID, &s.NextConstraintID)
+	}
+	for i := range s.Uniques {
+		assign(&s.Uniques[i].ID, &s.NextConstraintID)
+	}
+	for i := range s.UniqueIndexes {
+		assign(&s.UniqueIndexes[i].ID, &s.NextConstraintID)
+	}
+	for i := range s.Checks {
+		assign(&s.Checks[i].ID, &s.NextConstraintID)
+	}
+	for i := range s.ForeignKeys {
+		assign(&s.ForeignKeys[i].ID, &s.NextConstraintID)
+	}
 }
 
 // ErrAmbiguousName is returned by Lookup when an unquoted name matches several

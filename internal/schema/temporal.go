@@ -86,21 +86,13 @@ func (t *Table) withOp() *Table {
 
 // CheckHistory rejects schema changes that would alter a temporal table's history: dropping a key
 // or valid-time column, or changing a key's encoding. Other columns may be dropped, and remain in
-// history. renamed maps old names to new ones.
-func (t *Temporal) CheckHistory(old, next *Schema, renamed map[string]string) error {
-	was := map[string]string{}
-	for from, to := range renamed {
-		was[to] = from
-	}
+// history. t uses the column names of next.
+func (t *Temporal) CheckHistory(old, next *Schema) error {
 	for i := range old.Fields {
 		f := &old.Fields[i]
-		name := f.Name
-		if now, ok := renamed[name]; ok {
-			name = now
-		}
-		at := next.Index(name)
-		if from, taken := was[name]; taken && from != f.Name {
-			at = -1 // the column was dropped, and another was renamed to its name
+		name, at := f.Name, next.IndexID(f.ID)
+		if at >= 0 {
+			name = next.Fields[at].Name
 		}
 		needed := t.InKey(name) || name == t.ValidFrom || name == t.ValidTo
 		switch {

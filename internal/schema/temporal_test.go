@@ -7,10 +7,10 @@ import (
 func TestCheckHistory(t *testing.T) {
 	f := func(was, is Type, now string, ok bool) {
 		t.Helper()
-		old, next := &Schema{Fields: []Field{{Name: "k", Type: was}, {Name: "v", Type: Int32}}},
-			&Schema{Fields: []Field{{Name: "key", Type: is}, {Name: now, Type: Int64}}}
+		old, next := &Schema{Fields: []Field{{ID: 1, Name: "k", Type: was}, {ID: 2, Name: "v", Type: Int32}}},
+			&Schema{Fields: []Field{{ID: 1, Name: "key", Type: is}, {ID: map[string]uint32{"v": 2, "w": 3}[now], Name: now, Type: Int64}}}
 		cfg := &Temporal{Key: []string{"key"}}
-		if err := cfg.CheckHistory(old, next, map[string]string{"k": "key"}); (err == nil) != ok {
+		if err := cfg.CheckHistory(old, next); (err == nil) != ok {
 			t.Errorf("%s to %s, and v to %s: %v", was, is, now, err)
 		}
 	}
@@ -25,10 +25,10 @@ func TestCheckHistory(t *testing.T) {
 	f(Symbol, Text, "v", true)
 	f(Type{ID: TypeChar, Length: 3}, Type{ID: TypeChar, Length: 5}, "v", false)
 
-	old, next := &Schema{Fields: []Field{{Name: "k", Type: Int32}, {Name: "since", Type: Date}}},
-		&Schema{Fields: []Field{{Name: "k", Type: Int32}, {Name: "since", Type: Date}}}
+	old, next := &Schema{Fields: []Field{{ID: 1, Name: "k", Type: Int32}, {ID: 2, Name: "since", Type: Date}}},
+		&Schema{Fields: []Field{{ID: 1, Name: "k", Type: Int32}, {ID: 3, Name: "since", Type: Date}}}
 	cfg := &Temporal{Key: []string{"k"}, ValidFrom: "since"}
-	if err := cfg.CheckHistory(old, next, map[string]string{"other": "since"}); err == nil {
+	if err := cfg.CheckHistory(old, next); err == nil {
 		t.Error("another column takes the place of valid time")
 	}
 }

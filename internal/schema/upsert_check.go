@@ -3,6 +3,7 @@ package schema
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Comparable reports whether t can be a comparison column: it must be stored as an integer or
@@ -12,19 +13,13 @@ func Comparable(t Type) bool {
 	return !t.List && (k == KindInt32 || k == KindInt64 || k == KindFloat32 || k == KindFloat64)
 }
 
-// CheckKey rejects a change to the primary key of an upsert or dedup table. renamed maps old names
-// to new ones.
-func CheckKey(old, next *Schema, renamed map[string]string) error {
-	changed := len(old.PrimaryKey) != len(next.PrimaryKey)
-	for i := 0; !changed && i < len(old.PrimaryKey); i++ {
-		name := old.PrimaryKey[i]
-		if now, ok := renamed[name]; ok {
-			name = now
-		}
-		was, is := old.Index(old.PrimaryKey[i]), next.Index(name)
-		changed = next.PrimaryKey[i] != name || was < 0 || is < 0 || old.Fields[was].Type.Kind() != next.Fields[is].Type.Kind()
+// CheckKey rejects a change to the primary key of an upsert or dedup table.
+func CheckKey(old, next *Schema) error {
+	same := func(oldName, nextName string) bool {
+		was, is := &old.Fields[old.Index(oldName)], &next.Fields[next.Index(nextName)]
+		return was.ID == is.ID && was.Type.Kind() == is.Type.Kind()
 	}
-	if changed {
+	if !slices.EqualFunc(old.PrimaryKey, next.PrimaryKey, same) {
 		return errors.New("cannot change the primary key or the types of its columns, because existing rows were deduplicated by that key; create a new table")
 	}
 	return nil

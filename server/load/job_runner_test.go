@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -14,8 +15,8 @@ import (
 )
 
 var jobTable = &pb.Table{
-	Id: 1, Name: "t", Type: "OFFLINE", SchemaVersion: 1, NextColumnId: 2, ColumnIds: []*pb.ColumnID{{Name: "lo_orderkey", Id: 1}},
-	SchemaJson: []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"lo_orderkey","dataType":"LONG"}]}`),
+	Id: 1, Name: "t", Type: "OFFLINE", SchemaVersion: 1,
+	Schema:     clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"lo_orderkey","dataType":"LONG"}]}`),
 	ConfigJson: []byte(`{"tableName":"t","tableType":"OFFLINE"}`),
 }
 

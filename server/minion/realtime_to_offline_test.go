@@ -22,8 +22,9 @@ import (
 // hybridTable returns the OFFLINE or REALTIME table of a hybrid table whose time column is in
 // hours.
 func hybridTable(id uint32, typ, more string) *pb.Table {
-	return &pb.Table{Id: id, Version: 1, Name: "t", Type: typ, SchemaVersion: 1, NextColumnId: 2, ColumnIds: []*pb.ColumnID{{Name: "at", Id: 1}},
-		SchemaJson: []byte(`{"schemaName":"t","dateTimeFieldSpecs":[{"name":"at","dataType":"LONG","format":"1:HOURS:EPOCH","granularity":"1:HOURS"}]}`),
+	return &pb.Table{Id: id, Version: 1, Name: "t", Type: typ, SchemaVersion: 1,
+		Schema: clusterstate.MustParseSchema(`{"schemaName":"t","dateTimeFieldSpecs":[
+			{"name":"at","dataType":"LONG","format":"1:HOURS:EPOCH","granularity":"1:HOURS"}]}`),
 		ConfigJson: fmt.Appendf(nil, `{"tableName":"t","tableType":"%s","segmentsConfig":{"timeColumnName":"at","replication":"1"}%s}`, typ, more)}
 }
 

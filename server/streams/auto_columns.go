@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
@@ -40,12 +40,10 @@ func (t *Table) AddUnknownColumns(s *schema.Schema, out *ingest.Decoded) {
 	t.env.StartTask(fmt.Sprintf("add columns to table %d", def.ID), func(ctx context.Context) error {
 		next := *def.Schema
 		next.Fields = slices.Concat(next.Fields, added)
-		doc, err := pinotconf.MarshalSchema(&next)
-		if err != nil {
-			return err
+		change := &pb.ChangeTable{
+			TableId: def.ID, ExpectedVersion: def.Version, Schema: clusterstate.EncodeSchema(&next), Change: "columns added for unknown fields",
 		}
-		change := &pb.ChangeTable{TableId: def.ID, ExpectedVersion: def.Version, SchemaJson: doc, Change: "columns added for unknown fields"}
-		_, err = t.env.Controller.ApplyDDL(ctx, &pb.ApplyDDLRequest{
+		_, err := t.env.Controller.ApplyDDL(ctx, &pb.ApplyDDLRequest{
 			ProtocolVersion: api.ProtocolVersion, Commands: []*pb.Command{{Body: &pb.Command_ChangeTable{ChangeTable: change}}},
 		})
 		if errors.Is(err, api.ErrConflict) || errors.Is(err, api.ErrNotFound) { // changed or dropped concurrently

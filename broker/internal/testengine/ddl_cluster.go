@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -106,7 +107,7 @@ func (c *ddlCluster) changeOf(state entities, cmd *pb.Command) (*pb.Change, erro
 	case *pb.Command_CreateTable:
 		t := proto.CloneOf(body.CreateTable.Table)
 		t.Id = c.nextID()
-		return c.putTable(t, &schema.Schema{NextColumnID: 1}, nil)
+		return c.putTable(t)
 	case *pb.Command_ChangeTable:
 		return c.changeTable(state.byID(body.ChangeTable.TableId).GetTable(), body.ChangeTable)
 	case *pb.Command_DeleteTable:
@@ -127,37 +128,25 @@ func (c *ddlCluster) changeTable(old *pb.Table, change *pb.ChangeTable) (*pb.Cha
 		return nil, api.ErrNotFound
 	}
 	t := proto.CloneOf(old)
-	if change.SchemaJson != nil {
-		t.SchemaJson = change.SchemaJson
-	}
+	t.Schema = cmp.Or(change.Schema, t.Schema)
 	if change.ConfigJson != nil {
 		t.ConfigJson = change.ConfigJson
 	}
 	if change.Name != "" {
 		t.Name, t.Pending = change.Name, nil
 	}
-	return c.putTable(t, c.decoded[old].Schema, change.Renamed)
+	return c.putTable(t)
 }
 
-// putTable decodes the next version of a table. Columns keep their IDs from the old schema. renamed
-// maps new column names to old ones.
-func (c *ddlCluster) putTable(t *pb.Table, old *schema.Schema, renamed map[string]string) (*pb.Change, error) {
-	s, _, schemaErr := pinotconf.ParsePinotSchema(t.SchemaJson)
+// putTable decodes the next version of a table.
+func (c *ddlCluster) putTable(t *pb.Table) (*pb.Change, error) {
+	s, schemaErr := clusterstate.DecodeSchema(t.Schema)
 	config, _, typ, _, configErr := pinotconf.ParsePinotTable(t.ConfigJson)
 	if err := errors.Join(schemaErr, configErr); err != nil {
 		return nil, err
 	}
 	t.Version++
-	s.Name, s.Version, s.NextColumnID = t.Name, t.Version, old.NextColumnID
-	for i := range s.Fields {
-		f := &s.Fields[i]
-		if k := old.Index(cmp.Or(renamed[f.Name], f.Name)); k >= 0 {
-			f.ID = old.Fields[k].ID
-		} else {
-			f.ID = s.NextColumnID
-			s.NextColumnID++
-		}
-	}
+	s.Name, s.Version = t.Name, t.Version
 	c.decoded[t] = schema.NewTable(t.Id, t.Version, t.Name, typ, s, config).Visible()
 	return &pb.Change{Entity: &pb.Change_Table{Table: t}}, nil
 }

@@ -172,7 +172,7 @@ func addPendingTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *
 	if err := t.InheritKey(keyed); err != nil {
 		return err
 	}
-	if _, tab.ConfigJson, err = t.Documents(); err != nil {
+	if _, tab.ConfigJson, err = t.Stored(); err != nil {
 		return err
 	}
 	res, err := env.Txn.DDLApplier.ApplyDDL(ctx, env.Txn.NewDDLRequest(create))
@@ -203,8 +203,8 @@ func createdTable(res *pb.ApplyDDLResponse, name string) *pb.Table {
 }
 
 func tableOf(t *ddl.Table) (*pb.Table, error) {
-	schemaJSON, configJSON, err := t.Documents()
-	return &pb.Table{Name: t.Schema.Name, Type: string(t.Type), SchemaJson: schemaJSON, ConfigJson: configJSON}, err
+	stored, configJSON, err := t.Stored()
+	return &pb.Table{Name: t.Schema.Name, Type: string(t.Type), Schema: stored, ConfigJson: configJSON}, err
 }
 
 func renameTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, id, version uint32, raw string) error {

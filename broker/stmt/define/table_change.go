@@ -78,13 +78,14 @@ func (c *tableChange) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	table := c.rel.Table
+	table, final := c.rel.Table, c.next
 	if staging != nil {
+		final = staging.Final
 		if table, err = c.stage(ctx, staging); err != nil {
 			return err
 		}
 	}
-	if table, err = c.define(ctx, table, c.next, readsRows); err != nil {
+	if table, err = c.define(ctx, table, final, readsRows); err != nil {
 		return err
 	}
 	if staging == nil {
@@ -157,8 +158,8 @@ func (c *tableChange) stage(ctx context.Context, s *ddl.Staging) (*schema.Table,
 	if err != nil {
 		return nil, err
 	}
-	if err := createSequences(ctx, c.env, c.ex, c.next, table, s.Names); err != nil || len(c.next.Fills) == 0 {
-		return table, err
+	if err := createSequences(ctx, c.env, c.ex, c.next, table, s.Names); err != nil {
+		return nil, err
 	}
 	if err := c.fill(ctx, s); err != nil || !c.missedRows() {
 		return table, err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
@@ -79,21 +80,21 @@ func ChangeCommand(table *schema.Table, t *ddl.Table) (*pb.Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	schemaBefore, configBefore, err := before.Documents()
+	schemaBefore, configBefore, err := before.Stored()
 	if err != nil {
 		return nil, err
 	}
-	c := &pb.ChangeTable{TableId: table.ID, ExpectedVersion: table.Version, Renamed: t.Renamed, Change: "by SQL"}
-	if c.SchemaJson, c.ConfigJson, err = t.Documents(); err != nil {
+	c := &pb.ChangeTable{TableId: table.ID, ExpectedVersion: table.Version, Change: "by SQL"}
+	if c.Schema, c.ConfigJson, err = t.Stored(); err != nil {
 		return nil, err
 	}
-	if bytes.Equal(c.SchemaJson, schemaBefore) && len(t.Renamed) == 0 {
-		c.SchemaJson = nil
+	if clusterstate.SameSchema(c.Schema, schemaBefore) {
+		c.Schema = nil
 	}
 	if bytes.Equal(c.ConfigJson, configBefore) {
 		c.ConfigJson = nil
 	}
-	if c.SchemaJson == nil && c.ConfigJson == nil {
+	if c.Schema == nil && c.ConfigJson == nil {
 		return nil, nil
 	}
 	return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: c}}, nil

@@ -195,8 +195,8 @@ func (f *forger) table() uint64 {
 		func() { t.LastBucket++ },
 		func() { configureBuckets(t, t.LastBucket+2) },
 		func() { t.LastBucket++; configureBuckets(t, t.LastBucket+1) },
-		func() { t.ColumnIds[0].Id, t.ColumnIds[1].Id = t.ColumnIds[1].Id, t.ColumnIds[0].Id },
-		func() { t.SchemaJson = bytes.Replace(t.SchemaJson, []byte("price"), []byte("cost"), 1) },
+		func() { c := t.Schema.Columns; c[0].Id, c[1].Id = c[1].Id, c[0].Id },
+		func() { t.Schema.Columns[len(t.Schema.Columns)-1].Name += "x" },
 		func() { t.ConfigJson = bytes.ReplaceAll(t.ConfigJson, []byte(`"id"`), []byte(`"price"`)) },
 	})()
 	return f.lastDefinition(t.Id).Commit

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -246,7 +247,8 @@ func (h *Handlers) zkSchemas() *zkNode {
 		if s == nil {
 			return nil
 		}
-		return &zkNode{record: func(out *zkRecord) { out.Simple["schemaJSON"] = string(s.Json) }}
+		doc, _ := clusterstate.SchemaDocument(s) // cannot fail: the schema was validated when it was stored
+		return &zkNode{record: func(out *zkRecord) { out.Simple["schemaJSON"] = string(doc) }}
 	}}
 }
 

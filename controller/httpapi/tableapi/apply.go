@@ -247,7 +247,7 @@ func (p *applyPlan) table(r *http.Request, name string, docs *documentSet) {
 			Source:   t.doc.Source,
 			Warnings: t.Warnings,
 			Action:   applyCreate,
-		}, tables.CreateCommand(t.Definition, true))
+		}, tables.CreateCommand(t.Definition))
 	}
 }
 
@@ -259,7 +259,7 @@ func (p *applyPlan) redefine(
 ) {
 	cmd, err := p.h.Tables.PlanChange(ctx, tab, d, o)
 	if err == nil {
-		object.Differences, err = diffDefinition(&pb.TableVersion{SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, d.SchemaJSON, d.ConfigJSON)
+		object.Differences, err = diffDefinition(&pb.TableVersion{Schema: tab.Schema, ConfigJson: tab.ConfigJson}, d.Stored, d.ConfigJSON)
 	}
 	if err != nil {
 		p.fail(doc, err)
@@ -294,7 +294,7 @@ func (p *applyPlan) schema(r *http.Request, name string, doc rest.ApplyDocument)
 	old := st.Schema(name)
 	object.Action = applyCreate
 	if old != nil {
-		if object.Differences, err = jsondoc.Diff("schema", old.Json, doc.Document); err != nil {
+		if object.Differences, err = diffSchemas(old, d.Stored); err != nil {
 			p.fail(doc, err)
 			return
 		}
@@ -305,11 +305,7 @@ func (p *applyPlan) schema(r *http.Request, name string, doc rest.ApplyDocument)
 		}
 	}
 	p.add(object, &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
-		Schema:          &pb.Schema{Name: name, Json: doc.Document},
-		Columns:         lookup.ColumnNames(d.Schema),
-		Create:          old == nil,
-		ExpectedVersion: old.GetVersion(),
-		Keys:            tables.KeysOf(d.Schema, nil),
+		Schema: d.Stored, Create: old == nil, ExpectedVersion: old.GetVersion(),
 	}}})
 }
 

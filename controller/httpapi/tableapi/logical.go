@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
@@ -88,11 +89,11 @@ func (h *Handlers) writeLogical(r *http.Request, old *tables.LogicalTable, done 
 	case stored == nil:
 		return nil, apierr.Invalid("schema %q does not exist: a logical table requires a schema of the same name", config.Name)
 	}
-	d, err := tables.ParseSchema(stored.Json)
+	s, err := clusterstate.DecodeSchema(stored)
 	if err != nil {
 		return nil, err
 	}
-	cmd, err := h.Tables.DefineLogical(r.Context(), config, d.Schema, old)
+	cmd, err := h.Tables.DefineLogical(r.Context(), config, s, old)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -45,7 +47,8 @@ func (h *Handlers) schemaRoutes() []httpapi.Route {
 	}
 }
 
-// schemaDoc describes Pinot's schema for OpenAPI. Responses contain the document as submitted.
+// schemaDoc describes Pinot's schema for OpenAPI. Responses contain the document as submitted, or
+// a translation if the schema has since been changed in another way.
 type schemaDoc struct {
 	Name       string     `json:"schemaName"`
 	Dimensions []fieldDoc `json:"dimensionFieldSpecs,omitempty"`
@@ -120,7 +123,8 @@ func (h *Handlers) getSchema(r *http.Request) (any, error) {
 	if s == nil {
 		return nil, apierr.NotFound("schema %q does not exist%s", name, apierr.DidYouMean(name, lookup.SchemaNames(h.Cluster.State())))
 	}
-	return json.RawMessage(s.Json), nil
+	doc, err := clusterstate.SchemaDocument(s)
+	return json.RawMessage(doc), err
 }
 
 func (h *Handlers) replaceSchema(r *http.Request) (any, error) {
@@ -153,8 +157,8 @@ func (h *Handlers) removeSchema(r *http.Request) (any, error) {
 }
 
 // clientSchema converts a stored schema to the JSON that Pinot's clients expect.
-func clientSchema(b []byte) (json.RawMessage, error) {
-	s, _, err := pinotconf.ParsePinotSchema(b)
+func clientSchema(stored *pb.Schema) (json.RawMessage, error) {
+	s, err := clusterstate.DecodeSchema(stored)
 	if err != nil {
 		return nil, err
 	}
@@ -177,15 +181,10 @@ type schemasInfo struct {
 
 func (h *Handlers) schemasInfo(*http.Request) (any, error) {
 	out := schemasInfo{[]schemaInfo{}, []string{}}
-	for doc := range h.Cluster.State().Schemas() {
-		s, _, err := pinotconf.ParsePinotSchema(doc.Json)
-		if err != nil {
-			out.Missing = append(out.Missing, doc.Name)
-			continue
-		}
+	for s := range h.Cluster.State().Schemas() {
 		info := schemaInfo{Name: s.Name}
-		for i := range s.Fields {
-			*[]*int{&info.Dimensions, &info.Metrics, &info.DateTimes}[s.Fields[i].Role]++
+		for _, c := range s.Columns {
+			*[]*int{&info.Dimensions, &info.Metrics, &info.DateTimes}[c.Role]++
 		}
 		out.Schemas = append(out.Schemas, info)
 	}

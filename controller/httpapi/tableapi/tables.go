@@ -108,7 +108,7 @@ func (h *Handlers) postTable(r *http.Request) (any, error) {
 	if err := h.checkStream(r, d); err != nil {
 		return nil, err
 	}
-	if _, err := h.Tables.Create(r.Context(), d, false); err != nil {
+	if _, err := h.Tables.Create(r.Context(), d); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("Table "+d.TypedName()+" successfully added", d.Warnings), nil
@@ -194,13 +194,13 @@ func (h *Handlers) removeTable(r *http.Request) (any, error) {
 
 func (h *Handlers) tableSchema(r *http.Request) (any, error) {
 	if st, name := h.Cluster.State(), r.PathValue("table"); st.TableByName(name) == nil && st.Schema(name) != nil && tables.FindLogical(st, name) != nil {
-		return clientSchema(st.Schema(name).Json)
+		return clientSchema(st.Schema(name))
 	}
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
 	}
-	return clientSchema(tab.SchemaJson)
+	return clientSchema(tab.Schema)
 }
 
 func (h *Handlers) listTableConfigs(*http.Request) (any, error) {
@@ -321,7 +321,11 @@ func (h *Handlers) validateTableConfigs(r *http.Request) (any, error) {
 }
 
 func (h *Handlers) getTableConfigs(_ *http.Request, tab *pb.Table) (any, error) {
-	doc := combined{TableName: tab.Name, Schema: tab.SchemaJson}
+	schemaJSON, err := clusterstate.SchemaDocument(tab.Schema)
+	if err != nil {
+		return nil, err
+	}
+	doc := combined{TableName: tab.Name, Schema: schemaJSON}
 	tab = clusterstate.WithoutSecrets(tab)
 	if tab.Type == string(schema.Realtime) {
 		doc.Realtime = tab.ConfigJson
@@ -372,7 +376,7 @@ func (h *Handlers) tuneTableConfigs(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	doc := combined{TableName: list[0].Name, Schema: list[0].SchemaJSON}
+	doc := combined{TableName: list[0].Name, Schema: list[0].Stored.Document}
 	for _, d := range list {
 		if d.Type == schema.Realtime {
 			doc.Realtime = d.ConfigJSON

@@ -2,11 +2,13 @@ package tableapi
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/api/rest"
@@ -120,7 +122,8 @@ func (h *Handlers) tableVersion(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return versionDoc{infoOfVersion(v), v.SchemaJson, v.ConfigJson}, nil
+	schemaJSON, err := clusterstate.SchemaDocument(v.Schema)
+	return versionDoc{infoOfVersion(v), schemaJSON, v.ConfigJson}, err
 }
 
 func (h *Handlers) diffVersions(r *http.Request) (any, error) {
@@ -138,18 +141,28 @@ func (h *Handlers) diffVersions(r *http.Request) (any, error) {
 		return nil, err
 	}
 	out := versionDiff{Status: "compared", Table: tab.Name, From: from.Version, To: to.Version, Warnings: []string{}}
-	out.Differences, err = diffDefinition(from, to.SchemaJson, to.ConfigJson)
+	out.Differences, err = diffDefinition(from, to.Schema, to.ConfigJson)
 	return out, err
 }
 
 // diffDefinition compares a table definition with another schema and config.
-func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]rest.Difference, error) {
-	a, err := jsondoc.Diff("schema", from.SchemaJson, schemaJSON)
+func diffDefinition(from *pb.TableVersion, s *pb.Schema, configJSON []byte) ([]rest.Difference, error) {
+	a, err := diffSchemas(from.Schema, s)
 	if err != nil {
 		return nil, err
 	}
 	b, err := jsondoc.Diff("config", from.ConfigJson, configJSON)
 	return append(append([]rest.Difference{}, a...), b...), err
+}
+
+// diffSchemas compares the Pinot documents of two schemas.
+func diffSchemas(from, to *pb.Schema) ([]rest.Difference, error) {
+	a, errFrom := clusterstate.SchemaDocument(from)
+	b, errTo := clusterstate.SchemaDocument(to)
+	if err := errors.Join(errFrom, errTo); err != nil {
+		return nil, err
+	}
+	return jsondoc.Diff("schema", a, b)
 }
 
 // changeTable applies a new table definition, unless the request is a dry run, and returns how it
@@ -160,8 +173,8 @@ func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definit
 		return nil, err
 	}
 	out := versionDiff{Table: tab.Name, From: tab.Version, DryRun: dryRun, Warnings: append([]string{}, d.Warnings...)}
-	now := &pb.TableVersion{SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}
-	if out.Differences, err = diffDefinition(now, d.SchemaJSON, d.ConfigJSON); err != nil {
+	now := &pb.TableVersion{Schema: tab.Schema, ConfigJson: tab.ConfigJson}
+	if out.Differences, err = diffDefinition(now, d.Stored, d.ConfigJSON); err != nil {
 		return nil, err
 	}
 	if o.Other != nil {
@@ -196,14 +209,14 @@ func (h *Handlers) rollback(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := h.Tables.Parse(v.ConfigJson, v.SchemaJson)
+	d, err := h.Tables.Define(tab.Secrets, v.ConfigJson, v.Schema)
 	if err != nil {
 		return nil, err
 	}
 	return h.changeTable(r, tab, d, tables.ChangeOptions{
-		AllowDrop:            true,
-		RestoreSchemaVersion: v.SchemaVersion,
-		Description:          fmt.Sprintf("rollback to version %d", v.Version),
+		AllowDrop:   true,
+		Restore:     true,
+		Description: fmt.Sprintf("rollback to version %d", v.Version),
 	})
 }
 
@@ -212,7 +225,7 @@ func (h *Handlers) renameColumn(r *http.Request, tab *pb.Table) (any, error) {
 	if now == "" || now == old {
 		return nil, apierr.Invalid(`parameter "to" must be a new name for column %q`, old)
 	}
-	s, _, err := pinotconf.ParsePinotSchema(tab.SchemaJson)
+	s, err := clusterstate.DecodeSchema(tab.Schema)
 	switch {
 	case err != nil:
 		return nil, err
@@ -221,17 +234,16 @@ func (h *Handlers) renameColumn(r *http.Request, tab *pb.Table) (any, error) {
 	case s.Index(now) >= 0:
 		return nil, apierr.Conflict("schema %q already has a column %q", s.Name, now)
 	}
-	schemaJSON, err := pinotconf.RenameField(tab.SchemaJson, old, now, h.RenameColumns)
-	if err != nil {
+	if err := pinotconf.RenameColumn(s, s.Index(old), now, h.RenameColumns); err != nil {
 		return nil, err
 	}
 	configJSON, err := pinotconf.RenameInConfig(tab.ConfigJson, old, now, h.RenameColumns)
 	if err != nil {
 		return nil, err
 	}
-	d, err := h.Tables.Parse(configJSON, schemaJSON)
+	d, err := h.Tables.Define(tab.Secrets, configJSON, clusterstate.EncodeSchema(s))
 	if err != nil {
 		return nil, err
 	}
-	return h.changeTable(r, tab, d, tables.ChangeOptions{Renamed: map[string]string{now: old}, Description: fmt.Sprintf("column %s renamed to %s", old, now)})
+	return h.changeTable(r, tab, d, tables.ChangeOptions{Description: fmt.Sprintf("column %s renamed to %s", old, now)})
 }

@@ -45,18 +45,11 @@ func TestRenameInDocuments(t *testing.T) {
 	s := &schema.Schema{Name: "t", Checks: []schema.Check{{Name: "c", Expression: "a > 1 AND b < 2"}}, Fields: []schema.Field{
 		{Name: "a", Type: schema.Int64}, {Name: "b", Type: schema.Int64, Identity: schema.GeneratedStored, Computed: "a * 2"},
 	}}
-	doc, err := pinotconf.MarshalSchema(s)
-	if err == nil {
-		doc, err = pinotconf.RenameField(doc, "a", "x", RenameColumns)
-	}
-	if err == nil {
-		s, _, err = pinotconf.ParsePinotSchema(doc)
-	}
-	if err != nil {
+	if err := pinotconf.RenameColumn(s, 0, "x", RenameColumns); err != nil {
 		t.Fatal(err)
 	}
 	if check := s.Checks[0].Expression; check != "x > 1 AND b < 2" || s.Fields[1].Computed != "x * 2" ||
 		len(ReferencedFields(s, check)) != 2 || ReferencesColumn("a", check) {
-		t.Errorf("schema after renaming: %s", doc)
+		t.Errorf("schema after renaming: %+v", s)
 	}
 }

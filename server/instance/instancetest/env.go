@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -59,8 +60,8 @@ func NewEnv(t testing.TB, id string, state ...*pb.Change) *instance.Env {
 // further members of the table config, each preceded by a comma.
 func Table(moreConfig string) *pb.Change {
 	return &pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{
-		Id: TableID, Version: 1, Name: "t", Type: "REALTIME", SchemaVersion: 1, ColumnIds: []*pb.ColumnID{{Name: "n", Id: 1}},
-		SchemaJson: []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"n","dataType":"LONG"}],"primaryKeyColumns":["n"]}`),
+		Id: TableID, Version: 1, Name: "t", Type: "REALTIME", SchemaVersion: 1,
+		Schema: clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"n","dataType":"LONG"}],"primaryKeyColumns":["n"]}`),
 		ConfigJson: []byte(`{"tableName":"t","tableType":"REALTIME","tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
 			"stream.kafka.topic.name":"t","stream.kafka.broker.list":"none:1"}}` + moreConfig + `}`),
 	}}}

@@ -83,19 +83,12 @@ func currentReferrer(env *stmt.Env, old catalog.Referrer) (_ catalog.Referrer, o
 	if rel == nil || rel.Table == nil {
 		return old, false
 	}
-	was, now := old.Table.Schema, rel.Table.Schema
-	sameColumn := func(a, b string) bool { return was.Fields[was.Index(a)].ID == now.Fields[now.Index(b)].ID }
-	at := slices.IndexFunc(now.ForeignKeys, func(f schema.ForeignKey) bool { return f.Name == old.Key.Name })
-	if at < 0 {
-		at = slices.IndexFunc(now.ForeignKeys, func(f schema.ForeignKey) bool {
-			existed := slices.ContainsFunc(was.ForeignKeys, func(o schema.ForeignKey) bool { return o.Name == f.Name })
-			return !existed && slices.EqualFunc(old.Key.Columns, f.Columns, sameColumn)
-		})
-	}
+	keys := rel.Table.Schema.ForeignKeys
+	at := slices.IndexFunc(keys, func(f schema.ForeignKey) bool { return f.ID == old.Key.ID })
 	if at < 0 {
 		return old, false
 	}
-	return catalog.Referrer{Table: rel.Table, Key: now.ForeignKeys[at]}, true
+	return catalog.Referrer{Table: rel.Table, Key: keys[at]}, true
 }
 
 // CheckImmediate checks and removes the pending keys of the foreign keys that are not deferred until

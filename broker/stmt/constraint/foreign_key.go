@@ -230,7 +230,7 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 			slices.ContainsFunc(own.Keys, func(u UniqueKey) bool { return u.prefix == KeyPrefixOf(to, f.Keys) })
 		err = env.LookUpKeys(ex, to, f.Keys, values.Cols, values.N, func(segment []byte, row int64, place int) error {
 			if assigned && deleted.Has(segment, row) {
-				found[place], freed[place] = found[place] || f.OnUpdate != "", true
+				found[place], freed[place] = found[place] || schema.ChangesRows(f.OnUpdate), true
 				return nil
 			}
 			found[place] = true

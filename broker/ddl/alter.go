@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -334,11 +335,16 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 		case f.Identity != "" && !Generated(f) && !next.Type.IsInteger():
 			return sqlerr.New(sqlerr.InvalidParameter, "identity column type must be smallint, integer, or bigint")
 		}
-		// This subcommand overrides an earlier one that kept the type and changed only the values.
-		t.Fills = slices.DeleteFunc(t.Fills, func(x Fill) bool { return x.Replaces == f.ID })
+		// This subcommand overrides an earlier one that kept the type and changed only the values. As in
+		// PostgreSQL, those values are still computed, so they can make the statement fail.
+		for i := range t.Fills {
+			if t.Fills[i].Replaces == f.ID {
+				t.Fills[i].Field.Name = t.unusedColumnName(t.old.Schema, fmt.Sprint("overridden_", i))
+			}
+		}
 		next.Missing = was.Missing
 		convertDefault(f, &next)
-		if pinotconf.CheckField(was, &next) != nil || def.RawDefault != nil && !t.isIdentityConversion(def.RawDefault, f.Name, next.Type) {
+		if t.Converts(f.ID) || pinotconf.CheckField(was, &next) != nil || def.RawDefault != nil && !t.isIdentityConversion(def.RawDefault, f.Name, next.Type) {
 			if err := t.convert(&next, def.RawDefault); err != nil {
 				return err
 			}

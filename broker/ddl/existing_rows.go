@@ -158,10 +158,16 @@ func (t *Table) Stage() (*Staging, error) {
 		}
 		name := f.Name
 		if hasColumn(t.old.Schema, name) {
-			f.Name = t.unusedColumnName(staged, name+"__next")
+			f.Name = t.unusedColumnName(staged.Schema, name+"__next")
 		}
 		f.NotNull, s.Names[name] = f.NotNull && f.Missing != "", f.Name
 		final.Schema.Fields[at].ID = add(f)
+	}
+	for _, x := range t.Fills {
+		if f := x.Field; !hasColumn(t.Schema, f.Name) { // an overridden conversion, whose values are discarded
+			f.NotNull, s.Names[f.Name] = false, f.Name
+			add(f)
+		}
 	}
 	for i := len(t.old.Schema.Fields); i < len(staged.Schema.Fields); i++ {
 		if f := &staged.Schema.Fields[i]; Generated(f) { // computed from the new values of the other columns
@@ -174,15 +180,15 @@ func (t *Table) Stage() (*Staging, error) {
 	staged.Schema.Checks, staged.Schema.ForeignKeys = nil, nil
 	// A temporal table would keep the marker in its history.
 	if t.old.Model() != schema.ModelTemporal {
-		s.Marker = t.unusedColumnName(staged, "rewritten")
+		s.Marker = t.unusedColumnName(staged.Schema, "rewritten")
 		add(schema.Field{Name: s.Marker, Type: schema.Bool})
 	}
 	return s, nil
 }
 
 // unusedColumnName returns a name that begins with base and is used by neither t nor staged.
-func (t *Table) unusedColumnName(staged *Table, base string) string {
-	for hasColumn(t.Schema, base) || hasColumn(staged.Schema, base) {
+func (t *Table) unusedColumnName(other *schema.Schema, base string) string {
+	for hasColumn(t.Schema, base) || hasColumn(other, base) {
 		base += "_"
 	}
 	return base

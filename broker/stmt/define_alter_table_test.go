@@ -126,3 +126,16 @@ func TestReplacedConstraintIsValidated(t *testing.T) {
 		alter table v add b int
 	`)
 }
+
+// If a statement converts a column twice, the last conversion decides, but both must succeed.
+func TestOverriddenConversion(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (id int, v varchar(2) not null)
+		insert into t values (7, '5')
+		alter table t alter v type varchar(2) using id * 30, alter v type int using v::int => 22001
+		alter table t alter v type varchar(2) using null, alter v type varchar(2) using id, alter v type varchar(2)
+		select * from t => 7|5
+		alter table t alter v type varchar(2) using id, alter v type int using v::int + 1
+		select * from t => 7|6
+	`)
+}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -252,6 +253,8 @@ func TestFunctionCalls(t *testing.T) {
 	}
 }
 
+var lastBeforeFilter = regexp.MustCompile(`, [^]]*last.* \? \(.*\[`)
+
 // acceptedDifference reports whether a function call may have different outcomes in the two systems.
 func acceptedDifference(sql string, got, want *Result) bool {
 	switch {
@@ -261,10 +264,13 @@ func acceptedDifference(sql string, got, want *Result) bool {
 		return got.Error == "0A000" && strings.Contains(got.Text, "multidimensional")
 	case want.Error != "":
 		// If one operand is a constant NULL, here from a missing member, Alluvium skips the other one.
-		return strings.Contains(sql, " #> ") || strings.Contains(sql, ")['")
+		return strings.Contains(sql, " #> ") || strings.Contains(sql, ")['") ||
+			// After a subscript has failed in a filter, PostgreSQL takes "last" from the wrong array.
+			want.Error == "22033" && lastBeforeFilter.MatchString(sql)
 	}
 	// In silent mode, PostgreSQL goes on after an error at the first level of .**, and at no other.
-	return strings.Contains(sql, ".**") && strings.HasSuffix(sql, ", true)")
+	silent := strings.HasSuffix(sql, ", true)") || strings.Contains(sql, " @? ") || strings.Contains(sql, " @@ ")
+	return silent && strings.Contains(sql, ".**")
 }
 
 // comparer runs statements on both engines.

@@ -165,7 +165,9 @@ var functionGrammar = map[string][]string{
 	"intervals": {
 		"«span»", "«span»", "«timestamp» «sign» «span»", "time '23:30' «sign» «span»", "extract(«unit» FROM «span»)", "date_part('«unit»', «span»)",
 		"date_trunc('«unit»', «span»)", "«span» «order» «span»", "(«span»)::interval «qualifier»", "interval '«amount»' «qualifier»",
-		"date_bin(«interval», «timestamp», «timestamp»)", "«span aggregate» FROM (VALUES («span»), («span»), (NULL), («span»)) v(x)",
+		"date_bin(«interval», «timestamp», «timestamp»)",
+		// The offsets prevent ties such as 1 month and 30 days, whose order is unspecified.
+		"«span aggregate» FROM (VALUES («span»), («span» + interval '7 ms'), (NULL), («span» + interval '19 ms')) v(x)",
 	},
 	"span aggregate": {
 		"sum(x)", "avg(x)", "percentile_cont(0.3) WITHIN GROUP (ORDER BY x «direction»)", "percentile_cont(ARRAY[0.25, 0.9]) WITHIN GROUP (ORDER BY x)",

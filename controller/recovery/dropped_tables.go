@@ -42,7 +42,7 @@ func (bk *Backups) ListDroppedTables(names []string) *pb.DroppedTableList {
 		for _, part := range st.DroppedParts(d.Table.Id) {
 			info.Bytes += part.Bytes
 		}
-		for _, c := range d.Table.ColumnIds {
+		for _, c := range d.Table.Schema.GetColumns() {
 			info.Columns = append(info.Columns, c.Name)
 		}
 		if named {

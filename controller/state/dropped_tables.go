@@ -233,7 +233,7 @@ func (t *tx) undropTable(c *pb.UndropTable) error {
 	if err := t.objects.CheckRelationName(name, 0); err != nil {
 		return err
 	}
-	t.setSchema(&pb.Schema{Name: name, Version: t.Schema(name).GetVersion() + 1, Json: parts[0].Table.SchemaJson})
+	t.replaceSchema(name, parts[0].Table.Schema)
 	var objects []*pb.SQLObject
 	for _, d := range parts {
 		t.restoreDropped(d)
@@ -248,7 +248,6 @@ func (t *tx) restoreDropped(d *pb.DroppedTable) {
 	segments, tab := t.takeDropped(d.Table.Id), clone(d.Table)
 	t.tables.Set(key32(tab.Id), d.Table) // define continues from its version
 	t.tableNames.Set(nameKey(tab.Name, tab.Type), tab.Id)
-	t.setKeys(tab, tab.Keys)
 	t.define(tab, "undropped")
 	t.window.Edit(tab.Id).ChangedMicros = t.cmd.TimeMicros
 	for c := range t.writeEntities(tab.Id) {

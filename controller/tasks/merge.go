@@ -22,9 +22,8 @@ import (
 // replace this policy. In both cases, a segment with many deleted rows is rewritten on its own.
 
 func init() {
-	Add(&Type{Name: schema.TaskMerge, Plan: planMerge, Always: func(s *Scope) bool {
-		return s.Def.Type == schema.Realtime || s.State.Partition(s.Table.Id, clusterstate.WritePartition) != nil
-	}})
+	// The task applies even to a table that has only loaded segments, because DELETE can empty them.
+	Add(&Type{Name: schema.TaskMerge, Plan: planMerge, Always: func(*Scope) bool { return true }})
 }
 
 // SettingMergeAge is the cluster setting that overrides mergeAge.
@@ -64,8 +63,8 @@ type mergeSettings struct {
 func planMerge(s *Scope) ([]Subtask, error) {
 	m := &merger{s: s, maxSubtasks: s.Settings.Int(schema.TaskMaxSubtasks, maxSubtasks)}
 	levels := mergeLevels(s.Settings)
-	if s.Def.Model().Versioned() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
-		return nil, fmt.Errorf("table %q: upsert and dedup tables cannot be rolled up", s.Def.Name)
+	if !s.Def.CanRollUp() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
+		return nil, fmt.Errorf("table %q cannot be rolled up because it has a primary, unique or foreign key", s.Def.Name)
 	}
 	if len(levels) == 0 {
 		for run := range m.runs() {

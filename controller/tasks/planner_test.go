@@ -8,8 +8,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // day returns the start of day n of a fixed month, in Unix microseconds.
@@ -37,8 +39,8 @@ func offline(t *testing.T, tasks string, times ...[2]int64) *state.State {
 	sch := []byte(`{"schemaName":"t","dateTimeFieldSpecs":[{"name":"at","dataType":"TIMESTAMP","format":"TIMESTAMP","granularity":"1:MILLISECONDS"}]}`)
 	cfg := fmt.Appendf(nil,
 		`{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"at","replication":"1"},"task":{"taskTypeConfigsMap":%s}}`, tasks)
-	apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"at"}, Schema: &pb.Schema{Name: "t", Json: sch},
-		Table: &pb.Table{Name: "t", Type: "OFFLINE", SchemaJson: sch, ConfigJson: cfg}}}}, nil)
+	apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
+		Table: &pb.Table{Name: "t", Type: "OFFLINE", Schema: clusterstate.MustParseSchema(sch), ConfigJson: cfg}}}}, nil)
 	l := &pb.Load{}
 	apply(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: 1, Key: "k", Mode: pb.LoadMode_LOAD_APPEND}}}, l)
 	for i, at := range times {
@@ -89,6 +91,15 @@ func TestMergeLevels(t *testing.T) {
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.mergeType":"rollup"}}`, "s0", at(3, 1))
 	// The daily level is planned first and takes all segments.
 	f(`{"MergeRollupTask":{"1week.bucketTimePeriod":"7d","1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...)
+}
+
+// A rollup rounds times and sums metrics, so it could give two rows the same key.
+func TestKeyedTableIsNotRolledUp(t *testing.T) {
+	def := &schema.Table{Schema: &schema.Schema{PrimaryKey: []string{"at"}}, Config: &schema.TableConfig{UniqueKey: true}}
+	_, err := planMerge(&Scope{Def: def, Settings: map[string]string{"1day.bucketTimePeriod": "1d", "1day.mergeType": "rollup"}})
+	if err == nil || !strings.Contains(err.Error(), "cannot be rolled up") {
+		t.Errorf("got %v, want a refusal", err)
+	}
 }
 
 func TestSchedule(t *testing.T) {

@@ -25,16 +25,17 @@ import (
 // an erasure extends and a restore must keep, and in what the cluster maintains by itself.
 func sameDefinition(a, b *pb.Table) bool {
 	fixed := func(tab *pb.Table) *pb.Table {
-		return &pb.Table{Name: tab.Name, Keys: tab.Keys, Boundary: tab.Boundary, Pause: tab.Pause, Disabled: tab.Disabled, Pending: tab.Pending}
+		return &pb.Table{Name: tab.Name, Boundary: tab.Boundary, Pause: tab.Pause, Disabled: tab.Disabled, Pending: tab.Pending}
 	}
 	x, errX := clusterstate.DecodeTable(a)
 	y, errY := clusterstate.DecodeTable(b)
 	if errX != nil || errY != nil || !proto.Equal(fixed(a), fixed(b)) {
 		return false
 	}
-	config := *x.Config
+	columns, config := *x.Schema, *x.Config
+	columns.Version = y.Schema.Version // new ingestion rules start a new version
 	config.Ingestion.Privacy, config.Raw = y.Config.Ingestion.Privacy, y.Config.Raw
-	return reflect.DeepEqual(&config, y.Config) && reflect.DeepEqual(x.Schema.Fields, y.Schema.Fields)
+	return reflect.DeepEqual(&columns, y.Schema) && reflect.DeepEqual(&config, y.Config)
 }
 
 // rowKeepingTasks are the tasks that rewrite segments without removing a visible row, unless it is

@@ -2832,6 +2832,419 @@ func (x *Backup) GetOfflineLineage() string {
 	return ""
 }
 
+// DroppedTable is a table that UNDROP TABLE can bring back. Watchers do not receive it.
+type DroppedTable struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Table         *Table                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
+	Counterpart   uint32                 `protobuf:"varint,2,opt,name=counterpart,proto3" json:"counterpart,omitempty"` // ID of the other table of a hybrid table, if both were dropped together
+	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`             // the log entry that dropped the table
+	TimeMicros    int64                  `protobuf:"varint,4,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
+	User          string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
+	Objects       []*SQLObject           `protobuf:"bytes,6,rep,name=objects,proto3" json:"objects,omitempty"` // its grants, policies, sequences, indexes and comments
+	Gaps          []*Gap                 `protobuf:"bytes,7,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	Loads         []*Load                `protobuf:"bytes,8,rep,name=loads,proto3" json:"loads,omitempty"`           // the committed loads, which record the loaded files
+	Dependents    []string               `protobuf:"bytes,9,rep,name=dependents,proto3" json:"dependents,omitempty"` // see DeleteTable.dependents
+	Bytes         uint64                 `protobuf:"varint,10,opt,name=bytes,proto3" json:"bytes,omitempty"`         // size of its segments and unsealed writes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DroppedTable) Reset() {
+	*x = DroppedTable{}
+	mi := &file_pb_cluster_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DroppedTable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DroppedTable) ProtoMessage() {}
+
+func (x *DroppedTable) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DroppedTable.ProtoReflect.Descriptor instead.
+func (*DroppedTable) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *DroppedTable) GetTable() *Table {
+	if x != nil {
+		return x.Table
+	}
+	return nil
+}
+
+func (x *DroppedTable) GetCounterpart() uint32 {
+	if x != nil {
+		return x.Counterpart
+	}
+	return 0
+}
+
+func (x *DroppedTable) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *DroppedTable) GetTimeMicros() int64 {
+	if x != nil {
+		return x.TimeMicros
+	}
+	return 0
+}
+
+func (x *DroppedTable) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *DroppedTable) GetObjects() []*SQLObject {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *DroppedTable) GetGaps() []*Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *DroppedTable) GetLoads() []*Load {
+	if x != nil {
+		return x.Loads
+	}
+	return nil
+}
+
+func (x *DroppedTable) GetDependents() []string {
+	if x != nil {
+		return x.Dependents
+	}
+	return nil
+}
+
+func (x *DroppedTable) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+// UndropTable brings back a dropped table, with its counterpart.
+type UndropTable struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndropTable) Reset() {
+	*x = UndropTable{}
+	mi := &file_pb_cluster_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndropTable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndropTable) ProtoMessage() {}
+
+func (x *UndropTable) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndropTable.ProtoReflect.Descriptor instead.
+func (*UndropTable) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *UndropTable) GetTableId() uint32 {
+	if x != nil {
+		return x.TableId
+	}
+	return 0
+}
+
+// PurgeDroppedTables deletes dropped tables and their counterparts for good. It ignores unknown IDs.
+type PurgeDroppedTables struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TableIds      []uint32               `protobuf:"varint,1,rep,packed,name=table_ids,json=tableIds,proto3" json:"table_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeDroppedTables) Reset() {
+	*x = PurgeDroppedTables{}
+	mi := &file_pb_cluster_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeDroppedTables) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeDroppedTables) ProtoMessage() {}
+
+func (x *PurgeDroppedTables) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeDroppedTables.ProtoReflect.Descriptor instead.
+func (*PurgeDroppedTables) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *PurgeDroppedTables) GetTableIds() []uint32 {
+	if x != nil {
+		return x.TableIds
+	}
+	return nil
+}
+
+type DroppedTablesRequest struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
+	Names           []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"` // lists only the tables with these names, ignoring case; empty for all
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *DroppedTablesRequest) Reset() {
+	*x = DroppedTablesRequest{}
+	mi := &file_pb_cluster_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DroppedTablesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DroppedTablesRequest) ProtoMessage() {}
+
+func (x *DroppedTablesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DroppedTablesRequest.ProtoReflect.Descriptor instead.
+func (*DroppedTablesRequest) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *DroppedTablesRequest) GetProtocolVersion() uint32 {
+	if x != nil {
+		return x.ProtocolVersion
+	}
+	return 0
+}
+
+func (x *DroppedTablesRequest) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+// DroppedTableList lists the dropped tables within the restore window, most recently dropped first.
+type DroppedTableList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tables        []*DroppedTableInfo    `protobuf:"bytes,1,rep,name=tables,proto3" json:"tables,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DroppedTableList) Reset() {
+	*x = DroppedTableList{}
+	mi := &file_pb_cluster_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DroppedTableList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DroppedTableList) ProtoMessage() {}
+
+func (x *DroppedTableList) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DroppedTableList.ProtoReflect.Descriptor instead.
+func (*DroppedTableList) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *DroppedTableList) GetTables() []*DroppedTableInfo {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+// DroppedTableInfo describes a dropped table, or both tables of a hybrid table.
+type DroppedTableInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint32                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // "" if administrators own it
+	DroppedBy     string                 `protobuf:"bytes,4,opt,name=dropped_by,json=droppedBy,proto3" json:"dropped_by,omitempty"`
+	DroppedMicros int64                  `protobuf:"varint,5,opt,name=dropped_micros,json=droppedMicros,proto3" json:"dropped_micros,omitempty"`
+	ExpiresMicros int64                  `protobuf:"varint,6,opt,name=expires_micros,json=expiresMicros,proto3" json:"expires_micros,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Columns       []string               `protobuf:"bytes,8,rep,name=columns,proto3" json:"columns,omitempty"`
+	Table         *Table                 `protobuf:"bytes,9,opt,name=table,proto3" json:"table,omitempty"` // without secrets; set only if the request has names
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DroppedTableInfo) Reset() {
+	*x = DroppedTableInfo{}
+	mi := &file_pb_cluster_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DroppedTableInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DroppedTableInfo) ProtoMessage() {}
+
+func (x *DroppedTableInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DroppedTableInfo.ProtoReflect.Descriptor instead.
+func (*DroppedTableInfo) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *DroppedTableInfo) GetId() uint32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *DroppedTableInfo) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DroppedTableInfo) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *DroppedTableInfo) GetDroppedBy() string {
+	if x != nil {
+		return x.DroppedBy
+	}
+	return ""
+}
+
+func (x *DroppedTableInfo) GetDroppedMicros() int64 {
+	if x != nil {
+		return x.DroppedMicros
+	}
+	return 0
+}
+
+func (x *DroppedTableInfo) GetExpiresMicros() int64 {
+	if x != nil {
+		return x.ExpiresMicros
+	}
+	return 0
+}
+
+func (x *DroppedTableInfo) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *DroppedTableInfo) GetColumns() []string {
+	if x != nil {
+		return x.Columns
+	}
+	return nil
+}
+
+func (x *DroppedTableInfo) GetTable() *Table {
+	if x != nil {
+		return x.Table
+	}
+	return nil
+}
+
 // SealTable seals all current rows of a table. The response is a Seal.
 type SealTable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2843,7 +3256,7 @@ type SealTable struct {
 
 func (x *SealTable) Reset() {
 	*x = SealTable{}
-	mi := &file_pb_cluster_proto_msgTypes[17]
+	mi := &file_pb_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +3268,7 @@ func (x *SealTable) String() string {
 func (*SealTable) ProtoMessage() {}
 
 func (x *SealTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[17]
+	mi := &file_pb_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +3281,7 @@ func (x *SealTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealTable.ProtoReflect.Descriptor instead.
 func (*SealTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{17}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SealTable) GetTableId() uint32 {
@@ -2907,7 +3320,7 @@ type Seal struct {
 
 func (x *Seal) Reset() {
 	*x = Seal{}
-	mi := &file_pb_cluster_proto_msgTypes[18]
+	mi := &file_pb_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2919,7 +3332,7 @@ func (x *Seal) String() string {
 func (*Seal) ProtoMessage() {}
 
 func (x *Seal) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[18]
+	mi := &file_pb_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2932,7 +3345,7 @@ func (x *Seal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seal.ProtoReflect.Descriptor instead.
 func (*Seal) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{18}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Seal) GetTableId() uint32 {
@@ -3008,7 +3421,7 @@ type PutBackup struct {
 
 func (x *PutBackup) Reset() {
 	*x = PutBackup{}
-	mi := &file_pb_cluster_proto_msgTypes[19]
+	mi := &file_pb_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3020,7 +3433,7 @@ func (x *PutBackup) String() string {
 func (*PutBackup) ProtoMessage() {}
 
 func (x *PutBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[19]
+	mi := &file_pb_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3033,7 +3446,7 @@ func (x *PutBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBackup.ProtoReflect.Descriptor instead.
 func (*PutBackup) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{19}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PutBackup) GetBackup() *Backup {
@@ -3061,7 +3474,7 @@ type DeleteBackup struct {
 
 func (x *DeleteBackup) Reset() {
 	*x = DeleteBackup{}
-	mi := &file_pb_cluster_proto_msgTypes[20]
+	mi := &file_pb_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3486,7 @@ func (x *DeleteBackup) String() string {
 func (*DeleteBackup) ProtoMessage() {}
 
 func (x *DeleteBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[20]
+	mi := &file_pb_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3499,7 @@ func (x *DeleteBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBackup.ProtoReflect.Descriptor instead.
 func (*DeleteBackup) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{20}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteBackup) GetName() string {
@@ -3123,7 +3536,7 @@ type AdoptManifest struct {
 
 func (x *AdoptManifest) Reset() {
 	*x = AdoptManifest{}
-	mi := &file_pb_cluster_proto_msgTypes[21]
+	mi := &file_pb_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3135,7 +3548,7 @@ func (x *AdoptManifest) String() string {
 func (*AdoptManifest) ProtoMessage() {}
 
 func (x *AdoptManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[21]
+	mi := &file_pb_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3148,7 +3561,7 @@ func (x *AdoptManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptManifest.ProtoReflect.Descriptor instead.
 func (*AdoptManifest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{21}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AdoptManifest) GetTable() string {
@@ -3193,7 +3606,7 @@ type CommandPart struct {
 
 func (x *CommandPart) Reset() {
 	*x = CommandPart{}
-	mi := &file_pb_cluster_proto_msgTypes[22]
+	mi := &file_pb_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3205,7 +3618,7 @@ func (x *CommandPart) String() string {
 func (*CommandPart) ProtoMessage() {}
 
 func (x *CommandPart) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[22]
+	mi := &file_pb_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3218,7 +3631,7 @@ func (x *CommandPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandPart.ProtoReflect.Descriptor instead.
 func (*CommandPart) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{22}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CommandPart) GetKey() string {
@@ -3260,7 +3673,7 @@ type JoinParts struct {
 
 func (x *JoinParts) Reset() {
 	*x = JoinParts{}
-	mi := &file_pb_cluster_proto_msgTypes[23]
+	mi := &file_pb_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3685,7 @@ func (x *JoinParts) String() string {
 func (*JoinParts) ProtoMessage() {}
 
 func (x *JoinParts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[23]
+	mi := &file_pb_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3698,7 @@ func (x *JoinParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinParts.ProtoReflect.Descriptor instead.
 func (*JoinParts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{23}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JoinParts) GetKey() string {
@@ -3315,7 +3728,7 @@ type TableHistory struct {
 
 func (x *TableHistory) Reset() {
 	*x = TableHistory{}
-	mi := &file_pb_cluster_proto_msgTypes[24]
+	mi := &file_pb_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3740,7 @@ func (x *TableHistory) String() string {
 func (*TableHistory) ProtoMessage() {}
 
 func (x *TableHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[24]
+	mi := &file_pb_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3753,7 @@ func (x *TableHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableHistory.ProtoReflect.Descriptor instead.
 func (*TableHistory) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{24}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TableHistory) GetTableId() uint32 {
@@ -3386,7 +3799,7 @@ type DeleteBitmap struct {
 
 func (x *DeleteBitmap) Reset() {
 	*x = DeleteBitmap{}
-	mi := &file_pb_cluster_proto_msgTypes[25]
+	mi := &file_pb_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3398,7 +3811,7 @@ func (x *DeleteBitmap) String() string {
 func (*DeleteBitmap) ProtoMessage() {}
 
 func (x *DeleteBitmap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[25]
+	mi := &file_pb_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3411,7 +3824,7 @@ func (x *DeleteBitmap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBitmap.ProtoReflect.Descriptor instead.
 func (*DeleteBitmap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{25}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteBitmap) GetIndex() uint64 {
@@ -3497,7 +3910,7 @@ type Load struct {
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_pb_cluster_proto_msgTypes[26]
+	mi := &file_pb_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3509,7 +3922,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[26]
+	mi := &file_pb_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3522,7 +3935,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{26}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Load) GetId() uint64 {
@@ -3747,7 +4160,7 @@ type TaskWatermark struct {
 
 func (x *TaskWatermark) Reset() {
 	*x = TaskWatermark{}
-	mi := &file_pb_cluster_proto_msgTypes[27]
+	mi := &file_pb_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3759,7 +4172,7 @@ func (x *TaskWatermark) String() string {
 func (*TaskWatermark) ProtoMessage() {}
 
 func (x *TaskWatermark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[27]
+	mi := &file_pb_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3772,7 +4185,7 @@ func (x *TaskWatermark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWatermark.ProtoReflect.Descriptor instead.
 func (*TaskWatermark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{27}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TaskWatermark) GetTableId() uint32 {
@@ -3809,7 +4222,7 @@ type RereadRange struct {
 
 func (x *RereadRange) Reset() {
 	*x = RereadRange{}
-	mi := &file_pb_cluster_proto_msgTypes[28]
+	mi := &file_pb_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3821,7 +4234,7 @@ func (x *RereadRange) String() string {
 func (*RereadRange) ProtoMessage() {}
 
 func (x *RereadRange) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[28]
+	mi := &file_pb_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3834,7 +4247,7 @@ func (x *RereadRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RereadRange.ProtoReflect.Descriptor instead.
 func (*RereadRange) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{28}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RereadRange) GetPartition() uint32 {
@@ -3896,7 +4309,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_pb_cluster_proto_msgTypes[29]
+	mi := &file_pb_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3908,7 +4321,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[29]
+	mi := &file_pb_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3921,7 +4334,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{29}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Partition) GetTableId() uint32 {
@@ -4074,7 +4487,7 @@ type StreamPosition struct {
 
 func (x *StreamPosition) Reset() {
 	*x = StreamPosition{}
-	mi := &file_pb_cluster_proto_msgTypes[30]
+	mi := &file_pb_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4086,7 +4499,7 @@ func (x *StreamPosition) String() string {
 func (*StreamPosition) ProtoMessage() {}
 
 func (x *StreamPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[30]
+	mi := &file_pb_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4099,7 +4512,7 @@ func (x *StreamPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamPosition.ProtoReflect.Descriptor instead.
 func (*StreamPosition) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{30}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StreamPosition) GetPartition() uint32 {
@@ -4171,7 +4584,7 @@ type OffsetRange struct {
 
 func (x *OffsetRange) Reset() {
 	*x = OffsetRange{}
-	mi := &file_pb_cluster_proto_msgTypes[31]
+	mi := &file_pb_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4183,7 +4596,7 @@ func (x *OffsetRange) String() string {
 func (*OffsetRange) ProtoMessage() {}
 
 func (x *OffsetRange) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[31]
+	mi := &file_pb_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4196,7 +4609,7 @@ func (x *OffsetRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetRange.ProtoReflect.Descriptor instead.
 func (*OffsetRange) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{31}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *OffsetRange) GetFrom() *StreamPosition {
@@ -4233,7 +4646,7 @@ type BlockLocation struct {
 
 func (x *BlockLocation) Reset() {
 	*x = BlockLocation{}
-	mi := &file_pb_cluster_proto_msgTypes[32]
+	mi := &file_pb_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4245,7 +4658,7 @@ func (x *BlockLocation) String() string {
 func (*BlockLocation) ProtoMessage() {}
 
 func (x *BlockLocation) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[32]
+	mi := &file_pb_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4258,7 +4671,7 @@ func (x *BlockLocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLocation.ProtoReflect.Descriptor instead.
 func (*BlockLocation) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{32}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *BlockLocation) GetObject() string {
@@ -4320,7 +4733,7 @@ type WriteBlock struct {
 
 func (x *WriteBlock) Reset() {
 	*x = WriteBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[33]
+	mi := &file_pb_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4332,7 +4745,7 @@ func (x *WriteBlock) String() string {
 func (*WriteBlock) ProtoMessage() {}
 
 func (x *WriteBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[33]
+	mi := &file_pb_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4345,7 +4758,7 @@ func (x *WriteBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBlock.ProtoReflect.Descriptor instead.
 func (*WriteBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{33}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WriteBlock) GetId() string {
@@ -4468,7 +4881,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_pb_cluster_proto_msgTypes[34]
+	mi := &file_pb_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4480,7 +4893,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[34]
+	mi := &file_pb_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4493,7 +4906,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{34}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Commit) GetNumber() uint64 {
@@ -4582,7 +4995,7 @@ type Definition struct {
 
 func (x *Definition) Reset() {
 	*x = Definition{}
-	mi := &file_pb_cluster_proto_msgTypes[35]
+	mi := &file_pb_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +5007,7 @@ func (x *Definition) String() string {
 func (*Definition) ProtoMessage() {}
 
 func (x *Definition) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[35]
+	mi := &file_pb_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +5020,7 @@ func (x *Definition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Definition.ProtoReflect.Descriptor instead.
 func (*Definition) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{35}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Definition) GetCommit() uint64 {
@@ -4665,7 +5078,7 @@ type Remainder struct {
 
 func (x *Remainder) Reset() {
 	*x = Remainder{}
-	mi := &file_pb_cluster_proto_msgTypes[36]
+	mi := &file_pb_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4677,7 +5090,7 @@ func (x *Remainder) String() string {
 func (*Remainder) ProtoMessage() {}
 
 func (x *Remainder) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[36]
+	mi := &file_pb_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4690,7 +5103,7 @@ func (x *Remainder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remainder.ProtoReflect.Descriptor instead.
 func (*Remainder) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{36}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Remainder) GetFirst() uint64 {
@@ -4736,7 +5149,7 @@ type CommitRun struct {
 
 func (x *CommitRun) Reset() {
 	*x = CommitRun{}
-	mi := &file_pb_cluster_proto_msgTypes[37]
+	mi := &file_pb_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4748,7 +5161,7 @@ func (x *CommitRun) String() string {
 func (*CommitRun) ProtoMessage() {}
 
 func (x *CommitRun) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[37]
+	mi := &file_pb_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4761,7 +5174,7 @@ func (x *CommitRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRun.ProtoReflect.Descriptor instead.
 func (*CommitRun) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{37}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CommitRun) GetFirst() uint64 {
@@ -4851,7 +5264,7 @@ type TableRun struct {
 
 func (x *TableRun) Reset() {
 	*x = TableRun{}
-	mi := &file_pb_cluster_proto_msgTypes[38]
+	mi := &file_pb_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4863,7 +5276,7 @@ func (x *TableRun) String() string {
 func (*TableRun) ProtoMessage() {}
 
 func (x *TableRun) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[38]
+	mi := &file_pb_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4876,7 +5289,7 @@ func (x *TableRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRun.ProtoReflect.Descriptor instead.
 func (*TableRun) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{38}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TableRun) GetTableId() uint32 {
@@ -4943,7 +5356,7 @@ type CommitMark struct {
 
 func (x *CommitMark) Reset() {
 	*x = CommitMark{}
-	mi := &file_pb_cluster_proto_msgTypes[39]
+	mi := &file_pb_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4955,7 +5368,7 @@ func (x *CommitMark) String() string {
 func (*CommitMark) ProtoMessage() {}
 
 func (x *CommitMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[39]
+	mi := &file_pb_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4968,7 +5381,7 @@ func (x *CommitMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMark.ProtoReflect.Descriptor instead.
 func (*CommitMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{39}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CommitMark) GetNumber() uint64 {
@@ -5018,7 +5431,7 @@ type CommitToken struct {
 
 func (x *CommitToken) Reset() {
 	*x = CommitToken{}
-	mi := &file_pb_cluster_proto_msgTypes[40]
+	mi := &file_pb_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5443,7 @@ func (x *CommitToken) String() string {
 func (*CommitToken) ProtoMessage() {}
 
 func (x *CommitToken) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[40]
+	mi := &file_pb_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5456,7 @@ func (x *CommitToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitToken.ProtoReflect.Descriptor instead.
 func (*CommitToken) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{40}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CommitToken) GetToken() string {
@@ -5079,7 +5492,7 @@ type CommitRecords struct {
 
 func (x *CommitRecords) Reset() {
 	*x = CommitRecords{}
-	mi := &file_pb_cluster_proto_msgTypes[41]
+	mi := &file_pb_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5091,7 +5504,7 @@ func (x *CommitRecords) String() string {
 func (*CommitRecords) ProtoMessage() {}
 
 func (x *CommitRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[41]
+	mi := &file_pb_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5104,7 +5517,7 @@ func (x *CommitRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecords.ProtoReflect.Descriptor instead.
 func (*CommitRecords) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{41}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CommitRecords) GetFirst() uint64 {
@@ -5131,7 +5544,7 @@ type PackedCommits struct {
 
 func (x *PackedCommits) Reset() {
 	*x = PackedCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[42]
+	mi := &file_pb_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5143,7 +5556,7 @@ func (x *PackedCommits) String() string {
 func (*PackedCommits) ProtoMessage() {}
 
 func (x *PackedCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[42]
+	mi := &file_pb_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5156,7 +5569,7 @@ func (x *PackedCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedCommits.ProtoReflect.Descriptor instead.
 func (*PackedCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{42}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PackedCommits) GetBefore() []byte {
@@ -5192,7 +5605,7 @@ type TableCommit struct {
 
 func (x *TableCommit) Reset() {
 	*x = TableCommit{}
-	mi := &file_pb_cluster_proto_msgTypes[43]
+	mi := &file_pb_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5204,7 +5617,7 @@ func (x *TableCommit) String() string {
 func (*TableCommit) ProtoMessage() {}
 
 func (x *TableCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[43]
+	mi := &file_pb_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5217,7 +5630,7 @@ func (x *TableCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCommit.ProtoReflect.Descriptor instead.
 func (*TableCommit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{43}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TableCommit) GetTableId() uint32 {
@@ -5293,7 +5706,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_pb_cluster_proto_msgTypes[44]
+	mi := &file_pb_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5305,7 +5718,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[44]
+	mi := &file_pb_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5318,7 +5731,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{44}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Removal) GetCommit() uint64 {
@@ -5395,7 +5808,7 @@ type CommitBlock struct {
 
 func (x *CommitBlock) Reset() {
 	*x = CommitBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[45]
+	mi := &file_pb_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5407,7 +5820,7 @@ func (x *CommitBlock) String() string {
 func (*CommitBlock) ProtoMessage() {}
 
 func (x *CommitBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[45]
+	mi := &file_pb_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5420,7 +5833,7 @@ func (x *CommitBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitBlock.ProtoReflect.Descriptor instead.
 func (*CommitBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{45}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CommitBlock) GetRows() uint64 {
@@ -5458,7 +5871,7 @@ type CommitInfo struct {
 
 func (x *CommitInfo) Reset() {
 	*x = CommitInfo{}
-	mi := &file_pb_cluster_proto_msgTypes[46]
+	mi := &file_pb_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5470,7 +5883,7 @@ func (x *CommitInfo) String() string {
 func (*CommitInfo) ProtoMessage() {}
 
 func (x *CommitInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[46]
+	mi := &file_pb_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5483,7 +5896,7 @@ func (x *CommitInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitInfo.ProtoReflect.Descriptor instead.
 func (*CommitInfo) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{46}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CommitInfo) GetAuthor() string {
@@ -5554,7 +5967,7 @@ type CommitKeys struct {
 
 func (x *CommitKeys) Reset() {
 	*x = CommitKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[47]
+	mi := &file_pb_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5566,7 +5979,7 @@ func (x *CommitKeys) String() string {
 func (*CommitKeys) ProtoMessage() {}
 
 func (x *CommitKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[47]
+	mi := &file_pb_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5579,7 +5992,7 @@ func (x *CommitKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitKeys.ProtoReflect.Descriptor instead.
 func (*CommitKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{47}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CommitKeys) GetTableId() uint32 {
@@ -5616,7 +6029,7 @@ type Writer struct {
 
 func (x *Writer) Reset() {
 	*x = Writer{}
-	mi := &file_pb_cluster_proto_msgTypes[48]
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5628,7 +6041,7 @@ func (x *Writer) String() string {
 func (*Writer) ProtoMessage() {}
 
 func (x *Writer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[48]
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5641,7 +6054,7 @@ func (x *Writer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Writer.ProtoReflect.Descriptor instead.
 func (*Writer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{48}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Writer) GetId() string {
@@ -5685,7 +6098,7 @@ type PartitionStop struct {
 
 func (x *PartitionStop) Reset() {
 	*x = PartitionStop{}
-	mi := &file_pb_cluster_proto_msgTypes[49]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5697,7 +6110,7 @@ func (x *PartitionStop) String() string {
 func (*PartitionStop) ProtoMessage() {}
 
 func (x *PartitionStop) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[49]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5710,7 +6123,7 @@ func (x *PartitionStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStop.ProtoReflect.Descriptor instead.
 func (*PartitionStop) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{49}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PartitionStop) GetSegment() string {
@@ -5756,7 +6169,7 @@ type PartitionResume struct {
 
 func (x *PartitionResume) Reset() {
 	*x = PartitionResume{}
-	mi := &file_pb_cluster_proto_msgTypes[50]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5768,7 +6181,7 @@ func (x *PartitionResume) String() string {
 func (*PartitionResume) ProtoMessage() {}
 
 func (x *PartitionResume) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[50]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5781,7 +6194,7 @@ func (x *PartitionResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionResume.ProtoReflect.Descriptor instead.
 func (*PartitionResume) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{50}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PartitionResume) GetSegment() string {
@@ -5832,7 +6245,7 @@ type PartitionEnd struct {
 
 func (x *PartitionEnd) Reset() {
 	*x = PartitionEnd{}
-	mi := &file_pb_cluster_proto_msgTypes[51]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5844,7 +6257,7 @@ func (x *PartitionEnd) String() string {
 func (*PartitionEnd) ProtoMessage() {}
 
 func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[51]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5857,7 +6270,7 @@ func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionEnd.ProtoReflect.Descriptor instead.
 func (*PartitionEnd) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{51}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PartitionEnd) GetNextSequence() uint64 {
@@ -5906,7 +6319,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_pb_cluster_proto_msgTypes[52]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5918,7 +6331,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[52]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5931,7 +6344,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{52}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Gap) GetTableId() uint32 {
@@ -6023,7 +6436,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_pb_cluster_proto_msgTypes[53]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6035,7 +6448,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[53]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6048,7 +6461,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *User) GetName() string {
@@ -6133,7 +6546,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6145,7 +6558,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6158,7 +6571,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Membership) GetRole() string {
@@ -6207,7 +6620,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6219,7 +6632,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6232,7 +6645,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *WatchRequest) GetProtocolVersion() uint32 {
@@ -6303,7 +6716,7 @@ type WatchEvent struct {
 
 func (x *WatchEvent) Reset() {
 	*x = WatchEvent{}
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6315,7 +6728,7 @@ func (x *WatchEvent) String() string {
 func (*WatchEvent) ProtoMessage() {}
 
 func (x *WatchEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6328,7 +6741,7 @@ func (x *WatchEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEvent.ProtoReflect.Descriptor instead.
 func (*WatchEvent) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *WatchEvent) GetIndex() uint64 {
@@ -6401,7 +6814,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6413,7 +6826,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6426,7 +6839,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Change) GetDeleted() bool {
@@ -6699,7 +7112,7 @@ type SQLObject struct {
 
 func (x *SQLObject) Reset() {
 	*x = SQLObject{}
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6711,7 +7124,7 @@ func (x *SQLObject) String() string {
 func (*SQLObject) ProtoMessage() {}
 
 func (x *SQLObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6724,7 +7137,7 @@ func (x *SQLObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SQLObject.ProtoReflect.Descriptor instead.
 func (*SQLObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SQLObject) GetId() uint32 {
@@ -6819,7 +7232,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6831,7 +7244,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6844,7 +7257,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Job) GetId() string {
@@ -6984,7 +7397,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6996,7 +7409,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7009,7 +7422,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Setting) GetKey() string {
@@ -7036,7 +7449,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7048,7 +7461,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7061,7 +7474,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RegisterRequest) GetProtocolVersion() uint32 {
@@ -7089,7 +7502,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7101,7 +7514,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7114,7 +7527,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RegisterResponse) GetClusterId() string {
@@ -7154,7 +7567,7 @@ type SegmentReport struct {
 
 func (x *SegmentReport) Reset() {
 	*x = SegmentReport{}
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7166,7 +7579,7 @@ func (x *SegmentReport) String() string {
 func (*SegmentReport) ProtoMessage() {}
 
 func (x *SegmentReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7179,7 +7592,7 @@ func (x *SegmentReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentReport.ProtoReflect.Descriptor instead.
 func (*SegmentReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SegmentReport) GetName() string {
@@ -7267,7 +7680,7 @@ type ConsumerReport struct {
 
 func (x *ConsumerReport) Reset() {
 	*x = ConsumerReport{}
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7279,7 +7692,7 @@ func (x *ConsumerReport) String() string {
 func (*ConsumerReport) ProtoMessage() {}
 
 func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7292,7 +7705,7 @@ func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerReport.ProtoReflect.Descriptor instead.
 func (*ConsumerReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ConsumerReport) GetTableId() uint32 {
@@ -7457,7 +7870,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7469,7 +7882,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7482,7 +7895,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *HeartbeatRequest) GetProtocolVersion() uint32 {
@@ -7604,7 +8017,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7616,7 +8029,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7629,7 +8042,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Usage) GetCpu() float64 {
@@ -7680,7 +8093,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7692,7 +8105,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7705,7 +8118,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *HeartbeatResponse) GetLeaseMillis() int64 {
@@ -7756,7 +8169,7 @@ type ProposePartitionsRequest struct {
 
 func (x *ProposePartitionsRequest) Reset() {
 	*x = ProposePartitionsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7768,7 +8181,7 @@ func (x *ProposePartitionsRequest) String() string {
 func (*ProposePartitionsRequest) ProtoMessage() {}
 
 func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7781,7 +8194,7 @@ func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitionsRequest.ProtoReflect.Descriptor instead.
 func (*ProposePartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ProposePartitionsRequest) GetProtocolVersion() uint32 {
@@ -7846,7 +8259,7 @@ type EndSegmentRequest struct {
 
 func (x *EndSegmentRequest) Reset() {
 	*x = EndSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7858,7 +8271,7 @@ func (x *EndSegmentRequest) String() string {
 func (*EndSegmentRequest) ProtoMessage() {}
 
 func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7871,7 +8284,7 @@ func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentRequest.ProtoReflect.Descriptor instead.
 func (*EndSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *EndSegmentRequest) GetProtocolVersion() uint32 {
@@ -7989,7 +8402,7 @@ type EndSegmentResponse struct {
 
 func (x *EndSegmentResponse) Reset() {
 	*x = EndSegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8001,7 +8414,7 @@ func (x *EndSegmentResponse) String() string {
 func (*EndSegmentResponse) ProtoMessage() {}
 
 func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8014,7 +8427,7 @@ func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentResponse.ProtoReflect.Descriptor instead.
 func (*EndSegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *EndSegmentResponse) GetEnded() *Segment {
@@ -8057,7 +8470,7 @@ type PublishSegmentRequest struct {
 
 func (x *PublishSegmentRequest) Reset() {
 	*x = PublishSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8069,7 +8482,7 @@ func (x *PublishSegmentRequest) String() string {
 func (*PublishSegmentRequest) ProtoMessage() {}
 
 func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8082,7 +8495,7 @@ func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishSegmentRequest.ProtoReflect.Descriptor instead.
 func (*PublishSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PublishSegmentRequest) GetProtocolVersion() uint32 {
@@ -8206,7 +8619,7 @@ type DurableSegmentRequest struct {
 
 func (x *DurableSegmentRequest) Reset() {
 	*x = DurableSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8218,7 +8631,7 @@ func (x *DurableSegmentRequest) String() string {
 func (*DurableSegmentRequest) ProtoMessage() {}
 
 func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8231,7 +8644,7 @@ func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableSegmentRequest.ProtoReflect.Descriptor instead.
 func (*DurableSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *DurableSegmentRequest) GetProtocolVersion() uint32 {
@@ -8299,7 +8712,7 @@ type SegmentResponse struct {
 
 func (x *SegmentResponse) Reset() {
 	*x = SegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8311,7 +8724,7 @@ func (x *SegmentResponse) String() string {
 func (*SegmentResponse) ProtoMessage() {}
 
 func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8324,7 +8737,7 @@ func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentResponse.ProtoReflect.Descriptor instead.
 func (*SegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SegmentResponse) GetSegment() *Segment {
@@ -8347,7 +8760,7 @@ type StopPartitionRequest struct {
 
 func (x *StopPartitionRequest) Reset() {
 	*x = StopPartitionRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8359,7 +8772,7 @@ func (x *StopPartitionRequest) String() string {
 func (*StopPartitionRequest) ProtoMessage() {}
 
 func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8372,7 +8785,7 @@ func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopPartitionRequest.ProtoReflect.Descriptor instead.
 func (*StopPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *StopPartitionRequest) GetProtocolVersion() uint32 {
@@ -8416,7 +8829,7 @@ type ServeSegmentsRequest struct {
 
 func (x *ServeSegmentsRequest) Reset() {
 	*x = ServeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8428,7 +8841,7 @@ func (x *ServeSegmentsRequest) String() string {
 func (*ServeSegmentsRequest) ProtoMessage() {}
 
 func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8441,7 +8854,7 @@ func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*ServeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ServeSegmentsRequest) GetProtocolVersion() uint32 {
@@ -8484,7 +8897,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8496,7 +8909,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8509,7 +8922,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ApplyRequest) GetProtocolVersion() uint32 {
@@ -8538,7 +8951,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8550,7 +8963,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8563,7 +8976,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ApplyResponse) GetIndex() uint64 {
@@ -8604,7 +9017,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8616,7 +9029,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8629,7 +9042,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *StatusRequest) GetLatest() bool {
@@ -8654,7 +9067,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8666,7 +9079,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8679,7 +9092,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *StatusResponse) GetLeaderId() string {
@@ -8743,6 +9156,8 @@ type Command struct {
 	User       string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`       // requesting user; "" for internal commands
 	// The owner of the table or object that the command creates; "" if an administrator creates it.
 	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	// For DeleteTable, DeleteSchema and DeleteObject: succeed if there is nothing to delete.
+	MissingOk bool `protobuf:"varint,412,opt,name=missing_ok,json=missingOk,proto3" json:"missing_ok,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_Bootstrap
@@ -8804,6 +9219,8 @@ type Command struct {
 	//	*Command_PutBackup
 	//	*Command_DeleteBackup
 	//	*Command_AdoptManifest
+	//	*Command_UndropTable
+	//	*Command_PurgeDroppedTables
 	//	*Command_PutPart
 	//	*Command_JoinParts
 	Body          isCommand_Body `protobuf_oneof:"body"`
@@ -8813,7 +9230,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8825,7 +9242,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8838,7 +9255,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -8888,6 +9305,13 @@ func (x *Command) GetOwner() string {
 		return x.Owner
 	}
 	return ""
+}
+
+func (x *Command) GetMissingOk() bool {
+	if x != nil {
+		return x.MissingOk
+	}
+	return false
 }
 
 func (x *Command) GetBody() isCommand_Body {
@@ -9428,6 +9852,24 @@ func (x *Command) GetAdoptManifest() *AdoptManifest {
 	return nil
 }
 
+func (x *Command) GetUndropTable() *UndropTable {
+	if x != nil {
+		if x, ok := x.Body.(*Command_UndropTable); ok {
+			return x.UndropTable
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPurgeDroppedTables() *PurgeDroppedTables {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PurgeDroppedTables); ok {
+			return x.PurgeDroppedTables
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPutPart() *CommandPart {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PutPart); ok {
@@ -9686,6 +10128,14 @@ type Command_AdoptManifest struct {
 	AdoptManifest *AdoptManifest `protobuf:"bytes,133,opt,name=adopt_manifest,json=adoptManifest,proto3,oneof"`
 }
 
+type Command_UndropTable struct {
+	UndropTable *UndropTable `protobuf:"bytes,410,opt,name=undrop_table,json=undropTable,proto3,oneof"`
+}
+
+type Command_PurgeDroppedTables struct {
+	PurgeDroppedTables *PurgeDroppedTables `protobuf:"bytes,411,opt,name=purge_dropped_tables,json=purgeDroppedTables,proto3,oneof"`
+}
+
 type Command_PutPart struct {
 	PutPart *CommandPart `protobuf:"bytes,200,opt,name=put_part,json=putPart,proto3,oneof"`
 }
@@ -9812,6 +10262,10 @@ func (*Command_DeleteBackup) isCommand_Body() {}
 
 func (*Command_AdoptManifest) isCommand_Body() {}
 
+func (*Command_UndropTable) isCommand_Body() {}
+
+func (*Command_PurgeDroppedTables) isCommand_Body() {}
+
 func (*Command_PutPart) isCommand_Body() {}
 
 func (*Command_JoinParts) isCommand_Body() {}
@@ -9829,7 +10283,7 @@ type AllocateSequence struct {
 
 func (x *AllocateSequence) Reset() {
 	*x = AllocateSequence{}
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9841,7 +10295,7 @@ func (x *AllocateSequence) String() string {
 func (*AllocateSequence) ProtoMessage() {}
 
 func (x *AllocateSequence) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9854,7 +10308,7 @@ func (x *AllocateSequence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateSequence.ProtoReflect.Descriptor instead.
 func (*AllocateSequence) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AllocateSequence) GetObjectId() uint32 {
@@ -9891,7 +10345,7 @@ type CommitWrites struct {
 
 func (x *CommitWrites) Reset() {
 	*x = CommitWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9903,7 +10357,7 @@ func (x *CommitWrites) String() string {
 func (*CommitWrites) ProtoMessage() {}
 
 func (x *CommitWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9916,7 +10370,7 @@ func (x *CommitWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitWrites.ProtoReflect.Descriptor instead.
 func (*CommitWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CommitWrites) GetTables() []*TableWrites {
@@ -9987,7 +10441,7 @@ type CombineHint struct {
 
 func (x *CombineHint) Reset() {
 	*x = CombineHint{}
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9999,7 +10453,7 @@ func (x *CombineHint) String() string {
 func (*CombineHint) ProtoMessage() {}
 
 func (x *CombineHint) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10012,7 +10466,7 @@ func (x *CombineHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CombineHint.ProtoReflect.Descriptor instead.
 func (*CombineHint) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CombineHint) GetFeeder() string {
@@ -10042,7 +10496,7 @@ type RequestKey struct {
 
 func (x *RequestKey) Reset() {
 	*x = RequestKey{}
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10054,7 +10508,7 @@ func (x *RequestKey) String() string {
 func (*RequestKey) ProtoMessage() {}
 
 func (x *RequestKey) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10067,7 +10521,7 @@ func (x *RequestKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestKey.ProtoReflect.Descriptor instead.
 func (*RequestKey) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RequestKey) GetKey() []byte {
@@ -10109,7 +10563,7 @@ type ValidateReads struct {
 
 func (x *ValidateReads) Reset() {
 	*x = ValidateReads{}
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10121,7 +10575,7 @@ func (x *ValidateReads) String() string {
 func (*ValidateReads) ProtoMessage() {}
 
 func (x *ValidateReads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10134,7 +10588,7 @@ func (x *ValidateReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateReads.ProtoReflect.Descriptor instead.
 func (*ValidateReads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ValidateReads) GetTables() []*TableRead {
@@ -10158,7 +10612,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10170,7 +10624,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10183,7 +10637,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -10239,7 +10693,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10251,7 +10705,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10264,7 +10718,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Lock) GetShared() bool {
@@ -10334,7 +10788,7 @@ type LockOwner struct {
 
 func (x *LockOwner) Reset() {
 	*x = LockOwner{}
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10346,7 +10800,7 @@ func (x *LockOwner) String() string {
 func (*LockOwner) ProtoMessage() {}
 
 func (x *LockOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10359,7 +10813,7 @@ func (x *LockOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
 func (*LockOwner) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *LockOwner) GetLease() string {
@@ -10391,7 +10845,7 @@ type SessionLocks struct {
 
 func (x *SessionLocks) Reset() {
 	*x = SessionLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10403,7 +10857,7 @@ func (x *SessionLocks) String() string {
 func (*SessionLocks) ProtoMessage() {}
 
 func (x *SessionLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10416,7 +10870,7 @@ func (x *SessionLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLocks.ProtoReflect.Descriptor instead.
 func (*SessionLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SessionLocks) GetSession() uint64 {
@@ -10463,7 +10917,7 @@ type LockLease struct {
 
 func (x *LockLease) Reset() {
 	*x = LockLease{}
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10475,7 +10929,7 @@ func (x *LockLease) String() string {
 func (*LockLease) ProtoMessage() {}
 
 func (x *LockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10488,7 +10942,7 @@ func (x *LockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockLease.ProtoReflect.Descriptor instead.
 func (*LockLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *LockLease) GetId() string {
@@ -10551,7 +11005,7 @@ type UpdateLocks struct {
 
 func (x *UpdateLocks) Reset() {
 	*x = UpdateLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10563,7 +11017,7 @@ func (x *UpdateLocks) String() string {
 func (*UpdateLocks) ProtoMessage() {}
 
 func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10576,7 +11030,7 @@ func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocks.ProtoReflect.Descriptor instead.
 func (*UpdateLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *UpdateLocks) GetLease() string {
@@ -10644,7 +11098,7 @@ type UpdateLocksResult struct {
 
 func (x *UpdateLocksResult) Reset() {
 	*x = UpdateLocksResult{}
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10656,7 +11110,7 @@ func (x *UpdateLocksResult) String() string {
 func (*UpdateLocksResult) ProtoMessage() {}
 
 func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10669,7 +11123,7 @@ func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocksResult.ProtoReflect.Descriptor instead.
 func (*UpdateLocksResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *UpdateLocksResult) GetOutcome() LockOutcome {
@@ -10691,7 +11145,7 @@ type ArchiveCommits struct {
 
 func (x *ArchiveCommits) Reset() {
 	*x = ArchiveCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10703,7 +11157,7 @@ func (x *ArchiveCommits) String() string {
 func (*ArchiveCommits) ProtoMessage() {}
 
 func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10716,7 +11170,7 @@ func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveCommits.ProtoReflect.Descriptor instead.
 func (*ArchiveCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ArchiveCommits) GetRun() *CommitRun {
@@ -10747,7 +11201,7 @@ type MoveInlineBlocks struct {
 
 func (x *MoveInlineBlocks) Reset() {
 	*x = MoveInlineBlocks{}
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10759,7 +11213,7 @@ func (x *MoveInlineBlocks) String() string {
 func (*MoveInlineBlocks) ProtoMessage() {}
 
 func (x *MoveInlineBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10772,7 +11226,7 @@ func (x *MoveInlineBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveInlineBlocks.ProtoReflect.Descriptor instead.
 func (*MoveInlineBlocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MoveInlineBlocks) GetObject() string {
@@ -10799,7 +11253,7 @@ type RenewUploads struct {
 
 func (x *RenewUploads) Reset() {
 	*x = RenewUploads{}
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10811,7 +11265,7 @@ func (x *RenewUploads) String() string {
 func (*RenewUploads) ProtoMessage() {}
 
 func (x *RenewUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10824,7 +11278,7 @@ func (x *RenewUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewUploads.ProtoReflect.Descriptor instead.
 func (*RenewUploads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RenewUploads) GetObjects() []string {
@@ -10844,7 +11298,7 @@ type ExpireUploads struct {
 
 func (x *ExpireUploads) Reset() {
 	*x = ExpireUploads{}
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10856,7 +11310,7 @@ func (x *ExpireUploads) String() string {
 func (*ExpireUploads) ProtoMessage() {}
 
 func (x *ExpireUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10869,7 +11323,7 @@ func (x *ExpireUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireUploads.ProtoReflect.Descriptor instead.
 func (*ExpireUploads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ExpireUploads) GetBefore() uint64 {
@@ -10890,7 +11344,7 @@ type UploadLease struct {
 
 func (x *UploadLease) Reset() {
 	*x = UploadLease{}
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10902,7 +11356,7 @@ func (x *UploadLease) String() string {
 func (*UploadLease) ProtoMessage() {}
 
 func (x *UploadLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10915,7 +11369,7 @@ func (x *UploadLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadLease.ProtoReflect.Descriptor instead.
 func (*UploadLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *UploadLease) GetObject() string {
@@ -10957,7 +11411,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10969,7 +11423,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10982,7 +11436,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -11084,7 +11538,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11096,7 +11550,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11109,7 +11563,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -11188,7 +11642,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11200,7 +11654,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11213,7 +11667,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -11284,7 +11738,7 @@ type SegmentRows struct {
 
 func (x *SegmentRows) Reset() {
 	*x = SegmentRows{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11296,7 +11750,7 @@ func (x *SegmentRows) String() string {
 func (*SegmentRows) ProtoMessage() {}
 
 func (x *SegmentRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11309,7 +11763,7 @@ func (x *SegmentRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentRows.ProtoReflect.Descriptor instead.
 func (*SegmentRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *SegmentRows) GetSegment() string {
@@ -11344,7 +11798,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11356,7 +11810,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11369,7 +11823,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -11395,7 +11849,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11407,7 +11861,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11420,7 +11874,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -11439,7 +11893,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11451,7 +11905,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11464,7 +11918,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -11486,7 +11940,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11498,7 +11952,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11511,7 +11965,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -11544,7 +11998,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11556,7 +12010,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11569,7 +12023,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -11591,7 +12045,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11603,7 +12057,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11616,7 +12070,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -11647,7 +12101,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11659,7 +12113,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11672,7 +12126,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -11738,7 +12192,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11750,7 +12204,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11763,7 +12217,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -11871,7 +12325,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11883,7 +12337,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11896,7 +12350,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -11929,7 +12383,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11941,7 +12395,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11954,7 +12408,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -11977,7 +12431,7 @@ type CounterpartConfig struct {
 
 func (x *CounterpartConfig) Reset() {
 	*x = CounterpartConfig{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11989,7 +12443,7 @@ func (x *CounterpartConfig) String() string {
 func (*CounterpartConfig) ProtoMessage() {}
 
 func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12002,7 +12456,7 @@ func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterpartConfig.ProtoReflect.Descriptor instead.
 func (*CounterpartConfig) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *CounterpartConfig) GetExpectedVersion() uint32 {
@@ -12038,7 +12492,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12050,7 +12504,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12063,7 +12517,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -12097,7 +12551,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12109,7 +12563,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12122,7 +12576,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -12133,16 +12587,20 @@ func (x *Batch) GetCommands() []*Command {
 }
 
 type DeleteTable struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Type          string                 `protobuf:"bytes,30,opt,name=type,proto3" json:"type,omitempty"` // REALTIME or OFFLINE; "" deletes both
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Type      string                 `protobuf:"bytes,30,opt,name=type,proto3" json:"type,omitempty"`             // REALTIME or OFFLINE; "" deletes both
+	Permanent bool                   `protobuf:"varint,410,opt,name=permanent,proto3" json:"permanent,omitempty"` // do not keep the table for UNDROP TABLE
+	// Describes the views, foreign keys and other objects that the statement drops because they
+	// depend on the table. UNDROP TABLE reports that it does not bring them back.
+	Dependents    []string `protobuf:"bytes,411,rep,name=dependents,proto3" json:"dependents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12154,7 +12612,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12167,7 +12625,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -12184,6 +12642,20 @@ func (x *DeleteTable) GetType() string {
 	return ""
 }
 
+func (x *DeleteTable) GetPermanent() bool {
+	if x != nil {
+		return x.Permanent
+	}
+	return false
+}
+
+func (x *DeleteTable) GetDependents() []string {
+	if x != nil {
+		return x.Dependents
+	}
+	return nil
+}
+
 // ResumePartitions resumes stopped partitions.
 type ResumePartitions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -12196,7 +12668,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12208,7 +12680,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12221,7 +12693,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -12258,7 +12730,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12270,7 +12742,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12283,7 +12755,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -12330,7 +12802,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12342,7 +12814,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12355,7 +12827,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -12405,7 +12877,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12417,7 +12889,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12430,7 +12902,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -12459,7 +12931,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12471,7 +12943,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12484,7 +12956,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -12515,7 +12987,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12527,7 +12999,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12540,7 +13012,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -12596,7 +13068,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12608,7 +13080,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12621,7 +13093,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -12648,7 +13120,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12660,7 +13132,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12673,7 +13145,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -12700,7 +13172,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12712,7 +13184,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12725,7 +13197,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -12755,7 +13227,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12767,7 +13239,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12780,7 +13252,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -12828,7 +13300,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12840,7 +13312,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12853,7 +13325,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -12883,7 +13355,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12895,7 +13367,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12908,7 +13380,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -12946,7 +13418,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12958,7 +13430,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12971,7 +13443,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -13019,7 +13491,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13031,7 +13503,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13044,7 +13516,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -13066,7 +13538,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13078,7 +13550,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13091,7 +13563,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -13133,7 +13605,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13145,7 +13617,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13158,7 +13630,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -13201,7 +13673,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13213,7 +13685,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13226,7 +13698,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -13310,7 +13782,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13322,7 +13794,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13335,7 +13807,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -13363,7 +13835,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13375,7 +13847,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13388,7 +13860,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -13417,7 +13889,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13429,7 +13901,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13442,7 +13914,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -13477,7 +13949,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13489,7 +13961,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13502,7 +13974,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -13529,7 +14001,7 @@ type MarkLoadsCleaned struct {
 
 func (x *MarkLoadsCleaned) Reset() {
 	*x = MarkLoadsCleaned{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13541,7 +14013,7 @@ func (x *MarkLoadsCleaned) String() string {
 func (*MarkLoadsCleaned) ProtoMessage() {}
 
 func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13554,7 +14026,7 @@ func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkLoadsCleaned.ProtoReflect.Descriptor instead.
 func (*MarkLoadsCleaned) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *MarkLoadsCleaned) GetLoads() []uint64 {
@@ -13578,7 +14050,7 @@ type InstanceUpdate struct {
 
 func (x *InstanceUpdate) Reset() {
 	*x = InstanceUpdate{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13590,7 +14062,7 @@ func (x *InstanceUpdate) String() string {
 func (*InstanceUpdate) ProtoMessage() {}
 
 func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13603,7 +14075,7 @@ func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceUpdate.ProtoReflect.Descriptor instead.
 func (*InstanceUpdate) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *InstanceUpdate) GetId() string {
@@ -13651,7 +14123,7 @@ type UpdateInstances struct {
 
 func (x *UpdateInstances) Reset() {
 	*x = UpdateInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13663,7 +14135,7 @@ func (x *UpdateInstances) String() string {
 func (*UpdateInstances) ProtoMessage() {}
 
 func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13676,7 +14148,7 @@ func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateInstances.ProtoReflect.Descriptor instead.
 func (*UpdateInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *UpdateInstances) GetInstances() []*InstanceUpdate {
@@ -13695,7 +14167,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13707,7 +14179,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13720,7 +14192,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *TagList) GetTags() []string {
@@ -13741,7 +14213,7 @@ type SetInstancePartitions struct {
 
 func (x *SetInstancePartitions) Reset() {
 	*x = SetInstancePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13753,7 +14225,7 @@ func (x *SetInstancePartitions) String() string {
 func (*SetInstancePartitions) ProtoMessage() {}
 
 func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13766,7 +14238,7 @@ func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetInstancePartitions.ProtoReflect.Descriptor instead.
 func (*SetInstancePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SetInstancePartitions) GetTableId() uint32 {
@@ -13794,7 +14266,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13806,7 +14278,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13819,7 +14291,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -13845,7 +14317,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13857,7 +14329,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13870,7 +14342,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -13934,7 +14406,7 @@ type SetJobStatus struct {
 
 func (x *SetJobStatus) Reset() {
 	*x = SetJobStatus{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13946,7 +14418,7 @@ func (x *SetJobStatus) String() string {
 func (*SetJobStatus) ProtoMessage() {}
 
 func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13959,7 +14431,7 @@ func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetJobStatus.ProtoReflect.Descriptor instead.
 func (*SetJobStatus) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SetJobStatus) GetId() string {
@@ -14000,7 +14472,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14012,7 +14484,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14025,7 +14497,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -14090,7 +14562,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14102,7 +14574,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14115,7 +14587,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -14156,7 +14628,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14168,7 +14640,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14181,7 +14653,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *DeleteJobs) GetJobs() []uint64 {
@@ -14205,7 +14677,7 @@ type CachedResult struct {
 
 func (x *CachedResult) Reset() {
 	*x = CachedResult{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14217,7 +14689,7 @@ func (x *CachedResult) String() string {
 func (*CachedResult) ProtoMessage() {}
 
 func (x *CachedResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14230,7 +14702,7 @@ func (x *CachedResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedResult.ProtoReflect.Descriptor instead.
 func (*CachedResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CachedResult) GetKey() string {
@@ -14296,6 +14768,8 @@ type SnapshotRecord struct {
 	//	*SnapshotRecord_AuditMark
 	//	*SnapshotRecord_AuditHead
 	//	*SnapshotRecord_Backup
+	//	*SnapshotRecord_DroppedTable
+	//	*SnapshotRecord_DroppedSegment
 	//	*SnapshotRecord_Part
 	Body          isSnapshotRecord_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
@@ -14304,7 +14778,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14316,7 +14790,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14329,7 +14803,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -14537,6 +15011,24 @@ func (x *SnapshotRecord) GetBackup() *Backup {
 	return nil
 }
 
+func (x *SnapshotRecord) GetDroppedTable() *DroppedTable {
+	if x != nil {
+		if x, ok := x.Body.(*SnapshotRecord_DroppedTable); ok {
+			return x.DroppedTable
+		}
+	}
+	return nil
+}
+
+func (x *SnapshotRecord) GetDroppedSegment() *Segment {
+	if x != nil {
+		if x, ok := x.Body.(*SnapshotRecord_DroppedSegment); ok {
+			return x.DroppedSegment
+		}
+	}
+	return nil
+}
+
 func (x *SnapshotRecord) GetPart() *CommandPart {
 	if x != nil {
 		if x, ok := x.Body.(*SnapshotRecord_Part); ok {
@@ -14638,6 +15130,14 @@ type SnapshotRecord_Backup struct {
 	Backup *Backup `protobuf:"bytes,130,opt,name=backup,proto3,oneof"`
 }
 
+type SnapshotRecord_DroppedTable struct {
+	DroppedTable *DroppedTable `protobuf:"bytes,410,opt,name=dropped_table,json=droppedTable,proto3,oneof"`
+}
+
+type SnapshotRecord_DroppedSegment struct {
+	DroppedSegment *Segment `protobuf:"bytes,411,opt,name=dropped_segment,json=droppedSegment,proto3,oneof"` // a segment of a dropped table
+}
+
 type SnapshotRecord_Part struct {
 	Part *CommandPart `protobuf:"bytes,200,opt,name=part,proto3,oneof"`
 }
@@ -14686,6 +15186,10 @@ func (*SnapshotRecord_AuditHead) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_Backup) isSnapshotRecord_Body() {}
 
+func (*SnapshotRecord_DroppedTable) isSnapshotRecord_Body() {}
+
+func (*SnapshotRecord_DroppedSegment) isSnapshotRecord_Body() {}
+
 func (*SnapshotRecord_Part) isSnapshotRecord_Body() {}
 
 type SnapshotHeader struct {
@@ -14702,7 +15206,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14714,7 +15218,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14727,7 +15231,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -14784,7 +15288,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14796,7 +15300,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14809,7 +15313,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -14836,7 +15340,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14848,7 +15352,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14861,7 +15365,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -14887,7 +15391,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14899,7 +15403,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14912,7 +15416,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -14931,7 +15435,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14943,7 +15447,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14956,7 +15460,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -14982,7 +15486,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14994,7 +15498,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15007,7 +15511,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -15071,7 +15575,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15083,7 +15587,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15096,7 +15600,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -15140,7 +15644,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15152,7 +15656,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15165,7 +15669,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -15200,7 +15704,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15212,7 +15716,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15225,7 +15729,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -15264,7 +15768,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15276,7 +15780,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15289,7 +15793,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -15354,7 +15858,7 @@ type LeaseSubtasksRequest struct {
 
 func (x *LeaseSubtasksRequest) Reset() {
 	*x = LeaseSubtasksRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15366,7 +15870,7 @@ func (x *LeaseSubtasksRequest) String() string {
 func (*LeaseSubtasksRequest) ProtoMessage() {}
 
 func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15379,7 +15883,7 @@ func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSubtasksRequest.ProtoReflect.Descriptor instead.
 func (*LeaseSubtasksRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *LeaseSubtasksRequest) GetProtocolVersion() uint32 {
@@ -15426,7 +15930,7 @@ type LeaseSubtasksResponse struct {
 
 func (x *LeaseSubtasksResponse) Reset() {
 	*x = LeaseSubtasksResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15438,7 +15942,7 @@ func (x *LeaseSubtasksResponse) String() string {
 func (*LeaseSubtasksResponse) ProtoMessage() {}
 
 func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15451,7 +15955,7 @@ func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSubtasksResponse.ProtoReflect.Descriptor instead.
 func (*LeaseSubtasksResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *LeaseSubtasksResponse) GetAttempts() []*SubtaskAttempt {
@@ -15481,7 +15985,7 @@ type SubtaskAttempt struct {
 
 func (x *SubtaskAttempt) Reset() {
 	*x = SubtaskAttempt{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15493,7 +15997,7 @@ func (x *SubtaskAttempt) String() string {
 func (*SubtaskAttempt) ProtoMessage() {}
 
 func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15506,7 +16010,7 @@ func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubtaskAttempt.ProtoReflect.Descriptor instead.
 func (*SubtaskAttempt) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *SubtaskAttempt) GetLoad() uint64 {
@@ -15605,7 +16109,7 @@ type ReportSubtaskRequest struct {
 
 func (x *ReportSubtaskRequest) Reset() {
 	*x = ReportSubtaskRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15617,7 +16121,7 @@ func (x *ReportSubtaskRequest) String() string {
 func (*ReportSubtaskRequest) ProtoMessage() {}
 
 func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15630,7 +16134,7 @@ func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSubtaskRequest.ProtoReflect.Descriptor instead.
 func (*ReportSubtaskRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ReportSubtaskRequest) GetProtocolVersion() uint32 {
@@ -15720,7 +16224,7 @@ type ReportSubtaskResponse struct {
 
 func (x *ReportSubtaskResponse) Reset() {
 	*x = ReportSubtaskResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15732,7 +16236,7 @@ func (x *ReportSubtaskResponse) String() string {
 func (*ReportSubtaskResponse) ProtoMessage() {}
 
 func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15745,7 +16249,7 @@ func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSubtaskResponse.ProtoReflect.Descriptor instead.
 func (*ReportSubtaskResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ReportSubtaskResponse) GetLost() bool {
@@ -15781,7 +16285,7 @@ type ApplyDDLRequest struct {
 
 func (x *ApplyDDLRequest) Reset() {
 	*x = ApplyDDLRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15793,7 +16297,7 @@ func (x *ApplyDDLRequest) String() string {
 func (*ApplyDDLRequest) ProtoMessage() {}
 
 func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15806,7 +16310,7 @@ func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDDLRequest.ProtoReflect.Descriptor instead.
 func (*ApplyDDLRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ApplyDDLRequest) GetProtocolVersion() uint32 {
@@ -15870,7 +16374,7 @@ type ApplyDDLResponse struct {
 
 func (x *ApplyDDLResponse) Reset() {
 	*x = ApplyDDLResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15882,7 +16386,7 @@ func (x *ApplyDDLResponse) String() string {
 func (*ApplyDDLResponse) ProtoMessage() {}
 
 func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15895,7 +16399,7 @@ func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDDLResponse.ProtoReflect.Descriptor instead.
 func (*ApplyDDLResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ApplyDDLResponse) GetIndex() uint64 {
@@ -15937,7 +16441,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15949,7 +16453,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15962,7 +16466,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -16002,7 +16506,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16014,7 +16518,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16027,7 +16531,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -16146,7 +16650,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16158,7 +16662,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16171,7 +16675,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -16235,7 +16739,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16247,7 +16751,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16260,7 +16764,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -16296,7 +16800,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16308,7 +16812,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16321,7 +16825,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -16354,7 +16858,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16366,7 +16870,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16379,7 +16883,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -16398,7 +16902,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16410,7 +16914,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16423,7 +16927,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -16453,7 +16957,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16465,7 +16969,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16478,7 +16982,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -16573,7 +17077,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16585,7 +17089,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16598,7 +17102,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -16658,7 +17162,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16670,7 +17174,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16683,7 +17187,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -16741,7 +17245,7 @@ type MaintainAudit struct {
 
 func (x *MaintainAudit) Reset() {
 	*x = MaintainAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16753,7 +17257,7 @@ func (x *MaintainAudit) String() string {
 func (*MaintainAudit) ProtoMessage() {}
 
 func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16766,7 +17270,7 @@ func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintainAudit.ProtoReflect.Descriptor instead.
 func (*MaintainAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *MaintainAudit) GetArchived() *AuditBlock {
@@ -16812,7 +17316,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[178]
+	mi := &file_pb_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16824,7 +17328,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[178]
+	mi := &file_pb_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16837,7 +17341,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -16893,7 +17397,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[179]
+	mi := &file_pb_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16905,7 +17409,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[179]
+	mi := &file_pb_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16918,7 +17422,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{179}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -17202,7 +17706,42 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05bytes\x18\t \x01(\x04R\x05bytes\x12\x14\n" +
 	"\x05files\x18\n" +
 	" \x03(\x06R\x05files\x12(\n" +
-	"\x0foffline_lineage\x18\xc8\x01 \x01(\tR\x0eofflineLineage\"G\n" +
+	"\x0foffline_lineage\x18\xc8\x01 \x01(\tR\x0eofflineLineage\"\xfc\x02\n" +
+	"\fDroppedTable\x120\n" +
+	"\x05table\x18\x01 \x01(\v2\x1a.alluvium.cluster.v1.TableR\x05table\x12 \n" +
+	"\vcounterpart\x18\x02 \x01(\rR\vcounterpart\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x1f\n" +
+	"\vtime_micros\x18\x04 \x01(\x03R\n" +
+	"timeMicros\x12\x12\n" +
+	"\x04user\x18\x05 \x01(\tR\x04user\x128\n" +
+	"\aobjects\x18\x06 \x03(\v2\x1e.alluvium.cluster.v1.SQLObjectR\aobjects\x12,\n" +
+	"\x04gaps\x18\a \x03(\v2\x18.alluvium.cluster.v1.GapR\x04gaps\x12/\n" +
+	"\x05loads\x18\b \x03(\v2\x19.alluvium.cluster.v1.LoadR\x05loads\x12\x1e\n" +
+	"\n" +
+	"dependents\x18\t \x03(\tR\n" +
+	"dependents\x12\x14\n" +
+	"\x05bytes\x18\n" +
+	" \x01(\x04R\x05bytes\"(\n" +
+	"\vUndropTable\x12\x19\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\"1\n" +
+	"\x12PurgeDroppedTables\x12\x1b\n" +
+	"\ttable_ids\x18\x01 \x03(\rR\btableIds\"W\n" +
+	"\x14DroppedTablesRequest\x12)\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\"Q\n" +
+	"\x10DroppedTableList\x12=\n" +
+	"\x06tables\x18\x01 \x03(\v2%.alluvium.cluster.v1.DroppedTableInfoR\x06tables\"\x9b\x02\n" +
+	"\x10DroppedTableInfo\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x1d\n" +
+	"\n" +
+	"dropped_by\x18\x04 \x01(\tR\tdroppedBy\x12%\n" +
+	"\x0edropped_micros\x18\x05 \x01(\x03R\rdroppedMicros\x12%\n" +
+	"\x0eexpires_micros\x18\x06 \x01(\x03R\rexpiresMicros\x12\x14\n" +
+	"\x05bytes\x18\a \x01(\x04R\x05bytes\x12\x18\n" +
+	"\acolumns\x18\b \x03(\tR\acolumns\x120\n" +
+	"\x05table\x18\t \x01(\v2\x1a.alluvium.cluster.v1.TableR\x05table\"G\n" +
 	"\tSealTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1f\n" +
 	"\vskip_stream\x18\x02 \x01(\bR\n" +
@@ -17781,7 +18320,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"heartbeats\x120\n" +
 	"\x14heartbeat_age_millis\x18\x05 \x03(\x03R\x12heartbeatAgeMillis\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12%\n" +
-	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xd9$\n" +
+	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\x9f&\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +
@@ -17790,7 +18329,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"timeMicros\x12\x18\n" +
 	"\arelease\x18\x05 \x01(\tR\arelease\x12\x12\n" +
 	"\x04user\x18\x06 \x01(\tR\x04user\x12\x14\n" +
-	"\x05owner\x18\a \x01(\tR\x05owner\x12>\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\x12\x1e\n" +
+	"\n" +
+	"missing_ok\x18\x9c\x03 \x01(\bR\tmissingOk\x12>\n" +
 	"\tbootstrap\x18\n" +
 	" \x01(\v2\x1e.alluvium.cluster.v1.BootstrapH\x00R\tbootstrap\x12E\n" +
 	"\fput_instance\x18\v \x01(\v2 .alluvium.cluster.v1.PutInstanceH\x00R\vputInstance\x12N\n" +
@@ -17865,7 +18406,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"put_backup\x18\x83\x01 \x01(\v2\x1e.alluvium.cluster.v1.PutBackupH\x00R\tputBackup\x12I\n" +
 	"\rdelete_backup\x18\x84\x01 \x01(\v2!.alluvium.cluster.v1.DeleteBackupH\x00R\fdeleteBackup\x12L\n" +
-	"\x0eadopt_manifest\x18\x85\x01 \x01(\v2\".alluvium.cluster.v1.AdoptManifestH\x00R\radoptManifest\x12>\n" +
+	"\x0eadopt_manifest\x18\x85\x01 \x01(\v2\".alluvium.cluster.v1.AdoptManifestH\x00R\radoptManifest\x12F\n" +
+	"\fundrop_table\x18\x9a\x03 \x01(\v2 .alluvium.cluster.v1.UndropTableH\x00R\vundropTable\x12\\\n" +
+	"\x14purge_dropped_tables\x18\x9b\x03 \x01(\v2'.alluvium.cluster.v1.PurgeDroppedTablesH\x00R\x12purgeDroppedTables\x12>\n" +
 	"\bput_part\x18\xc8\x01 \x01(\v2 .alluvium.cluster.v1.CommandPartH\x00R\aputPart\x12@\n" +
 	"\n" +
 	"join_parts\x18\xc9\x01 \x01(\v2\x1e.alluvium.cluster.v1.JoinPartsH\x00R\tjoinPartsB\x06\n" +
@@ -18056,10 +18599,14 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\bboundary\x18\x02 \x01(\v2!.alluvium.cluster.v1.TimeBoundaryR\bboundary\x12=\n" +
 	"\bexpected\x18\x03 \x01(\v2!.alluvium.cluster.v1.TimeBoundaryR\bexpected\"A\n" +
 	"\x05Batch\x128\n" +
-	"\bcommands\x18\x01 \x03(\v2\x1c.alluvium.cluster.v1.CommandR\bcommands\"5\n" +
+	"\bcommands\x18\x01 \x03(\v2\x1c.alluvium.cluster.v1.CommandR\bcommands\"u\n" +
 	"\vDeleteTable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04type\x18\x1e \x01(\tR\x04type\"a\n" +
+	"\x04type\x18\x1e \x01(\tR\x04type\x12\x1d\n" +
+	"\tpermanent\x18\x9a\x03 \x01(\bR\tpermanent\x12\x1f\n" +
+	"\n" +
+	"dependents\x18\x9b\x03 \x03(\tR\n" +
+	"dependents\"a\n" +
 	"\x10ResumePartitions\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1e\n" +
 	"\n" +
@@ -18228,7 +18775,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\xea\v\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\xff\f\n" +
 	"\x0eSnapshotRecord\x12=\n" +
 	"\x06header\x18\x01 \x01(\v2#.alluvium.cluster.v1.SnapshotHeaderH\x00R\x06header\x125\n" +
 	"\x06entity\x18\x02 \x01(\v2\x1b.alluvium.cluster.v1.ChangeH\x00R\x06entity\x12;\n" +
@@ -18258,7 +18805,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"audit_mark\x18\x8f\x02 \x01(\v2\x1e.alluvium.cluster.v1.UsageMarkH\x00R\tauditMark\x12@\n" +
 	"\n" +
 	"audit_head\x18\x90\x02 \x01(\v2\x1e.alluvium.cluster.v1.AuditHeadH\x00R\tauditHead\x126\n" +
-	"\x06backup\x18\x82\x01 \x01(\v2\x1b.alluvium.cluster.v1.BackupH\x00R\x06backup\x127\n" +
+	"\x06backup\x18\x82\x01 \x01(\v2\x1b.alluvium.cluster.v1.BackupH\x00R\x06backup\x12I\n" +
+	"\rdropped_table\x18\x9a\x03 \x01(\v2!.alluvium.cluster.v1.DroppedTableH\x00R\fdroppedTable\x12H\n" +
+	"\x0fdropped_segment\x18\x9b\x03 \x01(\v2\x1c.alluvium.cluster.v1.SegmentH\x00R\x0edroppedSegment\x127\n" +
 	"\x04part\x18\xc8\x01 \x01(\v2 .alluvium.cluster.v1.CommandPartH\x00R\x04partB\x06\n" +
 	"\x04body\"\xb3\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
@@ -18506,7 +19055,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"USAGE_HOUR\x10\x00\x12\r\n" +
 	"\tUSAGE_DAY\x10\x01\x12\x0f\n" +
-	"\vUSAGE_MONTH\x10\x022\xda\x0f\n" +
+	"\vUSAGE_MONTH\x10\x022\xc1\x10\n" +
 	"\n" +
 	"Controller\x12W\n" +
 	"\bApplyDDL\x12$.alluvium.cluster.v1.ApplyDDLRequest\x1a%.alluvium.cluster.v1.ApplyDDLResponse\x12W\n" +
@@ -18529,7 +19078,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\rServeSegments\x12).alluvium.cluster.v1.ServeSegmentsRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12f\n" +
 	"\rLeaseSubtasks\x12).alluvium.cluster.v1.LeaseSubtasksRequest\x1a*.alluvium.cluster.v1.LeaseSubtasksResponse\x12f\n" +
 	"\rReportSubtask\x12).alluvium.cluster.v1.ReportSubtaskRequest\x1a*.alluvium.cluster.v1.ReportSubtaskResponse\x12\\\n" +
-	"\vReadCommits\x12).alluvium.cluster.v1.CommitRecordsRequest\x1a\".alluvium.cluster.v1.CommitRecords\x12N\n" +
+	"\vReadCommits\x12).alluvium.cluster.v1.CommitRecordsRequest\x1a\".alluvium.cluster.v1.CommitRecords\x12e\n" +
+	"\x11ListDroppedTables\x12).alluvium.cluster.v1.DroppedTablesRequest\x1a%.alluvium.cluster.v1.DroppedTableList\x12N\n" +
 	"\tReadUsage\x12!.alluvium.cluster.v1.UsageRequest\x1a\x1e.alluvium.cluster.v1.UsageRows\x12N\n" +
 	"\tReadAudit\x12!.alluvium.cluster.v1.AuditRequest\x1a\x1e.alluvium.cluster.v1.AuditPageB'Z%github.com/alluviumdb/alluvium/api/pbb\x06proto3"
 
@@ -18546,7 +19096,7 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 188)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 194)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.cluster.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.cluster.v1.SegmentStatus
@@ -18574,188 +19124,194 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*Segment)(nil),                  // 23: alluvium.cluster.v1.Segment
 	(*Manifest)(nil),                 // 24: alluvium.cluster.v1.Manifest
 	(*Backup)(nil),                   // 25: alluvium.cluster.v1.Backup
-	(*SealTable)(nil),                // 26: alluvium.cluster.v1.SealTable
-	(*Seal)(nil),                     // 27: alluvium.cluster.v1.Seal
-	(*PutBackup)(nil),                // 28: alluvium.cluster.v1.PutBackup
-	(*DeleteBackup)(nil),             // 29: alluvium.cluster.v1.DeleteBackup
-	(*AdoptManifest)(nil),            // 30: alluvium.cluster.v1.AdoptManifest
-	(*CommandPart)(nil),              // 31: alluvium.cluster.v1.CommandPart
-	(*JoinParts)(nil),                // 32: alluvium.cluster.v1.JoinParts
-	(*TableHistory)(nil),             // 33: alluvium.cluster.v1.TableHistory
-	(*DeleteBitmap)(nil),             // 34: alluvium.cluster.v1.DeleteBitmap
-	(*Load)(nil),                     // 35: alluvium.cluster.v1.Load
-	(*TaskWatermark)(nil),            // 36: alluvium.cluster.v1.TaskWatermark
-	(*RereadRange)(nil),              // 37: alluvium.cluster.v1.RereadRange
-	(*Partition)(nil),                // 38: alluvium.cluster.v1.Partition
-	(*StreamPosition)(nil),           // 39: alluvium.cluster.v1.StreamPosition
-	(*OffsetRange)(nil),              // 40: alluvium.cluster.v1.OffsetRange
-	(*BlockLocation)(nil),            // 41: alluvium.cluster.v1.BlockLocation
-	(*WriteBlock)(nil),               // 42: alluvium.cluster.v1.WriteBlock
-	(*Commit)(nil),                   // 43: alluvium.cluster.v1.Commit
-	(*Definition)(nil),               // 44: alluvium.cluster.v1.Definition
-	(*Remainder)(nil),                // 45: alluvium.cluster.v1.Remainder
-	(*CommitRun)(nil),                // 46: alluvium.cluster.v1.CommitRun
-	(*TableRun)(nil),                 // 47: alluvium.cluster.v1.TableRun
-	(*CommitMark)(nil),               // 48: alluvium.cluster.v1.CommitMark
-	(*CommitToken)(nil),              // 49: alluvium.cluster.v1.CommitToken
-	(*CommitRecords)(nil),            // 50: alluvium.cluster.v1.CommitRecords
-	(*PackedCommits)(nil),            // 51: alluvium.cluster.v1.PackedCommits
-	(*TableCommit)(nil),              // 52: alluvium.cluster.v1.TableCommit
-	(*Removal)(nil),                  // 53: alluvium.cluster.v1.Removal
-	(*CommitBlock)(nil),              // 54: alluvium.cluster.v1.CommitBlock
-	(*CommitInfo)(nil),               // 55: alluvium.cluster.v1.CommitInfo
-	(*CommitKeys)(nil),               // 56: alluvium.cluster.v1.CommitKeys
-	(*Writer)(nil),                   // 57: alluvium.cluster.v1.Writer
-	(*PartitionStop)(nil),            // 58: alluvium.cluster.v1.PartitionStop
-	(*PartitionResume)(nil),          // 59: alluvium.cluster.v1.PartitionResume
-	(*PartitionEnd)(nil),             // 60: alluvium.cluster.v1.PartitionEnd
-	(*Gap)(nil),                      // 61: alluvium.cluster.v1.Gap
-	(*User)(nil),                     // 62: alluvium.cluster.v1.User
-	(*Membership)(nil),               // 63: alluvium.cluster.v1.Membership
-	(*WatchRequest)(nil),             // 64: alluvium.cluster.v1.WatchRequest
-	(*WatchEvent)(nil),               // 65: alluvium.cluster.v1.WatchEvent
-	(*Change)(nil),                   // 66: alluvium.cluster.v1.Change
-	(*SQLObject)(nil),                // 67: alluvium.cluster.v1.SQLObject
-	(*Job)(nil),                      // 68: alluvium.cluster.v1.Job
-	(*Setting)(nil),                  // 69: alluvium.cluster.v1.Setting
-	(*RegisterRequest)(nil),          // 70: alluvium.cluster.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 71: alluvium.cluster.v1.RegisterResponse
-	(*SegmentReport)(nil),            // 72: alluvium.cluster.v1.SegmentReport
-	(*ConsumerReport)(nil),           // 73: alluvium.cluster.v1.ConsumerReport
-	(*HeartbeatRequest)(nil),         // 74: alluvium.cluster.v1.HeartbeatRequest
-	(*Usage)(nil),                    // 75: alluvium.cluster.v1.Usage
-	(*HeartbeatResponse)(nil),        // 76: alluvium.cluster.v1.HeartbeatResponse
-	(*ProposePartitionsRequest)(nil), // 77: alluvium.cluster.v1.ProposePartitionsRequest
-	(*EndSegmentRequest)(nil),        // 78: alluvium.cluster.v1.EndSegmentRequest
-	(*EndSegmentResponse)(nil),       // 79: alluvium.cluster.v1.EndSegmentResponse
-	(*PublishSegmentRequest)(nil),    // 80: alluvium.cluster.v1.PublishSegmentRequest
-	(*DurableSegmentRequest)(nil),    // 81: alluvium.cluster.v1.DurableSegmentRequest
-	(*SegmentResponse)(nil),          // 82: alluvium.cluster.v1.SegmentResponse
-	(*StopPartitionRequest)(nil),     // 83: alluvium.cluster.v1.StopPartitionRequest
-	(*ServeSegmentsRequest)(nil),     // 84: alluvium.cluster.v1.ServeSegmentsRequest
-	(*ApplyRequest)(nil),             // 85: alluvium.cluster.v1.ApplyRequest
-	(*ApplyResponse)(nil),            // 86: alluvium.cluster.v1.ApplyResponse
-	(*StatusRequest)(nil),            // 87: alluvium.cluster.v1.StatusRequest
-	(*StatusResponse)(nil),           // 88: alluvium.cluster.v1.StatusResponse
-	(*Command)(nil),                  // 89: alluvium.cluster.v1.Command
-	(*AllocateSequence)(nil),         // 90: alluvium.cluster.v1.AllocateSequence
-	(*CommitWrites)(nil),             // 91: alluvium.cluster.v1.CommitWrites
-	(*CombineHint)(nil),              // 92: alluvium.cluster.v1.CombineHint
-	(*RequestKey)(nil),               // 93: alluvium.cluster.v1.RequestKey
-	(*ValidateReads)(nil),            // 94: alluvium.cluster.v1.ValidateReads
-	(*TableRead)(nil),                // 95: alluvium.cluster.v1.TableRead
-	(*Lock)(nil),                     // 96: alluvium.cluster.v1.Lock
-	(*LockOwner)(nil),                // 97: alluvium.cluster.v1.LockOwner
-	(*SessionLocks)(nil),             // 98: alluvium.cluster.v1.SessionLocks
-	(*LockLease)(nil),                // 99: alluvium.cluster.v1.LockLease
-	(*UpdateLocks)(nil),              // 100: alluvium.cluster.v1.UpdateLocks
-	(*UpdateLocksResult)(nil),        // 101: alluvium.cluster.v1.UpdateLocksResult
-	(*ArchiveCommits)(nil),           // 102: alluvium.cluster.v1.ArchiveCommits
-	(*MoveInlineBlocks)(nil),         // 103: alluvium.cluster.v1.MoveInlineBlocks
-	(*RenewUploads)(nil),             // 104: alluvium.cluster.v1.RenewUploads
-	(*ExpireUploads)(nil),            // 105: alluvium.cluster.v1.ExpireUploads
-	(*UploadLease)(nil),              // 106: alluvium.cluster.v1.UploadLease
-	(*TableWrites)(nil),              // 107: alluvium.cluster.v1.TableWrites
-	(*KeyWrites)(nil),                // 108: alluvium.cluster.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 109: alluvium.cluster.v1.WrittenKeys
-	(*SegmentRows)(nil),              // 110: alluvium.cluster.v1.SegmentRows
-	(*Bootstrap)(nil),                // 111: alluvium.cluster.v1.Bootstrap
-	(*PutInstance)(nil),              // 112: alluvium.cluster.v1.PutInstance
-	(*RemoveInstance)(nil),           // 113: alluvium.cluster.v1.RemoveInstance
-	(*PutSchema)(nil),                // 114: alluvium.cluster.v1.PutSchema
-	(*DeleteSchema)(nil),             // 115: alluvium.cluster.v1.DeleteSchema
-	(*CreateTable)(nil),              // 116: alluvium.cluster.v1.CreateTable
-	(*UpdateTable)(nil),              // 117: alluvium.cluster.v1.UpdateTable
-	(*ChangeTable)(nil),              // 118: alluvium.cluster.v1.ChangeTable
-	(*PutObject)(nil),                // 119: alluvium.cluster.v1.PutObject
-	(*DeleteObject)(nil),             // 120: alluvium.cluster.v1.DeleteObject
-	(*CounterpartConfig)(nil),        // 121: alluvium.cluster.v1.CounterpartConfig
-	(*MoveBoundary)(nil),             // 122: alluvium.cluster.v1.MoveBoundary
-	(*Batch)(nil),                    // 123: alluvium.cluster.v1.Batch
-	(*DeleteTable)(nil),              // 124: alluvium.cluster.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 125: alluvium.cluster.v1.ResumePartitions
-	(*PauseTable)(nil),               // 126: alluvium.cluster.v1.PauseTable
-	(*DisableTable)(nil),             // 127: alluvium.cluster.v1.DisableTable
-	(*CommitSegments)(nil),           // 128: alluvium.cluster.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 129: alluvium.cluster.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 130: alluvium.cluster.v1.OffsetMove
-	(*Placement)(nil),                // 131: alluvium.cluster.v1.Placement
-	(*ProposePartitions)(nil),        // 132: alluvium.cluster.v1.ProposePartitions
-	(*EndSegment)(nil),               // 133: alluvium.cluster.v1.EndSegment
-	(*Assignment)(nil),               // 134: alluvium.cluster.v1.Assignment
-	(*AssignSegments)(nil),           // 135: alluvium.cluster.v1.AssignSegments
-	(*ServeSegments)(nil),            // 136: alluvium.cluster.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 137: alluvium.cluster.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 138: alluvium.cluster.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 139: alluvium.cluster.v1.PutUser
-	(*PutSetting)(nil),               // 140: alluvium.cluster.v1.PutSetting
-	(*BeginLoad)(nil),                // 141: alluvium.cluster.v1.BeginLoad
-	(*StageSegment)(nil),             // 142: alluvium.cluster.v1.StageSegment
-	(*CommitLoad)(nil),               // 143: alluvium.cluster.v1.CommitLoad
-	(*AbortLoad)(nil),                // 144: alluvium.cluster.v1.AbortLoad
-	(*RevertLoad)(nil),               // 145: alluvium.cluster.v1.RevertLoad
-	(*MarkLoadsCleaned)(nil),         // 146: alluvium.cluster.v1.MarkLoadsCleaned
-	(*InstanceUpdate)(nil),           // 147: alluvium.cluster.v1.InstanceUpdate
-	(*UpdateInstances)(nil),          // 148: alluvium.cluster.v1.UpdateInstances
-	(*TagList)(nil),                  // 149: alluvium.cluster.v1.TagList
-	(*SetInstancePartitions)(nil),    // 150: alluvium.cluster.v1.SetInstancePartitions
-	(*BeginJob)(nil),                 // 151: alluvium.cluster.v1.BeginJob
-	(*AdvanceJob)(nil),               // 152: alluvium.cluster.v1.AdvanceJob
-	(*SetJobStatus)(nil),             // 153: alluvium.cluster.v1.SetJobStatus
-	(*BeginSwap)(nil),                // 154: alluvium.cluster.v1.BeginSwap
-	(*StageSwap)(nil),                // 155: alluvium.cluster.v1.StageSwap
-	(*DeleteJobs)(nil),               // 156: alluvium.cluster.v1.DeleteJobs
-	(*CachedResult)(nil),             // 157: alluvium.cluster.v1.CachedResult
-	(*SnapshotRecord)(nil),           // 158: alluvium.cluster.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 159: alluvium.cluster.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 160: alluvium.cluster.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 161: alluvium.cluster.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 162: alluvium.cluster.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 163: alluvium.cluster.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 164: alluvium.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),             // 165: alluvium.cluster.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 166: alluvium.cluster.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 167: alluvium.cluster.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 168: alluvium.cluster.v1.ControllerMember
-	(*LeaseSubtasksRequest)(nil),     // 169: alluvium.cluster.v1.LeaseSubtasksRequest
-	(*LeaseSubtasksResponse)(nil),    // 170: alluvium.cluster.v1.LeaseSubtasksResponse
-	(*SubtaskAttempt)(nil),           // 171: alluvium.cluster.v1.SubtaskAttempt
-	(*ReportSubtaskRequest)(nil),     // 172: alluvium.cluster.v1.ReportSubtaskRequest
-	(*ReportSubtaskResponse)(nil),    // 173: alluvium.cluster.v1.ReportSubtaskResponse
-	(*ApplyDDLRequest)(nil),          // 174: alluvium.cluster.v1.ApplyDDLRequest
-	(*ApplyDDLResponse)(nil),         // 175: alluvium.cluster.v1.ApplyDDLResponse
-	(*CommitRecordsRequest)(nil),     // 176: alluvium.cluster.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 177: alluvium.cluster.v1.UsageCounts
-	(*UsageRow)(nil),                 // 178: alluvium.cluster.v1.UsageRow
-	(*RecordUsage)(nil),              // 179: alluvium.cluster.v1.RecordUsage
-	(*UsageMark)(nil),                // 180: alluvium.cluster.v1.UsageMark
-	(*UsageRequest)(nil),             // 181: alluvium.cluster.v1.UsageRequest
-	(*UsageRows)(nil),                // 182: alluvium.cluster.v1.UsageRows
-	(*AuditBlock)(nil),               // 183: alluvium.cluster.v1.AuditBlock
-	(*AuditHead)(nil),                // 184: alluvium.cluster.v1.AuditHead
-	(*RecordAudit)(nil),              // 185: alluvium.cluster.v1.RecordAudit
-	(*MaintainAudit)(nil),            // 186: alluvium.cluster.v1.MaintainAudit
-	(*AuditRequest)(nil),             // 187: alluvium.cluster.v1.AuditRequest
-	(*AuditPage)(nil),                // 188: alluvium.cluster.v1.AuditPage
-	nil,                              // 189: alluvium.cluster.v1.Table.SecretsEntry
-	nil,                              // 190: alluvium.cluster.v1.Table.TaskWatermarksEntry
-	nil,                              // 191: alluvium.cluster.v1.User.AttributesEntry
-	nil,                              // 192: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 193: alluvium.cluster.v1.UpdateTable.SecretsEntry
-	nil,                              // 194: alluvium.cluster.v1.ChangeTable.SecretsEntry
-	nil,                              // 195: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	nil,                              // 196: alluvium.cluster.v1.AuditHead.SentEntry
+	(*DroppedTable)(nil),             // 26: alluvium.cluster.v1.DroppedTable
+	(*UndropTable)(nil),              // 27: alluvium.cluster.v1.UndropTable
+	(*PurgeDroppedTables)(nil),       // 28: alluvium.cluster.v1.PurgeDroppedTables
+	(*DroppedTablesRequest)(nil),     // 29: alluvium.cluster.v1.DroppedTablesRequest
+	(*DroppedTableList)(nil),         // 30: alluvium.cluster.v1.DroppedTableList
+	(*DroppedTableInfo)(nil),         // 31: alluvium.cluster.v1.DroppedTableInfo
+	(*SealTable)(nil),                // 32: alluvium.cluster.v1.SealTable
+	(*Seal)(nil),                     // 33: alluvium.cluster.v1.Seal
+	(*PutBackup)(nil),                // 34: alluvium.cluster.v1.PutBackup
+	(*DeleteBackup)(nil),             // 35: alluvium.cluster.v1.DeleteBackup
+	(*AdoptManifest)(nil),            // 36: alluvium.cluster.v1.AdoptManifest
+	(*CommandPart)(nil),              // 37: alluvium.cluster.v1.CommandPart
+	(*JoinParts)(nil),                // 38: alluvium.cluster.v1.JoinParts
+	(*TableHistory)(nil),             // 39: alluvium.cluster.v1.TableHistory
+	(*DeleteBitmap)(nil),             // 40: alluvium.cluster.v1.DeleteBitmap
+	(*Load)(nil),                     // 41: alluvium.cluster.v1.Load
+	(*TaskWatermark)(nil),            // 42: alluvium.cluster.v1.TaskWatermark
+	(*RereadRange)(nil),              // 43: alluvium.cluster.v1.RereadRange
+	(*Partition)(nil),                // 44: alluvium.cluster.v1.Partition
+	(*StreamPosition)(nil),           // 45: alluvium.cluster.v1.StreamPosition
+	(*OffsetRange)(nil),              // 46: alluvium.cluster.v1.OffsetRange
+	(*BlockLocation)(nil),            // 47: alluvium.cluster.v1.BlockLocation
+	(*WriteBlock)(nil),               // 48: alluvium.cluster.v1.WriteBlock
+	(*Commit)(nil),                   // 49: alluvium.cluster.v1.Commit
+	(*Definition)(nil),               // 50: alluvium.cluster.v1.Definition
+	(*Remainder)(nil),                // 51: alluvium.cluster.v1.Remainder
+	(*CommitRun)(nil),                // 52: alluvium.cluster.v1.CommitRun
+	(*TableRun)(nil),                 // 53: alluvium.cluster.v1.TableRun
+	(*CommitMark)(nil),               // 54: alluvium.cluster.v1.CommitMark
+	(*CommitToken)(nil),              // 55: alluvium.cluster.v1.CommitToken
+	(*CommitRecords)(nil),            // 56: alluvium.cluster.v1.CommitRecords
+	(*PackedCommits)(nil),            // 57: alluvium.cluster.v1.PackedCommits
+	(*TableCommit)(nil),              // 58: alluvium.cluster.v1.TableCommit
+	(*Removal)(nil),                  // 59: alluvium.cluster.v1.Removal
+	(*CommitBlock)(nil),              // 60: alluvium.cluster.v1.CommitBlock
+	(*CommitInfo)(nil),               // 61: alluvium.cluster.v1.CommitInfo
+	(*CommitKeys)(nil),               // 62: alluvium.cluster.v1.CommitKeys
+	(*Writer)(nil),                   // 63: alluvium.cluster.v1.Writer
+	(*PartitionStop)(nil),            // 64: alluvium.cluster.v1.PartitionStop
+	(*PartitionResume)(nil),          // 65: alluvium.cluster.v1.PartitionResume
+	(*PartitionEnd)(nil),             // 66: alluvium.cluster.v1.PartitionEnd
+	(*Gap)(nil),                      // 67: alluvium.cluster.v1.Gap
+	(*User)(nil),                     // 68: alluvium.cluster.v1.User
+	(*Membership)(nil),               // 69: alluvium.cluster.v1.Membership
+	(*WatchRequest)(nil),             // 70: alluvium.cluster.v1.WatchRequest
+	(*WatchEvent)(nil),               // 71: alluvium.cluster.v1.WatchEvent
+	(*Change)(nil),                   // 72: alluvium.cluster.v1.Change
+	(*SQLObject)(nil),                // 73: alluvium.cluster.v1.SQLObject
+	(*Job)(nil),                      // 74: alluvium.cluster.v1.Job
+	(*Setting)(nil),                  // 75: alluvium.cluster.v1.Setting
+	(*RegisterRequest)(nil),          // 76: alluvium.cluster.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 77: alluvium.cluster.v1.RegisterResponse
+	(*SegmentReport)(nil),            // 78: alluvium.cluster.v1.SegmentReport
+	(*ConsumerReport)(nil),           // 79: alluvium.cluster.v1.ConsumerReport
+	(*HeartbeatRequest)(nil),         // 80: alluvium.cluster.v1.HeartbeatRequest
+	(*Usage)(nil),                    // 81: alluvium.cluster.v1.Usage
+	(*HeartbeatResponse)(nil),        // 82: alluvium.cluster.v1.HeartbeatResponse
+	(*ProposePartitionsRequest)(nil), // 83: alluvium.cluster.v1.ProposePartitionsRequest
+	(*EndSegmentRequest)(nil),        // 84: alluvium.cluster.v1.EndSegmentRequest
+	(*EndSegmentResponse)(nil),       // 85: alluvium.cluster.v1.EndSegmentResponse
+	(*PublishSegmentRequest)(nil),    // 86: alluvium.cluster.v1.PublishSegmentRequest
+	(*DurableSegmentRequest)(nil),    // 87: alluvium.cluster.v1.DurableSegmentRequest
+	(*SegmentResponse)(nil),          // 88: alluvium.cluster.v1.SegmentResponse
+	(*StopPartitionRequest)(nil),     // 89: alluvium.cluster.v1.StopPartitionRequest
+	(*ServeSegmentsRequest)(nil),     // 90: alluvium.cluster.v1.ServeSegmentsRequest
+	(*ApplyRequest)(nil),             // 91: alluvium.cluster.v1.ApplyRequest
+	(*ApplyResponse)(nil),            // 92: alluvium.cluster.v1.ApplyResponse
+	(*StatusRequest)(nil),            // 93: alluvium.cluster.v1.StatusRequest
+	(*StatusResponse)(nil),           // 94: alluvium.cluster.v1.StatusResponse
+	(*Command)(nil),                  // 95: alluvium.cluster.v1.Command
+	(*AllocateSequence)(nil),         // 96: alluvium.cluster.v1.AllocateSequence
+	(*CommitWrites)(nil),             // 97: alluvium.cluster.v1.CommitWrites
+	(*CombineHint)(nil),              // 98: alluvium.cluster.v1.CombineHint
+	(*RequestKey)(nil),               // 99: alluvium.cluster.v1.RequestKey
+	(*ValidateReads)(nil),            // 100: alluvium.cluster.v1.ValidateReads
+	(*TableRead)(nil),                // 101: alluvium.cluster.v1.TableRead
+	(*Lock)(nil),                     // 102: alluvium.cluster.v1.Lock
+	(*LockOwner)(nil),                // 103: alluvium.cluster.v1.LockOwner
+	(*SessionLocks)(nil),             // 104: alluvium.cluster.v1.SessionLocks
+	(*LockLease)(nil),                // 105: alluvium.cluster.v1.LockLease
+	(*UpdateLocks)(nil),              // 106: alluvium.cluster.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 107: alluvium.cluster.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 108: alluvium.cluster.v1.ArchiveCommits
+	(*MoveInlineBlocks)(nil),         // 109: alluvium.cluster.v1.MoveInlineBlocks
+	(*RenewUploads)(nil),             // 110: alluvium.cluster.v1.RenewUploads
+	(*ExpireUploads)(nil),            // 111: alluvium.cluster.v1.ExpireUploads
+	(*UploadLease)(nil),              // 112: alluvium.cluster.v1.UploadLease
+	(*TableWrites)(nil),              // 113: alluvium.cluster.v1.TableWrites
+	(*KeyWrites)(nil),                // 114: alluvium.cluster.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 115: alluvium.cluster.v1.WrittenKeys
+	(*SegmentRows)(nil),              // 116: alluvium.cluster.v1.SegmentRows
+	(*Bootstrap)(nil),                // 117: alluvium.cluster.v1.Bootstrap
+	(*PutInstance)(nil),              // 118: alluvium.cluster.v1.PutInstance
+	(*RemoveInstance)(nil),           // 119: alluvium.cluster.v1.RemoveInstance
+	(*PutSchema)(nil),                // 120: alluvium.cluster.v1.PutSchema
+	(*DeleteSchema)(nil),             // 121: alluvium.cluster.v1.DeleteSchema
+	(*CreateTable)(nil),              // 122: alluvium.cluster.v1.CreateTable
+	(*UpdateTable)(nil),              // 123: alluvium.cluster.v1.UpdateTable
+	(*ChangeTable)(nil),              // 124: alluvium.cluster.v1.ChangeTable
+	(*PutObject)(nil),                // 125: alluvium.cluster.v1.PutObject
+	(*DeleteObject)(nil),             // 126: alluvium.cluster.v1.DeleteObject
+	(*CounterpartConfig)(nil),        // 127: alluvium.cluster.v1.CounterpartConfig
+	(*MoveBoundary)(nil),             // 128: alluvium.cluster.v1.MoveBoundary
+	(*Batch)(nil),                    // 129: alluvium.cluster.v1.Batch
+	(*DeleteTable)(nil),              // 130: alluvium.cluster.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 131: alluvium.cluster.v1.ResumePartitions
+	(*PauseTable)(nil),               // 132: alluvium.cluster.v1.PauseTable
+	(*DisableTable)(nil),             // 133: alluvium.cluster.v1.DisableTable
+	(*CommitSegments)(nil),           // 134: alluvium.cluster.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 135: alluvium.cluster.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 136: alluvium.cluster.v1.OffsetMove
+	(*Placement)(nil),                // 137: alluvium.cluster.v1.Placement
+	(*ProposePartitions)(nil),        // 138: alluvium.cluster.v1.ProposePartitions
+	(*EndSegment)(nil),               // 139: alluvium.cluster.v1.EndSegment
+	(*Assignment)(nil),               // 140: alluvium.cluster.v1.Assignment
+	(*AssignSegments)(nil),           // 141: alluvium.cluster.v1.AssignSegments
+	(*ServeSegments)(nil),            // 142: alluvium.cluster.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 143: alluvium.cluster.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 144: alluvium.cluster.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 145: alluvium.cluster.v1.PutUser
+	(*PutSetting)(nil),               // 146: alluvium.cluster.v1.PutSetting
+	(*BeginLoad)(nil),                // 147: alluvium.cluster.v1.BeginLoad
+	(*StageSegment)(nil),             // 148: alluvium.cluster.v1.StageSegment
+	(*CommitLoad)(nil),               // 149: alluvium.cluster.v1.CommitLoad
+	(*AbortLoad)(nil),                // 150: alluvium.cluster.v1.AbortLoad
+	(*RevertLoad)(nil),               // 151: alluvium.cluster.v1.RevertLoad
+	(*MarkLoadsCleaned)(nil),         // 152: alluvium.cluster.v1.MarkLoadsCleaned
+	(*InstanceUpdate)(nil),           // 153: alluvium.cluster.v1.InstanceUpdate
+	(*UpdateInstances)(nil),          // 154: alluvium.cluster.v1.UpdateInstances
+	(*TagList)(nil),                  // 155: alluvium.cluster.v1.TagList
+	(*SetInstancePartitions)(nil),    // 156: alluvium.cluster.v1.SetInstancePartitions
+	(*BeginJob)(nil),                 // 157: alluvium.cluster.v1.BeginJob
+	(*AdvanceJob)(nil),               // 158: alluvium.cluster.v1.AdvanceJob
+	(*SetJobStatus)(nil),             // 159: alluvium.cluster.v1.SetJobStatus
+	(*BeginSwap)(nil),                // 160: alluvium.cluster.v1.BeginSwap
+	(*StageSwap)(nil),                // 161: alluvium.cluster.v1.StageSwap
+	(*DeleteJobs)(nil),               // 162: alluvium.cluster.v1.DeleteJobs
+	(*CachedResult)(nil),             // 163: alluvium.cluster.v1.CachedResult
+	(*SnapshotRecord)(nil),           // 164: alluvium.cluster.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 165: alluvium.cluster.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 166: alluvium.cluster.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 167: alluvium.cluster.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 168: alluvium.cluster.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 169: alluvium.cluster.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 170: alluvium.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),             // 171: alluvium.cluster.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 172: alluvium.cluster.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 173: alluvium.cluster.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 174: alluvium.cluster.v1.ControllerMember
+	(*LeaseSubtasksRequest)(nil),     // 175: alluvium.cluster.v1.LeaseSubtasksRequest
+	(*LeaseSubtasksResponse)(nil),    // 176: alluvium.cluster.v1.LeaseSubtasksResponse
+	(*SubtaskAttempt)(nil),           // 177: alluvium.cluster.v1.SubtaskAttempt
+	(*ReportSubtaskRequest)(nil),     // 178: alluvium.cluster.v1.ReportSubtaskRequest
+	(*ReportSubtaskResponse)(nil),    // 179: alluvium.cluster.v1.ReportSubtaskResponse
+	(*ApplyDDLRequest)(nil),          // 180: alluvium.cluster.v1.ApplyDDLRequest
+	(*ApplyDDLResponse)(nil),         // 181: alluvium.cluster.v1.ApplyDDLResponse
+	(*CommitRecordsRequest)(nil),     // 182: alluvium.cluster.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 183: alluvium.cluster.v1.UsageCounts
+	(*UsageRow)(nil),                 // 184: alluvium.cluster.v1.UsageRow
+	(*RecordUsage)(nil),              // 185: alluvium.cluster.v1.RecordUsage
+	(*UsageMark)(nil),                // 186: alluvium.cluster.v1.UsageMark
+	(*UsageRequest)(nil),             // 187: alluvium.cluster.v1.UsageRequest
+	(*UsageRows)(nil),                // 188: alluvium.cluster.v1.UsageRows
+	(*AuditBlock)(nil),               // 189: alluvium.cluster.v1.AuditBlock
+	(*AuditHead)(nil),                // 190: alluvium.cluster.v1.AuditHead
+	(*RecordAudit)(nil),              // 191: alluvium.cluster.v1.RecordAudit
+	(*MaintainAudit)(nil),            // 192: alluvium.cluster.v1.MaintainAudit
+	(*AuditRequest)(nil),             // 193: alluvium.cluster.v1.AuditRequest
+	(*AuditPage)(nil),                // 194: alluvium.cluster.v1.AuditPage
+	nil,                              // 195: alluvium.cluster.v1.Table.SecretsEntry
+	nil,                              // 196: alluvium.cluster.v1.Table.TaskWatermarksEntry
+	nil,                              // 197: alluvium.cluster.v1.User.AttributesEntry
+	nil,                              // 198: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 199: alluvium.cluster.v1.UpdateTable.SecretsEntry
+	nil,                              // 200: alluvium.cluster.v1.ChangeTable.SecretsEntry
+	nil,                              // 201: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	nil,                              // 202: alluvium.cluster.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.cluster.v1.Instance.role:type_name -> alluvium.cluster.v1.Role
 	11,  // 1: alluvium.cluster.v1.InstancePartitions.groups:type_name -> alluvium.cluster.v1.InstanceGroup
 	19,  // 2: alluvium.cluster.v1.Table.schema:type_name -> alluvium.cluster.v1.Schema
 	19,  // 3: alluvium.cluster.v1.Table.schema_history:type_name -> alluvium.cluster.v1.Schema
-	189, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
+	195, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
 	10,  // 5: alluvium.cluster.v1.Table.instance_partitions:type_name -> alluvium.cluster.v1.InstancePartitions
 	18,  // 6: alluvium.cluster.v1.Table.pause:type_name -> alluvium.cluster.v1.TablePause
 	18,  // 7: alluvium.cluster.v1.Table.disabled:type_name -> alluvium.cluster.v1.TablePause
-	190, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
+	196, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
 	17,  // 9: alluvium.cluster.v1.Table.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
 	16,  // 10: alluvium.cluster.v1.Table.pending:type_name -> alluvium.cluster.v1.PendingTable
 	14,  // 11: alluvium.cluster.v1.Table.horizon:type_name -> alluvium.cluster.v1.Horizon
@@ -18766,279 +19322,291 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	8,   // 16: alluvium.cluster.v1.Constraint.kind:type_name -> alluvium.cluster.v1.Constraint.Kind
 	19,  // 17: alluvium.cluster.v1.TableVersion.schema:type_name -> alluvium.cluster.v1.Schema
 	1,   // 18: alluvium.cluster.v1.Segment.status:type_name -> alluvium.cluster.v1.SegmentStatus
-	34,  // 19: alluvium.cluster.v1.Segment.delete_bitmaps:type_name -> alluvium.cluster.v1.DeleteBitmap
+	40,  // 19: alluvium.cluster.v1.Segment.delete_bitmaps:type_name -> alluvium.cluster.v1.DeleteBitmap
 	12,  // 20: alluvium.cluster.v1.Manifest.table:type_name -> alluvium.cluster.v1.Table
-	38,  // 21: alluvium.cluster.v1.Manifest.partitions:type_name -> alluvium.cluster.v1.Partition
+	44,  // 21: alluvium.cluster.v1.Manifest.partitions:type_name -> alluvium.cluster.v1.Partition
 	23,  // 22: alluvium.cluster.v1.Manifest.segments:type_name -> alluvium.cluster.v1.Segment
-	61,  // 23: alluvium.cluster.v1.Manifest.gaps:type_name -> alluvium.cluster.v1.Gap
+	67,  // 23: alluvium.cluster.v1.Manifest.gaps:type_name -> alluvium.cluster.v1.Gap
 	24,  // 24: alluvium.cluster.v1.Manifest.offline:type_name -> alluvium.cluster.v1.Manifest
-	38,  // 25: alluvium.cluster.v1.Seal.written:type_name -> alluvium.cluster.v1.Partition
-	23,  // 26: alluvium.cluster.v1.Seal.next:type_name -> alluvium.cluster.v1.Segment
-	38,  // 27: alluvium.cluster.v1.Seal.other_written:type_name -> alluvium.cluster.v1.Partition
-	23,  // 28: alluvium.cluster.v1.Seal.other_next:type_name -> alluvium.cluster.v1.Segment
-	14,  // 29: alluvium.cluster.v1.Seal.horizon:type_name -> alluvium.cluster.v1.Horizon
-	25,  // 30: alluvium.cluster.v1.PutBackup.backup:type_name -> alluvium.cluster.v1.Backup
-	23,  // 31: alluvium.cluster.v1.PutBackup.files:type_name -> alluvium.cluster.v1.Segment
-	23,  // 32: alluvium.cluster.v1.DeleteBackup.files:type_name -> alluvium.cluster.v1.Segment
-	24,  // 33: alluvium.cluster.v1.AdoptManifest.manifest:type_name -> alluvium.cluster.v1.Manifest
-	2,   // 34: alluvium.cluster.v1.Load.mode:type_name -> alluvium.cluster.v1.LoadMode
-	3,   // 35: alluvium.cluster.v1.Load.status:type_name -> alluvium.cluster.v1.LoadStatus
-	37,  // 36: alluvium.cluster.v1.Load.ranges:type_name -> alluvium.cluster.v1.RereadRange
-	36,  // 37: alluvium.cluster.v1.Load.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
-	58,  // 38: alluvium.cluster.v1.Partition.stop:type_name -> alluvium.cluster.v1.PartitionStop
-	59,  // 39: alluvium.cluster.v1.Partition.resume:type_name -> alluvium.cluster.v1.PartitionResume
-	60,  // 40: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
-	39,  // 41: alluvium.cluster.v1.Partition.stream_positions:type_name -> alluvium.cluster.v1.StreamPosition
-	39,  // 42: alluvium.cluster.v1.OffsetRange.from:type_name -> alluvium.cluster.v1.StreamPosition
-	39,  // 43: alluvium.cluster.v1.OffsetRange.to:type_name -> alluvium.cluster.v1.StreamPosition
-	61,  // 44: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
-	41,  // 45: alluvium.cluster.v1.WriteBlock.location:type_name -> alluvium.cluster.v1.BlockLocation
-	52,  // 46: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
-	44,  // 47: alluvium.cluster.v1.Commit.definitions:type_name -> alluvium.cluster.v1.Definition
-	47,  // 48: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
-	49,  // 49: alluvium.cluster.v1.CommitRun.tokens:type_name -> alluvium.cluster.v1.CommitToken
-	44,  // 50: alluvium.cluster.v1.CommitRun.definitions:type_name -> alluvium.cluster.v1.Definition
-	48,  // 51: alluvium.cluster.v1.TableRun.marks:type_name -> alluvium.cluster.v1.CommitMark
-	43,  // 52: alluvium.cluster.v1.PackedCommits.commits:type_name -> alluvium.cluster.v1.Commit
-	54,  // 53: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
-	53,  // 54: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
-	45,  // 55: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
-	56,  // 56: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	63,  // 57: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
-	191, // 58: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
-	9,   // 59: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
-	66,  // 60: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
-	9,   // 61: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
-	12,  // 62: alluvium.cluster.v1.Change.table:type_name -> alluvium.cluster.v1.Table
-	23,  // 63: alluvium.cluster.v1.Change.segment:type_name -> alluvium.cluster.v1.Segment
-	38,  // 64: alluvium.cluster.v1.Change.partition:type_name -> alluvium.cluster.v1.Partition
-	61,  // 65: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
-	62,  // 66: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
-	19,  // 67: alluvium.cluster.v1.Change.schema:type_name -> alluvium.cluster.v1.Schema
-	69,  // 68: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
-	68,  // 69: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
-	22,  // 70: alluvium.cluster.v1.Change.table_version:type_name -> alluvium.cluster.v1.TableVersion
-	42,  // 71: alluvium.cluster.v1.Change.write_block:type_name -> alluvium.cluster.v1.WriteBlock
-	67,  // 72: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
-	33,  // 73: alluvium.cluster.v1.Change.history:type_name -> alluvium.cluster.v1.TableHistory
-	43,  // 74: alluvium.cluster.v1.Change.commit:type_name -> alluvium.cluster.v1.Commit
-	46,  // 75: alluvium.cluster.v1.Change.commit_run:type_name -> alluvium.cluster.v1.CommitRun
-	4,   // 76: alluvium.cluster.v1.Job.status:type_name -> alluvium.cluster.v1.JobStatus
-	9,   // 77: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
-	72,  // 78: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
-	73,  // 79: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
-	192, // 80: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
-	75,  // 81: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
-	38,  // 82: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
-	61,  // 83: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
-	23,  // 84: alluvium.cluster.v1.EndSegmentResponse.ended:type_name -> alluvium.cluster.v1.Segment
-	23,  // 85: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
-	23,  // 86: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
-	74,  // 87: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
-	111, // 88: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
-	112, // 89: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
-	113, // 90: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
-	114, // 91: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
-	115, // 92: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
-	116, // 93: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
-	124, // 94: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
-	132, // 95: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
-	133, // 96: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
-	80,  // 97: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
-	81,  // 98: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
-	135, // 99: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
-	137, // 100: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
-	138, // 101: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
-	139, // 102: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
-	140, // 103: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
-	141, // 104: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
-	142, // 105: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
-	143, // 106: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
-	144, // 107: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
-	146, // 108: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
-	117, // 109: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
-	83,  // 110: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
-	125, // 111: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
-	136, // 112: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
-	151, // 113: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
-	152, // 114: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
-	153, // 115: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
-	148, // 116: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
-	150, // 117: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
-	118, // 118: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
-	126, // 119: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
-	128, // 120: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
-	129, // 121: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
-	123, // 122: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
-	154, // 123: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
-	155, // 124: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
-	36,  // 125: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
-	156, // 126: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
-	122, // 127: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
-	127, // 128: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
-	145, // 129: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
-	91,  // 130: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
-	103, // 131: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
-	102, // 132: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
-	94,  // 133: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
-	100, // 134: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
-	104, // 135: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
-	105, // 136: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	119, // 137: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
-	120, // 138: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
-	90,  // 139: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
-	179, // 140: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
-	185, // 141: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
-	186, // 142: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
-	26,  // 143: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
-	28,  // 144: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
-	29,  // 145: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
-	30,  // 146: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
-	31,  // 147: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
-	32,  // 148: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
-	107, // 149: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
-	55,  // 150: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
-	97,  // 151: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
-	93,  // 152: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
-	92,  // 153: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
-	95,  // 154: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
-	96,  // 155: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
-	96,  // 156: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
-	98,  // 157: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
-	98,  // 158: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
-	5,   // 159: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
-	46,  // 160: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
-	42,  // 161: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	110, // 162: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
-	42,  // 163: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	108, // 164: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
-	110, // 165: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	110, // 166: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	40,  // 167: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
-	14,  // 168: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
-	62,  // 169: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
-	9,   // 170: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
-	19,  // 171: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
-	12,  // 172: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
-	193, // 173: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
-	19,  // 174: alluvium.cluster.v1.ChangeTable.schema:type_name -> alluvium.cluster.v1.Schema
-	194, // 175: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
-	121, // 176: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
-	67,  // 177: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
-	195, // 178: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	17,  // 179: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
-	17,  // 180: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
-	89,  // 181: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
-	130, // 182: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
-	77,  // 183: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
-	131, // 184: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
-	78,  // 185: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
-	131, // 186: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
-	134, // 187: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
-	62,  // 188: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
-	62,  // 189: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
-	2,   // 190: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
-	23,  // 191: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
-	149, // 192: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
-	147, // 193: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
-	10,  // 194: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
-	68,  // 195: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
-	4,   // 196: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
-	4,   // 197: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
-	36,  // 198: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
-	23,  // 199: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
-	159, // 200: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
-	66,  // 201: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
-	140, // 202: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
-	157, // 203: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
-	23,  // 204: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
-	161, // 205: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
-	35,  // 206: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
-	160, // 207: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
-	57,  // 208: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
-	109, // 209: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
-	50,  // 210: alluvium.cluster.v1.SnapshotRecord.commit_records:type_name -> alluvium.cluster.v1.CommitRecords
-	99,  // 211: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
-	93,  // 212: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
-	106, // 213: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
-	105, // 214: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	56,  // 215: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	178, // 216: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
-	180, // 217: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
-	183, // 218: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
-	180, // 219: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
-	184, // 220: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
-	25,  // 221: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
-	31,  // 222: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
-	168, // 223: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
-	171, // 224: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
-	12,  // 225: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
-	23,  // 226: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
-	23,  // 227: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
-	12,  // 228: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
-	6,   // 229: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
-	23,  // 230: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
-	89,  // 231: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
-	89,  // 232: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
-	107, // 233: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
-	89,  // 234: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
-	66,  // 235: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
-	7,   // 236: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
-	177, // 237: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
-	178, // 238: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
-	178, // 239: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
-	196, // 240: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
-	183, // 241: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
-	183, // 242: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
-	174, // 243: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
-	70,  // 244: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
-	74,  // 245: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
-	64,  // 246: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
-	77,  // 247: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
-	78,  // 248: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
-	80,  // 249: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
-	81,  // 250: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
-	85,  // 251: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
-	85,  // 252: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
-	87,  // 253: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
-	164, // 254: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
-	166, // 255: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
-	138, // 256: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
-	83,  // 257: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
-	162, // 258: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
-	84,  // 259: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
-	169, // 260: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
-	172, // 261: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
-	176, // 262: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
-	181, // 263: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
-	187, // 264: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
-	175, // 265: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
-	71,  // 266: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
-	76,  // 267: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
-	65,  // 268: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
-	86,  // 269: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
-	79,  // 270: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
-	82,  // 271: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	82,  // 272: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	86,  // 273: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
-	86,  // 274: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
-	88,  // 275: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
-	165, // 276: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
-	167, // 277: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
-	86,  // 278: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	86,  // 279: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
-	163, // 280: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
-	86,  // 281: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	170, // 282: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
-	173, // 283: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
-	50,  // 284: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
-	182, // 285: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
-	188, // 286: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
-	265, // [265:287] is the sub-list for method output_type
-	243, // [243:265] is the sub-list for method input_type
-	243, // [243:243] is the sub-list for extension type_name
-	243, // [243:243] is the sub-list for extension extendee
-	0,   // [0:243] is the sub-list for field type_name
+	12,  // 25: alluvium.cluster.v1.DroppedTable.table:type_name -> alluvium.cluster.v1.Table
+	73,  // 26: alluvium.cluster.v1.DroppedTable.objects:type_name -> alluvium.cluster.v1.SQLObject
+	67,  // 27: alluvium.cluster.v1.DroppedTable.gaps:type_name -> alluvium.cluster.v1.Gap
+	41,  // 28: alluvium.cluster.v1.DroppedTable.loads:type_name -> alluvium.cluster.v1.Load
+	31,  // 29: alluvium.cluster.v1.DroppedTableList.tables:type_name -> alluvium.cluster.v1.DroppedTableInfo
+	12,  // 30: alluvium.cluster.v1.DroppedTableInfo.table:type_name -> alluvium.cluster.v1.Table
+	44,  // 31: alluvium.cluster.v1.Seal.written:type_name -> alluvium.cluster.v1.Partition
+	23,  // 32: alluvium.cluster.v1.Seal.next:type_name -> alluvium.cluster.v1.Segment
+	44,  // 33: alluvium.cluster.v1.Seal.other_written:type_name -> alluvium.cluster.v1.Partition
+	23,  // 34: alluvium.cluster.v1.Seal.other_next:type_name -> alluvium.cluster.v1.Segment
+	14,  // 35: alluvium.cluster.v1.Seal.horizon:type_name -> alluvium.cluster.v1.Horizon
+	25,  // 36: alluvium.cluster.v1.PutBackup.backup:type_name -> alluvium.cluster.v1.Backup
+	23,  // 37: alluvium.cluster.v1.PutBackup.files:type_name -> alluvium.cluster.v1.Segment
+	23,  // 38: alluvium.cluster.v1.DeleteBackup.files:type_name -> alluvium.cluster.v1.Segment
+	24,  // 39: alluvium.cluster.v1.AdoptManifest.manifest:type_name -> alluvium.cluster.v1.Manifest
+	2,   // 40: alluvium.cluster.v1.Load.mode:type_name -> alluvium.cluster.v1.LoadMode
+	3,   // 41: alluvium.cluster.v1.Load.status:type_name -> alluvium.cluster.v1.LoadStatus
+	43,  // 42: alluvium.cluster.v1.Load.ranges:type_name -> alluvium.cluster.v1.RereadRange
+	42,  // 43: alluvium.cluster.v1.Load.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
+	64,  // 44: alluvium.cluster.v1.Partition.stop:type_name -> alluvium.cluster.v1.PartitionStop
+	65,  // 45: alluvium.cluster.v1.Partition.resume:type_name -> alluvium.cluster.v1.PartitionResume
+	66,  // 46: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
+	45,  // 47: alluvium.cluster.v1.Partition.stream_positions:type_name -> alluvium.cluster.v1.StreamPosition
+	45,  // 48: alluvium.cluster.v1.OffsetRange.from:type_name -> alluvium.cluster.v1.StreamPosition
+	45,  // 49: alluvium.cluster.v1.OffsetRange.to:type_name -> alluvium.cluster.v1.StreamPosition
+	67,  // 50: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
+	47,  // 51: alluvium.cluster.v1.WriteBlock.location:type_name -> alluvium.cluster.v1.BlockLocation
+	58,  // 52: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
+	50,  // 53: alluvium.cluster.v1.Commit.definitions:type_name -> alluvium.cluster.v1.Definition
+	53,  // 54: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
+	55,  // 55: alluvium.cluster.v1.CommitRun.tokens:type_name -> alluvium.cluster.v1.CommitToken
+	50,  // 56: alluvium.cluster.v1.CommitRun.definitions:type_name -> alluvium.cluster.v1.Definition
+	54,  // 57: alluvium.cluster.v1.TableRun.marks:type_name -> alluvium.cluster.v1.CommitMark
+	49,  // 58: alluvium.cluster.v1.PackedCommits.commits:type_name -> alluvium.cluster.v1.Commit
+	60,  // 59: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
+	59,  // 60: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
+	51,  // 61: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
+	62,  // 62: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	69,  // 63: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
+	197, // 64: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
+	9,   // 65: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
+	72,  // 66: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
+	9,   // 67: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
+	12,  // 68: alluvium.cluster.v1.Change.table:type_name -> alluvium.cluster.v1.Table
+	23,  // 69: alluvium.cluster.v1.Change.segment:type_name -> alluvium.cluster.v1.Segment
+	44,  // 70: alluvium.cluster.v1.Change.partition:type_name -> alluvium.cluster.v1.Partition
+	67,  // 71: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
+	68,  // 72: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
+	19,  // 73: alluvium.cluster.v1.Change.schema:type_name -> alluvium.cluster.v1.Schema
+	75,  // 74: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
+	74,  // 75: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
+	22,  // 76: alluvium.cluster.v1.Change.table_version:type_name -> alluvium.cluster.v1.TableVersion
+	48,  // 77: alluvium.cluster.v1.Change.write_block:type_name -> alluvium.cluster.v1.WriteBlock
+	73,  // 78: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
+	39,  // 79: alluvium.cluster.v1.Change.history:type_name -> alluvium.cluster.v1.TableHistory
+	49,  // 80: alluvium.cluster.v1.Change.commit:type_name -> alluvium.cluster.v1.Commit
+	52,  // 81: alluvium.cluster.v1.Change.commit_run:type_name -> alluvium.cluster.v1.CommitRun
+	4,   // 82: alluvium.cluster.v1.Job.status:type_name -> alluvium.cluster.v1.JobStatus
+	9,   // 83: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
+	78,  // 84: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
+	79,  // 85: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
+	198, // 86: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	81,  // 87: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
+	44,  // 88: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
+	67,  // 89: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
+	23,  // 90: alluvium.cluster.v1.EndSegmentResponse.ended:type_name -> alluvium.cluster.v1.Segment
+	23,  // 91: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
+	23,  // 92: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
+	80,  // 93: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
+	117, // 94: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
+	118, // 95: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
+	119, // 96: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
+	120, // 97: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
+	121, // 98: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
+	122, // 99: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
+	130, // 100: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
+	138, // 101: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
+	139, // 102: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
+	86,  // 103: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
+	87,  // 104: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
+	141, // 105: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
+	143, // 106: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
+	144, // 107: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
+	145, // 108: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
+	146, // 109: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
+	147, // 110: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
+	148, // 111: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
+	149, // 112: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
+	150, // 113: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
+	152, // 114: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
+	123, // 115: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
+	89,  // 116: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
+	131, // 117: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
+	142, // 118: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
+	157, // 119: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
+	158, // 120: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
+	159, // 121: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
+	154, // 122: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
+	156, // 123: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
+	124, // 124: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
+	132, // 125: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
+	134, // 126: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
+	135, // 127: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
+	129, // 128: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
+	160, // 129: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
+	161, // 130: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
+	42,  // 131: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
+	162, // 132: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
+	128, // 133: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
+	133, // 134: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
+	151, // 135: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
+	97,  // 136: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
+	109, // 137: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
+	108, // 138: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
+	100, // 139: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
+	106, // 140: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
+	110, // 141: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
+	111, // 142: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	125, // 143: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
+	126, // 144: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
+	96,  // 145: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
+	185, // 146: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
+	191, // 147: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
+	192, // 148: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
+	32,  // 149: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
+	34,  // 150: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
+	35,  // 151: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
+	36,  // 152: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
+	27,  // 153: alluvium.cluster.v1.Command.undrop_table:type_name -> alluvium.cluster.v1.UndropTable
+	28,  // 154: alluvium.cluster.v1.Command.purge_dropped_tables:type_name -> alluvium.cluster.v1.PurgeDroppedTables
+	37,  // 155: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
+	38,  // 156: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
+	113, // 157: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
+	61,  // 158: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
+	103, // 159: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
+	99,  // 160: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
+	98,  // 161: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
+	101, // 162: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
+	102, // 163: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
+	102, // 164: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
+	104, // 165: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
+	104, // 166: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
+	5,   // 167: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
+	52,  // 168: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
+	48,  // 169: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	116, // 170: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
+	48,  // 171: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	114, // 172: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
+	116, // 173: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	116, // 174: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	46,  // 175: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
+	14,  // 176: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
+	68,  // 177: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
+	9,   // 178: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
+	19,  // 179: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
+	12,  // 180: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
+	199, // 181: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
+	19,  // 182: alluvium.cluster.v1.ChangeTable.schema:type_name -> alluvium.cluster.v1.Schema
+	200, // 183: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
+	127, // 184: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
+	73,  // 185: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
+	201, // 186: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	17,  // 187: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
+	17,  // 188: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
+	95,  // 189: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
+	136, // 190: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
+	83,  // 191: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
+	137, // 192: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
+	84,  // 193: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
+	137, // 194: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
+	140, // 195: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
+	68,  // 196: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
+	68,  // 197: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
+	2,   // 198: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
+	23,  // 199: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
+	155, // 200: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
+	153, // 201: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
+	10,  // 202: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
+	74,  // 203: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
+	4,   // 204: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
+	4,   // 205: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
+	42,  // 206: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
+	23,  // 207: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
+	165, // 208: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
+	72,  // 209: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
+	146, // 210: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
+	163, // 211: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
+	23,  // 212: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
+	167, // 213: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
+	41,  // 214: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
+	166, // 215: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
+	63,  // 216: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
+	115, // 217: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
+	56,  // 218: alluvium.cluster.v1.SnapshotRecord.commit_records:type_name -> alluvium.cluster.v1.CommitRecords
+	105, // 219: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
+	99,  // 220: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
+	112, // 221: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
+	111, // 222: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	62,  // 223: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	184, // 224: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
+	186, // 225: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
+	189, // 226: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
+	186, // 227: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
+	190, // 228: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
+	25,  // 229: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
+	26,  // 230: alluvium.cluster.v1.SnapshotRecord.dropped_table:type_name -> alluvium.cluster.v1.DroppedTable
+	23,  // 231: alluvium.cluster.v1.SnapshotRecord.dropped_segment:type_name -> alluvium.cluster.v1.Segment
+	37,  // 232: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
+	174, // 233: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
+	177, // 234: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
+	12,  // 235: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
+	23,  // 236: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
+	23,  // 237: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
+	12,  // 238: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
+	6,   // 239: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
+	23,  // 240: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
+	95,  // 241: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
+	95,  // 242: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
+	113, // 243: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
+	95,  // 244: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
+	72,  // 245: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
+	7,   // 246: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
+	183, // 247: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
+	184, // 248: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
+	184, // 249: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
+	202, // 250: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
+	189, // 251: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
+	189, // 252: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
+	180, // 253: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
+	76,  // 254: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
+	80,  // 255: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
+	70,  // 256: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
+	83,  // 257: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
+	84,  // 258: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
+	86,  // 259: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
+	87,  // 260: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
+	91,  // 261: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
+	91,  // 262: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
+	93,  // 263: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
+	170, // 264: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
+	172, // 265: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
+	144, // 266: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
+	89,  // 267: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
+	168, // 268: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
+	90,  // 269: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
+	175, // 270: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
+	178, // 271: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
+	182, // 272: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
+	29,  // 273: alluvium.cluster.v1.Controller.ListDroppedTables:input_type -> alluvium.cluster.v1.DroppedTablesRequest
+	187, // 274: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
+	193, // 275: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
+	181, // 276: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
+	77,  // 277: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
+	82,  // 278: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
+	71,  // 279: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
+	92,  // 280: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
+	85,  // 281: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
+	88,  // 282: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	88,  // 283: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	92,  // 284: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
+	92,  // 285: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
+	94,  // 286: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
+	171, // 287: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
+	173, // 288: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
+	92,  // 289: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	92,  // 290: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
+	169, // 291: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
+	92,  // 292: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	176, // 293: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
+	179, // 294: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
+	56,  // 295: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
+	30,  // 296: alluvium.cluster.v1.Controller.ListDroppedTables:output_type -> alluvium.cluster.v1.DroppedTableList
+	188, // 297: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
+	194, // 298: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
+	276, // [276:299] is the sub-list for method output_type
+	253, // [253:276] is the sub-list for method input_type
+	253, // [253:253] is the sub-list for extension type_name
+	253, // [253:253] is the sub-list for extension extendee
+	0,   // [0:253] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }
@@ -19047,7 +19615,7 @@ func file_pb_cluster_proto_init() {
 		return
 	}
 	file_pb_cluster_proto_msgTypes[11].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[57].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[63].OneofWrappers = []any{
 		(*Change_Instance)(nil),
 		(*Change_Table)(nil),
 		(*Change_Segment)(nil),
@@ -19064,9 +19632,9 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[71].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[72].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[80].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[77].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[78].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[86].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),
 		(*Command_RemoveInstance)(nil),
@@ -19126,11 +19694,13 @@ func file_pb_cluster_proto_init() {
 		(*Command_PutBackup)(nil),
 		(*Command_DeleteBackup)(nil),
 		(*Command_AdoptManifest)(nil),
+		(*Command_UndropTable)(nil),
+		(*Command_PurgeDroppedTables)(nil),
 		(*Command_PutPart)(nil),
 		(*Command_JoinParts)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[138].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[149].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[144].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[155].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -19153,6 +19723,8 @@ func file_pb_cluster_proto_init() {
 		(*SnapshotRecord_AuditMark)(nil),
 		(*SnapshotRecord_AuditHead)(nil),
 		(*SnapshotRecord_Backup)(nil),
+		(*SnapshotRecord_DroppedTable)(nil),
+		(*SnapshotRecord_DroppedSegment)(nil),
 		(*SnapshotRecord_Part)(nil),
 	}
 	type x struct{}
@@ -19161,7 +19733,7 @@ func file_pb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   188,
+			NumMessages:   194,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

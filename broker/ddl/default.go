@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"context"
+	"strconv"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -33,9 +34,15 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	if err != nil {
 		return err
 	}
-	if v.Type.List {
+	switch {
+	case v.Type.List:
 		f.Computed = sqlquote.Literal(text) + "::" + f.Type.String()
 		return nil
+	// PostgreSQL accepts spellings such as 'yes' and ' 1', which a stored default cannot have.
+	case f.Type.ID == schema.TypeBool:
+		text = strconv.FormatBool(v.I != 0)
+	case f.Type.IsInteger():
+		text = strconv.FormatInt(v.I, 10)
 	}
 	f.Default, f.HasDefault = text, true
 	return nil

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"sync"
 	"time"
-
-	"github.com/alluviumdb/alluvium/api/rest"
 )
 
 // people inserts people, and erases one after another with the two jobs that `alluvium privacy erase`
@@ -29,6 +27,12 @@ type person struct {
 	inserted time.Time // zero unless the INSERT was acknowledged
 	doomed   bool      // an erasure has begun
 	erased   time.Time // zero until the erasure has finished
+}
+
+// jobInfo is the controller's description of a job.
+type jobInfo struct {
+	ID, Kind, Status, Error string
+	Finished                int64 `json:"finishedMillis"` // 0 until the job finishes
 }
 
 func (*people) name() string { return "people" }
@@ -66,7 +70,7 @@ func (ps *people) advanceErasure(ctx context.Context, c *client) error {
 	if ps.job == "" {
 		return ps.startJob(ctx, c.runner.cluster)
 	}
-	var job rest.JobInfo
+	var job jobInfo
 	if err := c.runner.cluster.Call(ctx, "GET", "/v1/jobs/"+ps.job, nil, &job); err != nil {
 		return err
 	}
@@ -97,7 +101,7 @@ func (ps *people) advanceErasure(ctx context.Context, c *client) error {
 
 func (ps *people) startJob(ctx context.Context, cluster Cluster) error {
 	if ps.purged {
-		var job rest.JobInfo
+		var job jobInfo
 		err := cluster.Call(ctx, "POST", "/v1/wipe", nil, &job)
 		ps.job = job.ID
 		return err
@@ -105,7 +109,7 @@ func (ps *people) startJob(ctx context.Context, cluster Cluster) error {
 	if !ps.unfinished() && !ps.chooseVictim() {
 		return nil
 	}
-	var res struct{ Job rest.JobInfo }
+	var res struct{ Job jobInfo }
 	err := cluster.Call(ctx, "POST", "/v1/tables/people/purge", fmt.Appendf(nil, `{"where":"id = %d"}`, ps.erasing), &res)
 	ps.job = res.Job.ID
 	return err

@@ -71,3 +71,21 @@ func TestCurrentValueBelongsToSequence(t *testing.T) {
 		select currval('s') => 7
 	`)
 }
+
+func TestNextValueFollowsOrderAndLimit(t *testing.T) {
+	testengine.RunScript(t, `
+		create sequence s
+		create table t (k int, v text)
+		insert into t values (1, 'c'), (2, 'a'), (3, 'b')
+		select nextval('s') from generate_series(1, 10000) limit 2 => 1 2
+		select currval('s') => 2
+		select k, nextval('s') from t order by v => 2|3 3|4 1|5
+		select nextval('s'), v from t order by 2 desc, k + 1 limit 1 => 6|c
+		select nextval('s') from t limit 1 => 7
+		select nextval('s'), currval('s') from t order by k limit 1 => 8|8
+		select nextval('s') from t order by 1 desc limit 1 => 11
+		select k, count(*), (select nextval('s') + k) from t group by k order by k desc limit 2 => 3|1|15 2|1|15
+		select setval('s', k) from t order by k desc limit 1 => 3
+		select currval('s') => 3
+	`)
+}

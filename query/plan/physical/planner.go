@@ -8,6 +8,8 @@
 package physical
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
@@ -15,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 	"github.com/alluviumdb/alluvium/query/plan/rewrite"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
 // Plan is the output of physical planning.
@@ -220,6 +223,9 @@ func (p *planner) output(n plan.Node, l *layout, q *logical.Query, b *logical.Se
 	if err != nil {
 		return nil, err
 	}
+	if (len(keys) > 0 || q.Limit != nil) && postponesTargets(b) {
+		return p.projectLast(n, lowered, o.out[:len(b.Targets)], keys, q, outer)
+	}
 	n = p.project(n, lowered, o.out)
 	if b.PinotGaps != nil {
 		n = planPinotGaps(b.PinotGaps, n, filled)
@@ -237,6 +243,38 @@ func (p *planner) output(n plan.Node, l *layout, q *logical.Query, b *logical.Se
 		return nil, err
 	}
 	return dropColumns(n, len(b.Targets)), nil
+}
+
+// postponesTargets reports whether a select list must be computed after ORDER BY and LIMIT. As in
+// PostgreSQL, a function such as nextval is then called in the order of the result, and not for the
+// rows beyond the limit. DISTINCT, gap filling and set-returning functions need the list earlier.
+func postponesTargets(b *logical.SelectBody) bool {
+	effects, sets := false, false
+	b.EachOutput(func(e plan.Expr) {
+		sets = sets || plan.Contains(e, plan.IsSetCall)
+		logical.WalkDeep(e, func(x plan.Expr) {
+			call, ok := x.(*plan.Call)
+			effects = effects || ok && sqltree.HasSideEffect(call.Fn)
+		})
+	})
+	return effects && !sets && !b.Distinct && len(b.DistinctOn) == 0 && b.PinotGaps == nil
+}
+
+// projectLast sorts and limits n, and then computes the columns in out. exprs holds their expressions
+// over n, followed by those of additional sort keys. keys refer to positions in exprs.
+func (p *planner) projectLast(n plan.Node, exprs []plan.Expr, out []plan.OutCol, keys []plan.SortKey, q *logical.Query, outer *outerLink) (plan.Node, error) {
+	final := slices.Clone(exprs)
+	if len(keys) > 0 {
+		early, cols := plan.ColumnRefs(n), slices.Clone(n.Columns())
+		for i := range keys {
+			at := keys[i].Expr.(*plan.ColRef).Index
+			final[at] = &plan.ColRef{Index: len(early), Typ: exprs[at].Type()}
+			keys[i].Expr, early, cols = final[at], append(early, exprs[at]), append(cols, plan.OutCol{Type: exprs[at].Type()})
+		}
+		n = &plan.Sort{Input: p.project(n, early, cols), Keys: keys, Limit: -1}
+	}
+	n, err := p.limit(n, q, outer)
+	return &plan.Project{Input: n, Exprs: final[:len(out)], Out: out}, err
 }
 
 // outputs collects the expressions of a select list and its sort keys.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +24,8 @@ func defaultOf(e *entry, f *schema.Field) any {
 	switch {
 	case f.Identity != "" && !ddl.Generated(f):
 		return nil
+	case valueKeyword.MatchString(f.Computed):
+		return strings.ToUpper(f.Computed)
 	case f.Computed != "":
 		return f.Computed
 	case !f.HasDefault || !e.table.Schema.ColumnNulls:
@@ -41,6 +44,10 @@ func defaultOf(e *entry, f *schema.Field) any {
 	}
 	return sqlquote.Literal(f.Default) + "::" + typ
 }
+
+// valueKeyword matches the functions that SQL calls with a keyword. Schema tools compare a default
+// with the text that PostgreSQL prints, which has these keywords in upper case.
+var valueKeyword = regexp.MustCompile(`^(current_(date|time|timestamp|user)|localtime|localtimestamp|session_user)(\(\d\))?$`)
 
 func identityOf(f *schema.Field) any {
 	return map[string]any{"always": "ALWAYS", "default": "BY DEFAULT"}[f.Identity]

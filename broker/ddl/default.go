@@ -34,6 +34,9 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 		return err
 	}
 	if v.Type.List {
+		if v.Type.Elem().IsText() { // quote the elements as PostgreSQL does, because schema tools compare the text
+			text = textio.FormatValue(&fn.Context{}, v)
+		}
 		f.Computed = sqlquote.Literal(text) + "::" + f.Type.String()
 		return nil
 	}

@@ -56,6 +56,13 @@ func TestIdentityOptionsOfColumns(t *testing.T) {
 	`)
 }
 
+func TestDefaultsAreSpelledAsInPostgreSQL(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a timestamp default current_timestamp, b time default localtime(3), c text[] default '{"a", "b c",null}', d date default now())
+		select column_default from information_schema.columns where table_name = 't' order by ordinal_position => CURRENT_TIMESTAMP LOCALTIME(3) '{a,"b c",NULL}'::text[] now()
+	`)
+}
+
 func TestPrivilegeViews(t *testing.T) {
 	testengine.RunScript(t, `
 		create role team

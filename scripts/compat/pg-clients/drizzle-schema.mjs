@@ -11,6 +11,7 @@ export const halls = cinema.table('halls', {
   name: varchar({ length: altered ? 40 : 10 }).notNull().unique(),
   token: uuid().defaultRandom(),
   opened: timestamp({ withTimezone: true }).defaultNow(),
+  changed: timestamp().default(sql`CURRENT_TIMESTAMP`),
   kind: altered ? text().default('large').notNull() : text().default('small'),
   ...(altered && { extras: jsonb().default({ seats: 0 }).notNull() }),
 }, (t) => [uniqueIndex('halls_by_token').on(t.token)])
@@ -19,7 +20,7 @@ export const seats = cinema.table('seats', {
   hall: integer().notNull(),
   seat: integer().notNull(),
   price: altered ? numeric({ precision: 8, scale: 2 }) : integer(),
-  tags: text().array(),
+  tags: text().array().default(['aisle']),
 }, (t) => [
   primaryKey({ columns: [t.hall, t.seat] }),
   foreignKey({ name: 'seat_in_hall', columns: [t.hall], foreignColumns: [halls.id] }).onDelete('cascade'),

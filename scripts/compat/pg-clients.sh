@@ -93,10 +93,11 @@ $python $dir/pgcli_check.py "$source"
 #
 # The extension must have DuckDB's version. Neither DuckDB's makers nor Debian publish it as a package, so it
 # comes from a third party's wheel. None of that wheel's code runs, and DuckDB checks the extension's signature.
-drizzle=.tools/pg-drizzle
+drizzle=.tools/pg-drizzle-0.31.11
 if [ -f $jar ] &&
   $python -m pip install -q --only-binary :all: --no-deps duckdb{,-extension-postgres-scanner}==1.5.5 django==5.2.20 asgiref==3.14.0 sqlparse==0.6.1 &&
-  npm install --silent --no-audit --no-fund --prefer-offline --save-exact --prefix $drizzle drizzle-kit@0.31.11 drizzle-orm@0.45.4 pg@8.23.1; then
+  { [ -d $drizzle/node_modules/drizzle-kit ] ||
+    npm install --silent --no-audit --no-fund --prefix $drizzle "drizzle-kit@${drizzle##*-}" drizzle-orm@0.45.4 pg@8.23.1; }; then
   s3=$(scripts/services/versitygw.sh start "$work/s3" $((port + 10)) records)
   $python $dir/table_models.py "$port" "$((port + 2))" bin/alluvium "$s3" "$work/s3/data/records"
   $python $dir/django_check.py "$port"

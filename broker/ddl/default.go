@@ -36,6 +36,9 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	}
 	switch {
 	case v.Type.List:
+		if v.Type.Elem().IsText() { // quote the elements as PostgreSQL does, because schema tools compare the text
+			text = textio.FormatValue(&fn.Context{}, v)
+		}
 		f.Computed = sqlquote.Literal(text) + "::" + f.Type.String()
 		return nil
 	// PostgreSQL accepts spellings such as 'yes' and ' 1', which a stored default cannot have.

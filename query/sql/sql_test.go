@@ -171,7 +171,7 @@ func TestParseErrors(t *testing.T) {
 	f("select \x00", invalidByteSequence, "invalid byte sequence", "", 0)
 	f("select sum(a) over (rows between current row and 1 preceding) from t", "42P20", "frame starting from current row", "", 50)
 	f("select * from t as of snapshot x", "42601", "AS OF SNAPSHOT requires", "Use SHOW last_snapshot to get the snapshot of the most recent query.", 17)
-	f("erase from t", "42601", "requires a WHERE clause", "Use DROP TABLE to erase all keys.", 13)
+	f("erase from t", "42601", "requires a WHERE clause", "Use DROP TABLE and PURGE DROPPED TABLE to erase all keys.", 13)
 	f("select a from t group by valid_time every '1 day'", "22023", "VALID_TIME EVERY requires",
 		"Add FOR VALID_TIME FROM <start> TO <end> after the table name.", 26)
 	f("select a from t group by valid_time every '1 day' at time zone x", "42601", "the time zone of VALID_TIME EVERY", "", 51)

@@ -268,9 +268,7 @@ func acceptedDifference(sql string, got, want *Result) bool {
 			// After a subscript has failed in a filter, PostgreSQL takes "last" from the wrong array.
 			want.Error == "22033" && lastBeforeFilter.MatchString(sql)
 	}
-	// In silent mode, PostgreSQL goes on after an error at the first level of .**, and at no other.
-	silent := strings.HasSuffix(sql, ", true)") || strings.Contains(sql, " @? ") || strings.Contains(sql, " @@ ")
-	return silent && strings.Contains(sql, ".**")
+	return false
 }
 
 // comparer runs statements on both engines.

@@ -171,7 +171,11 @@ func roundedText(c *fn.Call, i int, f *numFormat) (text string, neg bool, err er
 		if math.IsNaN(x) || math.IsInf(x, 0) {
 			return specialText(x, f)
 		}
-		x *= math.Pow10(f.shift)
+		if v.Kind() == schema.KindFloat32 { // V multiplies in the precision of the argument
+			x = float64(float32(x) * float32(math.Pow10(f.shift)))
+		} else {
+			x *= math.Pow10(f.shift)
+		}
 		if f.sci {
 			return strconv.FormatFloat(math.Abs(x), 'e', f.fracs, 64), x < 0, nil
 		}

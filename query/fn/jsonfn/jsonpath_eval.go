@@ -107,6 +107,9 @@ type pathEvaluator struct {
 	// lenient is true if an accessor that does not fit its item yields nothing instead of an error. This
 	// holds in lax mode, and in strict mode after .**.
 	lenient bool
+	// inPredicate is true while the operands of a predicate are evaluated. A data error then makes the
+	// predicate unknown instead of ending the statement.
+	inPredicate bool
 	// foreignObjects counts the objects outside the document to which .keyvalue() has given an id.
 	foreignObjects int
 	// held is the size in bytes of the sequences in use. reserved is the part of its peak that has been
@@ -327,7 +330,10 @@ func (e *pathEvaluator) subscript(s *textio.PathStep, it *item, last int) (int, 
 func (e *pathEvaluator) descend(s *textio.PathStep, it *item, level int, emit emitFunc) error {
 	isLeaf := level > 0 && it.kind() != "array" && it.kind() != "object"
 	if level >= s.MinLevel || isLeaf && s.MinLevel == textio.LastLevel && s.MaxLevel == textio.LastLevel {
-		if err := emit(it); err != nil {
+		// Where a data error does not end the statement, PostgreSQL forgets one that the starting container
+		// has caused, and goes on to the container's children. It stops at an error on any other level.
+		forget := level == 0 && (e.silent || e.inPredicate) && (it.kind() == "array" || it.kind() == "object")
+		if err := emit(it); err != nil && (!forget || !isDataError(err)) {
 			return err
 		}
 	}
@@ -434,6 +440,8 @@ func (t truth) item() *item { return &item{text: []byte([...]string{"false", "nu
 // test evaluates a predicate. It never returns a data error.
 func (e *pathEvaluator) test(s *textio.PathStep, it *item) (t truth, err error) {
 	defer e.releaseTo(e.held)
+	defer func(before bool) { e.inPredicate = before }(e.inPredicate)
+	e.inPredicate = true
 	switch s.Op {
 	case textio.PathAnd:
 		if t, err = e.test(s.Args[0], it); err != nil || t == isFalse {

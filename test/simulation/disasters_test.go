@@ -47,12 +47,18 @@ var disasters = map[string]func(context.Context, *cluster, *workload.Runner) tim
 		c.writeForkedHistory(ctx)
 		c.killAll()
 		c.restore(ctx, c.machines, recovery.RestoreOptions{})
-		var restored map[string]string
-		must(c.t, c.Call(ctx, "GET", "/cluster/configs", nil, &restored))
-		if value, spliced := restored[forkedSetting]; spliced {
-			c.t.Fatalf("the restored cluster has %s = %s from the forked history", forkedSetting, value)
-		}
+		c.expectNoAbandonedChange(ctx)
 		return lostAt
+	},
+	"return to an earlier time": func(ctx context.Context, c *cluster, runner *workload.Runner) time.Time {
+		to := time.Now()
+		time.Sleep(time.Millisecond)
+		c.makeAbandonedChange(ctx, 1)
+		time.Sleep(3 * recoveryPointObjective) // merges, retention and erasures replace the files of that time
+		c.halt(runner)
+		c.restore(ctx, c.machines, recovery.RestoreOptions{To: to})
+		c.expectNoAbandonedChange(ctx)
+		return to.Add(recoveryPointObjective) // no write before the chosen time may be lost
 	},
 }
 
@@ -90,16 +96,29 @@ func (c *cluster) copyDisks() (revert func()) {
 // and the return to it.
 const forkedEntries = 1000
 
-// forkedSetting is a cluster setting that only the forked history has.
-const forkedSetting = "alluvium.quota.forked"
+// abandonedSetting is a cluster setting that only a history has which the restore must leave behind.
+const abandonedSetting = "alluvium.quota.abandoned"
+
+// makeAbandonedChange commits a value of abandonedSetting that depends on n, which is positive.
+func (c *cluster) makeAbandonedChange(ctx context.Context, n int) {
+	c.eventually(func() error {
+		return c.Call(ctx, "POST", "/cluster/configs", fmt.Appendf(nil, `{%q:"tenant=nobody; queries=%d/s"}`, abandonedSetting, n), nil)
+	})
+}
+
+func (c *cluster) expectNoAbandonedChange(ctx context.Context) {
+	var restored map[string]string
+	must(c.t, c.Call(ctx, "GET", "/cluster/configs", nil, &restored))
+	if value, found := restored[abandonedSetting]; found {
+		c.t.Fatalf("the restored cluster has %s = %s from the abandoned history", abandonedSetting, value)
+	}
+}
 
 // writeForkedHistory commits to a cluster that runs on older disks until its log is longer than that of
 // the abandoned history. It then waits until the leader has reported the fork and has had time to archive.
 func (c *cluster) writeForkedHistory(ctx context.Context) {
 	for i := range forkedEntries {
-		c.eventually(func() error {
-			return c.Call(ctx, "POST", "/cluster/configs", fmt.Appendf(nil, `{%q:"tenant=nobody; queries=%d/s"}`, forkedSetting, i+1), nil)
-		})
+		c.makeAbandonedChange(ctx, i+1)
 	}
 	c.eventually(func() error {
 		var reports []string
@@ -137,9 +156,7 @@ func (c *cluster) restore(ctx context.Context, lost []*machine, opts recovery.Re
 // checkComplete returns an error if the deep store lacks rows of a restored state.
 func checkComplete(restored *recovery.Restored) error {
 	for _, table := range restored.Tables {
-		// Ignore the tables of the migrations workload. It drops tables, and DROP TABLE deletes
-		// files immediately, so a restore cannot recover them (docs/known-limitations.md).
-		if missing := table.MissingSegmentRows + table.MissingUnsealedRows; missing > 0 && !strings.HasPrefix(table.Name, "migration_") {
+		if missing := table.MissingSegmentRows + table.MissingUnsealedRows; missing > 0 {
 			return fmt.Errorf("the deep store lacks %d rows of %s that were committed before the recovery point", missing, table.Name)
 		}
 	}

@@ -218,7 +218,6 @@ func TestOutage(t *testing.T) {
 	})
 }
 
-// Writers that give up on a hanging store must not prolong the wait of the others.
 // An upload is retried for as long as its lease is renewed, and no longer.
 func TestUploadLapsesWithItsLease(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
@@ -239,6 +238,7 @@ func TestUploadLapsesWithItsLease(t *testing.T) {
 	})
 }
 
+// Writers that give up on a hanging store must not prolong the wait of the others.
 func TestHangingStore(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)

@@ -20,7 +20,7 @@ const undropWait = 20 * time.Second
 
 // expiry returns when a dropped table leaves the restore window.
 func expiry(st *state.State, d *pb.DroppedTable) time.Time {
-	return time.UnixMicro(d.TimeMicros).Add(st.UndropWindow())
+	return time.UnixMicro(d.TimeMicros).Add(st.RestoreWindow())
 }
 
 // ListDroppedTables describes the dropped tables; see pb.DroppedTablesRequest.

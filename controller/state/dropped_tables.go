@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -19,12 +17,6 @@ import (
 //
 // An undropped table is in the same position as one of a restored cluster: servers download its durable
 // segments, and rebuild the others from the blocks or the stream.
-
-// UndropWindow returns how long dropped tables are kept. Unlike RestoreWindow, it is unaffected by an
-// erasure, which deletes only the dropped tables that may hold its rows.
-func (s *State) UndropWindow() time.Duration {
-	return clusterstate.RestoreWindow(s.Setting(clusterstate.SettingRestoreWindow))
-}
 
 // DroppedTables iterates over the dropped tables by ID.
 func (s *State) DroppedTables() iter.Seq[*pb.DroppedTable] { return valuesWithPrefix(s.dropped, "") }
@@ -101,7 +93,7 @@ func (t *tx) deleteWrites(id uint32) {
 // keepsDropped reports whether the tables that c drops are kept for UNDROP TABLE. A table that no
 // transaction has committed is not, nor is one with rows that a purge has yet to remove.
 func (t *tx) keepsDropped(c *pb.DeleteTable, list []*pb.Table) bool {
-	return !c.Permanent && t.UndropWindow() > 0 && !slices.ContainsFunc(list, func(tab *pb.Table) bool {
+	return !c.Permanent && t.RestoreWindow() > 0 && !slices.ContainsFunc(list, func(tab *pb.Table) bool {
 		committed := t.base.Table(tab.Id)
 		return committed == nil || committed.Pending != nil || t.base.awaitsPurge(committed)
 	})
@@ -223,6 +215,9 @@ func (t *tx) purgeDropped(id uint32) {
 				t.window.Release(t.entry(), seg.TableId, seg.Uri)
 			}
 		}
+		if tw := t.window.Table(d.Table.Id); tw != nil {
+			t.forgetIfDropped(tw)
+		}
 	}
 }
 
@@ -280,6 +275,7 @@ func (t *tx) restoreDropped(d *pb.DroppedTable) {
 	// A transaction from before the drop may still be open, but what its conflict checks need is gone.
 	t.expireSnapshots(tab.Id)
 	t.keys.MarkEvicted(tab.Id, t.written(tab.Id), d.Index)
+	t.window.Edit(tab.Id).ChangedMicros = t.cmd.TimeMicros
 	if tab.Temporal {
 		t.recordTableChange(tab, nil)
 		t.newCommit.Message = "UNDROP TABLE " + tab.Name

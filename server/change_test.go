@@ -289,6 +289,8 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 				c.awaitEvents(250)
 				c.awaitDurable(2)
 				if whileDown {
+					// The files of a table that can be undropped would wait for the server's sweep of orphans.
+					c.call("POST", "/cluster/configs", []byte(`{"alluvium.restore.window":"0"}`))
 					c.srv.Close()
 				}
 				c.call("DELETE", "/tables/events", nil)

@@ -139,7 +139,8 @@ func testRestoreBeforeErasure(t *testing.T, cfg Config) {
 	stream := newOrderStream(t)
 	stream.produceUpTo(300)
 	run(t, conn,
-		"CREATE TABLE streamed (id bigint, city text) WITH (stream = kafka, stream.topic = orders, stream.start = smallest, stream.brokers = '"+stream.addr+"')",
+		"CREATE TABLE streamed (id bigint, city text) "+
+			"WITH (stream = kafka, stream.topic = orders, stream.start = smallest, stream.brokers = '"+stream.addr+"')",
 		"CREATE TABLE people (id int PRIMARY KEY, name text)",
 		"CREATE TABLE orders (id int, note text)",
 		"CREATE TABLE former (name text)", "INSERT INTO former VALUES ('"+marker+"')", "DROP TABLE former",

@@ -186,6 +186,9 @@ func TestUndropRestoresRows(t *testing.T) {
 	c.do("DELETE", "/tables/"+names[0], nil, nil)
 	eventuallyEmpty(t, filepath.Join(c.cfg.DataDir, "server", "segments"))
 	send()
+	var wipe struct{ ID string }
+	c.do("POST", "/v1/wipe", nil, &wipe) // must spare the dropped tables
+	c.eventually("SELECT count(*) FROM system.jobs WHERE status = 'DONE' AND job_id = '"+wipe.ID+"'", 1)
 	c.restart()
 	c.conn = c.connect()
 	for _, name := range names {

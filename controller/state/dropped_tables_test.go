@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -187,4 +188,36 @@ func TestSecretsOfDroppedTable(t *testing.T) {
 	if secret := []byte("hunter2"); !bytes.Contains(snapshotOf(t, m.st), secret) || bytes.Contains(sealed, secret) || bytes.Contains(exported.Bytes(), secret) {
 		t.Error("the secret is missing from the state, or is in its sealed copy or its export")
 	}
+}
+
+// A restore to an earlier time must not bring back a dropped table that has since been purged or erased.
+func TestRestoreOmitsErasedDroppedTables(t *testing.T) {
+	m := newMachine(t)
+	ids := map[string]uint32{}
+	for _, name := range []string{"kept", "purged", "erased"} {
+		m.must(bareTable(name))
+		ids[name] = m.st.TableByName(name).Id
+		m.must(deleteTable(name))
+	}
+	past, at := m.st, time.Unix(int64(m.index), 0)
+	begin := func(job *pb.Job) { m.must(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: job}}}) }
+	m.must(purgeDropped(ids["purged"]))
+	begin(&pb.Job{Kind: clusterstate.JobWipe})
+	restored, err := past.WithErasures(m.st, at)
+	if earliest, _ := m.st.EarliestRestore(at); err != nil || earliest.After(at) {
+		t.Fatalf("the earliest restore is to %v, want %v (error: %v)", earliest, at, err)
+	}
+
+	m.must(undrop(ids["erased"]))
+	begin(&pb.Job{Kind: clusterstate.JobPurge, TableId: ids["erased"]})
+	for name, id := range ids {
+		if got := m.st.Erasing()(id); got != (name != "kept") {
+			t.Errorf("the wipe covers table %s: %t", name, got)
+		}
+	}
+	if earliest, reason := m.st.EarliestRestore(at); !earliest.After(at) || !strings.Contains(reason, `"erased"`) {
+		t.Errorf("the earliest restore is to %v: %s", earliest, reason)
+	}
+	m.st = restored
+	m.expectDropped("kept erased")
 }

@@ -44,17 +44,14 @@ func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 		if err != nil {
 			return err
 		}
-		cmd := &pb.ArchiveCommits{Run: run, Records: records}
-		if deep := c.DeepStore; deep != nil {
-			run.Object, cmd.Records = commitsKey(c.Cluster.State().ClusterID, run), nil
-			if err := deep.Put(ctx, run.Object, bytes.NewReader(records), int64(len(records))); err != nil {
-				return fmt.Errorf("%s: %w", run.Object, err)
-			}
-			if err := ctx.Err(); err != nil { // leadership was lost during the upload
-				return err
-			}
+		run.Object = commitsKey(c.Cluster.State().ClusterID, run)
+		if err := c.DeepStore.Put(ctx, run.Object, bytes.NewReader(records), int64(len(records))); err != nil {
+			return fmt.Errorf("%s: %w", run.Object, err)
 		}
-		if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: cmd}}); err != nil {
+		if err := ctx.Err(); err != nil { // leadership was lost during the upload
+			return err
+		}
+		if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{Run: run}}}); err != nil {
 			return err
 		}
 	}
@@ -77,8 +74,6 @@ func (c *Collector) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest)
 		return nil, api.Errorf(http.StatusServiceUnavailable, "could not find the commit archive that starts at commit %d", r.GetFirst())
 	case run.Object == "":
 		return &pb.CommitRecords{First: run.First, Data: records}, nil
-	case c.DeepStore == nil:
-		return nil, api.Errorf(http.StatusServiceUnavailable, "cannot read archived commits: this controller has no deep store (--deep-store)")
 	}
 	in, err := c.DeepStore.Get(ctx, run.Object)
 	if err == nil {

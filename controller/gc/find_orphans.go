@@ -20,7 +20,7 @@ var segmentKey = regexp.MustCompile(`^(?:segments/[^/]+|loads/[^/]+/(\d+))/([^/]
 // gone. It never returns other keys, uploads in progress, or files in the restore window.
 // While the archive has forked, it returns nothing, because the other history may need any file.
 func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
-	if len(keys) == 0 || c.DeepStore == nil || c.Archive.Forked() {
+	if len(keys) == 0 || c.Archive.Forked() {
 		return nil
 	}
 	alone := recovery.Unreferenced(st)

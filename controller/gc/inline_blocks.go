@@ -27,9 +27,6 @@ const (
 // RunInlineUploader moves inline blocks from the cluster state to the deep store until ctx is done.
 // It runs on the leader.
 func (c *Collector) RunInlineUploader(ctx context.Context) {
-	if c.DeepStore == nil {
-		return
-	}
 	for checked, pause := uint64(0), inlinePeriod; c.Cluster.Sleep(ctx, pause); {
 		pause = inlinePeriod
 		// An upload changes the state, so this loop continues until too little is left.

@@ -46,9 +46,6 @@ type objectCollector struct {
 // RunObjectCollector marks the deep store as this cluster's, and then deletes and wipes objects until
 // ctx is done. It runs on the leader.
 func (c *Collector) RunObjectCollector(ctx context.Context) {
-	if c.DeepStore == nil {
-		return
-	}
 	oc := &objectCollector{Collector: c, swept: time.Now(), sweptIndex: c.Cluster.State().Index}
 	for failing := false; ; {
 		pause, err := objectPollPeriod, oc.step(ctx)

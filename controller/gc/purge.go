@@ -94,9 +94,6 @@ func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, 
 // to are not deleted.
 func (c *Collector) HoldersOf(ctx context.Context, st *state.State, tab *pb.Table) []string {
 	holders := recovery.Relatives(st, tab)
-	if c.DeepStore == nil {
-		return holders
-	}
 	others, err := archive.OtherClusters(ctx, c.DeepStore, st.ClusterID)
 	if err != nil {
 		c.Log.Warn("could not list the clusters in the deep store", "err", err)

@@ -55,8 +55,8 @@ type Collector struct {
 	ExpiredSegments prometheus.Counter
 	ID              string
 	Lease           time.Duration
-	DeepStore       objstore.Store // nil if no deep store is configured
-	Keys            *keyring.Ring  // nil if the cluster does not encrypt
+	DeepStore       objstore.Store
+	Keys            *keyring.Ring // nil if the cluster does not encrypt
 	RetiredKeep     time.Duration
 	WholeCommits    int
 	Now             func() time.Time

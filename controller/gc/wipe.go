@@ -57,13 +57,11 @@ func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 	if len(waiting) == 0 {
 		c.settledUploads.Store(job.Number)
 	}
-	if c.DeepStore != nil {
-		if next.Total++; c.Archive.LastArchiveWipe() < job.Number {
-			waiting = append(waiting, "the state in the deep store")
-		}
-		if next.Total++; c.wipedBlocks.Load() < job.Number {
-			waiting = append(waiting, "the written rows in the deep store")
-		}
+	if next.Total++; c.Archive.LastArchiveWipe() < job.Number {
+		waiting = append(waiting, "the state in the deep store")
+	}
+	if next.Total++; c.wipedBlocks.Load() < job.Number {
+		waiting = append(waiting, "the written rows in the deep store")
 	}
 	if next.Total++; hasPendingOwnerlessFiles(st) {
 		waiting = append(waiting, "the files of deleted backups and tables")
@@ -86,9 +84,6 @@ func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 // refers to.
 func (c *Collector) finishWipe(ctx context.Context, st *state.State, next *pb.AdvanceJob) error {
 	next.Status = pb.JobStatus_JOB_DONE
-	if c.DeepStore == nil {
-		return nil
-	}
 	others, err := archive.OtherClusters(ctx, c.DeepStore, st.ClusterID)
 	if err != nil {
 		return fmt.Errorf("could not list the clusters in the deep store: %w", err)

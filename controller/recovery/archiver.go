@@ -36,7 +36,7 @@ type Archive struct {
 	Log       *slog.Logger
 	UploadDir string
 	Secret    string
-	DeepStore objstore.Store     // receives the archive; nil if no deep store is configured
+	DeepStore objstore.Store     // receives the archive
 	Signer    attestation.Signer // signs the commit hash chain; nil disables signing
 	TempFS    vfs.FS
 	Now       func() time.Time
@@ -73,9 +73,6 @@ func (arc *Archive) newArchiver() *archiver {
 
 // Run archives the cluster until ctx is done. It runs on the leader.
 func (arc *Archive) Run(ctx context.Context) {
-	if arc.DeepStore == nil {
-		return
-	}
 	a := arc.newArchiver()
 	arc.recovery.reset(arc.Now())
 	defer a.wg.Wait()
@@ -174,7 +171,7 @@ func (a *archiver) open(ctx context.Context) (*state.State, error) {
 // ArchiveOnClose archives the most recent commits at shutdown. Followers do so too, because when
 // all controllers are stopped, the leader can lose its quorum before its next archiving round.
 func (arc *Archive) ArchiveOnClose() {
-	if arc.DeepStore == nil || arc.Cluster.State().ClusterID == "" || !arc.Cluster.CaughtUp.Load() || arc.Cluster.Node.Halted() != nil {
+	if arc.Cluster.State().ClusterID == "" || !arc.Cluster.CaughtUp.Load() || arc.Cluster.Node.Halted() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finalArchiveTimeout)

@@ -122,7 +122,7 @@ func (r *recoveryPoint) load() (index uint64, t time.Time, problem string) {
 // a deep store, where there is nothing to wait for.
 func (arc *Archive) IsArchived(index uint64) bool {
 	archived, _, _ := arc.recovery.load()
-	return arc.DeepStore == nil || index <= archived && !arc.Forked()
+	return index <= archived && !arc.Forked()
 }
 
 // Forked reports whether the leader has found another history of this cluster in the deep store.

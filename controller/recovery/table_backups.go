@@ -39,7 +39,7 @@ type Backups struct {
 	Tables  *tables.Manager
 
 	Log       *slog.Logger
-	DeepStore objstore.Store // stores the manifests; nil if no deep store is configured
+	DeepStore objstore.Store // stores the manifests
 	Now       func() time.Time
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -391,14 +390,4 @@ func testFutureOfflineRowsDoNotHideRealtimeRows(t *testing.T) {
 		}
 		return l.State().Table(offline.Id).Boundary.GetTime() == now-2*day-1
 	})
-}
-
-// Renaming a metric column must also rename it in the rollup task's config. Otherwise its
-// aggregation would revert to the default, SUM.
-func TestRenamedMetricsKeepTheirAggregation(t *testing.T) {
-	got, err := pinotconf.RenameInConfig([]byte(`{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"max.aggregationType":"max","1day.mergeType":"rollup"}}}}`),
-		"max", "top", nil)
-	if want := `{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"1day.mergeType":"rollup","top.aggregationType":"max"}}}}`; err != nil || string(got) != want {
-		t.Errorf("%s, %v, want %s", got, err, want)
-	}
 }

@@ -4,6 +4,9 @@ import (
 	"strings"
 )
 
+// EncryptionModes maps the values of schema.Encryption.SSE to the modes of encryptionConfig.
+var EncryptionModes = map[string]string{"AES256": "SSE-S3", "aws:kms": "SSE-KMS"}
+
 // readEncryption reads encryptionConfig, which Pinot does not have. kmsKeyId alone means SSE-KMS.
 func (r *tableReader) readEncryption(o *object) {
 	if o == nil {
@@ -14,7 +17,7 @@ func (r *tableReader) readEncryption(o *object) {
 	e.Key, _ = o.str("key")
 	mode, _ := o.str("mode")
 	switch upper := strings.ToUpper(mode); {
-	case upper == "SSE-KMS" || mode == "" && e.KMSKey != "":
+	case upper == "SSE-KMS":
 		e.SSE = "aws:kms"
 	case upper == "SSE-S3" && e.KMSKey != "":
 		o.fail("kmsKeyId", "requires mode SSE-KMS")

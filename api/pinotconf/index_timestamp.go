@@ -15,13 +15,12 @@ func (r *tableReader) readTimestampConfig(o *object, column string) {
 			o.fail("granularities", "unknown granularity %q; valid values: %s", name, strings.Join(schema.GranularityNames[1:], ", "))
 			continue
 		}
-		r.addGranularity(column, g)
+		addGranularity(&r.cfg.Indexing, column, g)
 	}
 	o.done()
 }
 
-func (r *tableReader) addGranularity(column string, g schema.Granularity) {
-	ix := &r.cfg.Indexing
+func addGranularity(ix *schema.IndexingConfig, column string, g schema.Granularity) {
 	if ix.Timestamps == nil {
 		ix.Timestamps = map[string][]schema.Granularity{}
 	}

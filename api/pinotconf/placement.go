@@ -12,22 +12,21 @@ import (
 
 // Keys of metadata.customConfigs.
 const (
-	keyRebalance = "alluvium.rebalance"
-	// KeySnapshotRetention holds TableConfig.SnapshotRetention.
-	KeySnapshotRetention = "alluvium.snapshot.retention"
+	keyRebalance         = "alluvium.rebalance"
+	keySnapshotRetention = "alluvium.snapshot.retention"
 	// KeyImportWatermark holds TableConfig.ImportWatermark.
 	KeyImportWatermark = "alluvium.import.watermarkMs"
 )
 
 // readSnapshots reads the snapshot retention.
 func (r *tableReader) readSnapshots(custom *object) {
-	v, ok := custom.str(KeySnapshotRetention)
+	v, ok := custom.str(keySnapshotRetention)
 	if !ok {
 		return
 	}
 	d, err := time.ParseDuration(v)
 	if err != nil || d < 0 || d > schema.MaxSnapshotRetention {
-		custom.fail(KeySnapshotRetention, "must be a duration of up to %v, such as 15m, not %q", schema.MaxSnapshotRetention, v)
+		custom.fail(keySnapshotRetention, "must be a duration of up to %v, such as 15m, not %q", schema.MaxSnapshotRetention, v)
 		return
 	}
 	r.cfg.SnapshotRetention = &d

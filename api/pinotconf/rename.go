@@ -1,14 +1,12 @@
 package pinotconf
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // editObject applies edit to a JSON object, preserving the spelling of numbers.
@@ -21,6 +19,30 @@ func editObject(doc []byte, edit func(root map[string]any)) ([]byte, error) {
 	}
 	edit(root)
 	return json.Marshal(root)
+}
+
+// PatchTable applies JSON merge patches to a table config, in order. null deletes a key.
+func PatchTable(doc []byte, patches []map[string]any) ([]byte, error) {
+	return editObject(doc, func(root map[string]any) {
+		for _, patch := range patches {
+			merge(root, patch)
+		}
+	})
+}
+
+func merge(into, patch map[string]any) {
+	for key, v := range patch {
+		old, isOld := into[key].(map[string]any)
+		next, isNext := v.(map[string]any)
+		switch {
+		case v == nil:
+			delete(into, key)
+		case isOld && isNext:
+			merge(old, next)
+		default:
+			into[key] = v
+		}
+	}
 }
 
 // RenameSchema returns a schema document with another name.
@@ -43,93 +65,107 @@ func RenameTable(doc []byte, name string) ([]byte, error) {
 	})
 }
 
-// RenameInConfig renames a column throughout a table config. Validate catches any missed reference.
+// RenameInConfig is RenameInTable for a document.
 func RenameInConfig(doc []byte, old, now string, rename schema.ExpressionRenamer) ([]byte, error) {
-	r := &renamer{old: old, now: now, rename: rename}
-	out, err := editObject(doc, func(config map[string]any) {
-		for key, part := range config {
-			switch key {
-			case "ingestionConfig":
-				config[key] = r.value(key, part, schema.RecordExpression)
-			case "tableIndexConfig", "fieldConfigList", "segmentsConfig", "upsertConfig", "dedupConfig", "temporalConfig":
-				config[key] = r.value(key, part, schema.MetricExpression)
-			case "task":
-				r.aggregations(part)
-			}
-		}
-	})
-	return out, cmp.Or(err, r.err)
+	cfg, name, typ, err := ParseDeclaredTable(doc)
+	if err != nil {
+		return nil, err
+	}
+	if err := RenameInTable(cfg, old, now, rename); err != nil {
+		return nil, err
+	}
+	return TableDocument(name, typ, cfg), nil
 }
 
-// renamer replaces a column's name in the sections of a config.
+// RenameInTable renames a column throughout a table config, in place.
+func RenameInTable(cfg *schema.TableConfig, old, now string, rename schema.ExpressionRenamer) error {
+	r := &renamer{old: old, now: now, rename: rename}
+	*cfg = *cfg.Renamed(map[string]string{now: old})
+	ing := &cfg.Ingestion
+	ing.ExpressionNames = nil // the expressions are rewritten instead
+	ing.Filter = r.expression(ing.Filter, schema.RecordExpression)
+	for i, t := range ing.Transforms {
+		ing.Transforms[i].Expression = r.expression(t.Expression, schema.RecordExpression)
+	}
+	for i, a := range ing.Aggregations {
+		ing.Aggregations[i].Expression = r.expression(a.Expression, schema.RecordExpression)
+	}
+	r.indexes(&cfg.Indexing)
+	renameKey(cfg.Indexing.Partition, old, now)
+	for i := range cfg.Indexing.StarTrees {
+		r.starTree(&cfg.Indexing.StarTrees[i])
+	}
+	if u := cfg.Upsert; u != nil {
+		u.Compare, u.Comparisons, u.Deleted = r.name(u.Compare), r.names(u.Comparisons), r.name(u.Deleted)
+		renameKey(u.Strategies, old, now)
+	}
+	if d := cfg.Dedup; d != nil {
+		d.Time = r.name(d.Time)
+	}
+	for _, task := range cfg.Tasks {
+		renameKey(task, old+".aggregationType", now+".aggregationType")
+	}
+	return r.err
+}
+
+// RemoveFromIndexes removes the indexes and the encoding settings of a column, in place. It leaves
+// the star-trees alone.
+func RemoveFromIndexes(ix *schema.IndexingConfig, column string) {
+	(&renamer{old: column}).indexes(ix)
+}
+
+// renamer replaces a column's name in the parts of a config.
 type renamer struct {
-	old, now string
+	old, now string // now is "" to remove the column
 	rename   schema.ExpressionRenamer
 	err      error // the first expression that could not be renamed
 }
 
-// nonColumnKeys are the keys whose values never name columns.
-var nonColumnKeys = map[string]bool{
-	"streamConfigs": true, "streamConfigMaps": true, "schemaName": true, "replication": true, "encodingType": true, "indexType": true,
-	"indexTypes": true, "compressionCodec": true, "batchIngestionConfig": true, "complexTypeConfig": true, "sourceFieldConfigs": true,
-	"enricherType": true, "functionName": true, "mode": true, "periodName": true, "granularity": true, "defaultPartialUpsertStrategy": true,
+func (r *renamer) name(column string) string {
+	if column == r.old {
+		return r.now
+	}
+	return column
 }
 
-// holdsExpression are the keys whose values are expressions.
-var holdsExpression = map[string]bool{"expression": true, "transformFunction": true, "filterFunction": true}
+func (r *renamer) names(columns []string) []string { return withoutEmpty(listOf(columns, r.name)...) }
 
-// aggregations renames the column in task settings of the form <metric>.aggregationType.
-func (r *renamer) aggregations(section any) {
-	const suffix = ".aggregationType"
-	task, _ := section.(map[string]any)
-	types, _ := task["taskTypeConfigsMap"].(map[string]any)
-	for _, part := range types {
-		if keys, _ := part.(map[string]any); keys[r.old+suffix] != nil {
-			keys[r.now+suffix] = keys[r.old+suffix]
-			delete(keys, r.old+suffix)
-		}
+// renameKey moves an entry of m to another key, or deletes it if now is "".
+func renameKey[T any](m map[string]T, old, now string) {
+	value, ok := m[old]
+	if delete(m, old); ok && now != "" {
+		m[now] = value
 	}
 }
 
-func (r *renamer) value(key string, v any, kind schema.ExpressionKind) any {
-	if nonColumnKeys[key] {
-		return v
+// indexes renames the column in the settings that apply to a single column's storage.
+func (r *renamer) indexes(ix *schema.IndexingConfig) {
+	ix.SortedColumn = r.name(ix.SortedColumn)
+	for _, list := range columnLists(ix) {
+		*list = r.names(*list)
 	}
-	switch v := v.(type) {
-	case string:
-		if holdsExpression[key] || key == "aggregationFunction" && strings.Contains(v, "(") {
-			return r.expression(v, kind)
-		}
-		// The entries of a star-tree's functionColumnPairs have the form FUNCTION__column.
-		if f, column, ok := strings.Cut(v, "__"); ok && column == r.old && key == "functionColumnPairs" {
-			return f + "__" + r.now
-		}
-		if column, g, ok := schema.ParseTruncated(v); ok && column == r.old && key == "dimensionsSplitOrder" {
+	renameKey(ix.JSON, r.old, r.now)
+	renameKey(ix.JSONPaths, r.old, r.now)
+	renameKey(ix.Geo, r.old, r.now)
+	renameKey(ix.Vector, r.old, r.now)
+	renameKey(ix.Timestamps, r.old, r.now)
+	renameKey(ix.Compression, r.old, r.now)
+	for _, columns := range ix.Pruning {
+		renameKey(columns, r.old, r.now)
+	}
+}
+
+func (r *renamer) starTree(t *schema.StarTreeConfig) {
+	dimension := func(name string) string {
+		if column, g, ok := schema.ParseTruncated(name); ok && column == r.old {
 			return "$" + r.now + "$" + g.String()
 		}
-		if v == r.old {
-			return r.now
-		}
-	case []any:
-		for i := range v {
-			v[i] = r.value(key, v[i], kind)
-		}
-	case map[string]any:
-		out := make(map[string]any, len(v))
-		for k, part := range v {
-			if text, ok := part.(string); ok && key == "fieldToFunctionMap" {
-				part = r.expression(text, kind)
-			} else {
-				part = r.value(k, part, kind)
-			}
-			if k == r.old && (byColumn[key] || indextype.IsConfigsKey(key)) {
-				k = r.now
-			}
-			out[k] = part
-		}
-		return out
+		return r.name(name)
 	}
-	return v
+	t.Dimensions, t.SkipStar = listOf(t.Dimensions, dimension), listOf(t.SkipStar, dimension)
+	for i, m := range t.Metrics {
+		t.Metrics[i].Column, t.Metrics[i].Expression = r.name(m.Column), r.expression(m.Expression, schema.MetricExpression)
+	}
 }
 
 // expression renames the column in an expression. A failure is recorded in r.err.
@@ -148,7 +184,3 @@ func (r *renamer) expression(text string, kind schema.ExpressionKind) string {
 	}
 	return out
 }
-
-// byColumn lists the config sections whose keys are column names, except those of index types.
-var byColumn = map[string]bool{"columnPartitionMap": true, "noDictionaryConfig": true,
-	"partialUpsertStrategies": true, "fieldToFunctionMap": true, "jsonPathIndexes": true}

@@ -19,15 +19,7 @@ func (r *tableReader) readStarTrees(o *object) {
 		o.fail("starTreeIndexConfigs", "a table can have at most %d star-trees", maxStarTrees)
 	}
 	for _, o := range trees {
-		t := readStarTree(o)
-		ix.StarTrees = append(ix.StarTrees, t)
-		for _, n := range t.Dimensions {
-			// A dimension such as $ts$DAY implies a timestamp index, which creates that hidden
-			// column.
-			if column, g, ok := schema.ParseTruncated(n); ok {
-				r.addGranularity(column, g)
-			}
-		}
+		ix.StarTrees = append(ix.StarTrees, readStarTree(o))
 	}
 }
 
@@ -80,11 +72,13 @@ func readStarTreeMetric(o *object) schema.StarTreeMetric {
 	return m
 }
 
+var paramNames = []string{"log2m", "percentile", "precision"}
+
 // readParams converts Pinot's named aggregation parameters to positional arguments. Their order is
 // irrelevant, because no function takes more than one.
 func readParams(o *object) []string {
 	var out []string
-	for _, key := range []string{"log2m", "percentile", "precision"} {
+	for _, key := range paramNames {
 		v, ok := o.str(key)
 		if !ok {
 			continue

@@ -25,7 +25,10 @@ const (
 	keyWritable     = "alluvium.writable"
 )
 
-const flushPrefix = "realtime.segment.flush."
+const (
+	flushPrefix     = "realtime.segment.flush."
+	keyIteratorType = "shardIteratorType"
+)
 
 // readStream builds StreamConfig from r.stream.
 func (r *tableReader) readStream(root *object) {
@@ -99,7 +102,9 @@ func (r *tableReader) readStart(o *object) {
 	key := "stream." + r.cfg.Stream.Kind + ".consumer.prop.auto.offset.reset"
 	v, ok := o.str(key)
 	if !ok {
-		r.cfg.Stream.Start = r.kinesisStart(o)
+		// Do not mark the key as read, so that the Kinesis source receives it and can handle the other values.
+		iterator, _ := scalarText(o.keys[keyIteratorType])
+		r.cfg.Stream.Start = kinesisStart(iterator)
 		return
 	}
 	switch low := strings.ToLower(v); {
@@ -125,11 +130,8 @@ func isTimestamp(v string) bool {
 }
 
 // kinesisStart converts the shardIteratorType values LATEST and TRIM_HORIZON to a start position.
-// It does not mark the key as read, so that the Kinesis source receives it and can handle the other
-// values.
-func (r *tableReader) kinesisStart(o *object) string {
-	v, _ := scalarText(o.keys["shardIteratorType"])
-	switch strings.ToUpper(v) {
+func kinesisStart(iterator string) string {
+	switch strings.ToUpper(iterator) {
 	case "LATEST":
 		return "largest"
 	case "TRIM_HORIZON":
@@ -191,9 +193,6 @@ func (r *tableReader) readSize(o *object, key, v string) int64 {
 }
 
 func (r *tableReader) readPolicies(o *object) {
-	if r.cfg.Stream.Kind == "s3" {
-		r.cfg.OnGap = schema.GapResume // a file that was deleted before it was read must not stop ingestion
-	}
 	if v, ok := o.str(keyOnGap); ok {
 		switch p := schema.GapPolicy(strings.ToLower(v)); p {
 		case schema.GapStop, schema.GapResume:

@@ -1,6 +1,7 @@
 package pinotconf
 
 import (
+	"cmp"
 	"encoding/json"
 	"math"
 	"slices"
@@ -24,15 +25,56 @@ func ParsePinotTable(b []byte) (*schema.TableConfig, string, schema.TableType, [
 // ParsePartialPinotTable is ParsePinotTable, but also returns the partial config on error, so that
 // the caller can find more errors. The config is nil if b is not a JSON object.
 func ParsePartialPinotTable(b []byte) (*schema.TableConfig, string, schema.TableType, []string, error) {
+	r, warnings, err := readTable(b)
+	if r.cfg != nil {
+		addImplied(r.cfg)
+	}
+	return r.cfg, r.name, r.typ, warnings, err
+}
+
+// ParseDeclaredTable is like ParsePinotTable, but leaves out the settings that other settings imply.
+// DDL edits this form, so that an implied setting follows the one that it comes from.
+func ParseDeclaredTable(b []byte) (*schema.TableConfig, string, schema.TableType, error) {
+	r, _, err := readTable(b)
+	return r.cfg, r.name, r.typ, err
+}
+
+func readTable(b []byte) (r tableReader, warnings []string, err error) {
 	d := &document{}
 	root, err := d.parseObject(b)
 	if err != nil {
-		return nil, "", "", nil, err
+		return r, nil, err
 	}
-	r := tableReader{cfg: &schema.TableConfig{Raw: slices.Clone(json.RawMessage(b))}}
+	r.cfg = &schema.TableConfig{Raw: slices.Clone(json.RawMessage(b))}
 	r.read(root)
-	warnings, err := d.result()
-	return r.cfg, r.name, r.typ, warnings, err
+	warnings, err = d.result()
+	return r, warnings, err
+}
+
+// addImplied fills in the settings whose defaults depend on other settings.
+func addImplied(cfg *schema.TableConfig) {
+	// A dimension such as $ts$DAY implies a timestamp index, which creates that hidden column.
+	for _, t := range cfg.Indexing.StarTrees {
+		for _, n := range t.Dimensions {
+			if column, g, ok := schema.ParseTruncated(n); ok {
+				addGranularity(&cfg.Indexing, column, g)
+			}
+		}
+	}
+	// Change events arrive in commit order. The time column of the source table says nothing about
+	// that order: an UPDATE can lower it, and a delete event does not contain it.
+	if u := cfg.Upsert; u != nil && len(u.Comparisons) == 0 && (!cfg.ReadsChanges() || u.Partial || u.TTL > 0 || u.DeletedTTL > 0) {
+		u.Compare = cmp.Or(u.Compare, cfg.TimeColumn)
+	}
+	if d := cfg.Dedup; d != nil {
+		d.Time = cmp.Or(d.Time, cfg.TimeColumn)
+	}
+	if s := cfg.Stream; s != nil && s.Kind == "s3" {
+		cfg.OnGap = cmp.Or(cfg.OnGap, schema.GapResume) // a file that was deleted before it was read must not stop ingestion
+	}
+	if e := &cfg.Encryption; e.KMSKey != "" {
+		e.SSE = cmp.Or(e.SSE, "aws:kms")
+	}
 }
 
 // tableReader reads the sections of a table config into cfg.

@@ -92,11 +92,6 @@ func (r *tableReader) readUpsert(o *object) {
 	}
 	r.cfg.Upsert = u
 	u.TTL, u.DeletedTTL = o.period("metadataTTL"), o.period("deletedKeysTTL")
-	// Change events arrive in commit order. The time column of the source table says nothing about
-	// that order: an UPDATE can lower it, and a delete event does not contain it.
-	if !r.cfg.ReadsChanges() || u.Partial || u.TTL > 0 || u.DeletedTTL > 0 {
-		u.Compare = r.cfg.TimeColumn
-	}
 	columns := o.names("comparisonColumns")
 	if c, ok := o.str("comparisonColumn"); ok && len(columns) == 0 && c != "" {
 		columns = []string{c}
@@ -106,7 +101,7 @@ func (r *tableReader) readUpsert(o *object) {
 	case 1:
 		u.Compare = columns[0]
 	default:
-		u.Compare, u.Comparisons = "", columns
+		u.Comparisons = columns
 	}
 	u.Deleted, _ = o.str("deleteRecordColumn")
 	o.readStrategies(u)
@@ -167,10 +162,8 @@ func (o *object) period(key string) float64 {
 
 func (r *tableReader) readDedup(o *object) {
 	on := o.boolean("dedupEnabled", false)
-	d := &schema.DedupConfig{Time: r.cfg.TimeColumn, TTL: o.period("metadataTTL")}
-	if c, ok := o.str("dedupTimeColumn"); ok && c != "" {
-		d.Time = c
-	}
+	d := &schema.DedupConfig{TTL: o.period("metadataTTL")}
+	d.Time, _ = o.str("dedupTimeColumn")
 	o.ignoreFilled(ignoredUpsertKeys...)
 	o.done()
 	if on {

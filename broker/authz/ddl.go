@@ -11,6 +11,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -115,6 +116,11 @@ func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
 		return az.checkCreate(&pb.Command{}, c.Name)
 	}
 	if len(c.ConfigJson) == 0 {
+		return nil
+	}
+	// An edit of the config replaces the submitted document with a translation, which spells even
+	// the unchanged options differently.
+	if translated, err := pinotconf.TranslateTable(before); err == nil && az.checkConfig(translated, c.ConfigJson) == nil {
 		return nil
 	}
 	return az.checkConfig(before, c.ConfigJson)

@@ -272,15 +272,15 @@ func (t *Table) dropColumn(c *pg.AlterTableCmd) error {
 		return err
 	}
 	name := t.Schema.Fields[i].Name
-	if t.section("segmentsConfig")["timeColumnName"] == name {
+	if t.config.TimeColumn == name {
 		return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is the time column of table %q", name, t.Schema.Name)
 	}
-	if x, _ := t.config["temporalConfig"].(map[string]any); x != nil {
-		if key, _ := x["keyColumns"].([]any); slices.Contains(key, any(name)) || x["validFrom"] == name || x["validTo"] == name {
+	if x := t.config.Temporal; x != nil {
+		if x.InKey(name) || x.ValidFrom == name || x.ValidTo == name {
 			return sqlerr.New(sqlerr.ObjectNotInState,
 				"cannot drop column %q because it is part of the key or valid time of temporal table %q", name, t.Schema.Name)
 		}
-		if x["rowStartColumn"] == name || x["rowEndColumn"] == name {
+		if x.IsSystemTime(name) {
 			return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is part of the system time of table %q", name, t.Schema.Name)
 		}
 	}
@@ -301,9 +301,9 @@ func (t *Table) remove(i int) {
 	t.Schema.Checks = slices.DeleteFunc(t.Schema.Checks, func(k schema.Check) bool { return storedexpr.ReferencesColumn(name, k.Expression) })
 	t.dropKeysOn(name)
 	t.RemoveFromIndexes(name)
-	upsert, _ := t.config["upsertConfig"].(map[string]any)
-	strategies, _ := upsert["partialUpsertStrategies"].(map[string]any)
-	delete(strategies, name)
+	if u := t.config.Upsert; u != nil {
+		delete(u.Strategies, name)
+	}
 }
 
 // generatedOrIdentity names the kind of column for an error message.
@@ -465,9 +465,7 @@ func (t *Table) RenameColumn(old, now string) error {
 	if err := t.checkNames(); err != nil {
 		return err
 	}
-	return t.editConfig(func(doc []byte) ([]byte, error) {
-		return pinotconf.RenameInConfig(doc, was, now, storedexpr.RenameColumns)
-	})
+	return pinotconf.RenameInTable(t.config, was, now, storedexpr.RenameColumns)
 }
 
 // reset restores options to their defaults.
@@ -478,14 +476,15 @@ func (t *Table) reset(list []*pg.Node) error {
 		switch name {
 		case "retention", "tiers", "encryption", "encryption_key", "kms_key":
 			err = t.setOption(name, "")
-		case "unknown_fields", "avro_reader_schema":
+		case "sorted_by", "unknown_fields", "avro_reader_schema":
 			err = t.setOption(name, "")
 		case "auto_column_limit", "avro_aliases":
 			err = t.setOption(name, "0")
 		case "replication":
-			delete(t.section("segmentsConfig"), "replication")
+			t.config.Replication = 0
 		case "tenant":
-			delete(t.config, "tenants")
+			t.config.ServerTenant, t.config.BrokerTenant = "", ""
+			t.config.Placement.ConsumingTag, t.config.Placement.CompletedTag = "", ""
 		default:
 			if listOptions[name] != "" {
 				err = t.setOption(name, "")

@@ -129,10 +129,10 @@ func (t *Table) checkRules() error {
 	if t.UniqueKey() && t.isUpsertOrDedup() {
 		// In an upsert or dedup table, the servers enforce the primary key during ingestion, so
 		// writes need no uniqueness check.
-		delete(t.config, "uniqueKey")
+		t.config.UniqueKey = false
 	}
 	if t.UnenforcedKeys && len(t.Keys())+len(t.Schema.ForeignKeys)+len(t.Schema.UniqueIndexes) > 0 {
-		delete(t.config, "uniqueKey")
+		t.config.UniqueKey = false
 		t.Schema.Uniques, t.Schema.UniqueIndexes, t.Schema.ForeignKeys, t.References = nil, nil, nil, nil
 		t.notice("keys are not enforced on stream tables: the primary key is informational, and other keys are ignored")
 	}

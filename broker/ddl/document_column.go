@@ -1,10 +1,8 @@
 package ddl
 
 import (
-	"encoding/json"
 	"fmt"
 
-	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -16,12 +14,7 @@ func (t *Table) mapDocumentColumn() {
 	if f == nil || f.Path != "" {
 		return
 	}
-	doc, err := json.Marshal(t.config)
-	if err != nil {
-		return
-	}
-	cfg, _, _, _, err := pinotconf.ParsePinotTable(doc) // The controller reports an invalid config.
-	if err != nil || cfg.Stream == nil || cfg.Stream.Decoder == "csv" || cfg.ReadsChanges() || len(cfg.Ingestion.Transforms) > 0 {
+	if cfg := t.config; cfg.Stream == nil || cfg.Stream.Decoder == "csv" || cfg.ReadsChanges() || len(cfg.Ingestion.Transforms) > 0 {
 		return
 	}
 	f.Path = schema.WholeRecordPath

@@ -1,12 +1,12 @@
 package ddl
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
@@ -231,17 +231,15 @@ func methodFor(method string, typ schema.Type) string {
 }
 
 func (t *Table) addToList(key, name string) {
-	ix := t.section("tableIndexConfig")
-	list, _ := ix[key].([]any)
-	if !slices.Contains(list, any(name)) {
-		ix[key] = append(slices.Clone(list), name)
+	if list := pinotconf.ListedColumns(&t.config.Indexing, key); !slices.Contains(list, name) {
+		pinotconf.SetListedColumns(&t.config.Indexing, key, append(list, name))
 	}
 }
 
 // DropIndex removes an index's columns from the config, except for entries that an index in others
 // also needs.
 func (t *Table) DropIndex(x *Index, name string, others []*Index) {
-	ix := t.section("tableIndexConfig")
+	ix := &t.config.Indexing
 	if x.Unique {
 		t.Schema.Uniques = slices.DeleteFunc(slices.Clone(t.Schema.Uniques), func(u schema.Unique) bool { return u.Name == name && u.Index })
 		t.Schema.UniqueIndexes = slices.DeleteFunc(slices.Clone(t.Schema.UniqueIndexes), func(x schema.UniqueIndex) bool { return x.Name == name })
@@ -252,7 +250,7 @@ func (t *Table) DropIndex(x *Index, name string, others []*Index) {
 			continue
 		}
 		if x.Method == vectorMethod {
-			t.dropVectorIndex(t.Schema.Fields[at].Name)
+			delete(ix.Vector, t.Schema.Fields[at].Name)
 			continue
 		}
 		if path, ok := x.Paths[i]; ok {
@@ -260,53 +258,15 @@ func (t *Table) DropIndex(x *Index, name string, others []*Index) {
 			continue
 		}
 		name, key := t.Schema.Fields[at].Name, x.list(t.Schema, i, at)
-		kept := slices.ContainsFunc(others, func(o *Index) bool { return o.listed(t.Schema, at, key) })
-		if list, ok := ix[key].([]any); ok && !kept {
-			ix[key] = slices.DeleteFunc(slices.Clone(list), func(v any) bool { return v == name })
+		if !slices.ContainsFunc(others, func(o *Index) bool { return o.listed(t.Schema, at, key) }) {
+			pinotconf.SetListedColumns(ix, key, slices.DeleteFunc(pinotconf.ListedColumns(ix, key), func(column string) bool { return column == name }))
 		}
 	}
 }
 
 // RemoveFromIndexes removes a column from all index settings.
 func (t *Table) RemoveFromIndexes(column string) {
-	ix := t.section("tableIndexConfig")
-	for key, part := range ix {
-		switch part := part.(type) {
-		case []any:
-			ix[key] = slices.DeleteFunc(slices.Clone(part), func(v any) bool {
-				return key == starTrees && starTreeUsesColumn(v, column) || key != starTrees && v == column
-			})
-		case map[string]any:
-			if key != "streamConfigs" {
-				delete(part, column)
-			}
-		case string:
-			if part == column && key == "sortedColumn" {
-				delete(ix, key)
-			}
-		}
-	}
-	t.removeFieldConfig(column)
-}
-
-func (t *Table) removeFieldConfig(column string) {
-	if list, ok := t.config["fieldConfigList"].([]any); ok {
-		t.config["fieldConfigList"] = slices.DeleteFunc(slices.Clone(list), func(v any) bool {
-			field, _ := v.(map[string]any)
-			return field["name"] == column
-		})
-	}
-}
-
-// editConfig applies edit to the config's JSON.
-func (t *Table) editConfig(edit func([]byte) ([]byte, error)) error {
-	doc, err := json.Marshal(t.config)
-	if err == nil {
-		doc, err = edit(doc)
-	}
-	if err != nil {
-		return err
-	}
-	t.config = nil
-	return json.Unmarshal(doc, &t.config)
+	ix := &t.config.Indexing
+	pinotconf.RemoveFromIndexes(ix, column)
+	ix.StarTrees = slices.DeleteFunc(ix.StarTrees, func(tree schema.StarTreeConfig) bool { return starTreeUsesColumn(&tree, column) })
 }

@@ -51,21 +51,18 @@ func (t *Table) dropPath(f *schema.Field, path string, others []*Index) {
 }
 
 func (t *Table) setPathIndexed(column, path string, indexed bool) {
-	ix := t.section("tableIndexConfig")
-	columns, _ := ix[pathIndexes].(map[string]any)
-	paths, _ := columns[column].([]any)
-	switch at := slices.Index(paths, any(path)); {
+	ix := &t.config.Indexing
+	paths := ix.JSONPaths[column]
+	switch at := slices.Index(paths, path); {
 	case indexed == (at >= 0):
-	case columns == nil:
-		ix[pathIndexes] = map[string]any{column: []any{path}}
+	case ix.JSONPaths == nil:
+		ix.JSONPaths = map[string][]string{column: {path}}
 	case indexed:
-		columns[column] = append(slices.Clone(paths), path)
+		ix.JSONPaths[column] = append(paths, path)
 	case len(paths) > 1:
-		columns[column] = slices.Delete(slices.Clone(paths), at, at+1)
-	case len(columns) > 1:
-		delete(columns, column)
+		ix.JSONPaths[column] = slices.Delete(paths, at, at+1)
 	default:
-		delete(ix, pathIndexes)
+		delete(ix.JSONPaths, column)
 	}
 }
 

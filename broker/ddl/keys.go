@@ -71,7 +71,7 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 		}
 	}
 	t.Schema.PrimaryKeyID, t.Schema.PrimaryKeyName, t.Schema.PrimaryKey = key.ID, key.Name, key.Columns
-	t.config["uniqueKey"] = true
+	t.config.UniqueKey = true
 	return nil
 }
 
@@ -184,7 +184,7 @@ func (t *Table) hasConstraint(name string) bool {
 
 func (t *Table) dropPrimaryKey() {
 	t.Schema.PrimaryKeyID, t.Schema.PrimaryKeyName, t.Schema.PrimaryKey = 0, "", nil
-	delete(t.config, "uniqueKey")
+	t.config.UniqueKey = false
 }
 
 // dropConstraint drops a constraint and reports whether it existed.

@@ -1,10 +1,12 @@
 package ddl
 
 import (
+	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/security/redact"
 	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
@@ -32,7 +35,7 @@ var options = withListOptions(map[string]func(t *Table, value string) error{
 		if err != nil || n < 1 {
 			return badOption("replication", v, "a positive integer")
 		}
-		t.section("segmentsConfig")["replication"] = strconv.Itoa(n)
+		t.config.Replication = n
 		return nil
 	},
 	"buckets": func(t *Table, v string) error {
@@ -40,15 +43,12 @@ var options = withListOptions(map[string]func(t *Table, value string) error{
 		if err != nil || n < 1 || n > schema.MaxBuckets {
 			return badOption("buckets", v, fmt.Sprintf("an integer from 1 to %d", schema.MaxBuckets))
 		}
-		t.config["buckets"] = n
+		t.config.Buckets = n
 		return nil
 	},
-	"tenant": func(t *Table, v string) error {
-		t.section("tenants")["server"], t.section("tenants")["broker"] = v, v
-		return nil
-	},
-	"server_tenant": func(t *Table, v string) error { t.section("tenants")["server"] = v; return nil },
-	"broker_tenant": func(t *Table, v string) error { t.section("tenants")["broker"] = v; return nil },
+	"tenant":        func(t *Table, v string) error { t.config.ServerTenant, t.config.BrokerTenant = v, v; return nil },
+	"server_tenant": func(t *Table, v string) error { t.config.ServerTenant = v; return nil },
+	"broker_tenant": func(t *Table, v string) error { t.config.BrokerTenant = v; return nil },
 	"metrics": func(t *Table, v string) error {
 		for _, name := range split(v) {
 			i, err := t.Find(name)
@@ -59,35 +59,34 @@ var options = withListOptions(map[string]func(t *Table, value string) error{
 		}
 		return nil
 	},
-	"stream":         (*Table).setStream,
-	"paths":          (*Table).setPaths,
-	"mode":           (*Table).setMode,
-	"primary_key":    (*Table).setPrimaryKey,
-	"compare_by":     keyOption("compare_by", "comparisonColumn"),
-	"deleted_by":     keyOption("deleted_by", "deleteRecordColumn"),
-	"encryption":     (*Table).setEncryption,
-	"encryption_key": (*Table).setKey,
-	"kms_key": func(t *Table, v string) error {
-		t.section("encryptionConfig")["kmsKeyId"] = v
-		return nil
-	},
+	"sorted_by":          (*Table).setSortedBy,
+	"stream":             (*Table).setStream,
+	"paths":              (*Table).setPaths,
+	"mode":               (*Table).setMode,
+	"primary_key":        (*Table).setPrimaryKey,
+	"compare_by":         keyOption("compare_by", func(u *schema.UpsertConfig, column string) { u.Compare = column }),
+	"deleted_by":         keyOption("deleted_by", func(u *schema.UpsertConfig, column string) { u.Deleted = column }),
+	"encryption":         (*Table).setEncryption,
+	"encryption_key":     func(t *Table, v string) error { t.config.Encryption.Key = v; return nil },
+	"kms_key":            func(t *Table, v string) error { t.config.Encryption.KMSKey = v; return nil },
 	"unknown_fields":     (*Table).setUnknownFields,
 	"auto_column_limit":  (*Table).setAutoColumnLimit,
 	"avro_aliases":       (*Table).setAvroAliases,
-	"avro_reader_schema": func(t *Table, v string) error { return t.setAvroKey("readerSchema", v) },
+	"avro_reader_schema": func(t *Table, v string) error { t.config.Ingestion.Avro.ReaderSchema = v; return nil },
 	"config": func(t *Table, v string) error {
 		var patch map[string]any
 		if err := json.Unmarshal([]byte(v), &patch); err != nil {
 			return badOption("config", v, "a JSON object")
 		}
-		merge(t.config, patch)
+		t.patches = append(t.patches, patch)
 		return nil
 	},
 })
 
-// listOptions maps the table options that set a list of columns to their keys in tableIndexConfig.
+// listOptions maps the table options that set a list of columns to their lists; see
+// pinotconf.ListedColumns.
 var listOptions = func() map[string]string {
-	keys := map[string]string{"sorted_by": "sortedColumn", "no_dictionary": "noDictionaryColumns"}
+	keys := map[string]string{"no_dictionary": pinotconf.NoDictionaryList}
 	for _, t := range indextype.All {
 		if t.TableOption != "" {
 			keys[t.TableOption] = t.ColumnsKey
@@ -130,42 +129,37 @@ func split(v string) (out []string) {
 	return out
 }
 
-// setColumnList resolves a comma-separated list of columns and stores it in the config.
-func (t *Table) setColumnList(key, value string) error {
-	list := []any{}
+// columnList resolves a comma-separated list of columns.
+func (t *Table) columnList(value string) (list []string, err error) {
 	for _, name := range split(value) {
 		i, err := t.Find(name)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		list = append(list, t.Schema.Fields[i].Name)
 	}
-	t.section("tableIndexConfig")[key] = list
-	return nil
+	return list, nil
 }
 
 // withListOptions adds a setter for each of listOptions to setters, and returns setters.
 func withListOptions(setters map[string]func(*Table, string) error) map[string]func(*Table, string) error {
-	for name, key := range listOptions {
-		setters[name] = func(t *Table, v string) error { return t.setColumnList(key, v) }
+	for name, list := range listOptions {
+		setters[name] = func(t *Table, v string) error {
+			columns, err := t.columnList(v)
+			pinotconf.SetListedColumns(&t.config.Indexing, list, columns)
+			return err
+		}
 	}
 	return setters
 }
 
-// merge applies a JSON merge patch, in which null deletes a key.
-func merge(into, patch map[string]any) {
-	for key, v := range patch {
-		old, isOld := into[key].(map[string]any)
-		next, isNext := v.(map[string]any)
-		switch {
-		case v == nil:
-			delete(into, key)
-		case isOld && isNext:
-			merge(old, next)
-		default:
-			into[key] = v
-		}
+func (t *Table) setSortedBy(value string) error {
+	columns, err := t.columnList(value)
+	if len(columns) > 1 {
+		return sqlerr.New(sqlerr.InvalidParameter, "sorting by more than one column is not supported yet")
 	}
+	t.config.Indexing.SortedColumn = cmp.Or(columns...)
+	return err
 }
 
 // PostgreSQL's storage parameters have no effect in Alluvium. They are accepted with a notice, so
@@ -223,29 +217,23 @@ func optionName(d *pg.DefElem) string {
 // reports whether the stream source reads a property. Keys that come from a JSON config are not
 // checked: as in Pinot, an unknown key only causes a warning.
 func (t *Table) CheckStreamOptions(known func(cfg *schema.StreamConfig, key string) bool) error {
-	if len(t.streamOptions) == 0 {
+	s := t.config.Stream
+	if s == nil {
 		return nil
-	}
-	doc, err := json.Marshal(t.config)
-	if err != nil {
-		return err
-	}
-	cfg, _, _, _, err := pinotconf.ParsePinotTable(doc)
-	if err != nil || cfg.Stream == nil {
-		return nil //nolint:nilerr // The controller rejects the config and reports all of its errors.
 	}
 	for _, key := range slices.Sorted(maps.Keys(t.streamOptions)) {
 		// The config parser leaves the keys that it does not recognize in Properties. Reject such a
 		// key unless the stream source reads it.
-		if _, left := cfg.Stream.Properties[key]; left && !known(cfg.Stream, key) {
-			return unrecognized(t.streamOptions[key]).WithDetail("Streams of type %s do not have this option.", cfg.Stream.Kind)
+		if _, left := s.Properties[key]; left && !known(s, key) {
+			return unrecognized(t.streamOptions[key]).WithDetail("Streams of type %s do not have this option.", s.Kind)
 		}
 	}
 	return nil
 }
 
 // Set applies table options. It applies time_column, stream and mode first, because other options
-// depend on them.
+// depend on them. It applies config and the stream options last, and together, because they are
+// valid only as a whole.
 func (t *Table) Set(list []*pg.Node) error {
 	values := map[string]string{}
 	for _, n := range list {
@@ -270,6 +258,34 @@ func (t *Table) Set(list []*pg.Node) error {
 			return err
 		}
 	}
+	return t.applyPatches()
+}
+
+// applyPatches merges t.patches into the config. Warnings are left to the controller, which receives
+// the merged document.
+func (t *Table) applyPatches() error {
+	if len(t.patches) == 0 {
+		return nil
+	}
+	// The document of a stream table cannot have an enforced key. checkRules decides what becomes of it.
+	undecided := t.config.UniqueKey && t.Type == schema.Realtime
+	if undecided {
+		t.config.UniqueKey = false
+	}
+	doc, err := pinotconf.PatchTable(t.document(), t.patches)
+	if err != nil {
+		return err
+	}
+	cfg, name, typ, err := pinotconf.ParseDeclaredTable(doc)
+	if err == nil && name != t.Schema.Name {
+		err = fmt.Errorf("tableName %q and the name of the table, %q, differ", name, t.Schema.Name)
+	}
+	if err != nil {
+		_, secrets, _ := redact.HideSecrets(doc) // on error, these are the secrets before it
+		return sqlerr.New(sqlerr.InvalidParameter, "table config: %s", strings.ReplaceAll(secrets.Redact(err.Error()), "\n", "; "))
+	}
+	cfg.UniqueKey = cfg.UniqueKey || undecided
+	t.config, t.Type, t.patches = cfg, typ, nil
 	return nil
 }
 
@@ -314,14 +330,9 @@ func OptionText(n *pg.Node) string {
 	return ""
 }
 
-func (t *Table) streams() map[string]any {
-	ix := t.section("tableIndexConfig")
-	s, ok := ix["streamConfigs"].(map[string]any)
-	if !ok {
-		s = map[string]any{}
-		ix["streamConfigs"] = s
-	}
-	return s
+// patchStream sets a key of streamConfigs.
+func (t *Table) patchStream(key, value string) {
+	t.patches = append(t.patches, map[string]any{"tableIndexConfig": map[string]any{"streamConfigs": map[string]any{key: value}}})
 }
 
 func (t *Table) setStream(kind string) error {
@@ -329,50 +340,33 @@ func (t *Table) setStream(kind string) error {
 	if !slices.Contains(schema.StreamKinds(), kind) {
 		return badOption("stream", kind, schema.FormatStreamKinds(""))
 	}
-	t.Type = schema.Realtime
-	t.config["tableType"] = string(t.Type)
-	t.streams()["streamType"] = kind
+	t.Type, t.streamKind = schema.Realtime, kind
+	t.patchStream("streamType", kind)
 	return nil
 }
 
 // setEncryption sets the S3 encryption mode, and clears the KMS key unless the mode is SSE-KMS.
 func (t *Table) setEncryption(mode string) error {
-	if mode = strings.ToUpper(mode); mode != "" && mode != "SSE-S3" && mode != "SSE-KMS" {
+	e := &t.config.Encryption
+	e.SSE = ""
+	for sse, name := range pinotconf.EncryptionModes {
+		if strings.EqualFold(mode, name) {
+			e.SSE = sse
+		}
+	}
+	if mode != "" && e.SSE == "" {
 		return badOption("encryption", strings.ToLower(mode), "sse-s3 or sse-kms")
 	}
-	if mode != "SSE-KMS" {
-		t.setEncryptionPart("kmsKeyId", "")
+	if !strings.EqualFold(mode, "SSE-KMS") {
+		e.KMSKey = ""
 	}
-	t.setEncryptionPart("mode", mode)
-	return nil
-}
-
-func (t *Table) setKey(key string) error {
-	t.setEncryptionPart("key", key)
 	return nil
 }
 
 // InheritKey copies the encryption config of from, which may be nil, unless t has its own.
-func (t *Table) InheritKey(from *schema.Table) error {
-	const name = "encryptionConfig"
-	if from == nil || t.config[name] != nil {
-		return nil
-	}
-	other, err := Open(from)
-	if err == nil {
-		t.config[name] = other.section(name)
-	}
-	return err
-}
-
-// setEncryptionPart sets a key of encryptionConfig, or deletes it if value is "".
-func (t *Table) setEncryptionPart(name, value string) {
-	e := t.section("encryptionConfig")
-	if e[name] = value; value == "" {
-		delete(e, name)
-	}
-	if len(e) == 0 {
-		delete(t.config, "encryptionConfig")
+func (t *Table) InheritKey(from *schema.Table) {
+	if from != nil {
+		t.config.Encryption = cmp.Or(t.config.Encryption, from.Config.Encryption)
 	}
 }
 
@@ -392,21 +386,18 @@ func (t *Table) setPaths(list string) error {
 	return nil
 }
 
-// modes maps values of the mode option to Pinot's upsert modes; "" means deduplication.
-var modes = map[string]string{"upsert": "FULL", "partial_upsert": "PARTIAL", "dedup": ""}
-
 func (t *Table) setMode(mode string) error {
-	delete(t.config, "upsertConfig")
-	delete(t.config, "dedupConfig")
-	how, known := modes[strings.ToLower(mode)]
-	switch {
-	case mode == "":
-	case !known:
-		return badOption("mode", mode, "upsert, partial_upsert or dedup")
-	case how == "":
-		t.config["dedupConfig"] = map[string]any{"dedupEnabled": true}
+	t.config.Upsert, t.config.Dedup = nil, nil
+	switch strings.ToLower(mode) {
+	case "":
+	case "upsert":
+		t.config.Upsert = &schema.UpsertConfig{}
+	case "partial_upsert":
+		t.config.Upsert = &schema.UpsertConfig{Partial: true}
+	case "dedup":
+		t.config.Dedup = &schema.DedupConfig{}
 	default:
-		t.config["upsertConfig"] = map[string]any{"mode": how}
+		return badOption("mode", mode, "upsert, partial_upsert or dedup")
 	}
 	return nil
 }
@@ -438,31 +429,27 @@ func (t *Table) setPrimaryKey(list string) error {
 	return nil
 }
 
-// keyOption returns the setter for an option whose value is a column name. The setter stores that
-// name under key in upsertConfig.
-func keyOption(option, key string) func(*Table, string) error {
+// keyOption returns the setter for an option of an upsert table whose value is a column name.
+func keyOption(option string, set func(*schema.UpsertConfig, string)) func(*Table, string) error {
 	return func(t *Table, name string) error {
-		if t.config["upsertConfig"] == nil {
+		if t.config.Upsert == nil {
 			return sqlerr.New(sqlerr.InvalidParameter, "option %q requires mode = upsert", option)
 		}
 		i, err := t.Find(name)
 		if err != nil {
 			return err
 		}
-		t.section("upsertConfig")[key] = t.Schema.Fields[i].Name
+		set(t.config.Upsert, t.Schema.Fields[i].Name)
 		return nil
 	}
 }
 
-func (t *Table) isUpsertOrDedup() bool {
-	return t.config["upsertConfig"] != nil || t.config["dedupConfig"] != nil
-}
+func (t *Table) isUpsertOrDedup() bool { return t.config.Upsert != nil || t.config.Dedup != nil }
 
 func (t *Table) setStreamKey(key, value string) error {
 	option := "stream." + key
 	if long, ok := streamOptions[key]; ok {
-		kind, _ := t.streams()["streamType"].(string)
-		return t.setStreamProperty(option, strings.Replace(long, "KIND", kind, 1), value)
+		return t.setStreamProperty(option, strings.Replace(long, "KIND", t.streamKind, 1), value)
 	}
 	return t.setStreamProperty(option, option, value)
 }
@@ -470,20 +457,20 @@ func (t *Table) setStreamKey(key, value string) error {
 // setStreamProperty sets a key of streamConfigs. option is the name of the SQL option that sets the
 // key, for error messages.
 func (t *Table) setStreamProperty(option, key, value string) error {
-	if kind, _ := t.streams()["streamType"].(string); kind == "" {
+	if t.streamKind == "" {
 		return sqlerr.New(sqlerr.InvalidParameter, "option %q requires stream = %s", option, schema.FormatStreamKinds("'"))
 	}
 	if t.streamOptions == nil {
 		t.streamOptions = map[string]string{}
 	}
-	t.streams()[key], t.streamOptions[key] = value, option
+	t.streamOptions[key] = option
+	t.patchStream(key, value)
 	return nil
 }
 
 func (t *Table) setTimeColumn(name string) error {
-	segments := t.section("segmentsConfig")
 	if name == "" {
-		delete(segments, "timeColumnName")
+		t.config.TimeColumn = ""
 		return nil
 	}
 	i, err := t.Find(name)
@@ -491,7 +478,7 @@ func (t *Table) setTimeColumn(name string) error {
 		return err
 	}
 	f := &t.Schema.Fields[i]
-	segments["timeColumnName"] = f.Name
+	t.config.TimeColumn = f.Name
 	if f.Role == schema.DateTime {
 		return nil
 	}
@@ -513,8 +500,7 @@ func (t *Table) setTimeFormat(text string) error {
 	if err != nil {
 		return sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %w", "time_format", err)
 	}
-	name, _ := t.section("segmentsConfig")["timeColumnName"].(string)
-	i := t.Schema.Index(name)
+	i := t.Schema.Index(t.config.TimeColumn)
 	if i < 0 {
 		return sqlerr.New(sqlerr.InvalidParameter, "option %q requires option time_column", "time_format")
 	}
@@ -523,8 +509,8 @@ func (t *Table) setTimeFormat(text string) error {
 }
 
 // retentionUnits lists the time units that the retention option accepts, in the singular.
-var retentionUnits = map[string]string{
-	"minute": "MINUTES", "min": "MINUTES", "hour": "HOURS", "h": "HOURS", "day": "DAYS", "d": "DAYS",
+var retentionUnits = map[string]time.Duration{
+	"minute": time.Minute, "min": time.Minute, "hour": time.Hour, "h": time.Hour, "day": 24 * time.Hour, "d": 24 * time.Hour, "week": 7 * 24 * time.Hour,
 }
 
 // snapshotUnits lists the units of snapshot_retention, without a trailing s.
@@ -534,14 +520,8 @@ var snapshotUnits = map[string]time.Duration{
 }
 
 func (t *Table) setSnapshotRetention(text string) error {
-	metadata := t.section("metadata")
-	custom, _ := metadata["customConfigs"].(map[string]any)
-	if custom == nil {
-		custom = map[string]any{}
-		metadata["customConfigs"] = custom
-	}
 	if text = strings.ToLower(strings.TrimSpace(text)); text == "" {
-		delete(custom, pinotconf.KeySnapshotRetention)
+		t.config.SnapshotRetention = nil
 		return nil
 	}
 	number := strings.TrimRight(text, "abcdefghijklmnopqrstuvwxyz ")
@@ -550,15 +530,13 @@ func (t *Table) setSnapshotRetention(text string) error {
 	if err != nil || n < 0 || size == 0 || n > int(schema.MaxSnapshotRetention/size) {
 		return badOption("snapshot_retention", text, "a duration in seconds, minutes or hours of at most one day, such as '15 min'")
 	}
-	custom[pinotconf.KeySnapshotRetention] = (time.Duration(n) * size).String()
+	t.config.SnapshotRetention = new(time.Duration(n) * size)
 	return nil
 }
 
 func (t *Table) setRetention(text string) error {
-	segments := t.section("segmentsConfig")
 	if text = strings.ToLower(strings.TrimSpace(text)); text == "" {
-		delete(segments, "retentionTimeUnit")
-		delete(segments, "retentionTimeValue")
+		t.config.Retention = 0
 		return nil
 	}
 	digits := strings.IndexFunc(text, func(r rune) bool { return r < '0' || r > '9' })
@@ -567,16 +545,10 @@ func (t *Table) setRetention(text string) error {
 		n, unit = text[:digits], strings.TrimSpace(text[digits:])
 	}
 	count, err := strconv.Atoi(n)
-	word := retentionUnits[unit]
-	if word == "" {
-		word = retentionUnits[strings.TrimSuffix(unit, "s")]
-	}
-	if strings.TrimSuffix(unit, "s") == "week" {
-		count, word = 7*count, "DAYS"
-	}
-	if err != nil || count < 1 || word == "" {
+	size := retentionUnits[strings.TrimSuffix(unit, "s")]
+	if err != nil || count < 1 || size == 0 || int64(count) > math.MaxInt64/int64(size) {
 		return badOption("retention", text, "a duration in minutes, hours, days or weeks, such as '30 days'")
 	}
-	segments["retentionTimeValue"], segments["retentionTimeUnit"] = strconv.Itoa(count), word
+	t.config.Retention = time.Duration(count) * size
 	return nil
 }

@@ -26,7 +26,7 @@ func (t *Table) setAutoColumnLimit(value string) error {
 	if err != nil || n < 0 {
 		return badOption("auto_column_limit", value, "a number of columns")
 	}
-	t.section("ingestionConfig")["autoColumnLimit"] = n
+	t.config.AutoColumns = n
 	return nil
 }
 
@@ -35,10 +35,6 @@ func (t *Table) setAvroAliases(value string) error {
 	if err != nil {
 		return badOption("avro_aliases", value, "true or false")
 	}
-	return t.setAvroKey("writerAliases", on)
-}
-
-func (t *Table) setAvroKey(key string, value any) error {
-	merge(t.section("ingestionConfig"), map[string]any{"avroConfig": map[string]any{key: value}})
+	t.config.Ingestion.Avro.WriterAliases = on
 	return nil
 }

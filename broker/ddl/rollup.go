@@ -1,85 +1,54 @@
 package ddl
 
 import (
-	"bytes"
-	"encoding/json"
+	"reflect"
 	"slices"
+	"strings"
 
-	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
-const starTrees = "starTreeIndexConfigs"
-
 // AddRollup adds a star-tree to the config unless an identical one exists.
-func (t *Table) AddRollup(c *schema.StarTreeConfig) error {
-	doc, err := treeDocument(c)
-	if err != nil {
-		return err
+func (t *Table) AddRollup(c *schema.StarTreeConfig) {
+	if ix := &t.config.Indexing; !slices.ContainsFunc(ix.StarTrees, isRollup(c)) {
+		ix.StarTrees = append(ix.StarTrees, rollupTree(c))
 	}
-	ix := t.section("tableIndexConfig")
-	list, _ := ix[starTrees].([]any)
-	if !slices.ContainsFunc(list, sameDocument(doc)) {
-		ix[starTrees] = append(slices.Clone(list), doc)
-	}
-	return nil
 }
 
 // DropRollup removes a star-tree that AddRollup added.
-func (t *Table) DropRollup(c *schema.StarTreeConfig) error {
-	doc, err := treeDocument(c)
-	if err != nil {
-		return err
-	}
-	ix := t.section("tableIndexConfig")
-	if list, ok := ix[starTrees].([]any); ok {
-		ix[starTrees] = slices.DeleteFunc(slices.Clone(list), sameDocument(doc))
-	}
-	return nil
+func (t *Table) DropRollup(c *schema.StarTreeConfig) {
+	t.config.Indexing.StarTrees = slices.DeleteFunc(t.config.Indexing.StarTrees, isRollup(c))
 }
 
-// treeDocument converts a star-tree to its table config form.
-func treeDocument(c *schema.StarTreeConfig) (any, error) {
-	type aggregation struct {
-		Function   string `json:"aggregationFunction"`
-		Column     string `json:"columnName,omitempty"`
-		Expression string `json:"expression,omitempty"`
-	}
-	doc := struct {
-		Dimensions []string      `json:"dimensionsSplitOrder"`
-		Pairs      []string      `json:"functionColumnPairs,omitempty"`
-		Metrics    []aggregation `json:"aggregationConfigs,omitempty"`
-	}{Dimensions: c.Dimensions}
+// rollupTree returns the star-tree that AddRollup stores for c. A stored tree has at least one metric.
+func rollupTree(c *schema.StarTreeConfig) schema.StarTreeConfig {
+	tree := schema.StarTreeConfig{Dimensions: slices.Clone(c.Dimensions)}
 	for _, m := range c.Metrics {
-		doc.Metrics = append(doc.Metrics, aggregation{m.Function, m.Column, m.Expression})
+		tree.Metrics = append(tree.Metrics, schema.StarTreeMetric{Function: strings.ToUpper(m.Function), Column: m.Column, Expression: m.Expression})
 	}
-	if len(doc.Metrics) == 0 {
-		doc.Pairs = []string{"COUNT__*"}
+	if len(tree.Metrics) == 0 {
+		tree.Metrics = []schema.StarTreeMetric{{Function: "COUNT"}}
 	}
-	b, err := json.Marshal(doc)
-	if err != nil {
-		return nil, err
-	}
-	var out any
-	return out, json.Unmarshal(b, &out)
+	return tree
 }
 
-func sameDocument(want any) func(any) bool {
-	b, _ := json.Marshal(want) // cannot fail, because want was decoded from JSON
-	return func(v any) bool {
-		other, err := json.Marshal(v)
-		return err == nil && bytes.Equal(b, other)
-	}
+func isRollup(c *schema.StarTreeConfig) func(schema.StarTreeConfig) bool {
+	want := rollupTree(c)
+	return func(tree schema.StarTreeConfig) bool { return reflect.DeepEqual(tree, want) }
 }
 
 // starTreeUsesColumn reports whether a star-tree references a column.
-func starTreeUsesColumn(tree any, column string) bool {
-	doc, err := json.Marshal(map[string]any{"tableIndexConfig": map[string]any{starTrees: []any{tree}}})
-	if err != nil {
-		return false
-	}
-	// Renaming the column changes the document if and only if the tree refers to the column.
-	renamed, err := pinotconf.RenameInConfig(doc, column, column+"_", storedexpr.RenameColumns)
-	return err == nil && !bytes.Equal(renamed, doc)
+func starTreeUsesColumn(tree *schema.StarTreeConfig, column string) bool {
+	return slices.ContainsFunc(tree.Dimensions, func(name string) bool {
+		base, _, truncated := schema.ParseTruncated(name)
+		return name == column || truncated && base == column
+	}) || slices.ContainsFunc(tree.Metrics, func(m schema.StarTreeMetric) bool {
+		if m.Expression == "" {
+			return m.Column == column
+		}
+		// Renaming the column changes the expression if and only if it refers to the column.
+		renamed, err := storedexpr.RenameColumns(m.Expression, schema.MetricExpression, map[string]string{column: column + "_"})
+		return err == nil && renamed != m.Expression
+	})
 }

@@ -2,12 +2,14 @@ package ddl
 
 import (
 	"encoding/csv"
-	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -21,19 +23,10 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	for _, x := range indexes {
 		def.DropIndex(x, "", nil)
 	}
-	found := map[string]string{}
-	def.takeSegments(found)
-	if delete(def.config, "buckets"); t.Buckets() > 1 {
-		found["buckets"] = strconv.Itoa(int(t.Buckets()))
-	}
+	found := def.takeOptions()
 	if def.isUpsertOrDedup() || !t.Config.UniqueKey {
 		found["primary_key"] = csvRecord(t.Schema.PrimaryKey)
 	}
-	def.takeTenants(found)
-	def.takeLists(found)
-	def.takeTiers(found)
-	found["encryption"], found["kms_key"] = strings.ToLower(def.take("encryptionConfig", "mode")), def.take("encryptionConfig", "kmsKeyId")
-	found["encryption_key"] = def.take("encryptionConfig", "key")
 	var metrics, paths []string
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
@@ -51,19 +44,11 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	}
 	found["metrics"] = strings.Join(metrics, ",")
 	found["paths"] = strings.Join(paths, ",")
-	if kind, ok := def.streams()["streamType"].(string); ok {
-		found["stream"] = kind
-		delete(def.streams(), "streamType")
-	}
-	delete(def.config, "tableName")
-	delete(def.config, "tableType")
 	// Omit uniqueKey, because the PRIMARY KEY constraint sets it. A dump may add that constraint
 	// only after CREATE TABLE.
-	delete(def.config, "uniqueKey")
-	if rest := pruned(def.config); rest != nil {
-		if doc, err := json.Marshal(rest); err == nil {
-			found["config"] = string(doc)
-		}
+	def.config.UniqueKey = false
+	if rest := string(pinotconf.MarshalConfigOption(def.config)); rest != "{}" {
+		found["config"] = rest
 	}
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(found)) {
@@ -74,81 +59,43 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	return out
 }
 
-// take removes a string value from a config section and returns the value.
-func (t *Table) take(section, key string) string {
-	s := t.section(section)
-	v, _ := s[key].(string)
-	if v != "" {
-		delete(s, key)
-	}
-	return v
+// take returns a setting and resets it.
+func take[T any](setting *T) (value T) {
+	value, *setting = *setting, value
+	return value
 }
 
-func (t *Table) takeSegments(found map[string]string) {
-	const segments = "segmentsConfig"
-	if name := t.take(segments, "timeColumnName"); name != "" {
-		found["time_column"] = name
-		if i := t.Schema.Index(name); i >= 0 && !t.Schema.Fields[i].Type.IsTime() {
-			found["time_format"] = t.Schema.Fields[i].Format.String()
+// takeOptions removes the settings that have their own options from the config, and returns the
+// values of those options. "" stands for the default.
+func (t *Table) takeOptions() map[string]string {
+	cfg, encryption := t.config, take(&t.config.Encryption)
+	found := map[string]string{
+		"stream": t.streamKind, "time_column": take(&cfg.TimeColumn), "sorted_by": take(&cfg.Indexing.SortedColumn), "tiers": t.takeTiers(),
+		"encryption": strings.ToLower(pinotconf.EncryptionModes[encryption.SSE]), "kms_key": encryption.KMSKey, "encryption_key": encryption.Key,
+	}
+	if i := t.Schema.Index(found["time_column"]); i >= 0 && !t.Schema.Fields[i].Type.IsTime() {
+		found["time_format"] = t.Schema.Fields[i].Format.String()
+	}
+	if cfg.Retention > 0 && cfg.Retention%time.Minute == 0 { // the option has no smaller unit
+		n, unit := pinotconf.InLargestUnit(take(&cfg.Retention))
+		found["retention"] = fmt.Sprint(n, " ", strings.ToLower(unit))
+	}
+	if n := take(&cfg.Replication); n > 0 {
+		found["replication"] = strconv.Itoa(n)
+	}
+	if n := take(&cfg.Buckets); n > 1 {
+		found["buckets"] = strconv.Itoa(n)
+	}
+	for option, tenant := range map[string]string{"server_tenant": take(&cfg.ServerTenant), "broker_tenant": take(&cfg.BrokerTenant)} {
+		if tenant != schema.DefaultTenant {
+			found[option] = tenant
 		}
 	}
-	if n, unit := t.take(segments, "retentionTimeValue"), t.take(segments, "retentionTimeUnit"); n != "" {
-		found["retention"] = n + " " + strings.ToLower(unit)
+	for option, list := range listOptions {
+		found[option] = strings.Join(pinotconf.ListedColumns(&cfg.Indexing, list), ",")
+		pinotconf.SetListedColumns(&cfg.Indexing, list, nil)
 	}
-	found["replication"] = t.take(segments, "replication")
-}
-
-func (t *Table) takeTenants(found map[string]string) {
-	const usual = "DefaultTenant"
-	for _, role := range []string{"server", "broker"} {
-		if name := t.take("tenants", role); name != usual {
-			found[role+"_tenant"] = name
-		}
-	}
-}
-
-func (t *Table) takeLists(found map[string]string) {
-	ix := t.section("tableIndexConfig")
-	for option, key := range listOptions {
-		var names []string
-		switch v := ix[key].(type) {
-		case string:
-			names = []string{v}
-		case []any:
-			for _, n := range v {
-				name, _ := n.(string)
-				names = append(names, name)
-			}
-		}
-		found[option] = strings.Join(names, ",")
-		delete(ix, key)
-	}
-}
-
-// pruned returns a config value without its empty parts, or nil if nothing remains.
-func pruned(v any) any {
-	switch v := v.(type) {
-	case map[string]any:
-		out := map[string]any{}
-		for key, part := range v {
-			if kept := pruned(part); kept != nil {
-				out[key] = kept
-			}
-		}
-		if len(out) == 0 {
-			return nil
-		}
-		return out
-	case []any:
-		if len(v) == 0 {
-			return nil
-		}
-	case string:
-		if v == "" {
-			return nil
-		}
-	}
-	return v
+	return found
 }
 
 // csvRecord joins names with commas, and quotes those that need it.

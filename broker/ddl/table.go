@@ -4,7 +4,6 @@
 package ddl
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,7 +49,13 @@ type Table struct {
 	// References are the new foreign keys.
 	References []Reference
 
-	config map[string]any
+	// config is the table config as declared; see pinotconf.ParseDeclaredTable.
+	config *schema.TableConfig
+	// patches holds the options that are written in the terms of Pinot's document, until Set merges
+	// them into config.
+	patches []map[string]any
+	// streamKind is the type of the table's stream, or "". It is known before config has the stream.
+	streamKind string
 	// temporalKey is the PRIMARY KEY of a new temporal table, without its period.
 	temporalKey []string
 	// old is the table before the change. It is nil during CREATE TABLE.
@@ -68,48 +73,37 @@ type Table struct {
 
 // New returns a table without columns.
 func New(name string) *Table {
-	return &Table{
-		Schema: &schema.Schema{Name: name, ColumnNulls: true}, Type: schema.Offline,
-		config: map[string]any{"tableName": name, "tableType": string(schema.Offline)},
-	}
+	return &Table{Schema: &schema.Schema{Name: name, ColumnNulls: true}, Type: schema.Offline, config: &schema.TableConfig{}}
 }
 
 // Open returns a mutable copy of an existing table's definition.
-func Open(t *schema.Table) (*Table, error) {
-	out := &Table{Schema: t.Schema.Clone(), Type: t.Type, old: t}
+func Open(t *schema.Table) (_ *Table, err error) {
+	out := &Table{Schema: t.Schema.Clone(), Type: t.Type, old: t, config: &schema.TableConfig{UniqueKey: t.Config.UniqueKey}}
 	if len(t.Config.Raw) == 0 { // A temporary table has no config document.
-		out.config = map[string]any{"uniqueKey": t.Config.UniqueKey}
 		return out, nil
 	}
-	d := json.NewDecoder(strings.NewReader(string(t.Config.Raw)))
-	d.UseNumber()
-	return out, d.Decode(&out.config)
+	if out.config, _, _, err = pinotconf.ParseDeclaredTable(t.Config.Raw); err == nil && out.config.Stream != nil {
+		out.streamKind = out.config.Stream.Kind
+	}
+	return out, err
 }
 
 // Stored returns the schema and the table config in the form that the cluster state stores.
-func (t *Table) Stored() (_ *pb.Schema, configJSON []byte, err error) {
-	configJSON, err = json.Marshal(t.config)
-	return clusterstate.EncodeSchema(t.Schema), configJSON, err
+func (t *Table) Stored() (_ *pb.Schema, configJSON []byte) {
+	return clusterstate.EncodeSchema(t.Schema), t.document()
 }
+
+func (t *Table) document() []byte { return pinotconf.TableDocument(t.Schema.Name, t.Type, t.config) }
 
 // Rename changes the name under which the table is stored in the cluster state.
-func (t *Table) Rename(name string) error {
+func (t *Table) Rename(name string) (err error) {
+	t.config.Raw, err = pinotconf.RenameTable(t.document(), name)
 	t.Schema.Name = name
-	return t.editConfig(func(doc []byte) ([]byte, error) { return pinotconf.RenameTable(doc, name) })
-}
-
-// section returns a top-level config object, creating it if needed.
-func (t *Table) section(name string) map[string]any {
-	if s, ok := t.config[name].(map[string]any); ok {
-		return s
-	}
-	s := map[string]any{}
-	t.config[name] = s
-	return s
+	return err
 }
 
 // UniqueKey reports whether the primary key is enforced.
-func (t *Table) UniqueKey() bool { return t.config["uniqueKey"] == true }
+func (t *Table) UniqueKey() bool { return t.config.UniqueKey }
 
 func (t *Table) notice(text string) { t.Notices = append(t.Notices, text) }
 
@@ -202,13 +196,13 @@ func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table,
 	if err := t.checkNames(); err != nil {
 		return err
 	}
+	if err := t.makeTemporal(); err != nil {
+		return err
+	}
 	if err := t.Set(c.Options); err != nil {
 		return err
 	}
 	t.mapDocumentColumn()
-	if err := t.makeTemporal(); err != nil {
-		return err
-	}
 	// The option primary_key and the KEY of a temporal table declare a key without a name.
 	if t.Schema.PrimaryKeyName == "" && (len(t.Schema.PrimaryKey) > 0 || t.Versioning != nil) {
 		t.Schema.PrimaryKeyName = t.unusedKeyName("", "pkey")

@@ -23,10 +23,7 @@ import (
 // controller does.
 func stored(t *testing.T, def *ddl.Table) *schema.Table {
 	t.Helper()
-	encoded, configJSON, err := def.Stored()
-	if err != nil {
-		t.Fatal(err)
-	}
+	encoded, configJSON := def.Stored()
 	s, err := clusterstate.DecodeSchema(encoded)
 	if err == nil {
 		err = pinotconf.CheckSchema(s)
@@ -201,9 +198,10 @@ func TestRollupIsAddedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	a, b := &schema.StarTreeConfig{Dimensions: []string{"a"}}, &schema.StarTreeConfig{Dimensions: []string{"b"}}
-	if err := errors.Join(def.AddRollup(a), def.AddRollup(b), def.AddRollup(a), def.DropRollup(b)); err != nil {
-		t.Fatal(err)
-	}
+	def.AddRollup(a)
+	def.AddRollup(b)
+	def.AddRollup(a)
+	def.DropRollup(b)
 	if got := stored(t, def).Config.Indexing.StarTrees; len(got) != 1 || !slices.Equal(got[0].Dimensions, a.Dimensions) {
 		t.Errorf("got %+v, want one star-tree on a", got)
 	}

@@ -61,10 +61,7 @@ func (t *Table) makeTemporal() error {
 		f.NotNull = f.NotNull || needed
 		return f.Name, nil
 	}
-	config, key := map[string]any{"mode": "PERIOD"}, []any{}
-	if v.Forward {
-		config["mode"] = "FORWARD"
-	}
+	config := &schema.Temporal{Forward: v.Forward, PeriodName: v.Period}
 	for _, name := range slices.Concat(v.Key, t.temporalKey) {
 		found, err := column(name, true)
 		if err != nil {
@@ -74,32 +71,28 @@ func (t *Table) makeTemporal() error {
 			return sqlerr.New(sqlerr.FeatureNotSupported, "type bpchar requires a length when used in the key of a temporal table").
 				WithDetail("Column %q would be stored as varchar, in which trailing spaces are significant.", found).WithHint("Use char(n) or text.")
 		}
-		key = append(key, found)
+		config.Key = append(config.Key, found)
 	}
-	config["keyColumns"] = key
 	var err error
-	if v.Period != "" {
-		config["periodName"] = v.Period
-	}
-	if v.From == "" {
-		config["mode"] = "SYSTEM"
-	} else if config["validFrom"], err = column(v.From, true); err != nil {
-		return err
+	if v.From != "" {
+		if config.ValidFrom, err = column(v.From, true); err != nil {
+			return err
+		}
 	}
 	if v.To != "" {
-		if config["validTo"], err = column(v.To, false); err != nil {
+		if config.ValidTo, err = column(v.To, false); err != nil {
 			return err
 		}
 	}
 	if v.RowStart != "" {
-		if config["rowStartColumn"], err = t.systemTimeColumn(v.RowStart, "NULL"); err != nil {
+		if config.RowStart, err = t.systemTimeColumn(v.RowStart, "NULL"); err != nil {
 			return err
 		}
-		if config["rowEndColumn"], err = t.systemTimeColumn(v.RowEnd, "'infinity'"); err != nil {
+		if config.RowEnd, err = t.systemTimeColumn(v.RowEnd, "'infinity'"); err != nil {
 			return err
 		}
 	}
-	t.config["temporalConfig"] = config
+	t.config.Temporal = config
 	if err := t.PartitionBy(v.PartitionBy); err != nil {
 		return err
 	}
@@ -123,10 +116,13 @@ func (t *Table) systemTimeColumn(name, placeholder string) (string, error) {
 
 // checkSystemTimeChecks rejects CHECK constraints on ROW START and ROW END columns.
 func (t *Table) checkSystemTimeChecks() error {
-	config, _ := t.config["temporalConfig"].(map[string]any)
-	for _, key := range []string{"rowStartColumn", "rowEndColumn"} {
+	config := t.config.Temporal
+	if config == nil || config.RowStart == "" {
+		return nil
+	}
+	for _, name := range []string{config.RowStart, config.RowEnd} {
 		for _, c := range t.Schema.Checks {
-			if name, ok := config[key].(string); ok && storedexpr.ReferencesColumn(name, c.Expression) {
+			if storedexpr.ReferencesColumn(name, c.Expression) {
 				return sqlerr.Unsupported("a CHECK constraint on system-time column " + name)
 			}
 		}
@@ -162,64 +158,54 @@ func (t *Table) checkComputedOnRead() error {
 	return nil
 }
 
-// computedOnRead reports whether a temporal table computes column f at query time. It is like
-// storedexpr.ComputedOnRead, but reads the config that is being edited.
+// computedOnRead reports whether a temporal table computes column f at query time.
 func (t *Table) computedOnRead(f *schema.Field) bool {
-	config, _ := t.config["temporalConfig"].(map[string]any)
-	if key, _ := config["keyColumns"].([]any); slices.Contains(key, any(f.Name)) {
-		return false
-	}
-	name := func(key string) string { s, _ := config[key].(string); return s }
-	x := schema.Temporal{ValidFrom: name("validFrom"), ValidTo: name("validTo"), RowStart: name("rowStartColumn"), RowEnd: name("rowEndColumn")}
-	return storedexpr.ComputedOnRead(&x, f)
+	return storedexpr.ComputedOnRead(t.config.Temporal, f)
 }
 
 // PartitionBy sets the partitioning of a temporal table; nil changes nothing.
 func (t *Table) PartitionBy(terms []sql.PartitionTerm) error {
-	config, _ := t.config["temporalConfig"].(map[string]any)
+	config := t.config.Temporal
 	if terms == nil || config == nil {
 		return nil
 	}
-	var list []any
+	var list []schema.PartitionTerm
 	for _, term := range terms {
 		i, err := t.Find(term.Column)
 		if err != nil {
 			return err
 		}
-		out := map[string]any{"column": t.Schema.Fields[i].Name}
+		out := schema.PartitionTerm{Column: t.Schema.Fields[i].Name}
 		if term.Unit != "" {
 			unit, ok := schema.ParseGranularity(term.Unit)
 			if !ok {
 				return sqlerr.New(invalidDefinition, "invalid time unit %s in PARTITION BY", term.Unit).
 					WithHint("Valid units are hour, day, week, month, quarter and year.").At(term.At)
 			}
-			out["granularity"] = unit.String()
+			out.Unit = unit
 		}
 		list = append(list, out)
 	}
-	if delete(config, "partitionBy"); list != nil {
-		config["partitionBy"] = list
-	}
+	config.PartitionBy = list
 	return nil
 }
 
 // Retain sets the history retention of a temporal table.
 func (t *Table) Retain(r sql.Retention) error {
-	config, _ := t.config["temporalConfig"].(map[string]any)
+	config := t.config.Temporal
 	if config == nil {
 		return sqlerr.New(sqlerr.WrongObjectType, "cannot use RETAIN because %q is not a temporal table", t.Schema.Name).
 			WithHint("Use the retention option to set how long other tables retain rows.")
 	}
-	for name, period := range map[string]*string{"retainSystemTime": r.System, "retainValidTime": r.Valid} {
-		if period == nil {
+	for setting, text := range map[*schema.Period]*string{&config.RetainSystem: r.System, &config.RetainValid: r.Valid} {
+		if text == nil {
 			continue
 		}
-		if _, err := schema.ReadPeriod(*period); err != nil {
+		period, err := schema.ReadPeriod(*text)
+		if err != nil {
 			return sqlerr.New(sqlerr.InvalidParameter, "RETAIN: %w", err)
 		}
-		if delete(config, name); *period != "" {
-			config[name] = *period
-		}
+		*setting = period
 	}
 	return nil
 }

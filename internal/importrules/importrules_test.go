@@ -38,7 +38,8 @@ var rules = []rule{
 	{"internal/json/jsonmatch", []string{"internal/json/jsontext"}},
 	{"internal/schema", []string{"internal/json/jsonmatch", "internal/timetext"}},
 	{"api/pinotconf", []string{
-		"segment", "segment/indextype", "internal/schema", "internal/column", "internal/json/jsonmatch", "internal/json/jsontext", "internal/timetext",
+		"segment", "segment/bloom", "segment/indextype", "internal/schema", "internal/column",
+		"internal/json/jsonmatch", "internal/json/jsontext", "internal/timetext",
 	}},
 	{"security/redact", []string{"segment/indextype", "internal/json/jsontext"}},
 	{"internal/sqlerr", nil},

@@ -2,11 +2,9 @@ package load
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -35,35 +33,6 @@ type unit struct {
 
 // unitBytes is the target input size of a work unit whose files are read row by row.
 const unitBytes = 256 << 20
-
-// RowsPerSegment returns maxNumRecordsPerSegment from the table's task.taskTypeConfigsMap, or 0 if
-// it is not set.
-func RowsPerSegment(cfg *schema.TableConfig) (int, error) {
-	if cfg == nil || len(cfg.Raw) == 0 {
-		return 0, nil
-	}
-	var doc struct {
-		Task struct {
-			Types map[string]map[string]any `json:"taskTypeConfigsMap"`
-		} `json:"task"`
-	}
-	if err := json.Unmarshal(cfg.Raw, &doc); err != nil {
-		return 0, fmt.Errorf("invalid table config: %w", err)
-	}
-	const key = "maxNumRecordsPerSegment"
-	for _, name := range []string{"SegmentGenerationAndPushTask", "MergeRollupTask"} {
-		v, ok := doc.Task.Types[name][key]
-		if !ok {
-			continue
-		}
-		n, err := strconv.Atoi(fmt.Sprint(v))
-		if err != nil || n <= 0 {
-			return 0, fmt.Errorf("table config: task.taskTypeConfigsMap.%s.%s: %v is not a valid row count", name, key, v)
-		}
-		return n, nil
-	}
-	return 0, nil
-}
 
 // planner divides the input files of a load into work units, each of which one worker processes.
 type planner struct {
@@ -290,12 +259,8 @@ func (o *Options) check() error {
 	if o.Name != "" {
 		o.RowsPerSegment = math.MaxInt32
 	}
-	if o.RowsPerSegment == 0 {
-		n, err := RowsPerSegment(o.Table.Config)
-		if err != nil {
-			return err
-		}
-		o.RowsPerSegment = n
+	if cfg := o.Table.Config; o.RowsPerSegment == 0 && cfg != nil {
+		o.RowsPerSegment = cfg.Tasks[schema.TaskLoadFiles].Int("maxNumRecordsPerSegment", 0)
 	}
 	if o.RowsPerSegment == 0 {
 		o.RowsPerSegment = DefaultRowsPerSegment

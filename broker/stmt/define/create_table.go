@@ -144,11 +144,7 @@ func addTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Tab
 		return addPendingTable(ctx, env, ex, t, at, nil)
 	}
 	object.ReportNotices(ex, t)
-	tab, err := tableOf(t)
-	if err != nil {
-		return err
-	}
-	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, ddl.CreateTableCommand(tab))
+	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, ddl.CreateTableCommand(tableOf(t)))
 }
 
 // addPendingTable creates a table inside a transaction, under a hidden name until the commit.
@@ -160,21 +156,14 @@ func addPendingTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *
 	if err := t.Rename(hidden); err != nil {
 		return err
 	}
-	tab, err := tableOf(t)
-	if err != nil {
-		return err
-	}
+	tab := tableOf(t)
 	tab.Pending = &pb.PendingTable{Broker: env.Txn.DDLApplier.Broker(), TimeMicros: time.Now().UnixMicro()}
 	create := ddl.CreateTableCommand(tab)
 	if err := env.Authz.CheckDDL(create); err != nil {
 		return err
 	}
-	if err := t.InheritKey(keyed); err != nil {
-		return err
-	}
-	if _, tab.ConfigJson, err = t.Stored(); err != nil {
-		return err
-	}
+	t.InheritKey(keyed)
+	_, tab.ConfigJson = t.Stored()
 	res, err := env.Txn.DDLApplier.ApplyDDL(ctx, env.Txn.NewDDLRequest(create))
 	if err != nil {
 		return txn.DDLError(err, sqlerr.DuplicateTable)
@@ -202,9 +191,9 @@ func createdTable(res *pb.ApplyDDLResponse, name string) *pb.Table {
 	return nil
 }
 
-func tableOf(t *ddl.Table) (*pb.Table, error) {
-	stored, configJSON, err := t.Stored()
-	return &pb.Table{Name: t.Schema.Name, Type: string(t.Type), Schema: stored, ConfigJson: configJSON}, err
+func tableOf(t *ddl.Table) *pb.Table {
+	stored, configJSON := t.Stored()
+	return &pb.Table{Name: t.Schema.Name, Type: string(t.Type), Schema: stored, ConfigJson: configJSON}
 }
 
 func renameTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, id, version uint32, raw string) error {

@@ -89,7 +89,7 @@ func createRollup(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at obj
 	}
 	var cmds []*pb.Command
 	if !v.def.Empty {
-		if cmds, err = editRollups(env, ex, v.def.Rollup, func(t *ddl.Table) error { return t.AddRollup(tree) }); err != nil {
+		if cmds, err = editRollups(env, ex, v.def.Rollup, func(t *ddl.Table) error { t.AddRollup(tree); return nil }); err != nil {
 			return err
 		}
 	}
@@ -264,18 +264,14 @@ func rollupCommands(ctx context.Context, env *stmt.Env, ex *stmt.Execution, keep
 		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.ViewDefinition) bool { return d.Rollup == table })
 		some, err := editRollups(env, ex, table, func(t *ddl.Table) error {
 			for _, tree := range trees {
-				change := t.DropRollup
 				if keep {
-					change = t.AddRollup
-				}
-				if err := change(tree); err != nil {
-					return err
+					t.AddRollup(tree)
+				} else {
+					t.DropRollup(tree)
 				}
 			}
 			for _, tree := range shared {
-				if err := t.AddRollup(tree); err != nil {
-					return err
-				}
+				t.AddRollup(tree)
 			}
 			return nil
 		})

@@ -80,14 +80,9 @@ func ChangeCommand(table *schema.Table, t *ddl.Table) (*pb.Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	schemaBefore, configBefore, err := before.Stored()
-	if err != nil {
-		return nil, err
-	}
+	schemaBefore, configBefore := before.Stored()
 	c := &pb.ChangeTable{TableId: table.ID, ExpectedVersion: table.Version, Change: "by SQL"}
-	if c.Schema, c.ConfigJson, err = t.Stored(); err != nil {
-		return nil, err
-	}
+	c.Schema, c.ConfigJson = t.Stored()
 	if clusterstate.SameSchema(c.Schema, schemaBefore) {
 		c.Schema = nil
 	}

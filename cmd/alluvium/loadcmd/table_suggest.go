@@ -192,16 +192,13 @@ func printDocument(w io.Writer, ask file.InferOptions, inf *file.Inferred) error
 	return err
 }
 
-// plainConfig removes the keys of a table config that are redundant in CREATE TABLE.
+// plainConfig removes the description of a proposed table config, which CREATE TABLE does not need.
 func plainConfig(config []byte) ([]byte, error) {
 	var doc map[string]any
 	if err := json.Unmarshal(config, &doc); err != nil {
 		return nil, err
 	}
 	delete(doc, "description")
-	if segments, ok := doc["segmentsConfig"].(map[string]any); ok {
-		delete(segments, "schemaName")
-	}
 	return json.Marshal(doc)
 }
 

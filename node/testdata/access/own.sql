@@ -203,8 +203,17 @@ SELECT u, has_table_privilege(u, 'plain', 'select'), has_table_privilege(u, 'pla
 GRANT CREATE ON SCHEMA public TO ten; ALTER ROLE ten CREATEROLE
 > GRANT
 > ALTER ROLE
+CREATE TABLE capped (a int) WITH (config = '{"quota": {"storage": "1024M"}}'); ALTER TABLE capped OWNER TO ten
+> CREATE TABLE
+> ALTER TABLE
 SET SESSION AUTHORIZATION ten
 > SET
+ALTER TABLE capped SET (inverted = a)
+> ALTER TABLE
+ALTER TABLE capped SET (config = '{"quota": {"storage": "2G"}}')
+> ERROR 42501
+DROP TABLE capped
+> DROP TABLE
 CREATE TABLE fed (a int) WITH (stream = kafka, stream.topic = 'theirs', stream.brokers = '127.0.0.1:1')
 > ERROR 42501
 CREATE TABLE indexed (a int, b text) WITH (inverted = 'b')

@@ -32,7 +32,7 @@ func TestRenameColumns(t *testing.T) {
 }
 
 func TestRenameInDocuments(t *testing.T) {
-	config := []byte(`{"tableIndexConfig":{"starTreeIndexConfigs":[{"dimensionsSplitOrder":["shop","$at$HOUR"],
+	config := []byte(`{"tableName":"t_OFFLINE","tableIndexConfig":{"starTreeIndexConfigs":[{"dimensionsSplitOrder":["shop","$at$HOUR"],
 		"aggregationConfigs":[{"aggregationFunction":"SUM","expression":"\"price\" * lower('price') + price(at)"}]}]}}`)
 	out, err := pinotconf.RenameInConfig(config, "at", "then", RenameColumns)
 	if err == nil {

@@ -81,6 +81,29 @@ func testSecretsOfTables(t *testing.T) {
 	checkWatch(t, n, tab)
 }
 
+// A translation moves a single stream out of streamConfigMaps, and so changes the path of its secret.
+func TestSecretSurvivesTranslation(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, func(*Config) {})
+		const config = `{"tableName":"events_REALTIME","tableIndexConfig":{"invertedIndexColumns":["user"]},
+ "ingestionConfig":{"streamIngestionConfig":{"streamConfigMaps":[
+  {"streamType":"kafka","stream.kafka.topic.name":"events","stream.kafka.broker.list":"localhost:9092","sasl.password":"hunter2"}]}}}`
+		for _, request := range [][2]string{{"/schemas", testSchema}, {"/tables", config}, {"/v1/tables/events/columns/user/rename?to=who", ""}} {
+			if status, answer := n.call(t, "POST", request[0], request[1]); status != 200 {
+				t.Fatalf("POST %s: %d %s", request[0], status, answer)
+			}
+		}
+		tab := n.State().TableByName("events")
+		if doc := string(tab.ConfigJson); strings.Contains(doc, "streamConfigMaps") || strings.Contains(doc, "hunter2") {
+			t.Errorf("stored config: %s", doc)
+		}
+		def, err := clusterstate.DecodeTable(tab)
+		if err != nil || def.Config.Stream.Properties["sasl.password"] != "hunter2" {
+			t.Errorf("the secret was lost: %v", err)
+		}
+	})
+}
+
 // checkWatch checks that only watchers that request secrets receive them.
 func checkWatch(t *testing.T, n *testNode, tab *pb.Table) {
 	t.Helper()

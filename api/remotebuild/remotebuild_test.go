@@ -32,7 +32,8 @@ var table = &pb.Table{
 	SchemaVersion: 1,
 	Schema: clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[
 		{"name":"id","dataType":"LONG"},{"name":"city","dataType":"STRING"},{"name":"long_dict","dataType":"LONG"}]}`),
-	ConfigJson: []byte(`{"tableName":"t","tableType":"OFFLINE","task":{"taskTypeConfigsMap":{"SegmentGenerationAndPushTask":{"maxNumRecordsPerSegment":"8000"}}}}`),
+	ConfigJson: []byte(`{"tableName":"t","tableType":"OFFLINE",
+		"task":{"taskTypeConfigsMap":{"SegmentGenerationAndPushTask":{"maxNumRecordsPerSegment":"8000"}}}}`),
 }
 
 func serve(t *testing.T, g *grpc.Server) *pb.Instance {

@@ -28,10 +28,17 @@ var objectKinds = []struct {
 	name string
 	keys func(st *state.State, store objstore.Store, sizes map[string]int64) []string
 }{
-	{"snapshot or journal", func(_ *state.State, _ objstore.Store, sizes map[string]int64) []string {
-		return slices.DeleteFunc(slices.Collect(maps.Keys(sizes)), func(key string) bool {
-			return !strings.HasSuffix(key, ".snapshot") && !strings.HasSuffix(key, ".journal")
-		})
+	{"snapshot or journal", func(st *state.State, _ objstore.Store, sizes map[string]int64) (keys []string) {
+		for _, key := range slices.Sorted(maps.Keys(sizes)) { // in the order of the log
+			switch {
+			case !strings.Contains(key, st.ClusterID):
+			case strings.HasSuffix(key, ".snapshot"): // the earlier objects only serve the restore window
+				keys = []string{key}
+			case strings.HasSuffix(key, ".journal"):
+				keys = append(keys, key)
+			}
+		}
+		return keys
 	}},
 	{"block object", func(st *state.State, _ objstore.Store, sizes map[string]int64) (keys []string) {
 		for key, blocks := range st.BlockObjects() {

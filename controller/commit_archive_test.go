@@ -53,7 +53,7 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 	if err := n.gc.ArchiveCommits(stopped, 4); err == nil {
 		t.Error("archiving succeeded after cancellation")
 	}
-	if run, _ := n.State().CommitLog().CommitRecords(1); run != nil {
+	if run := n.State().CommitLog().RunAt(1); run != nil {
 		t.Fatal("the interrupted attempt left a run in the state")
 	}
 	if err := n.gc.ArchiveCommits(t.Context(), 4); err != nil {
@@ -63,7 +63,7 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 	if err := deep.List(t.Context(), "commits/", func(objstore.Info) error { objects++; return nil }); err != nil || objects != 1 {
 		t.Errorf("%d objects: %v", objects, err)
 	}
-	run, _ := n.State().CommitLog().CommitRecords(1)
+	run := n.State().CommitLog().RunAt(1)
 	res, err := n.ReadCommits(t.Context(), &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: 1})
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -14,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jobs"
 	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -67,19 +67,12 @@ func (c *Collector) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest)
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	run, records := c.Cluster.State().CommitLog().CommitRecords(r.GetFirst())
-	switch {
-	// Return a retryable error, because this controller's state may be older than the caller's.
-	case run == nil:
+	run := c.Cluster.State().CommitLog().RunAt(r.GetFirst())
+	if run == nil {
+		// Return a retryable error, because this controller's state may be older than the caller's.
 		return nil, api.Errorf(http.StatusServiceUnavailable, "could not find the commit archive that starts at commit %d", r.GetFirst())
-	case run.Object == "":
-		return &pb.CommitRecords{First: run.First, Data: records}, nil
 	}
-	in, err := c.DeepStore.Get(ctx, run.Object)
-	if err == nil {
-		defer in.Close()
-		records, err = io.ReadAll(in)
-	}
+	records, err := recovery.ReadCommitRecords(ctx, c.DeepStore, run)
 	switch {
 	case errors.Is(err, objstore.ErrNotFound):
 		return nil, apierr.NotFound("commit archive %s is missing from the deep store", run.Object)

@@ -82,7 +82,7 @@ func (s *headSigner) sign(ctx context.Context, st *state.State) (err error) {
 		return err
 	}
 	next := &attestation.Head{Cluster: st.ClusterID, Commit: log.Head(), SignedAt: s.arc.Now().UTC()}
-	read := func(r *pb.CommitRun) ([]byte, error) { return ReadCommitRecords(ctx, s.arc.DeepStore, st, r) }
+	read := func(r *pb.CommitRun) ([]byte, error) { return ReadCommitRecords(ctx, s.arc.DeepStore, r) }
 	for c, err := range clusterstate.AllCommits(log.RunsFrom(s.last.Commit+1), log.All(), read) {
 		if err != nil {
 			return err
@@ -137,13 +137,8 @@ func (s *headSigner) readLatest(ctx context.Context, cluster string) (*attestati
 	return head, nil
 }
 
-// ReadCommitRecords returns the compressed records of a run of archived commits, reading them from
-// st or from the deep store.
-func ReadCommitRecords(ctx context.Context, deep objstore.Store, st *state.State, r *pb.CommitRun) ([]byte, error) {
-	if r.Object == "" {
-		_, records := st.CommitLog().CommitRecords(r.First)
-		return records, nil
-	}
+// ReadCommitRecords returns the compressed records of a run of archived commits.
+func ReadCommitRecords(ctx context.Context, deep objstore.Store, r *pb.CommitRun) ([]byte, error) {
 	in, err := deep.Get(ctx, r.Object)
 	if err != nil {
 		return nil, err

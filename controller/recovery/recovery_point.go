@@ -118,8 +118,7 @@ func (r *recoveryPoint) load() (index uint64, t time.Time, problem string) {
 	return r.index, r.time, r.problem
 }
 
-// IsArchived reports whether a restore would include the log entry at an index. It is true without
-// a deep store, where there is nothing to wait for.
+// IsArchived reports whether a restore would include the log entry at an index.
 func (arc *Archive) IsArchived(index uint64) bool {
 	archived, _, _ := arc.recovery.load()
 	return index <= archived && !arc.Forked()

@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -87,16 +86,12 @@ func (l *CommitLog) PastCommit(number uint64) clusterstate.PastCommit {
 	return clusterstate.PastCommit{Number: c.GetNumber(), Micros: c.GetTimeMicros(), Index: c.GetIndex()}
 }
 
-// CommitRecords returns the run of archived commits that starts at commit number first, or nil. It
-// also returns the run's compressed commit records if they are stored in the state instead of the
-// deep store.
-func (l *CommitLog) CommitRecords(first uint64) (*pb.CommitRun, []byte) {
-	r := l.runOf(first)
-	if r.GetFirst() != first {
-		return nil, nil
+// RunAt returns the run of archived commits that starts at commit number first, or nil.
+func (l *CommitLog) RunAt(first uint64) *pb.CommitRun {
+	if r := l.runOf(first); r.GetFirst() == first {
+		return r
 	}
-	packed, _ := l.packed.Get(key64(first))
-	return r, packed.GetData()
+	return nil
 }
 
 // OldCommits returns the oldest n unarchived commits and the hash of their predecessor. It returns
@@ -131,33 +126,20 @@ func (l *CommitLog) Archive(e logEntry, c *pb.ArchiveCommits) (proto.Message, er
 			r.GetFirst(), r.GetLast(), first)
 	case last.Number == l.head:
 		return nil, apierr.Conflict("cannot archive commit %d because it is the latest commit", last.Number)
-	case r.Object == "" && len(c.Records) == 0:
-		return nil, apierr.Invalid("cannot archive commits %d to %d: the request must include either the commit records or their deep store location",
-			r.First, r.Last)
+	case r.Object == "":
+		return nil, apierr.Invalid("cannot archive commits %d to %d: the request must name the object that holds their records", r.First, r.Last)
 	}
 	for n := r.First; n <= r.Last; n++ {
 		l.commits.Delete(key64(n))
 	}
 	l.AddRun(r)
-	if r.Object == "" {
-		l.packed.Set(key64(r.First), &pb.CommitRecords{First: r.First, Data: slices.Clone(c.Records)})
-	}
 	e.Emit(runEntity(r))
 	return nil, nil
 }
 
-// Snapshot emits the key hashes, and those archived commit records that are stored in the state
-// instead of the deep store. Entities yields the rest of the log.
+// Snapshot emits the key hashes. Entities yields the rest of the log.
 func (l *CommitLog) Snapshot(put func(*pb.SnapshotRecord) bool) {
 	for k := range valuesWithPrefix(l.keys, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitKeys{CommitKeys: k}})
 	}
-	for r := range valuesWithPrefix(l.packed, "") {
-		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitRecords{CommitRecords: r}})
-	}
-}
-
-// Restore loads a record that Snapshot emitted.
-func (l *CommitLog) Restore(v *pb.CommitRecords) {
-	l.packed.Set(key64(v.GetFirst()), v)
 }

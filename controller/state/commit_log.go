@@ -21,9 +21,6 @@ type CommitLog struct {
 	commits sortedMap[*pb.Commit] // unarchived commits, by number
 	// runs holds the summaries of archived commit ranges, by last commit number.
 	runs sortedMap[*pb.CommitRun]
-	// packed holds the compressed records of archived commits that are not stored in the deep
-	// store, by first commit number.
-	packed sortedMap[*pb.CommitRecords]
 	// keys holds the hashes of the row keys that recent commits wrote, by commit number and table.
 	// They are used to detect conflicts.
 	keys       sortedMap[*pb.CommitKeys]

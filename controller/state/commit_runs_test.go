@@ -17,14 +17,12 @@ import (
 func (h *history) archive(n int, object string) *pb.Command {
 	h.t.Helper()
 	before, list := h.st.commits.OldCommits(n, 1)
-	r, records, err := clusterstate.PackCommits(before, list)
+	r, _, err := clusterstate.PackCommits(before, list)
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	if r.Object = object; object != "" {
-		records = nil
-	}
-	return &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{Run: r, Records: records}}}
+	r.Object = object
+	return &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{Run: r}}}
 }
 
 // TestOldCommits checks that idempotency tokens, IF HEAD conditions and rollbacks still work for
@@ -38,7 +36,8 @@ func TestOldCommits(t *testing.T) {
 	for c := range h.st.commits.All() {
 		whole = append(whole, c)
 	}
-	first := h.archive(4, "")
+	h.rejected(api.ErrInvalid, "must name the object", h.archive(4, ""))
+	first := h.archive(4, "commits/c/0")
 	h.must(first)
 	h.must(first) // a retry is idempotent
 	h.must(h.archive(3, "commits/c/1"))
@@ -57,15 +56,13 @@ func TestOldCommits(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.st = st
-	r, records := h.st.commits.CommitRecords(1)
-	list, err := clusterstate.UnpackCommits(r, records)
-	if err != nil || len(list) != 4 || !proto.Equal(list[3], whole[3]) {
-		t.Fatalf("the records have %v: %v", list, err)
+	if r := h.st.commits.RunAt(1); r.GetLast() != 4 || !bytes.Equal(r.Hash, whole[3].Hash) {
+		t.Errorf("the first run is %v", r)
 	}
-	if r, records := h.st.commits.CommitRecords(5); r.GetObject() != "commits/c/1" || records != nil {
+	if r := h.st.commits.RunAt(5); r.GetObject() != "commits/c/1" {
 		t.Errorf("the second run is %v", r)
 	}
-	if r, _ := h.st.commits.CommitRecords(2); r != nil {
+	if r := h.st.commits.RunAt(2); r != nil {
 		t.Error("a run begins with its second commit")
 	}
 	h.must(h.command(1, &pb.CommitInfo{Token: "file-2"}, h.writes(h.a, 2, "x2")))

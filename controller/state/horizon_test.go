@@ -91,12 +91,7 @@ func TestCommitAt(t *testing.T) {
 		}
 	}
 	check()
-	before, list := h.st.commits.OldCommits(5, 1)
-	run, records, err := clusterstate.PackCommits(before, list)
-	if err != nil {
-		t.Fatal(err)
-	}
-	h.must(&pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{Run: run, Records: records}}})
+	h.must(h.archive(5, "commits/c/0"))
 	check()
 }
 

@@ -183,8 +183,6 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 		s.window.Restore(rec)
 	case *pb.SnapshotRecord_CommitKeys:
 		s.commits.AddKeys(b.CommitKeys)
-	case *pb.SnapshotRecord_CommitRecords:
-		s.commits.Restore(b.CommitRecords)
 	case *pb.SnapshotRecord_Usage, *pb.SnapshotRecord_UsageMark:
 		return s.usage.Restore(rec)
 	case *pb.SnapshotRecord_AuditHead, *pb.SnapshotRecord_AuditBlock, *pb.SnapshotRecord_AuditMark:

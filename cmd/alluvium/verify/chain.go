@@ -23,7 +23,7 @@ import (
 func (v *verifier) readChain(ctx context.Context) error {
 	log := v.st.CommitLog()
 	for _, r := range log.RunsFrom(0) {
-		records, err := recovery.ReadCommitRecords(ctx, v.Store, v.st, r)
+		records, err := recovery.ReadCommitRecords(ctx, v.Store, r)
 		if err != nil && !errors.Is(err, objstore.ErrNotFound) {
 			return err
 		}

@@ -183,7 +183,10 @@ func (r *avroRows) atPlaceholder(t *avroschema.Type) bool {
 // document converts an Avro value to JSON and passes it to the JSON decoder. It is used for maps
 // whose keys are columns, and for unnested arrays.
 func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
-	if r.in.text, err = r.in.AppendJSON(r.in.text[:0], s.typ, depth); err != nil {
+	r.d.originals.reset(r.in.b)
+	r.in.originals = &r.d.originals
+	r.in.text, err = r.in.AppendJSON(r.in.text[:0], s.typ, depth)
+	if r.in.originals = nil; err != nil {
 		return "", err
 	}
 	if reason := r.in.TakeInvalid(); reason != "" {

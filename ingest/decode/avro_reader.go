@@ -26,6 +26,8 @@ type AvroReader struct {
 	text  []byte // scratch buffer for a value converted to JSON
 	// invalid describes a value that AppendJSON consumed but could not convert.
 	invalid string
+	// originals, if set, receives the values whose type AppendJSON cannot express.
+	originals *typedValues
 }
 
 // baseAvroSteps is how many values any Avro record may contain. Reset allows more in proportion to
@@ -341,6 +343,9 @@ func (a *AvroReader) AppendJSON(dst []byte, t *avroschema.Type, depth int) ([]by
 	if len(dst) > maxTextBytes {
 		return dst, errLongText
 	}
+	if tv := a.originals; tv != nil && losesTypeInJSON(t) {
+		tv.values = append(tv.values, typedValue{at: int32(len(dst)), avro: t, x: int64(len(tv.avro) - len(a.b))})
+	}
 	switch t.Kind {
 	case avroschema.Null:
 		return append(dst, "null"...), nil
@@ -408,8 +413,7 @@ func (a *AvroReader) appendText(dst, text []byte) []byte {
 	return AppendQuoted(dst, text)
 }
 
-// appendAvroInt appends an integer, converting dates and timestamps to the form that the JSON
-// decoder expects.
+// appendAvroInt appends an integer. A date becomes a string, and a timestamp Unix milliseconds.
 func appendAvroInt(dst []byte, t *avroschema.Type, v int64) []byte {
 	switch t.Logical {
 	case "date":

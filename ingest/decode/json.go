@@ -59,6 +59,8 @@ type jsonDecoder struct {
 	// changes decodes Debezium change events. It is nil for other record formats.
 	changes *debezium
 	avro    schema.AvroResolution
+	// originals holds the typed values of the JSON that an Avro or Protobuf reader has produced.
+	originals typedValues
 
 	file   fileBinding  // describes the file that the current record comes from
 	parser jsonb.Parser // converts jsonb values; its growth limit is reset for each record
@@ -233,6 +235,7 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if d.file.unreadable != nil {
 		return d.file.unreadable.Error()
 	}
+	d.originals.reset(nil)
 	b := r.Value
 	if r.RejectReason != "" {
 		return r.RejectReason
@@ -562,6 +565,13 @@ func (d *jsonDecoder) null(b []byte, i int, t *target) int {
 
 // scalar reads a JSON value of any kind and appends it to t as a single value.
 func (d *jsonDecoder) scalar(b []byte, i int, t *target, depth int) int {
+	if len(d.originals.values) > 0 {
+		if reason, done := d.fromOriginal(i, t); reason != "" {
+			return d.reject(t, reason)
+		} else if done {
+			return d.Skip(b, i, depth)
+		}
+	}
 	switch c := b[i]; c {
 	case '"':
 		return d.stringValue(b, i, t)

@@ -50,6 +50,8 @@ type protobufRows struct {
 type protoMessage struct {
 	fields []protoField // sorted by field number
 	known  wellKnown
+	// oneofs maps the number of each member of a oneof to the index of that oneof.
+	oneofs map[protowire.Number]int
 	// wanted lists the fields that columns use. It is computed on first use as a top-level message.
 	wanted []wantedField
 }
@@ -171,11 +173,13 @@ func (r *protobufRows) messageOf(md protoreflect.MessageDescriptor) *protoMessag
 	if m := r.messages[md]; m != nil {
 		return m
 	}
-	m := &protoMessage{known: wellKnownOf(md)}
+	m := &protoMessage{known: wellKnownOf(md), oneofs: map[protowire.Number]int{}}
 	r.messages[md] = m
 	for i := range md.Fields().Len() {
-		if fd := md.Fields().Get(i); fd.Kind() != protoreflect.GroupKind {
-			m.fields = append(m.fields, r.fieldOf(fd))
+		fd := md.Fields().Get(i)
+		m.fields = append(m.fields, r.fieldOf(fd))
+		if oneof := fd.ContainingOneof(); oneof != nil && oneof.Fields().Len() > 1 {
+			m.oneofs[fd.Number()] = oneof.Index()
 		}
 	}
 	slices.SortFunc(m.fields, func(a, b protoField) int { return cmp.Compare(a.number, b.number) })
@@ -189,6 +193,8 @@ func (r *protobufRows) fieldOf(fd protoreflect.FieldDescriptor) protoField {
 	case protoreflect.MessageKind:
 		f.wire, f.message = protowire.BytesType, r.messageOf(fd.Message())
 		f.isMap = f.isMap || f.list && len(f.message.fields) == 2 && fd.Message().ReservedNames().Has(glueMapEntry)
+	case protoreflect.GroupKind: // also a message with delimited encoding, in editions
+		f.wire, f.message = protowire.StartGroupType, r.messageOf(fd.Message())
 	case protoreflect.StringKind, protoreflect.BytesKind:
 		f.wire = protowire.BytesType
 	case protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind, protoreflect.FloatKind:
@@ -227,7 +233,7 @@ func (r *protobufRows) record(b []byte) (reason string, err error) {
 		}
 		return r.d.read(r.text), nil
 	}
-	values, err := r.split(b, 0)
+	values, err := r.split(m, b, 0)
 	if err != nil {
 		return "", err
 	}
@@ -296,7 +302,7 @@ func (r *protobufRows) put(f wantedField, values []protoValue) (reason string, e
 	}
 	if f.to == nil || v.wire != f.wire || f.kind == protoreflect.StringKind && !utf8.Valid(v.b) {
 		from := len(r.text)
-		if err = r.field(f.protoField, values, f.node, 0); err == nil && r.d.member(r.text[from:], 0, f.node, 1) < 0 {
+		if err = r.field(f.protoField, values, f.node, 0); err == nil && r.d.member(r.text, from, f.node, 1) < 0 {
 			reason = r.d.reason()
 		}
 		return reason, err
@@ -390,6 +396,8 @@ func (v *protoValue) consume(b []byte) (n int) {
 		v.x = uint64(x)
 	case protowire.BytesType:
 		v.b, n = protowire.ConsumeBytes(b)
+	case protowire.StartGroupType:
+		v.b, n = protowire.ConsumeGroup(v.number, b)
 	default:
 		n = protowire.ConsumeFieldValue(v.number, v.wire, b)
 	}
@@ -397,7 +405,7 @@ func (v *protoValue) consume(b []byte) (n int) {
 }
 
 // split pushes a message's fields onto r.values and returns them sorted by field number.
-func (r *protobufRows) split(b []byte, depth int) ([]protoValue, error) {
+func (r *protobufRows) split(m *protoMessage, b []byte, depth int) ([]protoValue, error) {
 	if depth > r.d.MaxDepth {
 		return nil, errors.New("a message is nested too deeply")
 	}
@@ -418,11 +426,37 @@ func (r *protobufRows) split(b []byte, depth int) ([]protoValue, error) {
 		sorted = sorted && (len(r.values) == from || r.values[len(r.values)-1].number <= v.number)
 		r.values, b = append(r.values, v), b[n:]
 	}
+	if len(m.oneofs) > 0 {
+		r.values = r.values[:from+len(m.dropReplaced(r.values[from:]))]
+	}
 	own := r.values[from:]
 	if !sorted {
 		slices.SortStableFunc(own, func(a, b protoValue) int { return cmp.Compare(a.number, b.number) })
 	}
 	return own, nil
+}
+
+// dropReplaced removes the values of a oneof that a later value of another member replaces, as in
+// concatenated messages. values must be in wire order.
+func (m *protoMessage) dropReplaced(values []protoValue) []protoValue {
+	// For each oneof, the member that occurs last, and the position from which only it occurs.
+	type winner struct {
+		number protowire.Number
+		from   int
+	}
+	winners := map[int]winner{}
+	for i, v := range values {
+		if oneof, ok := m.oneofs[v.number]; ok && winners[oneof].number != v.number {
+			winners[oneof] = winner{v.number, i}
+		}
+	}
+	kept := values[:0]
+	for i, v := range values {
+		if oneof, ok := m.oneofs[v.number]; !ok || i >= winners[oneof].from {
+			kept = append(kept, v)
+		}
+	}
+	return kept
 }
 
 // valuesOf returns the occurrences of f in the sorted slice all, and the values after them.
@@ -440,14 +474,17 @@ func valuesOf(f *protoField, all []protoValue) (own, rest []protoValue) {
 // message appends a Protobuf message to r.text as JSON. It includes only the fields that columns at
 // or below n use, or all fields if n is nil.
 func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) error {
-	values, err := r.split(b, depth)
+	values, err := r.split(m, b, depth)
 	if err != nil {
 		return err
 	}
 	defer func(before int) { r.values = r.values[:before] }(len(r.values) - len(values))
+	if micros, ok := m.micros(values); ok {
+		r.d.originals.values = append(r.d.originals.values, typedValue{at: int32(len(r.text)), known: m.known, x: micros})
+	}
 	parts := n != nil && len(n.children) > 0
 	if m.known != notKnown && (!parts || m.known.isJSON()) {
-		if done, err := r.wellKnown(m, values, n, depth); done || err != nil {
+		if done, err := r.wellKnown(m, values, depth); done || err != nil {
 			return err
 		}
 	}
@@ -486,19 +523,6 @@ func (r *protobufRows) close(bracket byte) {
 	r.text = append(r.text, bracket)
 }
 
-// time writes a Timestamp in Unix milliseconds, truncated for an integer column.
-func (r *protobufRows) time(m *protoMessage, values []protoValue, n *node) error {
-	seconds, nanos := int64(m.last(0, values).x), int64(m.last(1, values).x)
-	if seconds < -maxMillis/2000 || seconds > maxMillis/2000 || nanos < 0 || nanos >= 1e9 {
-		return errors.New("a timestamp is out of range")
-	}
-	if n != nil && slices.ContainsFunc(n.targets, func(t *target) bool { return t.op == opInt }) {
-		nanos -= nanos % 1e6
-	}
-	r.text = appendMillis(r.text, seconds*1e6+nanos/1000)
-	return nil
-}
-
 func (r *protobufRows) field(f *protoField, values []protoValue, n *node, depth int) error {
 	switch {
 	case f.isMap:
@@ -522,6 +546,9 @@ func (r *protobufRows) single(f *protoField, values []protoValue, n *node, depth
 	if f.message != nil && len(values) > 1 {
 		v.b = nil
 		for _, piece := range values {
+			if piece.wire != f.wire {
+				v.wire = piece.wire // rejected below
+			}
 			v.b = append(v.b, piece.b...)
 		}
 	}
@@ -531,7 +558,7 @@ func (r *protobufRows) single(f *protoField, values []protoValue, n *node, depth
 func (r *protobufRows) list(f *protoField, values []protoValue, n *node, depth int) error {
 	r.text = append(r.text, '[')
 	for _, v := range values {
-		packed, b := v.wire == protowire.BytesType && f.wire != protowire.BytesType, v.b
+		packed, b := v.wire == protowire.BytesType && f.wire != protowire.BytesType && f.message == nil, v.b
 		for more := !packed || len(b) > 0; more; more = packed && len(b) > 0 {
 			if packed {
 				v.wire = f.wire
@@ -556,7 +583,7 @@ func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) e
 	key, value := &f.message.fields[0], &f.message.fields[1]
 	r.text = append(r.text, '{')
 	for _, e := range entries {
-		values, err := r.split(e.b, depth+1)
+		values, err := r.split(f.message, e.b, depth+1)
 		if err != nil {
 			return err
 		}

@@ -78,3 +78,27 @@ func TestProtobufMessageNames(t *testing.T) {
 	f("Line", "line")
 	f("Note", "ambiguous")
 }
+
+func TestProtobufGroups(t *testing.T) {
+	fields := []schema.Field{{Name: "city", Path: "place.city", Type: schema.Text}, {Name: "n", Path: "item[*].n", Type: schema.Int32}}
+	place, item := "\x0b"+protoBytes(2, "Bonn")+"\x0c", "\x1b\x20\x07\x1c"
+	for _, text := range []string{
+		`syntax = "proto2"; message R { optional group Place = 1 { optional string city = 2; } repeated group Item = 3 { optional int32 n = 4; } }`,
+		`edition = "2023"; option features.message_encoding = DELIMITED;
+			message R { Place place = 1; repeated Item item = 3; } message Place { string city = 2; } message Item { int32 n = 4; }`,
+	} {
+		d := decoderOf(t, "protobuf", Options{Format: schema.RecordFormat{Schema: text}}, fields...)
+		expect(t, decodeAll(d, item+place+item, item[:3]), "Bonn,7", "Bonn,7", "#1 malformed Protobuf: a field is truncated or has an invalid wire type")
+	}
+}
+
+// Of the members of a oneof, the last one on the wire is set.
+func TestProtobufOneof(t *testing.T) {
+	opt := Options{Format: schema.RecordFormat{Schema: `syntax = "proto3"; import "google/protobuf/struct.proto";
+		message R { oneof id { int32 n = 1; string s = 2; R next = 3; } oneof other { bool b = 4; google.protobuf.Value v = 5; } }`}}
+	d := decoderOf(t, "protobuf", opt, schema.Field{Name: "n", Type: schema.Int32}, schema.Field{Name: "s", Type: schema.Text},
+		schema.Field{Name: "next", Type: schema.JSON}, schema.Field{Name: "v", Type: schema.JSON})
+	n, s, b := "\x08\x07", protoBytes(2, "x"), "\x20\x01"
+	expect(t, decodeAll(d, n+s, s+n, protoBytes(3, b)+protoBytes(3, s+n), protoBytes(3, b)+n+protoBytes(3, s), n+protoBytes(5, protoBytes(3, "x")+b)),
+		"NULL,x,NULL,NULL", "7,NULL,NULL,NULL", `NULL,NULL,{"n":7,"b":true},NULL`, `NULL,NULL,{"s":"x"},NULL`, "7,NULL,NULL,true")
+}

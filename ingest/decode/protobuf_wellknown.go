@@ -1,14 +1,12 @@
 package decode
 
 import (
+	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
-
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // wellKnown identifies a message type that stands for a single value instead of a set of fields.
@@ -53,15 +51,8 @@ func wellKnownOf(md protoreflect.MessageDescriptor) wellKnown {
 	if file := md.ParentFile(); file.Package() == "google.protobuf" && file.Path() == "google/protobuf/wrappers.proto" {
 		t.known, t.fields = knownWrapper, 1
 	}
-	fields := md.Fields()
-	if fields.Len() != t.fields {
+	if md.Fields().Len() != t.fields {
 		return notKnown
-	}
-	for i := range fields.Len() {
-		// protoMessage omits group fields, so the message would have fewer fields than expected.
-		if fields.Get(i).Kind() == protoreflect.GroupKind {
-			return notKnown
-		}
 	}
 	return t.known
 }
@@ -74,15 +65,30 @@ func (m *protoMessage) last(i int, values []protoValue) protoValue {
 	return protoValue{}
 }
 
+// micros returns the value of a Timestamp or Duration. ok is false for other messages and for values
+// that are out of range.
+func (m *protoMessage) micros(values []protoValue) (_ int64, ok bool) {
+	if m.known != knownTimestamp && m.known != knownDuration {
+		return 0, false
+	}
+	seconds, nanos := int64(m.last(0, values).x), int64(m.last(1, values).x)
+	ok = -maxMillis/2000 <= seconds && seconds <= maxMillis/2000 && -1e9 < nanos && nanos < 1e9 && (nanos >= 0 || m.known == knownDuration)
+	return seconds*1e6 + NanosToMicros(nanos), ok
+}
+
 // wellKnown writes a message of a well-known type as its value. If done is false, the message has
 // to be written as an object.
-func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, n *node, depth int) (done bool, err error) {
+func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, depth int) (done bool, err error) {
 	part := func(i int) int32 { return int32(m.last(i, values).x) }
 	switch m.known {
 	case knownTimestamp:
-		return true, r.time(m, values, n)
+		micros, ok := m.micros(values)
+		if !ok {
+			return true, errors.New("a timestamp is out of range")
+		}
+		r.text = appendMillis(r.text, micros)
 	case knownDuration:
-		return r.duration(int64(m.last(0, values).x), part(1), n), nil
+		return false, nil
 	case knownDate:
 		if part(0) == 0 || part(1) == 0 || part(2) == 0 {
 			// A partial date, such as an anniversary without a year, is written as a JSON object.
@@ -107,16 +113,6 @@ func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, n *node, 
 		return true, r.field(&m.fields[0], own, nil, depth)
 	}
 	return true, nil
-}
-
-// duration writes a google.protobuf.Duration as an interval literal. It writes nothing and returns
-// false unless n fills a column of type interval.
-func (r *protobufRows) duration(seconds int64, nanos int32, n *node) bool {
-	if n == nil || !slices.ContainsFunc(n.targets, func(t *target) bool { return t.typ.ID == schema.TypeInterval }) {
-		return false
-	}
-	r.text = fmt.Appendf(r.text, `"%d seconds %d microseconds"`, seconds, NanosToMicros(int64(nanos)))
-	return true
 }
 
 // jsonValue writes a google.protobuf.Value as JSON. The message's fields form a oneof, whose first

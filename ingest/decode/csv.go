@@ -60,16 +60,34 @@ func (r *csvRows) header(b []byte) (rest []byte, reason string) {
 
 func (r *csvRows) read(b []byte) (reason string) {
 	if r.Header == "" {
+		withHeader := b
 		b, reason = r.header(b)
+		b = skipLineFeed(withHeader, b)
 	}
-	if b = bytes.TrimLeft(b, "\r\n"); len(b) == 0 && reason == "" {
-		return "the CSV record has no data row"
-	}
-	for len(b) > 0 && reason == "" {
-		b, reason = r.row(b)
+	// An empty line is a row with a NULL if there is one column, and is skipped otherwise.
+	skipsEmptyLines := len(r.columns) != 1
+	if skipsEmptyLines {
 		b = bytes.TrimLeft(b, "\r\n")
 	}
+	if len(b) == 0 && reason == "" && (skipsEmptyLines || r.Header == "") {
+		return "the CSV record has no data row"
+	}
+	for more := reason == ""; more; more = len(b) > 0 && reason == "" {
+		line := b
+		b, reason = r.row(line)
+		if b = skipLineFeed(line, b); skipsEmptyLines {
+			b = bytes.TrimLeft(b, "\r\n")
+		}
+	}
 	return reason
+}
+
+// skipLineFeed returns rest, the text after the first line of b, without the second byte of a CR LF.
+func skipLineFeed(b, rest []byte) []byte {
+	if len(rest) > 0 && rest[0] == '\n' && b[len(b)-len(rest)-1] == '\r' {
+		return rest[1:]
+	}
+	return rest
 }
 
 func (r *csvRows) row(b []byte) (rest []byte, reason string) {

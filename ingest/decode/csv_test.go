@@ -23,6 +23,13 @@ func TestWideCSV(t *testing.T) {
 	}
 }
 
+func TestEmptyLineOfOneColumnIsNull(t *testing.T) {
+	n := schema.Field{Name: "n", Type: schema.Int32}
+	expect(t, decodeAll(decoderOf(t, "csv", csvOptions("n"), n), "1\n\n2\n", "3\r\n\r\n4\r\n", "\n"), "1", "NULL", "2", "3", "NULL", "4", "NULL")
+	expect(t, decodeRecords(decoderOf(t, "csv", csvOptions("n"), n), ingest.Record{Value: []byte{}}), "NULL")
+	expect(t, decodeAll(decoderOf(t, "csv", csvOptions(""), n), "n\r\n\r\n1", "n,m\n\n2,2\n\n", "n\r\n"), "NULL", "1", "2", "#2 the CSV record has no data row")
+}
+
 func BenchmarkCSVRecords(b *testing.B) {
 	var fields []schema.Field
 	for i, typ := range []schema.Type{schema.Int64, schema.Text, schema.Text, schema.Float64, schema.Text, schema.Int32} {

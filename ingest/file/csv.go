@@ -25,6 +25,8 @@ type csvReader struct {
 	length int     // size of the current record in bytes
 	// sawQuotes is set once a tab-separated file has had a quoted cell.
 	sawQuotes bool
+	// oneColumn is true if the header has one name. An empty line is then a row with an empty cell.
+	oneColumn bool
 }
 
 // openText opens the file and detects its dialect.
@@ -57,6 +59,7 @@ func (r *csvReader) delimiterLine() {
 // empty file.
 func (r *csvReader) names() (names []string, err error) {
 	if r.opt.Header != nil {
+		r.oneColumn = len(r.opt.Header) == 1
 		return r.opt.Header, nil
 	}
 	if ok, err := r.record(); err != nil || !ok {
@@ -68,6 +71,7 @@ func (r *csvReader) names() (names []string, err error) {
 		}
 		names = append(names, strings.TrimSpace(string(c.Text)))
 	}
+	r.oneColumn = len(names) == 1
 	return names, nil
 }
 
@@ -171,8 +175,8 @@ func (r *csvReader) Close() error {
 	return nil
 }
 
-// record reads the next record into r.Fields, skipping empty lines. The cells are valid until the
-// next call. It returns false at EOF.
+// record reads the next record into r.Fields, skipping empty lines unless the file has one column.
+// The cells are valid until the next call. It returns false at EOF.
 func (r *csvReader) record() (bool, error) {
 	for {
 		end, status := r.Split(r.buf[r.at:])
@@ -214,7 +218,7 @@ func (r *csvReader) record() (bool, error) {
 		r.collapseDoubledDelimiters()
 		r.at, r.length = r.at+end, end
 		r.sawQuotes = r.sawQuotes || r.Delimiter == '\t' && r.anyQuoted()
-		if !r.blank() {
+		if !r.blank() || r.oneColumn {
 			return true, nil
 		}
 		if r.at == len(r.buf) && r.eof {

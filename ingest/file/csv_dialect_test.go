@@ -124,3 +124,21 @@ func TestContentDetection(t *testing.T) {
 	}
 	f("a.csv", append([]byte("\xef\xbb\xbf"), plain...), Options{})
 }
+
+func TestEmptyLineOfOneColumnIsNull(t *testing.T) {
+	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "n", Type: schema.Int32}}}
+	f := func(text string, header []string, wantRows, wantNulls int) {
+		t.Helper()
+		b, err := readAll(writeTemp(t, "a.csv", []byte(text)), s, Options{Header: header})
+		if err != nil {
+			t.Fatalf("%q: %v", text, err)
+		}
+		if nulls := b.Cols[0].Nulls.Count(); b.N != wantRows || nulls != wantNulls {
+			t.Errorf("%q: got %d rows and %d NULLs, want %d and %d", text, b.N, nulls, wantRows, wantNulls)
+		}
+	}
+	f("n\n1\n\n2", nil, 3, 1)
+	f("\r\nn\r\n\r\n1\r\n\r\n", nil, 3, 2)
+	f("\n1\n", []string{"n"}, 2, 1)
+	f("n,m\n1,1\n\n2,2\n\n", nil, 2, 0)
+}

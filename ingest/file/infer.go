@@ -306,9 +306,9 @@ func (inf *inferrer) skipColumn(name, why string) {
 
 func (inf *inferrer) schema() *schema.Schema {
 	s := &schema.Schema{Name: inf.opt.Table}
-	n := namer{taken: map[string]bool{}}
+	names := fieldNames(inf.cols)
 	for i, c := range inf.cols {
-		field := schema.Field{Name: n.name(c.name, i), Type: c.guess.typ()}
+		field := schema.Field{Name: names[i], Type: c.guess.typ()}
 		if field.Name != c.name {
 			var ok bool
 			if field.Path, ok = keyPath(c.keys); !ok {

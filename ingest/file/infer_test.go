@@ -71,6 +71,9 @@ func TestInfer(t *testing.T) {
 	f("b.csv", []byte("zip,big,n,m,ts,when,_x,A,a\n01234,99999999999999999999,1,1,1700000000000,2024-01-02,1,1,1\n91234,1,2,x,1700000000001,2024-01-02 10:00,1,1,1\n"),
 		"t: zip text DIM, big numeric MET, n bigint DIM, m text DIM, ts bigint DAT, when timestamp without time zone DAT, _x bigint DIM, A bigint DIM, "+
 			"a_2 bigint DIM; time ts, sorted ts, inverted ")
+	f("dots.csv", []byte("sepal.length,sepal_length,$a,a\n1,2,3,4\n"),
+		"t: sepal.length bigint DIM, sepal_length bigint DIM, a_2 bigint DIM, a bigint DIM; time , sorted , inverted ")
+	f("dots.json", []byte(`{"id.orig_h":"x","id":{"orig_h":1}}`), "t: id.orig_h text DIM, id jsonb DIM; time , sorted , inverted ")
 	f("c.json", []byte(`{"a":1,"b":[1,2],"c":{"x":1},"d":null,"e":[{}],"f":1}`+"\n"+`{"a":1.5,"b":null,"d":"2024-01-01","f":[1]}`),
 		"t: a double precision MET, b bigint[] DIM, c jsonb DIM, d date DAT, e jsonb DIM, f jsonb DIM; time , sorted , inverted ")
 }

@@ -204,7 +204,7 @@ func New(cfg Config) *Broker {
 		Dial:          cfg.Dial,
 	})
 	b.queries = queries
-	b.http = auth.SameSite(b.syncedOnly(b.gate.Users(b.gate.CancelOnRevoke(queries, loginEnded))))
+	b.http = auth.SameSite(httpapi.Firehose(b.syncedOnly(b.gate.Users(b.gate.CancelOnRevoke(queries, loginEnded)))))
 	return b
 }
 

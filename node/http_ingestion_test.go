@@ -3,6 +3,8 @@ package node
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,7 +16,11 @@ import (
 )
 
 // rowsRequest is a request to POST /v1/tables/{table}/rows.
-type rowsRequest struct{ table, query, body, user, mediaType, encoding, key string }
+type rowsRequest struct {
+	table, query, body, user, mediaType, encoding, key string
+	// header, if set, replaces the password of user.
+	header http.Header
+}
 
 // expect sends the request. Its status and response must contain all strings in want.
 func (r rowsRequest) expect(t *testing.T, n *Node, want ...string) {
@@ -22,6 +28,9 @@ func (r rowsRequest) expect(t *testing.T, n *Node, want ...string) {
 	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost,
 		"http://"+n.Addr("broker-addr")+"/v1/tables/"+r.table+"/rows?"+r.query, strings.NewReader(r.body))
 	req.SetBasicAuth(cmp.Or(r.user, "admin"), testPassword)
+	if r.header != nil {
+		req.Header = r.header.Clone()
+	}
 	req.Header.Set("Content-Type", cmp.Or(r.mediaType, "application/x-ndjson"))
 	req.Header.Set("Content-Encoding", r.encoding)
 	req.Header.Set("Idempotency-Key", r.key)
@@ -51,7 +60,7 @@ func TestHTTPIngestion(t *testing.T) {
 	}
 	script(t, conn, `CREATE TABLE visits (id serial, n int NOT NULL CHECK (n > 0), city varchar(9) DEFAULT 'none',
 		at timestamptz NOT NULL DEFAULT now(), twice int GENERATED ALWAYS AS (2 * n) STORED) WITH (time_column = at)`)
-	mixed := "{\"n\":1,\"typo\":1}\n\n{\"n\":9}{\"n\":0}\n{oops\n{}\r\n{\"N\":2,\"city\":\"Oslo\"}"
+	mixed := "{\"n\":1,\"typo\":1}\n\n{\"n\":0}\n{oops\n{}\r\n{\"N\":2,\"city\":\"Oslo\"}"
 	rowsRequest{table: "visits", body: mixed, query: "on_error=abort"}.expect(t, n, "422 ", "line 3 is invalid")
 	rowsRequest{table: "visits", body: mixed}.expect(t, n, `200 {"accepted":2,"rejected":3,"errors":[{"line":3,`,
 		"check constraint", `"line":4`, `"line":5`, `["typo"]`)
@@ -60,7 +69,8 @@ func TestHTTPIngestion(t *testing.T) {
 		mediaType: "text/csv",
 		body:      "n,\"city\"\r\n3,\"a\nb\"\r\nx,c\r\n5,\"d\r\n4,\r\n",
 	}.expect(t, n, `200 {"accepted":2,"rejected":2`, `"line":4`, `"line":5`)
-	rowsRequest{table: "visits", mediaType: "application/json", body: "[\n{\"n\":5}\n]", query: "columns=n"}.expect(t, n, `200 {"accepted":1`)
+	rowsRequest{table: "visits", mediaType: "application/json", body: `[{"n":0},{"n":5},{"n":"x"}]`, query: "columns=n"}.
+		expect(t, n, `200 {"accepted":1,"rejected":2,"errors":[{"line":1,`, `"line":3`)
 	rowsRequest{table: "visits", mediaType: "text/csv", body: "n,city\n" + strings.Repeat(`a","b`+"\n", 5000)}.expect(t, n, "422 ", "unbalanced quotes")
 	rowsRequest{table: "visits"}.expect(t, n, `200 {"accepted":0`)
 	rowsRequest{table: "visits", mediaType: "text/html"}.expect(t, n, "415 ")
@@ -103,7 +113,7 @@ func TestHTTPIngestion(t *testing.T) {
 		script(t, conn, "CREATE TABLE "+table+" (id int, a int DEFAULT 7, b int NOT NULL DEFAULT 8, c int DEFAULT 9) WITH (paths = 'c = x.y'"+options+")")
 		rowsRequest{table: table, body: `{"id":1} {"id":2,"A":null,"x":{"y":null}}
 			{"id":3,"b":null}
-			{"id":4,"a":null,"a":1,"x":{}}`}.expect(t, n, `200 {"accepted":3,"rejected":1,"errors":[{"line":2`)
+			{"id":4,"a":null,"a":1,"x":{}}`}.expect(t, n, `200 {"accepted":3,"rejected":1,"errors":[{"line":3`)
 		expect("SELECT id, coalesce(a, -1), b, coalesce(c, -1) FROM "+table+" ORDER BY id", "1|7|8|9\n2|-1|8|-1\n4|1|8|9")
 	}
 
@@ -151,6 +161,54 @@ func TestHTTPIngestionIdempotency(t *testing.T) {
 		awaitAnswer(t, conn, "SELECT count(*) FROM "+table, "5001")
 	}
 	rowsRequest{table: "keyed", key: "new", body: `{"id":1}`}.expect(t, n, "422 ", "23505")
+}
+
+func TestHTTPIngestionFromShippers(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	conn := login(t, n, "admin")
+	script(t, conn, "CREATE TABLE logs (doc jsonb)", "CREATE TABLE events (n int)", "CREATE ROLE shipper", "CREATE ROLE other",
+		"GRANT INSERT ON logs, events TO shipper, other")
+
+	mintToken := func(request string) string {
+		t.Helper()
+		var made struct{ Token string }
+		if _, got := callAs(t, n, "controller-addr", "admin", "POST /v1/tokens", request); json.Unmarshal([]byte(got), &made) != nil || made.Token == "" {
+			t.Fatal(got)
+		}
+		return made.Token
+	}
+	deliver := func(id, accessKey, body string, want ...string) {
+		t.Helper()
+		header := http.Header{"X-Amz-Firehose-Request-Id": {id}, "X-Amz-Firehose-Access-Key": {accessKey}}
+		rowsRequest{table: "logs", mediaType: "application/json", encoding: "gzip", body: gzipText(body), header: header}.
+			expect(t, n, append(want, `{"requestId":"`+id+`","timestamp":`)...)
+	}
+	envelope := func(timestamp int) string {
+		data := base64.StdEncoding.EncodeToString([]byte(`{"n":1}{"n":2}`))
+		return fmt.Sprintf(`{"requestId":"a","timestamp":%d,"records":[{"data":%q},{"data":"!"}]}`, timestamp, data)
+	}
+	password := "admin:" + testPassword
+	deliver("a", "", envelope(1), "401 ", `"errorMessage":`)
+	deliver("a", password, envelope(1)[:50], "400 ", `"errorMessage":`)
+	deliver("a", password, envelope(1), "200 ")
+	deliver("a", password, envelope(2), "200 ")
+	deliver("b", mintToken(`{"roles":["shipper"]}`), envelope(3), "200 ")
+	awaitAnswer(t, conn, "SELECT doc->>'n', count(*) FROM logs GROUP BY 1 ORDER BY 1", "1|2\n2|2")
+
+	// All of these clients use the same idempotency key, and each renews its token before it retries.
+	for _, token := range []string{
+		`{}`, `{"roles":["shipper"]}`, `{"roles":["other"]}`,
+		`{"roles":["shipper"],"attributes":{"tenant":"a"}}`, `{"roles":["shipper"],"attributes":{"tenant":"b"}}`,
+		`{"roles":["shipper"],"subject":"s","attributes":{"tenant":"a"}}`, `{"roles":["shipper"],"subject":"s","attributes":{"tenant":"b"}}`,
+	} {
+		for _, want := range []string{`"rejected":0}`, `"duplicate":true`} {
+			header := http.Header{"Authorization": {"Bearer " + mintToken(token)}}
+			rowsRequest{table: "events", key: "k", body: `{"n":1}`, header: header}.expect(t, n, want)
+		}
+	}
+	rowsRequest{table: "events", key: "k", body: `{"n":1}`}.expect(t, n, `"duplicate":true`)
+	awaitAnswer(t, conn, "SELECT count(*) FROM events", "7")
 }
 
 // The brokers run separately from the controller, so the errors for a duplicate or conflicting

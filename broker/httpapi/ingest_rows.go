@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 const (
@@ -124,7 +125,13 @@ func (ir *ingestRequest) reserve(n int64) error {
 // parse returns the request's options and its COPY statement.
 func (ir *ingestRequest) parse() (in bulk.Records, statement string, _ error) {
 	mediaType, _, _ := mime.ParseMediaType(ir.r.Header.Get("Content-Type"))
-	in = bulk.Records{Decode: ir.h.cfg.DecodeRecords, Format: ingestFormats[mediaType], Key: ir.r.Header.Get("Idempotency-Key"), Client: ir.h.cfg.User(ir.r)}
+	in = bulk.Records{Decode: ir.h.cfg.DecodeRecords, Format: ingestFormats[mediaType], Key: ir.r.Header.Get("Idempotency-Key")}
+	if id := ir.r.Header.Get(firehoseRequestID); id != "" {
+		in.Format, in.Key = firehoseFormat, id
+	}
+	if p := auth.PrincipalOf(ir.r.Context()); p != nil && in.Key != "" {
+		in.Client = p.StableID()
+	}
 	if in.Format == "" {
 		return in, "", &statusError{http.StatusUnsupportedMediaType,
 			"Content-Type must be application/x-ndjson, application/json, text/csv or application/vnd.apache.arrow.stream"}
@@ -184,7 +191,10 @@ func (ir *ingestRequest) run() (report bulk.RecordsReport, _ error) {
 	defer res.Close()
 	in := res.CopyIn()
 	defer in.Close()
-	if records.Body, err = ir.readBody(in); err != nil {
+	if records.Body, err = ir.readBody(in); err == nil && records.Format == firehoseFormat {
+		records.Body, err = firehoseRecords(records.Body)
+	}
+	if err != nil {
 		// Fail is called only to record the cause in the logs.
 		_ = in.Fail(sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %w", err))
 		return report, err

@@ -23,6 +23,8 @@ const (
 	maxLogEvents = 100_000
 )
 
+var errEmptyEvent = errors.New("the event is empty or not an object")
+
 // logDecoder passes each log event to the inner decoder as a separate record.
 type logDecoder struct {
 	decoder
@@ -100,7 +102,7 @@ func (d *logDecoder) split(events *logEvents, i int, r ingest.Record) {
 	for k, value := range values {
 		event := r
 		if event.Value = value; value == nil {
-			event.RejectReason = "the event is empty or not an object"
+			event.RejectReason = errEmptyEvent.Error()
 		}
 		events.add(event, eventOrigin{record: i, number: k + 1})
 	}

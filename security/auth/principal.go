@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -23,6 +24,8 @@ type Principal struct {
 	// Token is true for a login with a token from Gate.Mint. Such a login cannot change passwords
 	// or create shared links, because the effects would outlive the token.
 	Token bool `json:"token,omitempty"`
+	// Unnamed is true for a token with roles but without a subject. Its user name is random.
+	Unnamed bool `json:"unnamed,omitempty"`
 	// Roles are granted for this login only, by groups or a token.
 	Roles []string `json:"roles,omitempty"`
 	// Attributes are available to policies and override stored attributes.
@@ -38,8 +41,23 @@ func (p *Principal) AdminIssued() bool {
 	return p.Token && p.External && strings.HasPrefix(p.User, tokenPrefix)
 }
 
+// StableID identifies the client behind p. It stays the same when the client renews its token or logs
+// in with another method, and differs between tenants, even if they share a user name.
+func (p *Principal) StableID() string {
+	user, roles := p.User, []string(nil)
+	if p.Unnamed {
+		user = tokenPrefix
+	}
+	// An administrator can tell tenants apart by the roles of their tokens. The roles from an identity
+	// provider are left out, because they change with the user's groups.
+	if p.AdminIssued() {
+		roles = p.Roles
+	}
+	return fmt.Sprintf("%q %q %t %q %q", user, p.AccountID, p.External, roles, p.Attributes)
+}
+
 // Equal reports whether p and q match in every field except AccountID.
 func (p *Principal) Equal(q *Principal) bool {
-	return p.User == q.User && p.External == q.External && p.Trusted == q.Trusted && p.Token == q.Token && slices.Equal(p.Roles, q.Roles) &&
-		maps.Equal(p.Attributes, q.Attributes) && maps.Equal(p.Filters, q.Filters)
+	return p.User == q.User && p.External == q.External && p.Trusted == q.Trusted && p.Token == q.Token && p.Unnamed == q.Unnamed &&
+		slices.Equal(p.Roles, q.Roles) && maps.Equal(p.Attributes, q.Attributes) && maps.Equal(p.Filters, q.Filters)
 }

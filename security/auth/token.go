@@ -68,6 +68,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 	case l.customRoles:
 		p = Principal{
 			User:       tokenPrefix + cmp.Or(req.Subject, rand.Text()),
+			Unnamed:    req.Subject == "",
 			External:   true,
 			Roles:      slices.Compact(slices.Sorted(slices.Values(req.Roles))),
 			Attributes: req.Attributes,

@@ -24,11 +24,13 @@ const (
 )
 
 // Decode converts body to rows with the columns of input, a subset of t's columns. format is
-// "ndjson", "json" (a single record), "csv" (with a header) or "arrow" (an IPC stream).
+// "ndjson", "json" (arrays of records, or concatenated records), "csv" (with a header), "arrow" (an IPC
+// stream) or "firehose" (the array of records in a Firehose delivery).
 //
 // accept receives each batch, possibly empty, with the line on which each row's record starts.
 // nulls[k], unless nil, is true where a record has an explicit null for column probed[k] of input.
-// The arguments are valid only during the call. Lines count from 1, and are row numbers for Arrow.
+// The arguments are valid only during the call. Lines count from 1 and identify the records. In
+// formats other than NDJSON and CSV, they are the positions of the records.
 // reject receives the invalid records. ignored names fields that match no column. The caller must
 // apply the table's privacy rules.
 func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
@@ -36,10 +38,12 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
 	spec := decoderSpec{table: t, input: input, probed: probed, format: format}
 	b := &batcher{accept: accept, reject: reject, arrival: time.Now().UnixMicro()}
-	split := func() error { return b.addLines(body, 1, lineLength) }
+	split := func() error { return b.addNDJSON(body) }
 	switch format {
 	case "json":
-		split = func() error { return b.add(body, 1) }
+		split = func() error { return b.addJSON(body) }
+	case "firehose":
+		split = func() error { return b.addFirehose(body) }
 	case "arrow":
 		split = func() error { return b.addArrow(body) }
 	case "csv":
@@ -49,7 +53,7 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 			return nil, invalidBody("CSV must start with a header line of at most %d bytes", maxHeaderBytes)
 		}
 		spec.header = string(header)
-		split = func() error { return b.addLines(body[len(header):], 1+countLines(header), length) }
+		split = func() error { return b.addCSV(body[len(header):], 1+countLines(header), length, hasOneField(header)) }
 	}
 	if b.decoder, err = acquireDecoder(spec); err != nil {
 		return nil, invalidBody("cannot decode rows for table %q: %w", t.Name, err)
@@ -59,7 +63,7 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 	}
 	// Do not reuse a decoder that has seen unknown field names. It remembers them and would leak
 	// them to another request.
-	if err == nil && len(body) <= maxPooledBody && format != "arrow" && b.out.Rows.N > 0 && len(b.out.Unmatched) == 0 {
+	if err == nil && max(len(body), b.total) <= maxPooledBody && format != "arrow" && b.out.Rows.N > 0 && len(b.out.Unmatched) == 0 {
 		b.decoder.release()
 	}
 	return b.out.Unmatched, err
@@ -84,13 +88,24 @@ func countLines(b []byte) int32 { return int32(bytes.Count(b, []byte{'\n'})) }
 // lineLength returns the length of the first line, including its terminator.
 func lineLength(b []byte) int { return cmp.Or(bytes.IndexByte(b, '\n')+1, len(b)) }
 
+var csvDialect = csvtext.Dialect{Syntax: csvtext.Message, Delimiter: ',', Quote: '"'}
+
+func hasOneField(csvRecord []byte) bool {
+	fields := 0
+	csvtext.NewTokenizer(csvDialect).EachField(csvRecord, func(csvtext.Field) bool {
+		fields++
+		return true
+	})
+	return fields == 1
+}
+
 // csvRecordLength returns a function that finds the length of the first CSV record, in which quoted
 // fields can span lines. A malformed record ends with its first line, so that a stray quote does
 // not hide later records. Rescanning the other lines can take quadratic time, so the function
 // returns -1 once malformed records have cost several passes over a body of the given size.
 func csvRecordLength(size int) func([]byte) int {
 	budget := 8*size + batchBytes
-	tokenizer := csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Message, Delimiter: ',', Quote: '"'})
+	tokenizer := csvtext.NewTokenizer(csvDialect)
 	return func(b []byte) int {
 		n, scanned := lineLength(b), 0
 		if bytes.IndexByte(b[:n], '"') < 0 {
@@ -121,21 +136,26 @@ type batcher struct {
 	arrival int64            // the timestamp of all records, in µs since 1970
 	types   *ingest.FileInfo // original column types of an Arrow stream; nil for other formats
 
+	position int32 // the number of the latest JSON record
+
 	records []ingest.Record
 	lines   []int32
-	size    int
+	size    int // bytes in records
+	total   int // bytes in the records that have been flushed
 	out     ingest.Decoded
 }
 
-// addLines adds the records of a text that starts on the given line. It skips empty lines.
-func (b *batcher) addLines(text []byte, line int32, recordLength func([]byte) int) error {
+// addCSV adds the records of a text that starts on the given line. An empty line is a record with a
+// NULL if there is one column, and is skipped otherwise.
+func (b *batcher) addCSV(text []byte, line int32, recordLength func([]byte) int, oneColumn bool) error {
 	for len(text) > 0 {
 		n := recordLength(text)
 		if n < 0 {
 			return invalidBody("malformed CSV: too many unbalanced quotes up to line %d", line)
 		}
 		record := text[:n]
-		if value := bytes.TrimRight(record, "\r\n"); len(value) > 0 {
+		// Reslice the record, because TrimRight can return nil, which would be a tombstone.
+		if value := record[:len(bytes.TrimRight(record, "\r\n"))]; len(value) > 0 || oneColumn {
 			if err := b.add(value, line); err != nil {
 				return err
 			}
@@ -146,8 +166,12 @@ func (b *batcher) addLines(text []byte, line int32, recordLength func([]byte) in
 }
 
 func (b *batcher) add(value []byte, line int32) error {
-	b.records, b.lines = append(b.records, ingest.Record{Value: value, Timestamp: b.arrival, File: b.types}), append(b.lines, line)
-	if b.size += len(value); len(b.records) < batchRecords && b.size < batchBytes {
+	return b.addRecord(ingest.Record{Value: value, Timestamp: b.arrival, File: b.types}, line)
+}
+
+func (b *batcher) addRecord(r ingest.Record, line int32) error {
+	b.records, b.lines = append(b.records, r), append(b.lines, line)
+	if b.size += len(r.Value); len(b.records) < batchRecords && b.size < batchBytes {
 		return nil
 	}
 	return b.flush()
@@ -158,7 +182,7 @@ func (b *batcher) flush() error {
 		return nil
 	}
 	err := b.decode(b.records, b.lines)
-	b.records, b.lines, b.size = b.records[:0], b.lines[:0], 0
+	b.records, b.lines, b.size, b.total = b.records[:0], b.lines[:0], 0, b.total+b.size
 	return err
 }
 

@@ -30,6 +30,8 @@ type rowDecoder struct {
 	// probes holds, for each column in decoderSpec.probed, the index of the extra column that flags
 	// its explicit nulls, or -1.
 	probes []int
+	// storesRecords is true if a column takes each whole record.
+	storesRecords bool
 }
 
 // maxPooledBody is the largest request whose decoder, with its buffers, is reused.
@@ -63,12 +65,13 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 			return nil, err
 		}
 		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: spec.header, Delimiter: ',', ListDelimiter: ';', Quote: '"'}
-	case "json", "ndjson":
+	case "json", "ndjson", "firehose":
 		if f := read.DocumentColumn(); f != nil && f.Path == "" && t.Schema.DocumentColumn() != nil && len(cfg.Ingestion.Transforms) == 0 {
 			f.Path = schema.WholeRecordPath
 		}
 	}
 	d := &rowDecoder{decoderSpec: spec}
+	d.storesRecords = slices.ContainsFunc(read.Fields, func(f schema.Field) bool { return f.Path == schema.WholeRecordPath })
 	for _, i := range spec.probed {
 		d.probes = append(d.probes, addProbe(&read, &read.Fields[i]))
 	}

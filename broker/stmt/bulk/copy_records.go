@@ -46,7 +46,7 @@ type RecordsReport struct {
 }
 
 // LineError describes why an input record was rejected. It identifies the record by the 1-based
-// line on which it starts.
+// line on which it starts, or by its position in formats other than NDJSON and CSV.
 type LineError struct {
 	Line  int32  `json:"line"`
 	Error string `json:"error"`

@@ -15,8 +15,8 @@ func SkipSpace(b []byte, i int) int {
 	return i
 }
 
-// skipValue returns the position after the value that begins at i.
-func skipValue(b []byte, i int) int {
+// SkipValue returns the position after the value that begins at i.
+func SkipValue(b []byte, i int) int {
 	if i >= len(b) {
 		return i
 	}
@@ -85,7 +85,7 @@ func EachMember(b []byte, f func(key, value []byte) (more bool)) bool {
 		end := skipString(b, i)
 		key := b[i:end]
 		i = SkipSpace(b, SkipSpace(b, end)+1) // skip the colon
-		end = skipValue(b, i)
+		end = SkipValue(b, i)
 		if end <= i || !f(key, b[i:end]) {
 			return true
 		}
@@ -107,7 +107,7 @@ func EachItem(b []byte, f func(value []byte) (more bool)) bool {
 	}
 	i = SkipSpace(b, i+1)
 	for i < len(b) && b[i] != ']' {
-		end := skipValue(b, i)
+		end := SkipValue(b, i)
 		if end <= i || !f(b[i:end]) {
 			return true
 		}

@@ -86,6 +86,55 @@ func testExpire(t *testing.T) {
 	}
 }
 
+// Segments expire by the time of their arrival if the table has no time column, or had none then.
+func TestExpireByArrival(t *testing.T) { testutil.VirtualTime(t, testExpireByArrival) }
+
+func testExpireByArrival(t *testing.T) {
+	n := startSingleNode(t, func(*Config) {})
+	config := func(segments string) string {
+		return `{"tableName":"events","tableType":"REALTIME","segmentsConfig":{` + segments + `"retentionTimeUnit":"DAYS","retentionTimeValue":"2"},
+			"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"e","stream.kafka.broker.list":"x:1"}}}`
+	}
+	if _, err := n.EnsureTable(t.Context(), []byte(testSchema), []byte(config(""))); err != nil {
+		t.Fatal(err)
+	}
+	tab := n.State().TableByName("events")
+	register(t, n, serverInstance("Server_a_1", 1))
+	propose(t, n, tab.Id, 0)
+	seg := consuming(n, tab.Id, 0)
+	end := &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, EndOffset: offset(1), Rows: 1, Records: 1}
+	if _, err := n.EndSegment(t.Context(), end); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.PublishSegment(t.Context(), &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, Crc: 1}); err != nil {
+		t.Fatal(err)
+	}
+	check := func(version uint32, wantColumn string) {
+		t.Helper()
+		def, err := clusterstate.DecodeTableAt(n.State().Table(tab.Id), version)
+		if err != nil || def.Config.TimeColumn != wantColumn {
+			t.Fatalf("schema version %d: got %+v, %v; want the time column %q", version, def, err, wantColumn)
+		}
+		arrived := time.UnixMicro(n.State().Segment(seg.Name).EndedMicros)
+		for days, want := range map[int]int{1: 0, 3: 1} {
+			if names, kept := gc.Expired(n.State(), def, arrived.AddDate(0, 0, days), settings.ImplausibleKeep); len(names) != want || len(kept) > 0 {
+				t.Errorf("after %d days: expired %v, reported %q", days, names, kept)
+			}
+		}
+	}
+	check(tab.SchemaVersion, "")
+
+	if status, text := n.call(t, "PUT", "/tables/events", config(`"timeColumnName":"ts",`)); status != 200 {
+		t.Fatal(status, text)
+	}
+	check(tab.SchemaVersion, "") // a replay of the segment must not reject records that have no time
+	check(tab.SchemaVersion+1, "ts")
+	offline := `{"tableName":"events","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts"}}`
+	if status, text := n.call(t, "POST", "/tables", offline); !strings.Contains(text, "created without a time column") {
+		t.Error(status, text)
+	}
+}
+
 // A row with a future timestamp prevents its segment from expiring. Retention must report that, and
 // must not delete the segment under any setting.
 func TestFutureRowsAreReported(t *testing.T) { testutil.VirtualTime(t, testFutureRowsAreReported) }

@@ -10,7 +10,7 @@ import (
 )
 
 // SegmentTimes returns a segment's time range in Unix microseconds. ok is false if it has none, for
-// example because the time column is a string.
+// example because the time column is a string, or the segment has rows from before the table gained it.
 func SegmentTimes(def *schema.Table, seg *pb.Segment) (oldest, newest int64, ok bool) {
 	i := def.Schema.Index(def.Config.TimeColumn)
 	if i < 0 || !seg.HasTime {
@@ -94,15 +94,11 @@ const (
 )
 
 // RetentionObstacle returns a warning if a sealed segment will outlive the table's retention
-// period, because the table has no time column or the segment has rows dated in the future.
-// Otherwise it returns "". now is in Unix microseconds. Unlike that of ImplausibleTimes, the result
-// never affects whether a segment is deleted.
+// period, because it has rows dated in the future. Otherwise it returns "". now is in Unix
+// microseconds. Unlike that of ImplausibleTimes, the result never affects whether a segment is deleted.
 func RetentionObstacle(def *schema.Table, seg *pb.Segment, now int64) string {
 	if def.Config.Retention == 0 || !Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 		return ""
-	}
-	if def.Schema.Index(def.Config.TimeColumn) < 0 {
-		return "retention cannot expire the segment because the table has no time column"
 	}
 	oldest, newest, ok := SegmentTimes(def, seg)
 	overdue := oldest < now-def.Config.Retention.Microseconds()

@@ -12,7 +12,7 @@ import (
 )
 
 // CheckChange rejects config changes that are not allowed on a live table. Indexes, stream
-// connection settings, retention and replication may change.
+// connection settings, retention and replication may change, and a table may gain a time column.
 func CheckChange(old, next *schema.TableConfig) error {
 	var errs []error
 	refuse := func(changed bool, format string, args ...any) {
@@ -20,14 +20,19 @@ func CheckChange(old, next *schema.TableConfig) error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	refuse(old.TimeColumn != next.TimeColumn,
+	refuse(old.TimeColumn != next.TimeColumn && old.TimeColumn != "",
 		"segmentsConfig.timeColumnName cannot change from %q to %q: sealed segments depend on it", old.TimeColumn, next.TimeColumn)
 	refuse(!slices.Equal(old.ArrivalColumns, next.ArrivalColumns),
 		"ingestionConfig: the record timestamp columns cannot change: replayed records would produce different rows")
 	refuse(max(old.Buckets, 1) != max(next.Buckets, 1), "buckets cannot change after the table is created; create a new table")
 	refuse(old.MaxRecordSize != next.MaxRecordSize,
 		"%s cannot change: replayed records would produce different rows", keyMaxRecord)
-	refuse(!reflect.DeepEqual(old.Upsert, next.Upsert) || !reflect.DeepEqual(old.Dedup, next.Dedup),
+	changesVersions := !reflect.DeepEqual(old.Upsert, next.Upsert) || !reflect.DeepEqual(old.Dedup, next.Dedup)
+	gainsTimeColumn := old.TimeColumn == "" && next.TimeColumn != ""
+	refuse(changesVersions && gainsTimeColumn,
+		"segmentsConfig.timeColumnName cannot be added, because the table would start to compare the rows of a key by it; "+
+			"a retention period works without a time column")
+	refuse(changesVersions && !gainsTimeColumn,
 		"upsertConfig and dedupConfig cannot change, because they determine which existing rows are visible; create a new table")
 	for _, a := range old.Ingestion.Aggregations {
 		now, stays := next.Ingestion.Combines()[a.Column]

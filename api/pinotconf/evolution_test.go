@@ -39,6 +39,15 @@ func TestCheckChange(t *testing.T) {
 	f(func(c *schema.TableConfig) { c.Stream.Decoder = "avro" }, "the decoder cannot change")
 }
 
+func TestGainingTimeColumn(t *testing.T) {
+	if err := CheckChange(&schema.TableConfig{}, &schema.TableConfig{TimeColumn: "ts"}); err != nil {
+		t.Error(err)
+	}
+	if err := CheckChange(&schema.TableConfig{TimeColumn: "ts"}, &schema.TableConfig{}); err == nil {
+		t.Error("a table can lose its time column")
+	}
+}
+
 func TestParseResume(t *testing.T) {
 	f := func(in, want string) {
 		t.Helper()

@@ -191,9 +191,6 @@ func needsDictionary(t schema.Type) bool { return !t.List && t.ID == schema.Type
 
 func (v *validator) timeColumn(cfg *schema.TableConfig) {
 	if cfg.TimeColumn == "" {
-		if cfg.Retention > 0 {
-			v.fail("segmentsConfig.timeColumnName: is required when retentionTimeValue is set")
-		}
 		return
 	}
 	const path = "segmentsConfig.timeColumnName"

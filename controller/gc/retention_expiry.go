@@ -184,7 +184,7 @@ func expiryTime(def *schema.Table, seg *pb.Segment, implausible bool, policy str
 	arrived := clusterstate.ArrivalTime(seg)
 	switch {
 	case !ok:
-		return seg.EndedMicros, def.Schema.Index(def.Config.TimeColumn) >= 0 && seg.EndedMicros > 0
+		return seg.EndedMicros, seg.EndedMicros > 0
 	case !implausible || policy == settings.ImplausibleDelete:
 		return newest, true
 	case policy == settings.ImplausibleArrival:

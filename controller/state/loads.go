@@ -265,6 +265,9 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 			continue
 		}
 		if l.Mode == pb.LoadMode_LOAD_REPLACE_RANGE {
+			if !seg.HasTime && seg.Rows > 0 {
+				return nil, apierr.Conflict("cannot replace a time range: segment %s has rows from before the table had a time column", seg.Name)
+			}
 			if !seg.HasTime || seg.MaxTime < l.FromTime || seg.MinTime >= l.ToTime {
 				continue
 			}

@@ -115,6 +115,9 @@ func (o *ChangeOptions) checkSchema(tab *pb.Table, old, next *schema.Schema, cfg
 		if o.rowsValidated {
 			f.NotNull = next.Fields[at].NotNull
 		}
+		if now := &next.Fields[at]; now.Name == cfg.TimeColumn && f.Role != schema.DateTime {
+			f.Role, f.Format = now.Role, now.Format // the column becomes the time column, and keeps its values
+		}
 		if err := pinotconf.CheckField(&f, &next.Fields[at]); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
@@ -234,9 +237,10 @@ func repartitions(old *schema.Table, d *Definition) bool {
 }
 
 // changesIngestion reports whether next derives different rows from the stream's records. That needs a new
-// schema version, so that all replicas and replays of a segment use the same rules.
+// schema version, so that all replicas and replays of a segment use the same rules. A new time column needs
+// one in any table, because from then on a row must have a value for it.
 func changesIngestion(def *schema.Table, next *schema.TableConfig) bool {
-	return def.Source().HasStream() && !def.Config.Ingestion.Equal(&next.Ingestion)
+	return def.Config.TimeColumn != next.TimeColumn || def.Source().HasStream() && !def.Config.Ingestion.Equal(&next.Ingestion)
 }
 
 func sameTable(tab *pb.Table, d *Definition) error {

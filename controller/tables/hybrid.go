@@ -27,7 +27,7 @@ func MatchingTable(list []*pb.Table, d *Definition) *pb.Table {
 // its hybrid pair.
 func (mgr *Manager) CheckHybrid(list []*Definition) error {
 	if len(list) == 2 {
-		return checkHybridPair(list[0].Schema, list[0].Config, list[1].Config)
+		return cmp.Or(checkHybridPair(list[0].Schema, list[0].Config, list[1].Config), mgr.checkRowsHaveTimes(list[0].Name))
 	}
 	other := mgr.Cluster.State().Counterpart(&pb.Table{Name: list[0].Name, Type: string(list[0].Type)})
 	if other == nil {
@@ -37,7 +37,26 @@ func (mgr *Manager) CheckHybrid(list []*Definition) error {
 	if err != nil {
 		return err
 	}
-	return checkHybridPair(list[0].Schema, list[0].Config, def.Config)
+	return cmp.Or(checkHybridPair(list[0].Schema, list[0].Config, def.Config), mgr.checkRowsHaveTimes(list[0].Name))
+}
+
+// checkRowsHaveTimes rejects making a hybrid table of a table that was created without a time column.
+// The time boundary would hide its older rows.
+func (mgr *Manager) checkRowsHaveTimes(name string) error {
+	for _, tab := range mgr.Cluster.State().TablesNamed(name) {
+		version := tab.SchemaVersion
+		if len(tab.SchemaHistory) > 0 {
+			version = tab.SchemaHistory[0].Version
+		}
+		first, err := clusterstate.DecodeTableAt(tab, version)
+		if err != nil {
+			return err
+		}
+		if first.Config.TimeColumn == "" {
+			return apierr.Invalid("%s cannot be a hybrid table, because it was created without a time column; copy its rows to a new table", name)
+		}
+	}
+	return nil
 }
 
 // checkHybridPair rejects configs that cannot form a hybrid table. They must share a time column and a

@@ -194,7 +194,9 @@ func (b *builder) finishMeta() {
 		c.Meta = &m.Columns[i]
 	}
 	t := m.Column(m.TimeColumn)
-	if m.TimeColumn == 0 || t == nil || !t.HasRange {
+	// Rows from before the table had a time column can be NULL in it. A range of the other rows could
+	// make retention delete them too early.
+	if m.TimeColumn == 0 || t == nil || !t.HasRange || t.Nulls > 0 {
 		return
 	}
 	switch t.Type.Kind() {

@@ -19,8 +19,8 @@ export function RetentionCard(p: { name: string }) {
         return (
           <p key={type} data-retention={type}>
             {configs.length > 1 && <b>{type.toUpperCase()}: </b>}
-            {!column ? "Retention requires a time column, and this table has none." : retention ? `Rows expire after ${retentionText(retention)}, based on the time column “${column}”.` : "Rows are kept indefinitely."}{" "}
-            {(column || retention) && <button type="button" class="small" onClick={() => editRetention(p.name, type, retention)}>Edit retention…</button>}
+            {retention ? `Rows expire after ${retentionText(retention)}, based on ${column ? `the time column “${column}”` : "their arrival time"}.` : "Rows are kept indefinitely."}{" "}
+            <button type="button" class="small" onClick={() => editRetention(p.name, type, retention)}>Edit retention…</button>
           </p>
         );
       })}

@@ -54,7 +54,20 @@ type JSONPath struct {
 	// number. Both are 0 if the path has no JSONNumber, or has a number that cannot be stored this
 	// way. If they are set, Columns[JSONNumber] may be 0.
 	Floats, Scales uint32
+	// Times is the id of a timestamptz sub-column that holds a copy of each string at the path, read
+	// in UTC. It is 0 unless all the strings are ISO 8601 dates or timestamps. Zones describes them.
+	Times uint32
+	Zones ZoneSet
 }
+
+// ZoneSet tells how the timestamps at a path state their time zone.
+type ZoneSet uint8
+
+// The members of a ZoneSet. A timestamp with the offset zero is in neither.
+const (
+	ZoneMissing ZoneSet = 1 << iota // some timestamp has no offset
+	ZoneShifted                     // some timestamp has an offset other than zero
+)
 
 // JSONPaths reads a jsonb column by path. It is safe for concurrent use. The seg arguments are the
 // segment of the column, or a view that exposes its hidden columns.

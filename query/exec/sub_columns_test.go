@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -25,8 +26,10 @@ func documentSegment(t *testing.T, first int, split bool) segment.Segment {
 		if i%1000 == 7 {
 			rare = `, "rare": "x"`
 		}
-		docs.AppendString(fmt.Sprintf(`{"k": "v%d", "n": %d, "p": %v, "z": %d, "mix": %s%s, "from%d": "w%d"}`,
-			i%5, i, float64(i)/4, min(i, 1), []string{"1", `"1"`, `{"a": 2}`}[i%3], rare, first, i%2))
+		at := time.Unix(int64(i)*600, int64(i)*100).UTC()
+		docs.AppendString(fmt.Sprintf(`{"k": "v%d", "n": %d, "p": %v, "t": %q, "u": %q, "z": %d, "mix": %s%s, "from%d": "w%d"}`,
+			i%5, i, float64(i)/4, at.Format(time.RFC3339Nano), at.In(time.FixedZone("", i%5*5400)).Format(time.RFC3339),
+			min(i, 1), []string{"1", `"1"`, `{"a": 2}`}[i%3], rare, first, i%2))
 	}
 	table := &schema.Table{ID: 1, Name: "t", Schema: &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSONB}}}}
 	if !split { // this codec rules out sub-columns
@@ -62,6 +65,9 @@ func TestSubColumns(t *testing.T) {
 	member := func(key string) plan.Expr { return op("->>", doc, column.TextValue(key)) }
 	n := &plan.Cast{Arg: member("n"), Typ: schema.Int32}
 	price := &plan.Cast{Arg: member("p"), Typ: schema.Numeric}
+	cast := func(key string, to schema.Type) plan.Expr { return &plan.Cast{Arg: member(key), Typ: to} }
+	const day = 30 // in the second segment
+	midnight := int64(day * 24 * time.Hour / time.Microsecond)
 
 	// The first condition removes only the row for which the second divides by zero.
 	quotient := op("/", n, column.IntValue(schema.Int32, 1)).(*plan.Call)
@@ -91,6 +97,11 @@ func TestSubColumns(t *testing.T) {
 		{op(">", n, column.IntValue(schema.Int32, 5)), conditional, "doc.from0 text"},
 		{op(">", price, column.DecimalValue(column.DecimalFromInt64(14905, 1))), price, "pruned"},
 		{op(">", n, column.IntValue(schema.Int32, 5)), price, "doc.p double precision, doc.p bigint"},
+		{op(">=", cast("u", schema.TimestampTZ), column.IntValue(schema.TimestampTZ, midnight)), cast("t", schema.TimestampTZ), "pruned"},
+		{op(">", cast("t", schema.Timestamp), column.IntValue(schema.Timestamp, midnight)), cast("t", schema.Date), "pruned"},
+		{op("=", cast("t", schema.Date), column.IntValue(schema.Date, day)), cast("t", schema.Timestamp), "pruned"},
+		{op(">", cast("t", schema.Date), column.IntValue(schema.Date, day)), n, "pruned"},
+		{op("<", cast("u", schema.Date), column.IntValue(schema.Date, day)), cast("u", schema.Timestamp), "(doc.u text)"},
 		{guarded, n, "(doc.z bigint, doc.n bigint)"},
 		{op("?", doc, column.TextValue("rare")), member("rare"), "(doc.rare assembled, doc.$remainder bytea)"},
 		{op("@>", doc, column.BytesValue(schema.JSONB, []byte(`{"n": 5, "mix": {"a": 2}}`))), doc, "(doc.n bigint, doc.mix.a bigint, all of doc)"},

@@ -48,6 +48,8 @@ type path struct {
 	columns  [segment.NumJSONTypes]uint32
 	floats   uint32
 	scales   uint32
+	times    uint32
+	zones    segment.ZoneSet
 }
 
 func (p *path) child(key string) *path {
@@ -174,6 +176,7 @@ func (r *rewriter) types(p *path) typeSet {
 		return p.types
 	}
 	p.types, p.columns, p.floats, p.scales = 0, found.Columns, found.Floats, found.Scales
+	p.times, p.zones = found.Times, found.Zones
 	for t, n := range found.Counts {
 		if n > 0 {
 			p.types |= 1 << t
@@ -299,6 +302,9 @@ func (r *rewriter) cast(e *plan.Cast) plan.Expr {
 		return nil
 	}
 	if out := r.number(p, types, e.Typ); out != nil {
+		return out
+	}
+	if out := r.timestamp(p, types, e.Typ); out != nil {
 		return out
 	}
 	return r.converted(p, r.stored(p, types), e.Typ)

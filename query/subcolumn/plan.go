@@ -71,6 +71,8 @@ type Planner struct {
 	// FirstInput is the column index by which rewritten expressions refer to Plan.Inputs[0]. It
 	// must be at least len(Leaf.Cols), so that it does not collide with the scan's own columns.
 	FirstInput int
+	// UTC is true if the session's time zone is UTC.
+	UTC bool
 
 	parsed sync.Map // parsed constant arguments, by *plan.Call
 }
@@ -238,6 +240,9 @@ func (r *rewriter) call(e *plan.Call) plan.Expr {
 		return &plan.Case{Whens: []plan.When{{Cond: r.exists(p), Then: result}}, Typ: e.Typ}
 	}
 	if out := r.numberComparison(e); out != nil {
+		return out
+	}
+	if out := r.timeComparison(e); out != nil {
 		return out
 	}
 	return r.pinotExtraction(e)

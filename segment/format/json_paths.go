@@ -25,6 +25,10 @@ func appendJSONPaths(d *shred.Directory) []byte {
 			w.uvarint(uint64(p.Floats))
 			w.uvarint(uint64(p.Scales))
 		}
+		if p.Counts[segment.JSONString] > 0 {
+			w.uvarint(uint64(p.Times))
+			w.byte(byte(p.Zones))
+		}
 	}
 	return w.b
 }
@@ -52,6 +56,9 @@ func readJSONPaths(r *reader, c *segment.ColumnMeta) *shred.Directory {
 		if p.Counts[segment.JSONNumber] > 0 {
 			p.Floats, p.Scales = r.uint32v(), r.uint32v()
 		}
+		if p.Counts[segment.JSONString] > 0 {
+			p.Times, p.Zones = r.uint32v(), segment.ZoneSet(r.byte())
+		}
 	}
 	return d
 }
@@ -70,6 +77,9 @@ func validSubColumns(c *segment.ColumnMeta, byID map[uint32]*segment.ColumnMeta)
 	}
 	for i := range d.Paths {
 		if p := &d.Paths[i]; p.Floats|p.Scales != 0 && (!valid(p.Floats, schema.Float64) || !valid(p.Scales, schema.Int64)) {
+			return false
+		}
+		if id := d.Paths[i].Times; id != 0 && !valid(id, schema.TimestampTZ) {
 			return false
 		}
 		for t := range segment.JSONObject {

@@ -130,7 +130,7 @@ func (d *Directory) SubColumns() []uint32 {
 	ids := []uint32{d.Shapes, d.Remainder}
 	for i := range d.Paths {
 		ids = append(ids, d.Paths[i].Columns[:]...)
-		ids = append(ids, d.Paths[i].Floats, d.Paths[i].Scales)
+		ids = append(ids, d.Paths[i].Floats, d.Paths[i].Scales, d.Paths[i].Times)
 	}
 	return slices.DeleteFunc(ids, func(id uint32) bool { return id == 0 })
 }

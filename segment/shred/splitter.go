@@ -243,6 +243,10 @@ func (s *splitter) finish(firstID uint32, yield func()) (columns []*SubColumn) {
 				n.columns[segment.JSONNumber] = nil
 			}
 		}
+		if times, zones := parseTimes(n.columns[segment.JSONString]); times != nil {
+			times.Path, times.Name = p, prefix+"time"
+			p.Times, p.Zones = add(times), zones
+		}
 		for t, c := range n.columns {
 			if c != nil {
 				c.Path, c.Name = p, prefix+typeNames[t]

@@ -3,6 +3,7 @@ package scan
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
@@ -19,6 +20,7 @@ func (t *Task) PlanSubColumns(segs []segment.Segment) error {
 		return nil
 	}
 	planner := subcolumn.Planner{Ctx: t.Ctx, Leaf: t.Leaf, FirstInput: len(t.Leaf.Cols) + len(t.Truncs)}
+	planner.UTC = t.Ctx.Zone == "" || strings.EqualFold(t.Ctx.Zone, "UTC")
 	for _, x := range t.Exprs {
 		planner.Exprs = append(planner.Exprs, x.Expr)
 	}

@@ -32,3 +32,20 @@ func TestExplainListsSubColumns(t *testing.T) {
 		}
 	}
 }
+
+func TestQueriedPathGetsSubColumn(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	conn := login(t, n, "admin")
+	const query = "SELECT count(*) FROM docs WHERE doc->>'seldom' = 'x'"
+	script(t, conn, "CREATE TABLE docs (doc jsonb)",
+		`INSERT INTO docs SELECT CASE WHEN i = 7 THEN '{"seldom": "x"}' ELSE jsonb_build_object('n', i) END FROM generate_series(1, 100) i`)
+	awaitAnswer(t, conn, query, "1")
+	callAs(t, n, "controller-addr", "admin", "POST /tables/docs/forceCommit", "")
+	awaitAnswer(t, conn, "SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", "1")
+	rows, _ := conn.Query(t.Context(), "EXPLAIN ANALYZE "+query)
+	lines, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if text := strings.Join(lines, "\n"); err != nil || !strings.Contains(text, "doc.seldom text") || strings.Contains(text, "assembled") {
+		t.Errorf("got %v:\n%s", err, text)
+	}
+}

@@ -58,7 +58,19 @@ type JSONPath struct {
 	// in UTC. It is 0 unless all the strings are ISO 8601 dates or timestamps. Zones describes them.
 	Times uint32
 	Zones ZoneSet
+	// Queried is true if the path has sub-columns because it was a QueriedPath when the segment was built.
+	Queried bool
 }
+
+// QueriedPath is a path that queries read in a json or jsonb column. It gets sub-columns before the
+// paths that are merely frequent.
+type QueriedPath struct {
+	Column uint32 // the column's id
+	Keys   []string
+}
+
+// MaxQueriedPaths limits the queried paths that a server tracks per table, and that get sub-columns per column.
+const MaxQueriedPaths = 128
 
 // ZoneSet tells how the timestamps at a path state their time zone.
 type ZoneSet uint8

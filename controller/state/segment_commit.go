@@ -36,6 +36,7 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	ended.EndOffset, ended.EndOffsetText = r.EndOffset, r.EndOffsetText
 	ended.Rows, ended.Records, ended.Rejected = r.Rows, r.Records, r.Rejected
 	ended.EndedMicros, ended.EndReason = t.cmd.TimeMicros, r.Reason
+	ended.QueriedPaths = r.QueriedPaths
 	t.setSegment(ended)
 	t.clearStop(ended)
 	taken := t.stageReplacements(tab, ended)
@@ -218,5 +219,6 @@ func uploaded(seg *pb.Segment, r *pb.DurableSegmentRequest) *pb.Segment {
 	seg = clone(seg)
 	seg.Status, seg.Uri = pb.SegmentStatus_SEGMENT_DURABLE, r.Uri
 	seg.Encryption, seg.KmsKey, seg.EncryptedBy = r.Encryption, r.KmsKey, r.EncryptedBy
+	seg.QueriedPaths = nil // no replica builds the file again
 	return seg
 }

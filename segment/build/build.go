@@ -32,6 +32,8 @@ type Config struct {
 	// StarTrees compiles the aggregations of the table's star-trees; it is
 	// needed only for tables that have some.
 	StarTrees segment.StarTreeCompiler
+	// QueriedPaths get sub-columns before other JSON paths. A build from segments adds those of its inputs.
+	QueriedPaths []segment.QueriedPath
 	// Workers, if set, encodes columns in parallel, with memory for one column per worker. It does not
 	// change the output. The source and the callbacks must then be safe for concurrent use.
 	Workers Workers
@@ -66,6 +68,7 @@ func Segment(ctx context.Context, fsys vfs.FS, path string, src segment.Segment,
 	if cfg.Meta == nil {
 		cfg.Meta = src.Metadata()
 	}
+	cfg.inheritQueriedPaths(MergeInput{Segment: src})
 	return write(ctx, fsys, path, segmentSource{src, cfg.Yield}, cfg)
 }
 

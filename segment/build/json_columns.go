@@ -2,6 +2,7 @@ package build
 
 import (
 	"math"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/cespare/xxhash/v2"
@@ -59,16 +60,38 @@ func (d *data) needsDictionary() bool {
 	return len(seen) <= limit
 }
 
+// inheritQueriedPaths adds the queried paths of a build's inputs, the newest input's first, so that a
+// rewritten segment keeps their sub-columns.
+func (cfg *Config) inheritQueriedPaths(inputs ...MergeInput) {
+	cfg.QueriedPaths = slices.Clip(cfg.QueriedPaths)
+	for _, input := range slices.Backward(inputs) {
+		for _, c := range input.Metadata().Columns {
+			dir, ok := c.JSON.(*shred.Directory)
+			for i := 0; ok && i < len(dir.Paths); i++ {
+				if p := &dir.Paths[i]; p.Queried {
+					cfg.QueriedPaths = append(cfg.QueriedPaths, segment.QueriedPath{Column: c.ID, Keys: p.Keys})
+				}
+			}
+		}
+	}
+}
+
 // addShredded writes a column and then its sub-columns. A jsonb column keeps only its NULLs and
 // indexes, whereas a json column also keeps its text.
 func (b *builder) addShredded(d *data, p *plan) error {
 	d.materialise()
 	firstID := segment.FirstSubColumnID + uint32(len(b.footer.Columns))
+	var queried [][]string
+	for _, q := range b.cfg.QueriedPaths {
+		if q.Column == p.field.ID {
+			queried = append(queried, q.Keys)
+		}
+	}
 	var subs []*shred.SubColumn
 	if d.typ == schema.JSON {
-		d.paths, subs = shred.Copy(d.values, d.nullBits(), p.field.ID, firstID, p.yield)
+		d.paths, subs = shred.Copy(d.values, d.nullBits(), queried, p.field.ID, firstID, p.yield)
 	} else {
-		d.paths, subs = shred.Split(d.values, d.nullBits(), p.indexedPaths, firstID, p.yield)
+		d.paths, subs = shred.Split(d.values, d.nullBits(), p.indexedPaths, queried, firstID, p.yield)
 	}
 	if err := b.add(d, p); err != nil {
 		return err

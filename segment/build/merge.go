@@ -29,6 +29,7 @@ func Merge(ctx context.Context, fsys vfs.FS, path string, pieces []MergeInput, c
 	if err != nil {
 		return Result{}, err
 	}
+	cfg.inheritQueriedPaths(pieces...)
 	return write(ctx, fsys, path, src, cfg)
 }
 

@@ -42,6 +42,7 @@ func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []Merge
 	if err := src.group(ctx); err != nil {
 		return Result{}, err
 	}
+	cfg.inheritQueriedPaths(pieces...)
 	return write(ctx, fsys, path, src, cfg)
 }
 

@@ -6,6 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
+const flagQueriedPath = 1
+
 func appendJSONPaths(d *shred.Directory) []byte {
 	var w writer
 	w.uvarint(uint64(d.Shapes))
@@ -15,6 +17,11 @@ func appendJSONPaths(d *shred.Directory) []byte {
 		p := &d.Paths[i]
 		w.byte(byte(len(p.Keys)))
 		w.string(p.Key())
+		var flags byte
+		if p.Queried {
+			flags = flagQueriedPath
+		}
+		w.byte(flags)
 		for t, count := range p.Counts {
 			w.uvarint(uint64(count))
 			if count > 0 && segment.JSONType(t) != segment.JSONObject {
@@ -38,7 +45,7 @@ func readJSONPaths(r *reader, c *segment.ColumnMeta) *shred.Directory {
 	if c.Type == schema.JSON {
 		d.Verbatim = c.ID
 	}
-	n := r.count(2 + uint64(segment.NumJSONTypes))
+	n := r.count(3 + uint64(segment.NumJSONTypes))
 	if n == 0 || n > shred.MaxPaths {
 		r.fail("invalid number of JSON paths")
 	}
@@ -48,6 +55,7 @@ func readJSONPaths(r *reader, c *segment.ColumnMeta) *shred.Directory {
 			r.fail("the parent of a JSON path is missing from the path list")
 			break
 		}
+		p.Queried = r.byte()&flagQueriedPath != 0
 		for t := range segment.NumJSONTypes {
 			if p.Counts[t] = r.uint32v(); p.Counts[t] > 0 && t != segment.JSONObject {
 				p.Columns[t] = r.uint32v()

@@ -30,6 +30,7 @@ type pathNode struct {
 
 	// Split sets these fields for the paths that it selects.
 	selected bool
+	queried  bool
 	children []*pathNode // selected child paths, sorted by object key
 	rank     int         // position in parent.children
 	index    int         // position in Directory.Paths

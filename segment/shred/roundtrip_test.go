@@ -449,3 +449,36 @@ func TestLargeRepetitiveColumnKeepsItsDictionary(t *testing.T) {
 		t.Errorf("got encoding %d and cardinality %d", c.Encoding, c.Cardinality)
 	}
 }
+
+// A queried path gets a sub-column although more frequent paths could fill all slots, and keeps it in a merge.
+func TestQueriedPathsComeFirst(t *testing.T) {
+	docs := make([]string, 64)
+	for i := range docs {
+		var doc jsonb.Object
+		for k := range 300 {
+			doc = append(doc, jsonb.Member{Key: fmt.Sprintf("k%03d", k), Value: true})
+		}
+		if i == 7 {
+			doc = append(doc, jsonb.Member{Key: "seldom", Value: true})
+		}
+		docs[i] = string(jsonb.Append(nil, doc))
+	}
+	stored := func(s *immutable.Segment) (keys []string) {
+		for _, key := range []string{"k000", "k298", "k299", "seldom", "absent"} {
+			if _, ok, _ := s.Metadata().Column(1).JSON.Lookup(t.Context(), []string{key}); ok {
+				keys = append(keys, key)
+			}
+		}
+		return keys
+	}
+	cfg := config()
+	for _, key := range []string{"k299", "seldom", "absent"} {
+		cfg.QueriedPaths = append(cfg.QueriedPaths, segment.QueriedPath{Column: 1, Keys: []string{key}})
+	}
+	before, after, fs := seal(t, docs, config()), seal(t, docs, cfg), vfs.NewMem()
+	must(build.Merge(t.Context(), fs, "merged", []build.MergeInput{{Segment: before}, {Segment: after}}, config()))
+	got := fmt.Sprint(stored(before), stored(after), stored(open(t, fs, "merged")))
+	if want := "[k000] [k000 k299 seldom] [k000 k299 seldom]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -39,18 +39,19 @@ type SubColumn struct {
 }
 
 // Split shreds the documents that are not marked in nulls. The paths in forced get sub-columns
-// however rare they are, within the limits on depth and key length. Column ids count up from firstID.
-// yield is called regularly. The result depends only on the arguments.
+// however rare they are, within the limits on depth and key length. Those in queried come next, if the
+// sample contains them. Column ids count up from firstID. yield is called regularly. The result depends
+// only on the arguments.
 //
 // Split returns a nil Directory if it could not reproduce some document byte for byte.
-func Split(docs *column.Vector, nulls column.Bitmap, forced [][]string, firstID uint32, yield func()) (*Directory, []*SubColumn) {
+func Split(docs *column.Vector, nulls column.Bitmap, forced, queried [][]string, firstID uint32, yield func()) (*Directory, []*SubColumn) {
 	s := splitter{
 		dir:       new(Directory),
 		forced:    forced,
 		shapes:    &SubColumn{Name: "$shape", Values: column.New(schema.Bytea, docs.N)},
 		remainder: &SubColumn{Name: "$remainder", Values: column.New(schema.Bytea, 0)},
 	}
-	s.addPaths(selectPaths(schema.JSONB, docs, nulls, forced))
+	s.addPaths(selectPaths(schema.JSONB, docs, nulls, forced, queried))
 	for row := range docs.N {
 		if row%batchRows == 0 {
 			yield()
@@ -69,12 +70,16 @@ func Split(docs *column.Vector, nulls column.Bitmap, forced [][]string, firstID 
 	return s.dir, s.finish(firstID, yield)
 }
 
-// selectPaths returns the tree of the forced paths and the most frequent paths of a sample.
-func selectPaths(t schema.Type, docs *column.Vector, nulls column.Bitmap, forced [][]string) *pathNode {
+// selectPaths returns the tree of the forced paths, and of the queried and the most frequent paths of a sample.
+func selectPaths(t schema.Type, docs *column.Vector, nulls column.Bitmap, forced, queried [][]string) *pathNode {
 	c := newPathCounter(initialCandidates)
 	root := c.nodes[0]
 	for _, keys := range forced {
 		c.path(keys).markSelected()
+	}
+	wanted := make([]*pathNode, len(queried))
+	for i, keys := range queried {
+		wanted[i] = c.path(keys) // add the path now, so that other candidates cannot crowd it out
 	}
 	stride := max(1, docs.N/sampleRows)
 	for from := 0; from+stride <= docs.N; from += stride {
@@ -84,10 +89,18 @@ func selectPaths(t schema.Type, docs *column.Vector, nulls column.Bitmap, forced
 			c.limit += candidatesPerRow
 		}
 	}
+	taken := 0
+	for _, n := range wanted {
+		// Skip a path without values, so that a file holds no key that only a query or a purged row had.
+		if n != nil && n.rows() > 0 && !n.queried && taken < segment.MaxQueriedPaths {
+			n.queried, taken = true, taken+1
+			n.markSelected()
+		}
+	}
 	threshold := max(minOccurrences, root.rows()/frequencyDivisor)
-	frequent := slices.DeleteFunc(c.nodes, func(n *pathNode) bool { return n.rows() < threshold })
+	frequent := slices.DeleteFunc(c.nodes, func(n *pathNode) bool { return n.rows() < threshold || n.queried })
 	slices.SortStableFunc(frequent, func(a, b *pathNode) int { return b.rows() - a.rows() })
-	for _, n := range frequent[:min(len(frequent), maxFrequentPaths)] {
+	for _, n := range frequent[:min(len(frequent), maxFrequentPaths-taken)] {
 		n.markSelected()
 	}
 	return root
@@ -116,7 +129,7 @@ type splitter struct {
 func (s *splitter) addPaths(n *pathNode) {
 	n.index, n.byKey = len(s.nodes), make(map[string]*pathNode, len(n.children))
 	s.nodes = append(s.nodes, n)
-	s.dir.Add(n.depth, n.key)
+	s.dir.Add(n.depth, n.key).Queried = n.queried
 	slices.SortFunc(n.children, func(a, b *pathNode) int { return compareKeys([]byte(a.key), []byte(b.key)) })
 	for i, child := range n.children {
 		child.rank, n.byKey[child.key] = i, child

@@ -92,6 +92,7 @@ func (c *Consumer) endRequest(reason string, partitionDone bool) *pb.EndSegmentR
 		EndOffset: []byte(c.next), EndOffsetText: c.src.FormatOffset(c.next), Rows: uint64(c.live.Rows()),
 		Records: c.records, Rejected: c.rejected, PartitionDone: partitionDone,
 		TimeMicros: time.Now().UnixMicro(), Reason: reason, EndMark: c.mark,
+		QueriedPaths: c.env.QueriedPaths.Of(c.seg.TableId, time.Now()),
 	}
 	if s := c.pendingSkip; s != nil {
 		r.Gap, r.NewGeneration, r.Stream, r.EndMark = s.gap(c, r.TimeMicros), s.newGeneration, s.stream, ""

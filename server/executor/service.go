@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
+	"github.com/alluviumdb/alluvium/query/subcolumn"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/lifecycle"
@@ -156,6 +157,7 @@ func (s *Service) runLeaf(
 		return stats.Leaf{}, err
 	}
 	s.sealed.Hot.Record(leaf, time.Now())
+	s.env.QueriedPaths.Record(leaf.Table.ID, subcolumn.Paths(ctx, leaf), time.Now())
 	fctx := f.Context()
 	fctx.Context = ctx
 	fctx.Memory = s.cfg.Memory.Open(ctx.Done(), f.MemoryLimit, end)

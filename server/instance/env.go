@@ -39,6 +39,8 @@ type Env struct {
 	Metrics *metrics.Metrics
 	Health  HealthBoard
 	Tasks   *TaskSet
+	// QueriedPaths is written by queries and read by consumers.
+	QueriedPaths QueriedPaths
 
 	// Ctx is canceled when the server closes, which then waits for the goroutines in WG.
 	Ctx context.Context

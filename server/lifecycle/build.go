@@ -59,6 +59,9 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	meta.Table, meta.TableID, meta.Consuming = t.Def.Name, t.Def.ID, false
 	throttle := s.newBuildThrottle()
 	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Yield: throttle.yield}
+	for _, p := range seg.QueriedPaths {
+		cfg.QueriedPaths = append(cfg.QueriedPaths, segment.QueriedPath{Column: p.ColumnId, Keys: p.Keys})
+	}
 	if _, err := build.Segment(ctx, s.env.FS, path, src, cfg); err != nil {
 		return err
 	}

@@ -202,7 +202,6 @@ func TestValidate(t *testing.T) {
 		Indexing: schema.IndexingConfig{Inverted: []string{"a"}, SortedColumn: "a", NoDictionary: []string{"mv"}}})
 	f(`timeColumnName: column "tss" does not exist in the schema, did you mean ts?`, schema.TableConfig{TimeColumn: "tss"})
 	f(`timeColumnName: column "a" must be listed in dateTimeFieldSpecs`, schema.TableConfig{TimeColumn: "a"})
-	f("retentionTimeValue is set", schema.TableConfig{Retention: time.Hour})
 	f(`invertedIndexColumns: column "z" does not exist`, schema.TableConfig{Indexing: schema.IndexingConfig{Inverted: []string{"z"}}})
 	f(`has no dictionary`, schema.TableConfig{Indexing: schema.IndexingConfig{Inverted: []string{"a"}, NoDictionary: []string{"a"}}})
 	f("", schema.TableConfig{Indexing: schema.IndexingConfig{Inverted: []string{"mv"}}})

@@ -160,16 +160,20 @@ func TestReplaceRange(t *testing.T) {
 	l := m.load(begin(tab, "days", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(l.Id, "day1", 1, 10, 19))
 	m.must(stage(l.Id, "day2", 1, 20, 29))
-	m.must(stage(l.Id, "timeless", 1))
-	m.must(commitOf(l.Id, 3))
+	m.must(commitOf(l.Id, 2))
+	old := m.load(begin(tab, "old", pb.LoadMode_LOAD_APPEND))
+	m.must(stage(old.Id, "timeless", 1))
+	m.must(commitOf(old.Id, 1))
 	mode := pb.LoadMode_LOAD_REPLACE_RANGE
+	m.rejected(api.ErrConflict, "before the table had a time column", begin(tab, "r", mode, 20, 30))
+	m.must(deleteSegments(tab, "timeless"))
 	m.rejected(api.ErrInvalid, "empty", begin(tab, "r", mode, 20, 20))
 	r := m.load(begin(tab, "r", mode, 20, 30))
 	m.rejected(api.ErrInvalid, "outside the range", stage(r.Id, "new2", 1, 20, 30))
 	m.rejected(api.ErrInvalid, "without a time", stage(r.Id, "new2", 1))
 	m.must(stage(r.Id, "new2", 1, 20, 29))
 	m.must(commitOf(r.Id, 1))
-	m.sees(tab, "day1", "new2", "timeless")
+	m.sees(tab, "day1", "new2")
 	if !m.st.Load(l.Id).Superseded {
 		t.Error("the load of the replaced segment is not marked as superseded")
 	}
@@ -179,7 +183,7 @@ func TestReplaceRange(t *testing.T) {
 	m.must(stage(between.Id, "day3", 1, 30, 39))
 	m.must(commitOf(between.Id, 1))
 	m.rejected(api.ErrConflict, "only partly", commitOf(later.Id, 0))
-	m.sees(tab, "day1", "day3", "new2", "timeless")
+	m.sees(tab, "day1", "day3", "new2")
 }
 
 func TestAbortLoad(t *testing.T) {

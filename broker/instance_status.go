@@ -56,7 +56,7 @@ func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) ca
 	for i, heartbeat := range res.Heartbeats {
 		age := time.Duration(res.HeartbeatAgeMillis[i]) * time.Millisecond
 		r := catalog.InstanceReport{
-			State:    clusterstate.InstanceState(true, heartbeat.Draining, age, lease),
+			State:    clusterstate.InstanceState(true, heartbeat, age, lease),
 			Seen:     now.Add(-age),
 			Segments: map[string]catalog.SegmentReport{},
 		}
@@ -73,7 +73,7 @@ func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) ca
 	}
 	for id := range ids {
 		if _, heard := out[id]; !heard {
-			out[id] = catalog.InstanceReport{State: clusterstate.InstanceState(false, false, time.Duration(res.LeadingMillis)*time.Millisecond, lease)}
+			out[id] = catalog.InstanceReport{State: clusterstate.InstanceState(false, nil, time.Duration(res.LeadingMillis)*time.Millisecond, lease)}
 		}
 	}
 	return out

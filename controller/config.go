@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/recovery"
+	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -43,8 +44,8 @@ type Config struct {
 	// DataDir holds the Raft log and snapshots. Empty keeps everything in
 	// memory, for tests.
 	DataDir string
-	// CheckDisk, if not nil, returns an error while DataDir is not writable. It must not block.
-	CheckDisk func() error
+	// Disk monitors the disk of DataDir. It may be nil.
+	Disk *disk.Monitor
 	// HTTPListener and GRPCListener are the listeners on which the caller serves Handler and
 	// RegisterGRPC; the controller uses only their addresses. The controller takes ownership of
 	// RaftListener and serves it. If RaftListener is nil, the controller listens on RaftAddr.

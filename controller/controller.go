@@ -6,6 +6,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -146,7 +147,7 @@ func (c *Controller) Start(ctx context.Context) error {
 	node, err := raft.Open(raft.Config{
 		ID: c.cfg.ID, Dir: dir, Box: cipher, Listener: l, Advertise: c.cfg.AdvertiseRaft, Peers: c.cfg.Peers,
 		Secret: c.cfg.Secret, Timeout: c.cfg.ElectionTimeout, Logger: c.log, Dial: c.cfg.raftDial(), Join: len(c.cfg.Others) > 0,
-		CheckDisk: c.cfg.CheckDisk,
+		Disk: c.cfg.Disk,
 	})
 	if err != nil {
 		return err
@@ -189,13 +190,13 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 		if why := c.members.LeaderlessReason(); why != nil {
 			h["raft"] += ": " + *why
 		}
-	} else if err := c.cluster.Node.Halted(); err != nil {
+	} else if err := cmp.Or(c.cluster.Node.Halted(), c.cluster.Node.Stalled()); err != nil {
 		h["raft"] = err.Error()
 	} else if c.cluster.Node.CatchingUp() {
 		h["raft"] = "this controller has no Raft log and is replicating it from its peers"
 	}
 	if err := c.diskError(); err != nil {
-		h["disk"] = err.Error()
+		h[clusterstate.HealthDisk] = err.Error()
 	}
 	if !c.cluster.Synced() {
 		h["cluster"] = "not initialized, or still replaying the log"
@@ -210,7 +211,7 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 		h["retention"] = text
 	}
 	c.encryption.AddHealth(h)
-	ready = h["raft"] == "ok" && h["cluster"] == "ok" && h["disk"] == ""
+	ready = h["raft"] == "ok" && h["cluster"] == "ok" && h[clusterstate.HealthDisk] == ""
 	// Only the leader reports on other instances. A follower would need an RPC, which a health
 	// check must not wait for.
 	var observed map[string]members.Observation
@@ -233,13 +234,8 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 
 // diskError returns why this controller cannot write to its data directory, or nil if it can.
 func (c *Controller) diskError() error {
-	if c.cfg.CheckDisk != nil {
-		if err := c.cfg.CheckDisk(); err != nil {
-			return err
-		}
-	}
-	if c.cluster.Node == nil {
-		return nil
+	if err := c.cfg.Disk.Err(); err != nil || c.cluster.Node == nil {
+		return err
 	}
 	return c.cluster.Node.DiskError()
 }

@@ -2,11 +2,14 @@ package controller
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -52,4 +55,47 @@ func testUnresponsiveServerStatus(t *testing.T) {
 	if o := n.liveness.Observe(context.Background())[id]; o.Alive {
 		t.Errorf("%+v", o)
 	}
+}
+
+// A server that cannot write gets no new segments. If the fault lasts, its segments move away.
+func TestUnwritableServerIsDrained(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		tab := n.createTable(t)
+		const sick, healthy = "Server_1", "Server_2"
+		register(t, n, serverInstance(sick, 1))
+		propose(t, n, tab.Id, 0)
+		register(t, n, serverInstance(healthy, 2))
+		propose(t, n, tab.Id, 1)
+		reportFault := func(seconds int) {
+			for range seconds {
+				r := &pb.HeartbeatRequest{InstanceId: sick, Health: map[string]string{clusterstate.HealthDisk: "stalled"}}
+				if _, err := n.Heartbeat(t.Context(), r); err != nil {
+					t.Fatal(err)
+				}
+				beat(t, n, healthy)
+				time.Sleep(time.Second)
+			}
+		}
+		if got := n.reporter.UnderReplicated(t.Context()); got != 0 {
+			t.Errorf("%d segments are under-replicated before the fault", got)
+		}
+
+		reportFault(5)
+		propose(t, n, tab.Id, 2, 3)
+		for partition, want := range []string{sick, healthy, healthy, healthy} {
+			if got := consuming(n, tab.Id, uint32(partition)).Replicas; !slices.Equal(got, []string{want}) {
+				t.Errorf("partition %d is on %v, want %s", partition, got, want)
+			}
+		}
+		state, short := n.liveness.Observe(t.Context())[sick].State, n.reporter.UnderReplicated(t.Context())
+		if state != clusterstate.InstanceUnwritable || short != 1 {
+			t.Errorf("the server is %s, and %d segments are under-replicated", state, short)
+		}
+
+		reportFault(90)
+		if seg := consuming(n, tab.Id, 0); !slices.Contains(seg.Replicas, healthy) || !slices.Equal(seg.Leaving, []string{sick}) {
+			t.Errorf("replicas %v, leaving %v", seg.Replicas, seg.Leaving)
+		}
+	})
 }

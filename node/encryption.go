@@ -73,9 +73,9 @@ func (n *Node) startKeys(ctx context.Context) (err error) {
 	if n.keys, err = n.cfg.openKeyring(); err != nil {
 		return err
 	}
+	n.temp = crypt.Temporary(n.keys, n.disk.FS(vfs.OS), crypt.Appendable)
 	if n.keys != nil {
 		n.watchKeys()
-		n.temp = crypt.Temporary(n.keys, vfs.OS, crypt.Appendable)
 		if err := n.awaitKey(ctx); err != nil {
 			return fmt.Errorf("--cluster-key: %w", err)
 		}

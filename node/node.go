@@ -26,6 +26,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -147,16 +148,17 @@ type Node struct {
 	controllerHTTP net.Listener
 	// clusterID returns the ID of the cluster, or "" while it is unknown. It is set before any role starts.
 	clusterID func() string
-	disk      diskMonitor
+	// disk is nil in a process without a data directory.
+	disk *disk.Monitor
 	// deepStoreMarked is true once the deep store is known to have this version's format marker.
 	deepStoreMarked atomic.Bool
 	// memory is the query memory pool, shared by all roles.
 	memory *resource.Pool
 	// spillDir is nil until a role calls openSpill.
 	spillDir *resource.Spill
-	// keys and temp are nil unless encryption is enabled. temp encrypts the controller's temporary
-	// files.
+	// keys is nil unless encryption is enabled.
 	keys *keyring.Ring
+	// temp holds the temporary files in the data directory, encrypted if there are keys.
 	temp vfs.FS
 	// tls, providers and logins are set by initSecurity.
 	tls       *certs.TLS
@@ -421,8 +423,15 @@ func (n *Node) openDataDir(ctx context.Context) error {
 		return err
 	}
 	n.onClose(func(context.Context) { unlock() })
-	n.monitorDisk()
+	n.disk = n.monitorDisk("data", n.cfg.DataDir)
 	return n.startKeys(ctx)
+}
+
+// monitorDisk watches the disk of a directory until the node closes. name labels its metrics.
+func (n *Node) monitorDisk(name, dir string) *disk.Monitor {
+	m := disk.StartMonitor(disk.Config{Dir: dir, Name: name, Fault: n.cfg.Platform.DiskFault, Log: n.log, Registerer: n.registry})
+	n.onClose(func(context.Context) { m.Close() })
+	return m
 }
 
 // lockDataDir creates dir if necessary, and locks it against other processes until unlock is

@@ -18,6 +18,8 @@ type Platform struct {
 	Dial certs.Dialer
 	// ServerFS holds the data directory of a server.
 	ServerFS vfs.FS
+	// DiskFault runs as part of every local write, including those of Raft; see disk.Config.Fault.
+	DiskFault func(isSync bool) error
 	// OpenSource opens the stream of a table.
 	OpenSource streams.OpenSource
 	// DeepStoreHooks are called around every operation on the deep store.

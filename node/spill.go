@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -26,11 +27,23 @@ func (n *Node) openSpill(addr net.Addr) (*resource.Spill, error) {
 		_, port, _ := net.SplitHostPort(addr.String())
 		dir = filepath.Join(os.TempDir(), "alluvium-spill-"+port)
 	}
-	s, err := resource.OpenSpill(crypt.Temporary(n.keys, vfs.OS, crypt.Appendable), dir, n.cfg.SpillBytes)
+	s, err := n.openSpillDir(dir)
 	if err != nil && n.cfg.SpillDir == "" {
 		n.log.Warn("spilling to disk is disabled; set --spill-dir to a writable directory", "err", err)
 		return nil, nil
 	}
 	n.spillDir = s
 	return s, err
+}
+
+func (n *Node) openSpillDir(dir string) (*resource.Spill, error) {
+	monitor := n.disk
+	if monitor == nil || n.cfg.SpillDir != "" {
+		// The directory may be on another disk, whose faults affect only the queries that spill.
+		if err := vfs.OS.MkdirAll(dir); err != nil {
+			return nil, fmt.Errorf("could not access the spill directory: %w", err)
+		}
+		monitor = n.monitorDisk("spill", dir)
+	}
+	return resource.OpenSpill(crypt.Temporary(n.keys, monitor.FS(vfs.OS), crypt.Appendable), dir, n.cfg.SpillBytes)
 }

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/obs"
 )
 
 // A broker must start without a writable directory, as in a container. Only an explicit spill
@@ -32,7 +34,8 @@ func TestSpillDir(t *testing.T) {
 		{"named in a file", Config{SpillDir: filepath.Join(file, "spill")}, "", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			n := &Node{cfg: tt.cfg, log: slog.New(slog.DiscardHandler)}
+			n := &Node{cfg: tt.cfg, log: slog.New(slog.DiscardHandler), registry: obs.NewRegistry()}
+			defer n.Close()
 			s, err := n.openSpill(addr)
 			if (err != nil) != tt.failed || (s != nil) != (tt.dir != "") {
 				t.Fatalf("spill() = %v, %v", s, err)

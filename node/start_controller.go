@@ -91,7 +91,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		ReadsOnly: sqltree.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles,
 		FindPartitions: findPartitions, Suggest: n.suggest,
 		RenameColumns: storedexpr.RenameColumns, QueryOffset: sql.QueryOffset, WithDefaultLimit: sql.WithDefaultLimit,
-		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter, CheckDisk: n.disk.check,
+		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter, Disk: n.disk,
 	})
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/metering"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -70,8 +71,8 @@ type Config struct {
 	BlockMemoryBytes, BlockDiskBytes int64
 	// DiskBytes returns the usage of a directory's disk; nil means resource.DiskBytes.
 	DiskBytes func(dir string) (used, total uint64)
-	// CheckDisk returns an error while DataDir is not writable. It must not block, and may be nil.
-	CheckDisk func() error
+	// Disk monitors the disk of DataDir. It may be nil.
+	Disk *disk.Monitor
 	// Memory is the pool that this process's statements share; nil means unlimited.
 	Memory *resource.Pool
 	// Spill is where exchange stages spill to disk. If nil, they fail when they run out of memory.

@@ -24,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -51,16 +52,17 @@ func TestMain(m *testing.M) {
 type cluster struct {
 	version uint32 // version of the last table definition that define created
 
-	t      testing.TB
-	dir    string
-	ctl    *controller.Controller
-	link   *link
-	stream *servertest.Stream
-	deep   *flakyStore
-	fs     vfs.FS               // the server's file system; nil means the operating system's
-	disk   *killableDisk        // wraps fs
-	open   func() ingest.Source // opens the server's source; nil uses the stream field
-	scrub  time.Duration        // Config.ScrubInterval; 0 means the default
+	t       testing.TB
+	dir     string
+	ctl     *controller.Controller
+	link    *link
+	stream  *servertest.Stream
+	deep    *flakyStore
+	fs      vfs.FS               // the server's file system; nil means the operating system's
+	disk    *killableDisk        // wraps fs
+	monitor *disk.Monitor        // Config.Disk; may be nil
+	open    func() ingest.Source // opens the server's source; nil uses the stream field
+	scrub   time.Duration        // Config.ScrubInterval; 0 means the default
 	// diskUsed is the simulated disk usage, in GiB out of 100.
 	diskUsed *atomic.Uint64
 	// stuckAfter sets Config.StuckAfter; 0 means the default.
@@ -123,6 +125,8 @@ type link struct {
 	rejectRegistration atomic.Bool
 	// rejectProposals makes Propose fail.
 	rejectProposals atomic.Bool
+	// commits, while held, makes Propose hang.
+	commits gate
 	// lose is the number of EndSegment calls that are applied but return an error.
 	lose atomic.Int32
 	// frozen, if set, blocks EndSegment until it is closed.
@@ -143,6 +147,8 @@ func (l *link) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse,
 	if l.rejectProposals.Load() {
 		return nil, errLink
 	}
+	l.commits.RLock()
+	defer l.commits.RUnlock()
 	res, err := l.Controller.Propose(ctx, cmd)
 	if lost := l.loses.Load(); lost != nil && (*lost)() {
 		return nil, errLink
@@ -344,7 +350,7 @@ func (c *cluster) tryStart() error {
 	}
 	s, err := New(Config{
 		Instance: inst,
-		DataDir:  c.data, FS: c.disk, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
+		DataDir:  c.data, FS: c.disk, Disk: c.monitor, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
 		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
 			if c.open != nil {
 				return c.open(), nil, nil

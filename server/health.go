@@ -3,24 +3,34 @@ package server
 import (
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
-// missingSegments counts the assigned segments that are not ready for queries.
+// missingSegments counts the assigned segments that are not ready for queries, except those that wait
+// for an unreachable stream.
 func (s *Server) missingSegments(st *clusterview.State) int {
 	n := 0
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if !seg.Staged && s.env.Assigned(seg) && s.isMissing(t, seg) {
+			if !seg.Staged && s.env.Assigned(seg) && s.isMissing(t, seg) && !s.awaitsStream(seg) {
 				n++
 			}
 		}
 	}
 	return n
+}
+
+// awaitsStream reports whether this server needs an unreachable stream to recover a segment. It is
+// then ready without the segment, so that one stream cannot block a rolling update of all tables.
+func (s *Server) awaitsStream(seg *pb.Segment) bool {
+	noFile := seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE && !s.env.ServedByPeer(seg)
+	return noFile && s.consumers.StreamUnreachable(seg.TableId, seg.Partition)
 }
 
 func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
@@ -39,22 +49,18 @@ func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
 }
 
 // Health returns the status of each component. The server is ready once it has registered, has the
-// cluster state, and can serve its assigned segments. A stream or deep-store outage alone does not
-// make it unready.
+// cluster state, can serve its assigned segments and can write to its disk. A stream or deep-store
+// outage alone does not make it unready.
 func (s *Server) Health() (components map[string]string, ready bool) {
 	st := s.env.View.State()
 	missing := s.missingSegments(st)
 	registered := st.Instances[s.env.Instance.Id] != nil
-	return s.components(st, missing), st.Synced && registered && missing == 0
+	return s.components(st, missing), st.Synced && registered && missing == 0 && s.env.Disk.Err() == nil
 }
 
-// diskError returns why the data directory cannot be written, or nil if it can.
-func (s *Server) diskError() error {
-	if s.cfg.CheckDisk == nil {
-		return nil
-	}
-	return s.cfg.CheckDisk()
-}
+// maxWatchOutage is how long the cluster state watch may be interrupted before the health says so. It
+// allows for an election.
+const maxWatchOutage = 5 * time.Second
 
 // components describes the state of the server's components by name.
 func (s *Server) components(st *clusterview.State, missing int) map[string]string {
@@ -74,8 +80,11 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 		}
 	}
 	s.cfg.Keys.Health(h)
-	if err := s.diskError(); err != nil {
-		h["disk"] = err.Error()
+	if err := s.env.Disk.Err(); err != nil {
+		h[clusterstate.HealthDisk] = err.Error()
+	}
+	if outage := s.env.View.Stale(); outage > maxWatchOutage {
+		h["watch"] = "the cluster state has not been updated for " + outage.Round(time.Second).String()
 	}
 	if r := s.env.View.MismatchReason(); r != "" {
 		h["cluster"] = r

@@ -46,13 +46,13 @@ func (s *Server) waitForHeartbeat(pause time.Duration) {
 // registration is what this server last registered with the cluster.
 type registration struct {
 	known    bool
-	starting bool // also true during shutdown; makes brokers prefer other replicas
+	starting bool // also true during shutdown or a disk fault; makes brokers prefer other replicas
 }
 
 func (s *Server) sendHeartbeat(registered *registration) error {
 	ctx, cancel := context.WithTimeout(s.env.Ctx, 5*time.Second)
 	defer cancel()
-	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load()}); *registered != now {
+	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load() || s.env.Disk.Err() != nil}); *registered != now {
 		inst := proto.Clone(s.env.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.Starting = api.ProtocolVersion, now.starting
 		if _, err := s.env.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {

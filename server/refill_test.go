@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // replicatedWrites is a cluster with a broker and a table "w" that has two replicas.
@@ -200,11 +201,15 @@ func TestMonotonicReadsAfterDiskLoss(t *testing.T) {
 		mustRemove(t, c.data)
 		c.stream.Fail(errors.New("stream is unreachable"))
 		c.start()
-		for range 100 {
+		for began := time.Now(); time.Since(began) < streams.SilenceTimeout/2; {
 			time.Sleep(100 * time.Millisecond)
 			if count, _, err := c.total(); err == nil || c.isReady() {
 				t.Fatalf("before the stream was read again: count %d, error %v, ready %t", count, err, c.isReady())
 			}
+		}
+		time.Sleep(streams.SilenceTimeout) // an unreachable stream does not block readiness
+		if count, _, err := c.total(); err == nil || !c.isReady() {
+			t.Fatalf("after the server has given up waiting: count %d, error %v, ready %t", count, err, c.isReady())
 		}
 		c.stream.Fail(nil)
 		c.awaitEvents(150)

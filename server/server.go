@@ -89,12 +89,18 @@ func New(cfg Config) (*Server, error) {
 	}
 	cfg.setDefaults()
 	view := clusterview.New(cfg.Instance.Id, cfg.Logger)
-	cfg.FS = crypt.FS(cfg.Keys, cfg.FS, encryptionRule(cfg.DataDir, view))
+	arenaDir := ""
+	if cfg.FS == vfs.OS && cfg.Keys == nil {
+		// Spill to files only on the plain OS file system. Arena files bypass cfg.FS, so they would
+		// not be encrypted.
+		arenaDir = cfg.DataDir
+	}
+	cfg.FS = crypt.FS(cfg.Keys, cfg.Disk.FS(cfg.FS), encryptionRule(cfg.DataDir, view))
 	ctx, cancel := context.WithCancel(context.Background())
 	encoding.SetStringCacheLimit(stringCacheBytes(cfg.engine(nil).CacheBytes))
 	scheduler := resource.NewCPUScheduler(resource.Cores())
 	env := instance.NewEnv(ctx, instance.Config{
-		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
+		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Disk: cfg.Disk, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
 		Meter: cfg.Meter, View: view, Log: cfg.Logger.With("instance", cfg.Instance.Id),
 	}, metrics.New(cfg.Registerer))
 	s := &Server{
@@ -110,11 +116,7 @@ func New(cfg Config) (*Server, error) {
 
 	s.segments = segstore.NewSet()
 	s.segments.Memory.Limit.Store(cfg.MaxConsumingBytes)
-	arenaDir := ""
-	if cfg.FS == vfs.OS {
-		// Spill to files only on the plain OS file system. Arena files bypass cfg.FS, so they would
-		// not be encrypted.
-		arenaDir = cfg.DataDir
+	if arenaDir != "" {
 		s.segments.Memory.Arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: arenaDir}
 	}
 	s.peers = peer.NewPool(env, api.DialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))

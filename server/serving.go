@@ -53,7 +53,7 @@ func (s *Server) canServe(seg *pb.Segment) (can, good bool) {
 // not report itself as serving before that, because a drain or a rebalance then drops the old one.
 func (s *Server) isOnDisk(seg *pb.Segment) bool {
 	h := s.segments.Get(seg.Name)
-	return h != nil && (h.HasFile() || h.RemoteForm() != nil || h.Saved.Load() && s.diskError() == nil)
+	return h != nil && (h.HasFile() || h.RemoteForm() != nil || h.Saved.Load() && s.env.Disk.Err() == nil)
 }
 
 // reconcileServing reports changes in serving status asynchronously. Only the reconcile loop calls

@@ -58,7 +58,7 @@ type Observation map[string]InstanceReport
 
 // InstanceReport is the latest status of an instance. The zero value means unknown.
 type InstanceReport struct {
-	// State is ALIVE, DRAINING, SILENT (no heartbeat for a lease period), or UNKNOWN or "".
+	// State is ALIVE, DRAINING, UNWRITABLE, SILENT (no heartbeat for a lease period), or UNKNOWN or "".
 	State string
 	Seen  time.Time // time of the last heartbeat; zero if unknown
 	// Segments holds a server's replicas by segment name.

@@ -52,7 +52,7 @@ func (h *Health) Of(inst *pb.Instance) HealthRank {
 	r := h.Rank(inst.Id)
 	switch {
 	case inst.Starting:
-		// A server sets this flag both while it loads its segments and when it is about to stop.
+		// A server sets this flag while it loads its segments, cannot write or is about to stop.
 		r = min(r, Starting)
 	case inst.Draining || inst.Removed:
 		r = min(r, Leaving)

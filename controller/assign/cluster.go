@@ -27,11 +27,14 @@ import (
 // Health supplies server status that is not in the replicated state. Any field may be nil, in which
 // case servers are assumed to be healthy.
 type Health struct {
-	// Alive reports whether a server accepts new segments: its lease is valid and it is not
-	// shutting down.
+	// Alive reports whether a server accepts new segments: its lease is valid, its disk is writable
+	// and it is not shutting down.
 	Alive func(id string) bool
 	// Gone reports whether a server is considered lost, so that its segments must be reassigned.
 	Gone func(id string) bool
+	// Failing reports whether a server has been unable to write for so long that its segments must
+	// move. It still answers queries, so it is drained instead of being treated as lost.
+	Failing func(id string) bool
 	// Free returns a server's available disk space in bytes, or -1 if it is unknown.
 	Free func(id string) int64
 	// Reports returns true if the server with the given ID has reported its replica of the segment
@@ -47,7 +50,7 @@ type server struct {
 	in    *pb.Instance
 	alive bool
 	gone  bool
-	// draining is true if the server is being drained or removed.
+	// draining is true if the server is being drained or removed, or is failing.
 	draining bool
 	free     int64 // disk bytes left after planned moves; -1 if unknown
 	load     load
@@ -83,6 +86,9 @@ func Survey(st *state.State, h Health) *Cluster {
 		}
 		if h.Gone != nil {
 			s.gone = h.Gone(in.Id)
+		}
+		if h.Failing != nil && h.Failing(in.Id) {
+			s.draining = true
 		}
 		if h.Free != nil {
 			s.free = h.Free(in.Id)

@@ -91,7 +91,7 @@ func (mgr *Manager) BuildAndCommit(ctx context.Context, tab *pb.Table, l *pb.Loa
 func buildServers(instances iter.Seq[*pb.Instance], observed map[string]members.Observation, rules *assign.Rules) (servers []*pb.Instance) {
 	for in := range instances {
 		hosts := slices.ContainsFunc(rules.Classes, func(c assign.Class) bool { return clusterstate.HasTag(in, c.Tag) })
-		if hosts && in.Role == pb.Role_ROLE_SERVER && observed[in.Id].Alive {
+		if hosts && in.Role == pb.Role_ROLE_SERVER && observed[in.Id].Writable() {
 			servers = append(servers, in)
 		}
 	}

@@ -1,6 +1,7 @@
 package members
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -24,6 +25,8 @@ type Leases struct {
 type report struct {
 	heartbeat *pb.HeartbeatRequest
 	at        time.Time
+	// unwritableSince is when the instance began to report a disk fault, or zero.
+	unwritableSince time.Time
 }
 
 func newLeases(lease time.Duration, now func() time.Time) *Leases {
@@ -53,7 +56,11 @@ func (l *Leases) record(r *pb.HeartbeatRequest) uint64 {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.seen[r.InstanceId] = report{heartbeat: r, at: l.now()}
+	latest := report{heartbeat: r, at: l.now()}
+	if r.Health[clusterstate.HealthDisk] != "" {
+		latest.unwritableSince = cmp.Or(l.seen[r.InstanceId].unwritableSince, latest.at)
+	}
+	l.seen[r.InstanceId] = latest
 	return next
 }
 
@@ -95,7 +102,11 @@ func (l *Leases) All() map[string]Observation {
 	out := make(map[string]Observation, len(l.seen))
 	now := l.now()
 	for id, r := range l.seen {
-		out[id] = NewObservation(r.heartbeat, true, now.Sub(r.at), l.lease)
+		o := NewObservation(r.heartbeat, true, now.Sub(r.at), l.lease)
+		if !r.unwritableSince.IsZero() {
+			o.UnwritableFor = now.Sub(r.unwritableSince)
+		}
+		out[id] = o
 	}
 	return out
 }
@@ -113,6 +124,8 @@ type Observation struct {
 	Age       time.Duration        // time since the last heartbeat, or else since the leader was elected
 	Alive     bool
 	State     string // liveness as classified by clusterstate.InstanceState
+	// UnwritableFor is how long the instance has reported a disk fault. Only the leader knows it.
+	UnwritableFor time.Duration
 }
 
 // NewObservation describes an instance whose last heartbeat is age old. heard is false if the
@@ -122,12 +135,15 @@ func NewObservation(heartbeat *pb.HeartbeatRequest, heard bool, age, lease time.
 		Heartbeat: heartbeat,
 		Age:       age,
 		Alive:     heard && age <= lease,
-		State:     clusterstate.InstanceState(heard, heartbeat.GetDraining(), age, lease),
+		State:     clusterstate.InstanceState(heard, heartbeat, age, lease),
 	}
 }
 
 // Serves reports whether the instance is alive and not draining.
 func (o Observation) Serves() bool { return o.Alive && !o.Heartbeat.GetDraining() }
+
+// Writable reports whether the instance is alive and can write to its disk.
+func (o Observation) Writable() bool { return o.Alive && o.State != clusterstate.InstanceUnwritable }
 
 // UnresponsiveReason describes the missed heartbeats of an unresponsive instance, or returns "".
 func (o Observation) UnresponsiveReason() string {

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/balance"
@@ -74,8 +75,12 @@ const diskReserve = 10
 func (mgr *Manager) HealthOf(st *state.State, observed map[string]members.Observation) assign.Health {
 	lost := mgr.Lease + mgr.Grace(st)
 	return assign.Health{
-		Alive: func(id string) bool { return observed[id].Age <= mgr.Lease && !observed[id].Heartbeat.GetDraining() },
-		Gone:  func(id string) bool { return observed[id].Age > lost },
+		Alive: func(id string) bool {
+			o := observed[id]
+			return o.Age <= mgr.Lease && !o.Heartbeat.GetDraining() && o.State != clusterstate.InstanceUnwritable
+		},
+		Gone:    func(id string) bool { return observed[id].Age > lost },
+		Failing: func(id string) bool { return observed[id].UnwritableFor > lost },
 		Free: func(id string) int64 {
 			u := observed[id].Heartbeat.GetUsage()
 			if u.GetDiskTotal() == 0 {

@@ -3,10 +3,11 @@ package proposer
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/http"
-	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -31,25 +32,34 @@ const maxClockLead = time.Minute
 // retried command gets a fresh timestamp. That suffices unless the clock skew exceeds the duration
 // of the leader change.
 type closedTime struct {
-	// mu is read-locked from checking the timestamp of a command until the command is enqueued.
-	mu     sync.RWMutex
+	// lock is a read-write lock whose waiters can give up, because enqueueing waits for the disk. It is
+	// shared from checking the timestamp of a command until the command is enqueued.
+	lock   *semaphore.Weighted
 	micros int64
 }
+
+// The weights with which closedTime.lock is acquired.
+const (
+	shared    = 1
+	exclusive = math.MaxInt32
+)
 
 // applyAfterClosedTime applies a command on the leader, first raising its timestamp above the
 // closed timestamp if necessary. See closedTime.
 func (p *Proposer) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*state.Result, error) {
-	p.closedTime.mu.RLock()
+	if err := p.closedTime.lock.Acquire(ctx, shared); err != nil {
+		return nil, err
+	}
 	if closed := p.closedTime.micros; closed > 0 {
 		cmd.TimeMicros = max(cmd.TimeMicros, closed+1)
 	}
 	raw, err := proto.Marshal(cmd)
 	if err != nil {
-		p.closedTime.mu.RUnlock()
+		p.closedTime.lock.Release(shared)
 		return nil, fmt.Errorf("could not encode command: %w", err)
 	}
 	wait := p.Node.Enqueue(ctx, raw)
-	p.closedTime.mu.RUnlock()
+	p.closedTime.lock.Release(shared)
 	return wait()
 }
 
@@ -62,9 +72,11 @@ func (p *Proposer) closeTime(ctx context.Context, micros int64) (*pb.ApplyRespon
 			Error: fmt.Sprintf("the broker's clock is %v ahead of the controller's", lead.Round(time.Second)),
 		}, nil
 	}
-	p.closedTime.mu.Lock()
+	if err := p.closedTime.lock.Acquire(ctx, exclusive); err != nil {
+		return nil, err
+	}
 	p.closedTime.micros = max(p.closedTime.micros, micros)
-	p.closedTime.mu.Unlock()
+	p.closedTime.lock.Release(exclusive)
 	if err := p.Node.Barrier(ctx); err != nil {
 		return nil, err
 	}

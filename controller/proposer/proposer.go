@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -57,6 +58,7 @@ type Proposer struct {
 // New returns a Proposer for cfg. It starts no goroutines.
 func New(cfg Config) *Proposer {
 	p := &Proposer{Config: cfg, Peers: newConnPool(api.DialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))}
+	p.closedTime.lock = semaphore.NewWeighted(exclusive)
 	p.combiner = commitCombiner{apply: p.applyCombined, tables: map[uint32]*feederSet{}}
 	return p
 }
@@ -199,7 +201,10 @@ func (p *Proposer) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 	if err != nil {
 		return nil, ForwardError(actx, err)
 	}
-	return res, p.Node.WaitIndex(actx, res.Index)
+	if err := p.Node.WaitIndex(actx, res.Index); err != nil {
+		return res, cmp.Or(p.Halted(), err) // a client retries at another controller if this one has halted
+	}
+	return res, nil
 }
 
 // CatchUp waits until the local state includes everything committed before the call.

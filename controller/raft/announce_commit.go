@@ -32,9 +32,7 @@ func (n *Node) AnnounceCommit(index uint64) {
 // that index as soon as it is applied, even if the entry changed nothing that brokers watch.
 func (n *Node) Expect(index uint64) {
 	if raise(&n.expected, index) {
-		n.fsm.mu.Lock()
-		defer n.fsm.mu.Unlock()
-		n.fsm.wake()
+		n.fsm.notify()
 	}
 }
 

@@ -163,19 +163,23 @@ func (v vote) save(dir string) error {
 	return errors.Join(append(errs, st.close())...)
 }
 
-// guardedTransport denies votes and leadership transfers while the node is catching up.
+// guardedTransport denies votes and leadership transfers while the node is catching up, and all
+// requests while it is isolated.
 type guardedTransport struct {
 	*raft.NetworkTransport
-	catchUp *catchUp
-	rpcs    chan raft.RPC
-	stop    chan struct{}
-	done    chan struct{}
+	catchUp   *catchUp
+	isolation *isolation
+	rpcs      chan raft.RPC
+	stop      chan struct{}
+	done      chan struct{}
 	// heartbeats is held for reading while a heartbeat is handled, and for writing to close stop.
 	heartbeats sync.RWMutex
 }
 
-func guardVotes(inner *raft.NetworkTransport, cu *catchUp) *guardedTransport {
-	g := &guardedTransport{NetworkTransport: inner, catchUp: cu, rpcs: make(chan raft.RPC), stop: make(chan struct{}), done: make(chan struct{})}
+func guardVotes(inner *raft.NetworkTransport, cu *catchUp, iso *isolation) *guardedTransport {
+	g := &guardedTransport{
+		NetworkTransport: inner, catchUp: cu, isolation: iso, rpcs: make(chan raft.RPC), stop: make(chan struct{}), done: make(chan struct{}),
+	}
 	go g.run()
 	return g
 }
@@ -202,7 +206,11 @@ func (g *guardedTransport) untilClosed(handle func(raft.RPC)) func(raft.RPC) {
 		case <-g.stop:
 			rpc.Respond(nil, raft.ErrRaftShutdown)
 		default:
-			handle(rpc)
+			if g.isolation.err() != nil {
+				g.isolation.reject(rpc)
+			} else {
+				handle(rpc)
+			}
 		}
 	}
 }
@@ -215,8 +223,15 @@ func (g *guardedTransport) run() {
 			if g.catchUp.on.Load() && denyElectionRPC(rpc) {
 				continue
 			}
+			connected := g.isolation.context()
+			if connected.Err() != nil {
+				g.isolation.reject(rpc)
+				continue
+			}
 			select {
 			case g.rpcs <- rpc:
+			case <-connected.Done():
+				g.isolation.reject(rpc)
 			case <-g.stop:
 				rpc.Respond(nil, raft.ErrRaftShutdown)
 				return

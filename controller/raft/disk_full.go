@@ -3,12 +3,13 @@ package raft
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/alluviumdb/alluvium/internal/disk"
 )
 
 // diskRetryInterval is how long writes are rejected after one has failed.
@@ -29,14 +30,25 @@ func isDiskFull(err error) bool {
 type diskGuard struct {
 	raft.LogStore
 	raft.StableStore
-	check    func() error // fails while the disk is too full to write to; see Config.CheckDisk
-	onChange func(error)  // called when the disk fails, and with nil when it recovers
+	monitor  *disk.Monitor
+	onChange func(error) // called when the disk fails, and with nil when it recovers
 
 	failure atomic.Pointer[error]
 
-	mu          sync.Mutex // serializes writes and guards the fields below
+	// writer is a lock that serializes writes and guards the fields below. Unlike a mutex, it lets
+	// virtual time advance while a write hangs.
+	writer      chan struct{}
 	failedAt    time.Time
 	unsavedTerm uint64
+}
+
+func newDiskGuard(st *stores, monitor *disk.Monitor, onChange func(error)) *diskGuard {
+	return &diskGuard{LogStore: st.logs, StableStore: st.stable, monitor: monitor, onChange: onChange, writer: make(chan struct{}, 1)}
+}
+
+func (d *diskGuard) lock() (unlock func()) {
+	d.writer <- struct{}{}
+	return func() { <-d.writer }
 }
 
 // IsMonotonic implements raft.MonotonicLogStore.
@@ -50,42 +62,46 @@ func (d *diskGuard) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log
 
 // StoreLogs implements raft.LogStore.
 func (d *diskGuard) StoreLogs(logs []*raft.Log) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.write(func() error { return d.LogStore.StoreLogs(logs) })
+	defer d.lock()()
+	var bytes int64
+	for _, l := range logs {
+		bytes += int64(len(l.Data))
+	}
+	return d.write(bytes, func() error { return d.LogStore.StoreLogs(logs) })
 }
 
 // Set implements raft.StableStore.
 func (d *diskGuard) Set(key, value []byte) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.write(func() error { return d.StableStore.Set(key, value) })
+	defer d.lock()()
+	return d.write(0, func() error { return d.StableStore.Set(key, value) })
 }
 
 // SetUint64 implements raft.StableStore. It never fails for the current term.
 func (d *diskGuard) SetUint64(key []byte, value uint64) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	defer d.lock()()
 	if string(key) != keyTerm {
-		return d.write(func() error { return d.StableStore.SetUint64(key, value) })
+		return d.write(0, func() error { return d.StableStore.SetUint64(key, value) })
 	}
 	d.unsavedTerm = value
 	// write first tries to save unsavedTerm. A failure can be ignored, because every later write
 	// tries again.
-	_ = d.write(func() error { return nil })
+	_ = d.write(0, func() error { return nil })
 	return nil
 }
 
-// write saves an unsaved term and then calls f. The caller holds mu.
-func (d *diskGuard) write(f func() error) error {
+// write saves an unsaved term and then calls f, which writes the given number of bytes. The caller
+// holds the lock.
+func (d *diskGuard) write(bytes int64, f func() error) error {
 	failed := d.err()
 	if failed != nil && time.Since(d.failedAt) < diskRetryInterval {
 		return failed
 	}
-	err := d.prepare()
-	if err == nil {
-		err = f()
-	}
+	err := d.monitor.Track(bytes, func() error {
+		if err := d.prepare(); err != nil {
+			return err
+		}
+		return f()
+	})
 	if err == nil {
 		if d.failure.Swap(nil) != nil {
 			d.onChange(nil)
@@ -102,10 +118,8 @@ func (d *diskGuard) write(f func() error) error {
 }
 
 func (d *diskGuard) prepare() error {
-	if d.check != nil {
-		if err := d.check(); err != nil {
-			return err
-		}
+	if err := d.monitor.Err(); err != nil && !errors.Is(err, disk.ErrStalled) { // see isolation for stalls
+		return err
 	}
 	if d.unsavedTerm != 0 {
 		if err := d.StableStore.SetUint64([]byte(keyTerm), d.unsavedTerm); err != nil {
@@ -125,17 +139,15 @@ func (d *diskGuard) err() error {
 }
 
 // guardDisk wraps the node's stores in a diskGuard for use by hashicorp/raft.
-func (n *Node) guardDisk(st *stores, check func() error) *diskGuard {
-	return &diskGuard{LogStore: st.logs, StableStore: st.stable, check: check, onChange: func(err error) {
+func (n *Node) guardDisk(st *stores, monitor *disk.Monitor) *diskGuard {
+	return newDiskGuard(st, monitor, func(err error) {
 		if err == nil {
 			n.fsm.log.Info("the Raft log is writable again")
 			return
 		}
 		n.fsm.log.Error("this controller rejects changes until its disk is writable again", "err", err)
-		n.fsm.mu.Lock()
-		defer n.fsm.mu.Unlock()
-		n.fsm.wake() // so that watchers and waiting requests fail over to another controller
-	}}
+		n.fsm.notify() // so that watchers and waiting requests fail over to another controller
+	})
 }
 
 // DiskError returns why the node cannot write its log, or nil if it can.
@@ -145,10 +157,9 @@ func (n *Node) DiskError() error { return n.disk.err() }
 // periodically, because Raft itself writes nothing in an idle cluster.
 func (n *Node) RetryDisk() {
 	d := n.disk
-	if d.err() == nil {
+	if d.err() == nil || d.monitor.Stalled() {
 		return
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	_ = d.write(func() error { return d.StableStore.SetUint64([]byte("DiskCheck"), 1) }) // a failure is reported by DiskError
+	defer d.lock()()
+	_ = d.write(0, func() error { return d.StableStore.SetUint64([]byte("DiskCheck"), 1) }) // a failure is reported by DiskError
 }

@@ -31,7 +31,7 @@ func TestUnsavedTermBlocksVotesAndEntries(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		var full atomic.Bool
 		mem := raft.NewInmemStore()
-		d := &diskGuard{LogStore: mem, StableStore: fullStable{mem, &full}, onChange: func(error) {}}
+		d := newDiskGuard(&stores{logs: mem, stable: fullStable{mem, &full}}, nil, func(error) {})
 		full.Store(true)
 		if err := d.SetUint64([]byte(keyTerm), 7); err != nil {
 			t.Fatalf("the library would panic: %v", err)
@@ -54,12 +54,12 @@ func TestUnsavedTermBlocksVotesAndEntries(t *testing.T) {
 func TestFullDiskRejectsWritesUntilSpaceReturns(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		var full atomic.Bool
-		n := open(t, Config{ID: "a", Dir: t.TempDir(), CheckDisk: func() error {
+		n := open(t, Config{ID: "a", Dir: t.TempDir(), Disk: monitorDisk(t, func(bool) error {
 			if full.Load() {
 				return syscall.ENOSPC
 			}
 			return nil
-		}})
+		})})
 		lead(t, n)
 		full.Store(true)
 		if _, err := n.Apply(t.Context(), nil); err == nil {

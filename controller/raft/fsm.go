@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
@@ -33,6 +34,7 @@ type fsm struct {
 	stopped error // why the fsm is halted
 
 	snapshotIndex atomic.Uint64
+	applyingSince atomic.Pointer[time.Time] // nil between commands
 }
 
 var _ raft.FSM = (*fsm)(nil)
@@ -62,6 +64,11 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if err != nil {
 		return &state.Result{Index: l.Index, Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
+	if cmd.GetJoinParts() == nil { // a chunked command has no size limit, and so no time limit
+		now := time.Now()
+		f.applyingSince.Store(&now)
+		defer f.applyingSince.Store(nil)
+	}
 	next, res := f.st.Apply(l.Index, cmd)
 	f.step(next, func(r *changeRing) { r.add(l.Index, res.Changes, res.Before) })
 	return res
@@ -74,6 +81,13 @@ func (f *fsm) step(next *state.State, keep func(*changeRing)) {
 	defer f.mu.Unlock()
 	f.st, f.stopped = next, nil
 	keep(&f.ring)
+	f.wake()
+}
+
+// notify wakes the waiters although the state has not changed.
+func (f *fsm) notify() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.wake()
 }
 
@@ -142,8 +156,8 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 }
 
 // Halted returns an error if the node has stopped applying commands, because the log requires a
-// newer release or cannot be written.
-func (n *Node) Halted() error { return cmp.Or(n.fsm.halted(), n.disk.err()) }
+// newer release or cannot be written, or because the node has stalled and left the work to its peers.
+func (n *Node) Halted() error { return cmp.Or(n.fsm.halted(), n.isolation.err(), n.disk.err()) }
 
 // TransferLeadership hands the leadership to another voter, if there is one.
 func (n *Node) TransferLeadership() error {

@@ -10,7 +10,7 @@ import (
 
 // Node.Close closes the stable store after the transport, so no heartbeat may be in progress then.
 func TestCloseWaitsForHeartbeats(t *testing.T) {
-	g := guardVotes(&raft.NetworkTransport{}, &catchUp{})
+	g := guardVotes(&raft.NetworkTransport{}, &catchUp{}, newIsolation())
 	entered, release, closed := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	handle := g.untilClosed(func(raft.RPC) {
 		close(entered)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/alluviumdb/alluvium/internal/disk"
 )
 
 // Member is a node in the Raft configuration.
@@ -90,16 +92,17 @@ func (n *Node) change(ctx context.Context, propose func(timeout time.Duration) r
 		return 0, ErrClosed
 	}
 	f := propose(timeoutOf(ctx))
-	if err := n.wait(ctx, f); err != nil {
+	if err := n.wait(ctx, f.Error); err != nil {
 		return 0, err
 	}
 	return f.Index(), nil
 }
 
-// timeoutOf returns the timeout for enqueueing a proposal.
+// timeoutOf returns the timeout for enqueueing a proposal. It is short, because the library cannot be
+// interrupted while its main loop waits for the disk. The proposer tries again.
 func timeoutOf(ctx context.Context) time.Duration {
 	if d, ok := ctx.Deadline(); ok {
-		return max(time.Until(d), time.Millisecond)
+		return min(max(time.Until(d), time.Millisecond), disk.StallTimeout)
 	}
-	return 10 * time.Second
+	return disk.StallTimeout
 }

@@ -3,8 +3,8 @@
 // 2014). It provides the log and snapshot stores, the transport, recovery from corruption, and the
 // change stream for watchers. Package state interprets the commands.
 //
-// Lock order: diskGuard.mu, logStore.writing, termIndex.mu. fsm.mu may be acquired under
-// diskGuard.mu.
+// Lock order: diskGuard.writer, logStore.writing, termIndex.mu. fsm.mu may be acquired under
+// diskGuard.writer.
 package raft
 
 import (
@@ -26,6 +26,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
@@ -79,8 +80,8 @@ type Config struct {
 	Logger *slog.Logger
 	// SnapshotEvery is the number of log entries between snapshots; zero means 8192.
 	SnapshotEvery uint64
-	// CheckDisk, if not nil, returns an error while Dir is too full to write to. It must not block.
-	CheckDisk func() error
+	// Disk monitors the disk of Dir. It may be nil.
+	Disk *disk.Monitor
 }
 
 // Node is one member of the cluster of controllers. It is safe for concurrent use.
@@ -97,6 +98,7 @@ type Node struct {
 	savedMembership  membership // cluster ID and voter count last written to disk
 	closers          []io.Closer
 	disk             *diskGuard
+	isolation        *isolation
 	logs             raft.LogStore
 	snaps            raft.SnapshotStore
 	watchers         atomic.Int64
@@ -114,7 +116,10 @@ type Node struct {
 
 // Open starts a node. If Dir is empty and Join is not set, it bootstraps a cluster of Peers.
 func Open(cfg Config) (*Node, error) {
-	n := &Node{id: cfg.ID, fsm: newFSM(cfg.Logger), lead: make(chan bool, 16), closing: make(chan struct{}), catchUp: &catchUp{dir: cfg.Dir}}
+	n := &Node{
+		id: cfg.ID, fsm: newFSM(cfg.Logger), lead: make(chan bool, 16), closing: make(chan struct{}),
+		catchUp: &catchUp{dir: cfg.Dir}, isolation: newIsolation(),
+	}
 	if err := n.open(cfg); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
@@ -138,6 +143,7 @@ func (n *Node) open(cfg Config) error {
 	if cfg.Dial != nil {
 		n.stream.dial = cfg.Dial
 	}
+	n.stream.dial = n.isolation.guardDial(n.stream.dial)
 	n.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: n.stream,
 		Logger: logger, MaxPool: transportPool, Timeout: transportWait,
@@ -147,12 +153,12 @@ func (n *Node) open(cfg Config) error {
 		return err
 	}
 	n.closers, n.logs, n.snaps = st.closers, st.logs, st.snaps
-	n.disk = n.guardDisk(st, cfg.CheckDisk)
+	n.disk = n.guardDisk(st, cfg.Disk)
 	if err := n.catchUp.load(); err != nil {
 		return err
 	}
-	n.votes = guardVotes(n.transport, n.catchUp)
-	conf := raftConfig(cfg, logger, n.lead)
+	n.votes = guardVotes(n.transport, n.catchUp, n.isolation)
+	conf := raftConfig(cfg, logger)
 	n.normalConfig = raft.ReloadableConfig{
 		TrailingLogs: conf.TrailingLogs, SnapshotInterval: conf.SnapshotInterval, SnapshotThreshold: conf.SnapshotThreshold,
 		HeartbeatTimeout: conf.HeartbeatTimeout, ElectionTimeout: conf.ElectionTimeout,
@@ -178,10 +184,13 @@ func (n *Node) open(cfg Config) error {
 // catch up first.
 func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
+	elections := make(chan bool, 16)
+	conf.NotifyCh = elections
 	transport := &snapshotLoopDetector{guardedTransport: n.votes, past: make(chan uint64, 1)}
 	if n.raft, err = raft.NewRaft(conf, n.fsm, n.disk, n.disk, st.snaps, transport); err != nil {
 		return fmt.Errorf("could not start raft: %w", err)
 	}
+	n.workers.Go(func() { n.monitorProgress(elections) })
 	n.workers.Go(func() { n.breakSnapshotLoops(transport.past) })
 	members := n.Members()
 	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == n.id }); i >= 0 && len(members) > 1 && members[i].Address != n.advertise {
@@ -196,11 +205,10 @@ func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	return n.raft.ReloadConfig(n.normalConfig)
 }
 
-func raftConfig(cfg Config, logger hclog.Logger, lead chan bool) *raft.Config {
+func raftConfig(cfg Config, logger hclog.Logger) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(cfg.ID)
 	conf.Logger = logger
-	conf.NotifyCh = lead
 	conf.NoLegacyTelemetry = true
 	conf.ShutdownOnRemove = false
 	timeout := cfg.Timeout
@@ -254,7 +262,7 @@ func (n *Node) Enqueue(ctx context.Context, command []byte) (wait func() (*state
 }
 
 func (n *Node) result(ctx context.Context, f raft.ApplyFuture) (*state.Result, error) {
-	if err := n.wait(ctx, f); err != nil {
+	if err := n.wait(ctx, f.Error); err != nil {
 		return nil, err
 	}
 	res, ok := f.Response().(*state.Result)
@@ -264,17 +272,20 @@ func (n *Node) result(ctx context.Context, f raft.ApplyFuture) (*state.Result, e
 	return res, nil
 }
 
-// wait waits for a pending proposal, and converts hashicorp/raft errors to ErrNotLeader, ErrClosed
-// or ErrUncertain.
-func (n *Node) wait(ctx context.Context, f raft.Future) error {
+// wait waits for the outcome of a pending proposal, and converts hashicorp/raft errors to
+// ErrNotLeader, ErrClosed or ErrUncertain.
+func (n *Node) wait(ctx context.Context, outcome func() error) error {
+	connected := n.isolation.context()
 	done := make(chan error, 1)
 	go func() {
 		defer n.pending.end()
-		done <- f.Error()
+		done <- outcome()
 	}()
 	var err error
 	select {
 	case err = <-done:
+	case <-connected.Done():
+		err = context.Cause(connected)
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", ErrUncertain, ctx.Err())
 	}
@@ -294,7 +305,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 	if !n.pending.begin() {
 		return ErrClosed
 	}
-	return n.wait(ctx, n.raft.Barrier(timeoutOf(ctx)))
+	return n.wait(ctx, n.raft.Barrier(timeoutOf(ctx)).Error)
 }
 
 // LatestIndex implements Raft's ReadIndex: it confirms leadership with a quorum and returns an
@@ -308,10 +319,7 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 		// return the index applied after the barrier.
 		return n.State().Index, err
 	}
-	if !n.pending.begin() {
-		return 0, ErrClosed
-	}
-	if err := n.wait(ctx, n.raft.VerifyLeader()); err != nil {
+	if err := n.verifyLeader(ctx); err != nil {
 		return 0, err
 	}
 	for i := commit; i > 0; i-- {
@@ -326,14 +334,29 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 	return 0, nil
 }
 
+// verifyLeader confirms the leadership with a quorum.
+func (n *Node) verifyLeader(ctx context.Context) error {
+	if n.IsLeader() && len(n.Voters()) == 1 {
+		return nil // the library would answer the same, but only after a pending write
+	}
+	if !n.pending.begin() {
+		return ErrClosed
+	}
+	// VerifyLeader has no timeout, so even the call must happen in the background.
+	return n.wait(ctx, func() error { return n.raft.VerifyLeader().Error() })
+}
+
 // State returns the latest applied state.
 func (n *Node) State() *state.State { return n.fsm.state() }
 
 // IsLeader reports whether this node believes that it is the leader.
-func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
+func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader && n.isolation.err() == nil }
 
 // Leader returns the ID of the leader, or "" if this node knows of no leader.
 func (n *Node) Leader() string {
+	if n.isolation.err() != nil {
+		return *n.isolation.leader.Load()
+	}
 	_, id := n.raft.LeaderWithID()
 	return string(id)
 }

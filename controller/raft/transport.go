@@ -32,7 +32,7 @@ type streamLayer struct {
 	advertise string
 	secret    []byte
 	cluster   func() string // returns the cluster ID, or "" if it is not known yet
-	dial      func(addr string, timeout time.Duration) (net.Conn, error)
+	dial      dialFunc
 	preAuth   *auth.PreAuthLimiter
 
 	mu       sync.Mutex // guards accepted

@@ -1,13 +1,16 @@
 package status
 
 import (
+	"context"
 	"fmt"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -27,6 +30,12 @@ type segmentSums struct {
 	// consuming holds the size of each consuming segment, by name. The sizes come from the cluster
 	// state, so they may lag behind the servers.
 	consuming map[string]rowsAndBytes
+	// byServers counts the segments by the comma-separated IDs of the servers that serve them. A table
+	// has far fewer such sets than segments.
+	byServers map[string]int
+	// rules caches the placement rules of the given version of the table.
+	rules   *assign.Rules
+	version uint32
 }
 
 // rowsAndBytes is the size of segments. rows includes the deleted rows.
@@ -79,10 +88,14 @@ func (t *tableSums) count(s *pb.Segment, n int) {
 	}
 	of := t.tables[s.TableId]
 	if of == nil {
-		of = &segmentSums{consuming: map[string]rowsAndBytes{}}
+		of = &segmentSums{consuming: map[string]rowsAndBytes{}, byServers: map[string]int{}}
 		t.tables[s.TableId] = of
 	}
 	of.segments += n
+	servers := strings.Join(clusterstate.Serving(s), ",")
+	if of.byServers[servers] += n; of.byServers[servers] == 0 {
+		delete(of.byServers, servers)
+	}
 	switch consumes := s.Status == pb.SegmentStatus_SEGMENT_CONSUMING; {
 	case consumes && n < 0:
 		delete(of.consuming, s.Name)
@@ -96,6 +109,46 @@ func (t *tableSums) count(s *pb.Segment, n int) {
 	if of.segments == 0 {
 		delete(t.tables, s.TableId)
 	}
+}
+
+// UnderReplicated returns the number of segments that fewer healthy servers serve than their table's
+// replication factor asks for. A healthy server is alive and can write to its disk.
+func (rp *Reporter) UnderReplicated(ctx context.Context) (segments int) {
+	st, observed := rp.Cluster.State(), rp.Liveness.Observe(ctx)
+	cluster := assign.Survey(st, assign.Health{})
+	rp.sums.mu.Lock()
+	defer rp.sums.mu.Unlock()
+	rp.sums.update(st)
+	for tab := range st.Tables() {
+		of := rp.sums.tables[tab.Id]
+		if of == nil {
+			continue
+		}
+		if of.rules == nil || of.version != tab.Version {
+			rules, err := assign.RulesOf(tab)
+			if err != nil {
+				continue // the table's config is from a newer release
+			}
+			of.rules, of.version = rules, tab.Version
+		}
+		segments += of.servedByFewerThan(cluster.Replication(of.rules), observed)
+	}
+	return segments
+}
+
+func (s *segmentSums) servedByFewerThan(replicas int, observed map[string]members.Observation) (segments int) {
+	for servers, n := range s.byServers {
+		healthy := 0
+		for id := range strings.SplitSeq(servers, ",") {
+			if observed[id].Writable() {
+				healthy++
+			}
+		}
+		if healthy < replicas {
+			segments += n
+		}
+	}
+	return segments
 }
 
 // lostSegments counts a table's segments whose replicas are all unresponsive.

@@ -50,6 +50,7 @@ var rules = []rule{
 	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
+	{"internal/disk", []string{"internal/resource", "internal/vfs"}},
 	{"internal/vfs", []string{"internal/invariants"}},
 	{"internal/invariants", nil},
 	{"internal/testutil", nil},

@@ -41,7 +41,10 @@ type Restored struct {
 // ignored. Open fails only if mutable.New rejects cfg or the encryption key is unavailable
 // (vfs.ErrLocked); other errors are reported in Restored.Damage.
 func Open(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *mutable.Segment, Restored, error) {
-	j := &Journal{fs: fsys, dir: dir, cfg: cfg, key: keyOf(&cfg), watermark: watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}}
+	j := &Journal{
+		fs: fsys, dir: dir, cfg: cfg, key: keyOf(&cfg), writer: make(chan struct{}, 1),
+		watermark: watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)},
+	}
 	rec := recovery{j: j, end: end}
 	seg, err := rec.open()
 	if err != nil {

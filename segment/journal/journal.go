@@ -14,7 +14,7 @@
 // only once the new one is fsynced. Recovery uses the newest intact frame whose blocks are also
 // intact. See segment/FORMAT.md for the encoding.
 //
-// Lock order: Journal.mu is held while taking a snapshot of the mutable segment.
+// Lock order: Journal.writer is held while taking a snapshot of the mutable segment.
 package journal
 
 import (
@@ -45,7 +45,7 @@ const (
 )
 
 // Journal writes the files of one consuming segment. Checkpoint, End, Shutdown and Close are
-// serialized by a mutex. AdvanceWatermark does not take it, so ingestion never waits for a
+// serialized by a lock. AdvanceWatermark does not take it, so ingestion never waits for a
 // checkpoint.
 type Journal struct {
 	fs  vfs.FS
@@ -55,7 +55,9 @@ type Journal struct {
 
 	watermark watermarkFile
 
-	mu     sync.Mutex // guards the fields below
+	// writer is the lock that guards the fields below. Unlike a mutex, it lets virtual time advance
+	// while a write hangs.
+	writer chan struct{}
 	closed bool
 	blocks int // number of block files written
 	rows   rowsFile
@@ -63,6 +65,11 @@ type Journal struct {
 	// which recovery may need until the unsynced files are durable.
 	unsynced, old []string
 	checkpoints   int
+}
+
+func (j *Journal) lock() (unlock func()) {
+	j.writer <- struct{}{}
+	return func() { <-j.writer }
 }
 
 // rowsFile is the rows file being appended to.
@@ -94,8 +101,7 @@ var scratches = sync.Pool{New: func() any { return &scratch{out: bufio.NewWriter
 // opaque note. It returns the newly mapped blocks by number, for mutable.Segment.Adopt. After an
 // error, earlier checkpoints remain valid and the next call retries.
 func (j *Journal) Checkpoint(seg *mutable.Segment, note string) (map[int]*mutable.Block, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	defer j.lock()()
 	if j.closed {
 		return nil, nil
 	}
@@ -264,8 +270,7 @@ func (j *Journal) syncFile(name string) error {
 // finishes, and closes the journal. If v ends before the last checkpoint, the journal is durably
 // rewound to v.
 func (j *Journal) End(v *mutable.View, note string) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	defer j.lock()()
 	if j.closed {
 		return nil
 	}
@@ -303,8 +308,7 @@ func (j *Journal) rewind(v *mutable.View) bool {
 // the read watermark (the number of rows that queries may have seen) to exactly shown and fsyncs
 // all files, so that a restart re-reads nothing from the stream.
 func (j *Journal) Shutdown(v *mutable.View, note string, shown uint32) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	defer j.lock()()
 	if j.closed {
 		return nil
 	}
@@ -327,8 +331,7 @@ func (j *Journal) Remove() error {
 
 // Close ends the journal and leaves its files. Nothing is written afterwards.
 func (j *Journal) Close() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	defer j.lock()()
 	j.close()
 }
 

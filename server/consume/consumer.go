@@ -76,6 +76,7 @@ type Consumer struct {
 	forced    atomic.Bool // seal early to free memory
 	reconnect atomic.Bool // the stream may have been replaced, so reconnect
 	stuck     atomic.Bool // reopening the stream did not help
+	sawGap    atomic.Bool // the stream has answered that the next records have expired
 
 	reporter *progressReporter
 }

@@ -1,10 +1,12 @@
 package consume
 
 import (
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // Freshness returns the minimum, over the consuming segments in segs, of the newest record's
@@ -48,7 +50,7 @@ func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 	if alone {
 		return true
 	}
-	if s.writes.Stalled() > maxDownloadStall {
+	if s.writes.Stalled() > maxDownloadStall || s.env.Disk.Stalled() {
 		return false
 	}
 	c := s.Consumer(seg.Name)
@@ -70,4 +72,12 @@ func (s *Service) AtEnd(table, partition uint32, after time.Time) bool {
 		return end
 	}
 	return false
+}
+
+// StreamUnreachable reports whether a partition's stream has not responded for streams.SilenceTimeout.
+// It is false for SQL writes, and while the consumer waits for rows that only another server has.
+func (s *Service) StreamUnreachable(table, partition uint32) bool {
+	return !schema.IsWritePartition(partition) && slices.ContainsFunc(s.consumersOf(table), func(c *Consumer) bool {
+		return c.seg.Partition == partition && !c.sawGap.Load() && c.reporter.silence() >= streams.SilenceTimeout
+	})
 }

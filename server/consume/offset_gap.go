@@ -41,6 +41,7 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 		return c.resumeAfterGap(ctx, s)
 	}
 	if out.Earliest > out.Wanted {
+		c.sawGap.Store(true)
 		if c.copyJournalFromPeer(ctx) {
 			return true, nil
 		}

@@ -152,6 +152,13 @@ func (p *progressReporter) failing() bool {
 	return p.report.Error != ""
 }
 
+// silence returns the time since the stream last responded, or since the consumer started.
+func (p *progressReporter) silence() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(streams.Latest(p.startedAt, p.asOf))
+}
+
 // progress returns the consumer's offset, when the stream last responded, and whether the consumer
 // should be reading.
 func (p *progressReporter) progress() (offset string, heard time.Time, reads bool) {

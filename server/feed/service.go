@@ -112,10 +112,11 @@ func (s *Service) NewFeed(t *streams.Table, events ingest.Events, appended func(
 // state returns the table in this server's view, or nil if it was dropped.
 func (fd *Feed) state() *clusterview.Table { return fd.env.View.State().Tables[fd.Def().ID] }
 
-// impaired reports whether reading or committing has failed for long enough to fail over.
+// impaired reports whether the disk is failing, or reading or committing has failed for long enough to
+// fail over.
 func (fd *Feed) impaired() bool {
 	timeout := fd.svc.FailoverAfter
-	return fd.status.unreachable(timeout) || fd.status.cannotCommit(timeout) || fd.env.View.Stale() > timeout
+	return fd.env.Disk.Err() != nil || fd.status.unreachable(timeout) || fd.status.cannotCommit(timeout) || fd.env.View.Stale() > timeout
 }
 
 // Unavailable reports whether another server should be elected instead of this one.

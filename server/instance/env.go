@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/metering"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/server/metrics"
@@ -24,7 +25,8 @@ import (
 type Config struct {
 	Instance   *pb.Instance
 	DataDir    string
-	FS         vfs.FS // encrypts if the server has keys
+	FS         vfs.FS        // encrypts if the server has keys
+	Disk       *disk.Monitor // may be nil
 	Controller api.Controller
 	DeepStore  objstore.Store
 	Meter      *metering.Meter // may be nil

@@ -21,8 +21,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -46,6 +48,8 @@ type Config struct {
 	DeepStore  objstore.Store
 	// Dir is the scratch directory. Start deletes its contents.
 	Dir string
+	// Disk monitors the disk of Dir. It may be nil.
+	Disk *disk.Monitor
 	// Keys, if set, encrypts scratch files.
 	Keys *keyring.Ring
 	// MaxSubtasks is the maximum number of concurrent subtasks. Zero means one.
@@ -93,7 +97,8 @@ func New(cfg Config) (*Minion, error) {
 	m := &Minion{
 		cfg: cfg, log: cfg.Logger.With("instance", cfg.Instance.Id), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
 		metrics: newMetrics(cfg.Registerer), ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1),
-		fs: crypt.Temporary(cfg.Keys, vfs.OS, crypt.WriteOnce), working: map[uint64]*Work{}, leaseErr: errors.New("not yet connected to a controller"),
+		fs: crypt.Temporary(cfg.Keys, cfg.Disk.FS(vfs.OS), crypt.WriteOnce), working: map[uint64]*Work{},
+		leaseErr: errors.New("not yet connected to a controller"),
 	}
 	m.view.WantOwn() // watch users and tables, but not the segments assigned to servers
 	m.gate = auth.NewGate(m.view, cfg.Secret, func() bool { return cfg.Demo && m.view.NoUsers() })
@@ -146,7 +151,7 @@ func (m *Minion) Gate() *auth.Gate { return m.gate }
 func (m *Minion) View() *clusterview.View { return m.view }
 
 // Health returns component statuses and readiness. A minion is ready if its last lease request
-// succeeded and it is not draining.
+// succeeded, its disk is writable and it is not draining.
 func (m *Minion) Health() (map[string]string, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -155,7 +160,11 @@ func (m *Minion) Health() (map[string]string, bool) {
 		h["controller"] = m.leaseErr.Error()
 	}
 	m.cfg.Keys.Health(h)
-	return h, m.leaseErr == nil && !m.draining
+	diskErr := m.cfg.Disk.Err()
+	if diskErr != nil {
+		h[clusterstate.HealthDisk] = diskErr.Error()
+	}
+	return h, m.leaseErr == nil && diskErr == nil && !m.draining
 }
 
 func (m *Minion) runHeartbeatLoop() {
@@ -205,7 +214,7 @@ func (m *Minion) runLeaseLoop() {
 		m.mu.Lock()
 		r := &pb.LeaseSubtasksRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: m.cfg.Instance.Id, Kinds: kinds,
 			Running: slices.Sorted(maps.Keys(m.working)), Free: uint32(m.cfg.MaxSubtasks - len(m.working))}
-		if m.draining {
+		if m.draining || m.cfg.Disk.Err() != nil {
 			r.Free = 0
 		}
 		m.mu.Unlock()

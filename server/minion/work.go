@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -84,7 +83,7 @@ func (w *Work) run() {
 	lost := ctx.Err() != nil
 	cancel()
 	beats.Wait()
-	if err := os.RemoveAll(w.dir); err != nil {
+	if err := w.m.fs.RemoveAll(w.dir); err != nil {
 		w.m.log.Warn("could not remove task files; they will be removed at the next start", "dir", w.dir, "err", err)
 	}
 	result := "built"
@@ -110,7 +109,7 @@ func (w *Work) execute(ctx context.Context) error {
 	if do == nil {
 		return fmt.Errorf("this minion does not support task type %s", w.Attempt.Kind)
 	}
-	if err := os.MkdirAll(w.dir, 0o750); err != nil {
+	if err := w.m.fs.MkdirAll(w.dir); err != nil {
 		return err
 	}
 	return segment.Guard(func() error { return do(ctx, w) })
@@ -200,7 +199,7 @@ func (w *Work) Open(ctx context.Context, seg *pb.Segment) (*immutable.Segment, e
 		return nil, fmt.Errorf("segment %s: %w", seg.Name, err)
 	}
 	clusterview.CompleteMetadata(file.Metadata(), seg)
-	return file, os.Remove(path) // the memory mapping stays valid
+	return file, w.m.fs.Remove(path) // the memory mapping stays valid
 }
 
 // Config returns the build configuration for a schema version, where 0 means the current one.
@@ -255,5 +254,5 @@ func (w *Work) Add(ctx context.Context, path string, res build.Result, def *sche
 	w.mu.Lock()
 	w.outputs = append(w.outputs, seg)
 	w.mu.Unlock()
-	return os.Remove(path)
+	return w.m.fs.Remove(path)
 }

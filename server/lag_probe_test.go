@@ -76,3 +76,18 @@ func TestLagOfPausedTemporalTable(t *testing.T) {
 		c.awaitLag(streams.ConsumerPaused, 2)
 	})
 }
+
+func TestLagOfFeederThatCannotCommit(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.start()
+		c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, ""))
+		c.awaitLag(streams.ConsumerConsuming, 0)
+		release := c.link.commits.hold(t)
+		const record = `{"id":1,"quotes":[{"field":"f","px":1,"from":"2024-01-01"}]}`
+		c.stream.Add(0, record, record)
+		c.awaitLag(streams.ConsumerRetrying, 2)
+		release()
+		c.awaitLag(streams.ConsumerConsuming, 0)
+	})
+}

@@ -78,9 +78,11 @@ func (f *feeder) spill(mb *microBatch) error {
 
 // runCommits commits micro-batches in order.
 func (f *feeder) runCommits() error {
+	defer f.feed.status.setCommitting(time.Time{})
 	for {
 		select {
 		case mb := <-f.batches:
+			f.feed.status.setCommitting(time.Now())
 			if err := f.commit(mb); err != nil {
 				return err
 			}
@@ -91,6 +93,7 @@ func (f *feeder) runCommits() error {
 			if err := f.awaitConsumers(); err != nil {
 				return err
 			}
+			f.feed.status.setCommitting(time.Time{})
 		case <-f.ctx.Done():
 			return nil
 		}

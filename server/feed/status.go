@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"strconv"
 	"sync"
 	"time"
@@ -27,6 +28,8 @@ type feedStatus struct {
 	lost, tried time.Time
 	// The first and the last failed attempt to commit since the last successful one.
 	firstFailure, lastFailure time.Time
+	// committingSince is when the feeder began the commit that it is working on, or zero.
+	committingSince time.Time
 }
 
 // partitionStatus is the reported status of one partition.
@@ -97,6 +100,15 @@ func (s *feedStatus) retain(fd *Feed, keep func(partition uint32) bool) {
 		// startError would otherwise report it as a failure to start.
 		s.lastError = ""
 	}
+}
+
+// stuckCommitTime is how long one commit may take before the feeder reports that it is not ingesting.
+const stuckCommitTime = 5 * time.Second
+
+func (s *feedStatus) setCommitting(since time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.committingSince = since
 }
 
 // recordCommitFailure records a failed attempt to stage or commit rows. The attempt continues a
@@ -211,6 +223,7 @@ func (s *feedStatus) recordError(err error) {
 	for _, p := range s.parts {
 		if p.report.State != streams.ConsumerEnded {
 			p.setLocked(streams.ConsumerRetrying, s.lastError)
+			p.report.LagRecords, p.report.LagMillis = -1, -1
 		}
 	}
 }
@@ -333,6 +346,11 @@ func (fd *Feed) Reports() (out []*pb.ConsumerReport) {
 		if silent := time.Since(p.asOf); !p.busy && silent > streams.SilenceTimeout &&
 			(r.State == streams.ConsumerConsuming || r.State == streams.ConsumerCatchingUp) {
 			r.State, r.Error = streams.ConsumerRetrying, "the stream has not responded for "+silent.Round(time.Second).String()
+			r.LagRecords, r.LagMillis = -1, -1
+		}
+		if stuck := now.Sub(s.committingSince); !s.committingSince.IsZero() && stuck > stuckCommitTime && r.State != streams.ConsumerEnded {
+			// The lag dates from the last commit. The lag probe measures the current one.
+			r.State, r.Error = streams.ConsumerRetrying, cmp.Or(s.lastError, "no commit has completed for "+stuck.Round(time.Second).String())
 			r.LagRecords, r.LagMillis = -1, -1
 		}
 		if p.newest > 0 {

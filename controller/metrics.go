@@ -60,6 +60,13 @@ func (c *Controller) registerMetrics() {
 		func() float64 { return float64(c.State().Index) })
 	gauge("segments_moving", "Number of segments that are being moved or replicated, plus segments that have no replica.",
 		func() float64 { return float64(c.State().NumUnsettled()) })
+	gauge("segments_under_replicated", "Number of segments that have fewer replicas on healthy servers than their table asks for. Zero except on the leader.",
+		func() float64 {
+			if !c.cluster.IsLeader() {
+				return 0
+			}
+			return float64(c.reporter.UnderReplicated(c.ctx))
+		})
 	gauge("segments_unexpirable", "Number of segments that retention cannot expire, for example because their timestamps are implausible.",
 		func() float64 { return float64(c.gc.NumUnexpirable()) })
 	gauge("tables", "Number of tables.",

@@ -12,6 +12,21 @@ groups:
         for: 10m
         annotations:
           summary: "{{ $labels.instance }} cannot build or store segments ({{ $labels.component }}). See its /health endpoint."
+      - alert: AlluviumDiskUnwritable
+        expr: alluvium_component_healthy{component="disk"} == 0
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to its data directory. See its /health endpoint."
+      - alert: AlluviumDiskSlow
+        expr: histogram_quantile(0.9, rate(alluvium_disk_sync_seconds_bucket[5m])) > 0.5
+        for: 10m
+        annotations:
+          summary: "One sync in ten takes {{ $value | humanizeDuration }} or longer in the {{ $labels.directory }} directory of {{ $labels.instance }}."
+      - alert: AlluviumSegmentsUnderReplicated
+        expr: alluvium_controller_segments_under_replicated > 0
+        for: 15m
+        annotations:
+          summary: "{{ $value }} segments have too few replicas on healthy servers. See system.instances and system.segments."
       - alert: AlluviumInstanceDown
         expr: alluvium_controller_instance_silent_seconds > 30
         annotations:

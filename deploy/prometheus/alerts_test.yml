@@ -13,6 +13,11 @@ tests:
       - {series: 'alluvium_controller_recovery_point_timestamp_seconds{instance="c1"}', values: 0+60x60}
       # Damage that the leader repairs at once.
       - {series: 'alluvium_controller_archive_faults{instance="c1"}', values: 0x32 1 0x30}
+      # A server that restarts, and a disk with a few slow syncs.
+      - {series: 'alluvium_controller_segments_under_replicated{instance="c1"}', values: 0x28 9x6 0x30}
+      - {series: 'alluvium_disk_sync_seconds_bucket{instance="s1",le="0.256"}', values: 0+57x60}
+      - {series: 'alluvium_disk_sync_seconds_bucket{instance="s1",le="2.048"}', values: 0+60x60}
+      - {series: 'alluvium_disk_sync_seconds_bucket{instance="s1",le="+Inf"}', values: 0+60x60}
       # A consumer that keeps up with a topic whose retention is short.
       - {series: 'alluvium_server_consumer_loss_horizon_seconds{table="short"}', values: 1800x60}
       - {series: 'alluvium_server_consumer_lag_seconds{table="short"}', values: 0x60}
@@ -51,6 +56,11 @@ tests:
       - {series: 'alluvium_component_healthy{instance="s1",role="server",component="deep store"}', values: 0x60}
       - {series: 'alluvium_controller_recovery_point_timestamp_seconds{instance="c1"}', values: 60x60}
       - {series: 'alluvium_controller_archive_faults{instance="c1"}', values: 2x60}
+      - {series: 'alluvium_component_healthy{instance="s2",role="server",component="disk"}', values: 0x60}
+      - {series: 'alluvium_controller_segments_under_replicated{instance="c1"}', values: 9x60}
+      - {series: 'alluvium_disk_sync_seconds_bucket{instance="s1",le="0.256"}', values: 0+30x60}
+      - {series: 'alluvium_disk_sync_seconds_bucket{instance="s1",le="2.048"}', values: 0+60x60}
+      - {series: 'alluvium_disk_sync_seconds_bucket{instance="s1",le="+Inf"}', values: 0+60x60}
       - {series: 'alluvium_server_uploads_pending{instance="s1"}', values: 20x60}
       - {series: 'alluvium_server_segments_quarantined_total{instance="s1"}', values: 0x20 1x40}
       - {series: 'alluvium_controller_subtasks_total{task="merge",result="failed"}', values: 0+1x60}
@@ -59,6 +69,9 @@ tests:
         eval_time: 40m
         exp_samples:
           - {labels: '{alertname="AlluviumSegmentStorageFailing"}', value: 1}
+          - {labels: '{alertname="AlluviumDiskUnwritable"}', value: 1}
+          - {labels: '{alertname="AlluviumDiskSlow"}', value: 1}
+          - {labels: '{alertname="AlluviumSegmentsUnderReplicated"}', value: 1}
           - {labels: '{alertname="AlluviumUploadsPending"}', value: 1}
           - {labels: '{alertname="AlluviumRecoveryPointOld"}', value: 1}
           - {labels: '{alertname="AlluviumArchiveDamaged"}', value: 1}

@@ -46,7 +46,7 @@ var (
 type machine struct {
 	name, role string
 	ip         netip.Addr
-	disk       disk   // a server's simulated in-memory disk; unused by other roles
+	disk       disk
 	dataDir    string // a controller's data directory on the real file system; unused by other roles
 	// join makes a controller with an empty data directory wait until it is added to the cluster.
 	join bool
@@ -162,7 +162,7 @@ func (c *cluster) config(m *machine) node.Config {
 func (c *cluster) start(m *machine) {
 	p, cfg := c.net.newProcess(m.name, m.ip), c.config(m)
 	cfg.Platform = node.Platform{
-		Listen: p.listen, Dial: p.dial, ServerFS: m.disk.mount(p, cfg.DataDir), DisableHedging: !c.settings.hedging,
+		Listen: p.listen, Dial: p.dial, ServerFS: m.disk.mount(p, cfg.DataDir), DiskFault: m.disk.fault(p), DisableHedging: !c.settings.hedging,
 		OpenSource: func(_ context.Context, cfg *schema.StreamConfig, _ ingest.Events) (ingest.Source, []string, error) {
 			return remoteSource{c.stream(cfg.Topic), p}, nil, nil
 		},

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"io/fs"
 	"strings"
 	"sync/atomic"
@@ -10,10 +11,44 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// disk is the storage of a server. It outlives the server's processes.
+// disk is the storage of a machine. It outlives the machine's processes.
 type disk struct {
-	mem  *vfs.MemFS
+	mem  *vfs.MemFS // holds the files of a server
 	full atomic.Bool
+	slow atomic.Pointer[slowdown]
+}
+
+// slowdown delays the writes to a disk until ended is closed.
+type slowdown struct {
+	delay func(isSync bool) time.Duration
+	ended <-chan struct{}
+}
+
+// slowDown delays every write of the machine's node, in any role.
+func (d *disk) slowDown(delay func(isSync bool) time.Duration) (heal func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	d.slow.Store(&slowdown{delay, ctx.Done()})
+	return func() {
+		d.slow.Store(nil)
+		cancel()
+	}
+}
+
+// fault returns the node.Platform.DiskFault of a process.
+func (d *disk) fault(owner *process) func(isSync bool) error {
+	return func(isSync bool) error {
+		if s := d.slow.Load(); s != nil {
+			select {
+			case <-time.After(s.delay(isSync)):
+			case <-s.ended:
+			case <-owner.ctx.Done():
+			}
+		}
+		if isSync && d.full.Load() { // so that the node's own probe of the disk fails too
+			return syscall.ENOSPC
+		}
+		return nil
+	}
 }
 
 // mountedDisk is the file system through which one simulated process accesses a disk. The

@@ -2,6 +2,7 @@
 // two brokers, three servers and a minion, wired by node as in production. The network, the
 // streams and the disks of servers are in memory. The Raft logs, the minion's scratch files and the
 // deep store are in a temporary directory, because their code uses the operating system directly.
+// Every write to the Raft log still passes node.Platform.DiskFault, which can make it slow or hang.
 //
 // Package workload supplies the clients, the checkers and the schedule of faults. A seed determines
 // the settings, the mix of workloads and the schedule, but not the interleaving of goroutines, so a

@@ -41,6 +41,13 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 	add("server", "repeated short pauses", false, c.stutter)
 	add("server", "full disk", false, fillDisk)
 	add("server", "drain", false, func(m *machine) func() { return c.drain(ctx, m) })
+	for _, role := range []string{"controller", "server"} {
+		for _, kind := range diskFaultKinds {
+			add(role, kind.name, false, func(m *machine) func() { return c.slowDisk(m, kind.delay, kind.hangs) })
+			faults[len(faults)-1].ResumesIngestion = true
+			faults[len(faults)-1].StallsIngestion = role == "server" && kind.name == "hanging disk"
+		}
+	}
 
 	faults = append(faults,
 		workload.Fault{Name: "outage", Victims: []string{deepStoreHost}, Inject: func(string) func() {
@@ -98,6 +105,41 @@ var linkFaultKinds = []struct {
 	{"link from %s cut", false, true, 0},
 	{"links to and from %s cut", true, true, 0},
 	{"links to and from %s delayed", true, true, time.Second},
+}
+
+const forever = 24 * time.Hour
+
+var diskFaultKinds = []struct {
+	name  string
+	hangs bool
+	delay func(isSync bool) time.Duration
+}{
+	{"hanging disk", true, func(bool) time.Duration { return forever }},
+	{"hanging disk syncs", true, delaySyncs(func() time.Duration { return forever })},
+	{"slow disk", false, delaySyncs(func() time.Duration { return rand.N(3 * time.Second) })},
+}
+
+func delaySyncs(delay func() time.Duration) func(isSync bool) time.Duration {
+	return func(isSync bool) time.Duration {
+		if isSync {
+			return delay()
+		}
+		return 0
+	}
+}
+
+// diskDetectionTime is how long a node may take to report that its disk hangs.
+const diskDetectionTime = 5 * time.Second
+
+// slowDisk delays the writes of a node. If the disk hangs, it also checks that the node says so.
+func (c *cluster) slowDisk(m *machine, delay func(isSync bool) time.Duration, hangs bool) (heal func()) {
+	began, end := time.Now(), m.disk.slowDown(delay)
+	return func() {
+		defer end()
+		if health, ready := m.node.Health(); hangs && ready && time.Since(began) > diskDetectionTime {
+			c.t.Errorf("%s is ready although its disk has hung for %v; health: %q", m.name, time.Since(began), health)
+		}
+	}
 }
 
 func (c *cluster) restartCleanly(m *machine) (heal func()) {

@@ -25,6 +25,9 @@ type Fault struct {
 	// StallsIngestion marks a fault that keeps a server from reading its streams while it still
 	// answers queries.
 	StallsIngestion bool
+	// ResumesIngestion marks a fault during which stream records must become visible within
+	// writeRecoveryTime.
+	ResumesIngestion bool
 	// Inject starts the fault and returns the function that ends it. Neither may wait for the cluster
 	// to recover unless the fault is exclusive, because other faults can prevent that.
 	Inject func(victim string) (heal func())
@@ -40,6 +43,8 @@ type phase struct {
 	victim    string
 	// ingestionStalled is true if a replica may serve stale stream rows.
 	ingestionStalled bool
+	// ingestionResumes is true if stream records must become visible within writeRecoveryTime.
+	ingestionResumes bool
 	// strict is true if statements may fail only because of transaction conflicts.
 	strict bool
 	// since is when the latest fault began or ended.
@@ -141,7 +146,7 @@ func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	available := len(round) == 1 && !round[0].fault.Outage && r.cfg.Replication != 1
 	beginPhase := func() {
-		r.phase.Store(&phase{available: available, victim: round[0].victim,
+		r.phase.Store(&phase{available: available, victim: round[0].victim, ingestionResumes: round[0].fault.ResumesIngestion,
 			ingestionStalled: round[0].fault.StallsIngestion, since: time.Now(), busy: busy})
 	}
 	var elapsed time.Duration

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -51,6 +52,8 @@ type topic struct {
 	// observed holds the read history of each stream partition: the last record number that a read
 	// returned, and when. Both the record numbers and the times ascend.
 	observed [][]observation
+	// acknowledged holds, in the same form, when the stream accepted each batch of records.
+	acknowledged [][]observation
 }
 
 type observation struct {
@@ -62,7 +65,7 @@ func newTopic(cluster Cluster, cfg Config, table string, record func(partition i
 	options := cfg.withReplication(fmt.Sprintf("%s, stream.flush_rows = %d, stream.flush_time = '%v'",
 		cluster.CreateTopic(table, cfg.Brokers), cfg.SegmentRows, flushTime))
 	return &topic{cluster: cluster, table: table, options: options, record: record,
-		produced: make([]int64, cfg.Brokers), observed: make([][]observation, cfg.Brokers)}
+		produced: make([]int64, cfg.Brokers), observed: make([][]observation, cfg.Brokers), acknowledged: make([][]observation, cfg.Brokers)}
 }
 
 func (t *topic) name() string { return t.table }
@@ -79,6 +82,23 @@ func (t *topic) write(_ context.Context, c *client) error {
 	t.mu.Unlock()
 	if err := t.cluster.Produce(t.table, c.broker, records); err != nil {
 		return violationf("the producer failed, so the content of the stream is unknown: %v", err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.acknowledged[c.broker] = append(t.acknowledged[c.broker], observation{time.Now(), t.produced[c.broker]})
+	return nil
+}
+
+// checkIngestion returns a violation if a read that began at started lacks a record although both the
+// record and the phase are older than writeRecoveryTime. The caller holds t.mu.
+func (t *topic) checkIngestion(p *phase, started time.Time, partition int, position int64) error {
+	batches := t.acknowledged[partition]
+	next := sort.Search(len(batches), func(i int) bool { return batches[i].position > position })
+	if next == len(batches) {
+		return nil
+	}
+	if age := min(started.Sub(batches[next].at), started.Sub(p.since)); age > writeRecoveryTime {
+		return violationf("partition %d has not ingested record %d for %v after the fault of one node", partition, position+1, age)
 	}
 	return nil
 }
@@ -100,6 +120,11 @@ func (t *topic) checkPositions(c *client, started time.Time, positions map[int]i
 			return fmt.Errorf("partition %d has ingested only %d of %d records", partition, position, produced)
 		}
 		c.positions[partition] = position
+		if p := c.runner.phase.Load(); p.ingestionResumes && p.promisesReads(c.broker) {
+			if err := t.checkIngestion(p, started, partition, position); err != nil {
+				return err
+			}
+		}
 		if p := c.runner.phase.Load(); !t.committed && p.promisesReads(c.broker) {
 			for i := len(history) - 1; i >= 0 && history[i].position > position; i-- {
 				if age := started.Sub(history[i].at); age > p.maxBrokerSkew() {

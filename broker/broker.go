@@ -128,9 +128,9 @@ type Broker struct {
 	started      time.Time
 	heartbeatNow chan struct{} // triggers an immediate heartbeat
 
-	brokers          atomic.Uint32 // live brokers according to the leader; 0 if unknown
-	latest           *latestIndexFetcher
-	skipCatchUpUntil atomic.Int64 // Unix ns until which statements skip the optional wait for the latest cluster state; see catchUpBackoff
+	brokers atomic.Uint32 // live brokers according to the leader; 0 if unknown
+	latest  *latestIndexFetcher
+	lease   lease
 
 	mu           sync.Mutex // guards the fields below
 	heartbeatErr error      // result of the last heartbeat
@@ -152,6 +152,7 @@ func New(cfg Config) *Broker {
 		view:         clusterview.New(cfg.Instance.Id, cfg.Logger),
 		heartbeatErr: errors.New("not yet connected to a controller"),
 		latest:       newLatestIndexFetcher(),
+		lease:        lease{origin: time.Now()},
 	}
 	b.view.WantServedTables(cfg.Instance)
 	b.scatter = scatter.New(b.view, cfg.Servers, cfg.Registerer)
@@ -178,7 +179,7 @@ func New(cfg Config) *Broker {
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.limiter, LogConstants: cfg.LogConstants,
 		SlowQueryThreshold: cfg.SlowQueryThreshold,
 		Rules:              func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
-		Number: brokerNumber(cfg.Instance.Id), ForwardCancel: b.forwardCancel, CatchUp: b.catchUp,
+		Number: brokerNumber(cfg.Instance.Id), ForwardCancel: b.forwardCancel, CatchUp: b.catchUp, CheckLease: b.checkLease,
 	})
 	b.peers = pgwire.Peers{Secret: cfg.Secret, TLS: cfg.PeerTLS}
 	b.gate = auth.NewGate(b.view, cfg.Secret, b.trustsLocalClients)
@@ -246,16 +247,23 @@ func loginEnded(why error) error {
 // trustsLocalClients reports whether local connections need no password.
 func (b *Broker) trustsLocalClients() bool { return b.cfg.Demo && b.view.NoUsers() }
 
-// syncedOnly responds with 503 until the cluster state, which includes the users, has arrived.
+// syncedOnly responds with 503 until the cluster state, which includes the users, has arrived, and
+// while the lease is expired.
 func (b *Broker) syncedOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !b.view.State().Synced {
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(http.StatusServiceUnavailable)
-			io.WriteString(w, `{"code":503,"error":"the broker is starting and has not yet connected to a controller"}`)
+		var body string
+		switch {
+		case !b.view.State().Synced:
+			body = `{"code":503,"error":"the broker is starting and has not yet connected to a controller"}`
+		case b.checkLease() != nil:
+			body = `{"code":503,"error":"the broker is cut off from the controllers"}`
+		default:
+			next.ServeHTTP(w, r)
 			return
 		}
-		next.ServeHTTP(w, r)
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusServiceUnavailable)
+		io.WriteString(w, body)
 	})
 }
 
@@ -267,6 +275,8 @@ func (b *Broker) Gate() *auth.Gate { return b.gate }
 func (b *Broker) Start(l net.Listener) {
 	safego.Daemon(&b.wg, func() { b.view.Run(b.ctx, b.cfg.Controller) })
 	safego.Daemon(&b.wg, b.runHeartbeatLoop)
+	safego.Daemon(&b.wg, b.runLeaseLoop)
+	safego.Daemon(&b.wg, func() { b.scatter.MonitorProgress(b.ctx) })
 	safego.Daemon(&b.wg, b.dropAbandonedTables)
 	b.recorder.Start()
 	safego.Daemon(&b.wg, func() {
@@ -315,7 +325,7 @@ func (b *Broker) Close() error {
 }
 
 // Health returns the status of each component and whether the broker is ready, meaning that it has
-// the cluster state and is not draining.
+// the cluster state, holds its lease and is not draining.
 func (b *Broker) Health() (map[string]string, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -332,10 +342,14 @@ func (b *Broker) Health() (map[string]string, bool) {
 	} else if d := b.view.Stale(); d > 5*time.Second {
 		h["cluster state"] = "not updated for " + d.Round(time.Second).String()
 	}
+	expired := b.lease.expired()
+	if synced && expired {
+		h["cluster state"] = "the lease has expired: cut off from the controllers for " + b.lease.staleness().Round(time.Second).String()
+	}
 	for _, t := range b.view.State().Tables {
 		if t.Stopped != "" {
 			h["table "+t.Name] = strings.TrimPrefix(t.Stopped, "table "+t.Name+" ")
 		}
 	}
-	return h, synced && !b.draining
+	return h, synced && !expired && !b.draining
 }

@@ -14,7 +14,7 @@ import (
 const (
 	// catchUpTimeout limits how long a statement waits for the broker to receive the latest cluster
 	// state if that is optional. After the timeout, the statement uses the state that the broker
-	// has.
+	// has, with a warning.
 	catchUpTimeout = 250 * time.Millisecond
 	// strictCatchUpTimeout limits how long a statement that requires the latest cluster state waits
 	// for it.
@@ -22,48 +22,59 @@ const (
 	// writeCatchUpTimeout limits how long a write waits for the latest cluster state. Like the
 	// commit timeout, it is longer than a leader election.
 	writeCatchUpTimeout = 15 * time.Second
-	// catchUpBackoff is how long statements skip the optional wait for the latest cluster state
-	// after such a wait has failed.
-	catchUpBackoff = 2 * time.Second
 )
 
 // catchUp waits until the broker's cluster state includes everything that was committed before the
-// call. mode determines whether the wait may be skipped and whether a timeout is an error. It
-// implements session.Config.CatchUp.
-func (b *Broker) catchUp(mode stmt.CatchUpMode) error {
-	limit, must := strictCatchUpTimeout, mode == stmt.CatchUpStrict || mode == stmt.CatchUpBeforeWrite
-	if mode == stmt.CatchUpBeforeWrite {
-		if b.isOnlyBroker() && b.view.Stale() == 0 {
-			return nil
+// call. mode determines whether the wait may be skipped and whether a timeout is an error. If it is
+// not, staleness is the time since the state was last known to be current. catchUp implements
+// session.Config.CatchUp.
+func (b *Broker) catchUp(mode stmt.CatchUpMode) (staleness time.Duration, err error) {
+	switch mode {
+	case stmt.CatchUpBeforeWrite:
+		if b.isOnlyBroker() && b.view.Stale() == 0 || b.confirmWithin(writeCatchUpTimeout) {
+			return 0, nil
 		}
-		limit = writeCatchUpTimeout
-	}
-	if !must {
-		if time.Now().UnixNano() < b.skipCatchUpUntil.Load() || mode == stmt.CatchUpWrites && b.isOnlyBroker() {
-			return nil
-		}
-		limit = catchUpTimeout
-	}
-	ctx, cancel := context.WithTimeout(b.ctx, limit)
-	defer cancel()
-	index := b.latest.get(ctx, b.cfg.Controller)
-	known := index > 0 && b.view.State().Index >= index
-	if index > 0 && !known {
-		_, err := b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
-		known = err == nil
-	}
-	switch {
-	case known:
-		return nil
-	case mode == stmt.CatchUpBeforeWrite:
-		return sqlerr.New(sqlerr.CannotConnectNow, "cannot write because no controller is reachable").
+		return 0, sqlerr.New(sqlerr.CannotConnectNow, "cannot write because no controller is reachable").
 			WithHint("Nothing was written. Retry the statement, or use another broker.")
-	case must:
-		return sqlerr.New(sqlerr.CannotConnectNow, "could not get the latest commit from any controller").
+	case stmt.CatchUpStrict:
+		if b.confirmWithin(strictCatchUpTimeout) {
+			return 0, nil
+		}
+		return 0, sqlerr.New(sqlerr.CannotConnectNow, "could not get the latest commit from any controller").
 			WithHint("Use SET read_consistency = latest to read the most recent state known to this broker.")
 	}
-	b.skipCatchUpUntil.Store(time.Now().Add(catchUpBackoff).UnixNano())
-	return nil
+	// During an outage, statements do not wait. runLeaseLoop notices when it ends.
+	if staleness = b.lease.staleness(); staleness > contactTimeout {
+		return staleness, nil
+	}
+	if mode == stmt.CatchUpNone || mode == stmt.CatchUpWrites && b.isOnlyBroker() || b.confirmWithin(catchUpTimeout) {
+		return 0, nil
+	}
+	return max(b.lease.staleness(), catchUpTimeout), nil
+}
+
+// confirmWithin reports whether the broker has received, within limit, everything that was committed
+// before the call. Concurrent calls share their requests.
+func (b *Broker) confirmWithin(limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(b.ctx, limit)
+	defer cancel()
+	asked := time.Now()
+	return b.confirm(ctx, asked, b.latest.get(ctx, b.cfg.Controller))
+}
+
+// confirm waits for the log index that the leader returned to a request made at the given time, and
+// then renews the lease. index is 0 if the request failed.
+func (b *Broker) confirm(ctx context.Context, asked time.Time, index uint64) bool {
+	if index == 0 {
+		return false
+	}
+	if reached := func(st *clusterview.State) bool { return st.Index >= index }; !reached(b.view.State()) {
+		if _, err := b.view.WaitFor(ctx, reached); err != nil {
+			return false
+		}
+	}
+	b.lease.confirm(asked)
+	return true
 }
 
 // closeTime makes reads as of the system time micros (Unix microseconds) repeatable. It has the
@@ -74,7 +85,7 @@ func (b *Broker) closeTime(ctx context.Context, micros int64) error {
 	defer cancel()
 	_, err := b.cfg.Controller.Propose(wait, clusterstate.TimeBarrier(micros))
 	if err == nil {
-		err = b.catchUp(stmt.CatchUpStrict)
+		_, err = b.catchUp(stmt.CatchUpStrict)
 	}
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()

@@ -40,7 +40,7 @@ func checkVersion(v uint32) error {
 }
 
 // Execute implements pb.ServerServer.
-func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
+func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServer[pb.QueryChunk]) error {
 	if err := checkVersion(r.ProtocolVersion); err != nil {
 		return err
 	}
@@ -67,6 +67,8 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 			CRC:           b.Location.GetCrc(),
 		})
 	}
+	out := &resultStream{ServerStreamingServer: stream, immediate: f.Send != nil}
+	f.OnStart = out.start
 	st, err := g.s.Execute(out.Context(), r.QueryId, f, sendBatches(out))
 	raw, bad := json.Marshal(&st)
 	if bad != nil {
@@ -81,6 +83,30 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 		return out.Send(&pb.QueryChunk{Error: queryError(err), Stats: raw})
 	}
 	return out.Send(&pb.QueryChunk{Stats: raw})
+}
+
+// resultStream adds a fragment's read positions to the first chunk of its result, which saves a message.
+type resultStream struct {
+	grpc.ServerStreamingServer[pb.QueryChunk]
+	// immediate sends the positions in a chunk of their own, for a fragment whose rows go to other servers.
+	immediate bool
+	positions []*pb.PartitionProgress
+}
+
+// start implements plan.Fragment.OnStart.
+func (s *resultStream) start(positions []plan.ReadPosition) {
+	for _, p := range positions {
+		s.positions = append(s.positions, &pb.PartitionProgress{Partition: p.Partition, Rows: p.Seq, StalenessMillis: p.Staleness.Milliseconds()})
+	}
+	if s.immediate {
+		_ = s.Send(&pb.QueryChunk{}) // a broken stream also cancels the fragment
+	}
+}
+
+// Send implements grpc.ServerStreamingServer.
+func (s *resultStream) Send(chunk *pb.QueryChunk) error {
+	chunk.ReadPositions, s.positions = s.positions, nil
+	return s.ServerStreamingServer.Send(chunk)
 }
 
 func sendBatches(out grpc.ServerStreamingServer[pb.QueryChunk]) func(*column.Batch) error {
@@ -129,6 +155,14 @@ func (g grpcServer) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsReques
 // Cancel implements pb.ServerServer.
 func (g grpcServer) Cancel(_ context.Context, r *pb.CancelRequest) (*pb.CancelResponse, error) {
 	return &pb.CancelResponse{Found: g.s.Cancel(r.QueryId)}, nil
+}
+
+// Progress implements pb.ServerServer.
+func (g grpcServer) Progress(ctx context.Context, r *pb.ProgressRequest) (*pb.ProgressResponse, error) {
+	if err := checkVersion(r.ProtocolVersion); err != nil {
+		return nil, err
+	}
+	return g.s.Progress(ctx)
 }
 
 // CopySegment implements pb.ServerServer.

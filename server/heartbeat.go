@@ -21,6 +21,7 @@ func (s *Server) runHeartbeatLoop() {
 	for s.env.Ctx.Err() == nil {
 		pause := s.cfg.HeartbeatInterval
 		err := s.sendHeartbeat(&registered)
+		s.hasLeader.Store(err == nil)
 		if err != nil && s.env.Ctx.Err() == nil {
 			s.env.Health.Set("controller", err.Error())
 			pause = wait.Next()

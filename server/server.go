@@ -74,6 +74,8 @@ type Server struct {
 	// wiped is the number of the last wipe job (erasure of purged rows from disk) that this server
 	// has completed.
 	wiped atomic.Uint64
+	// hasLeader is true if a leader answered the last heartbeat.
+	hasLeader atomic.Bool
 
 	// The fields below are owned by Start and then by the reconcile loop.
 	clusterID string
@@ -199,6 +201,13 @@ func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 
 // Cancel cancels the running fragments of a query and reports whether there were any.
 func (s *Server) Cancel(queryID string) bool { return s.fragments.Cancel(queryID) }
+
+// Progress reports how current this server's stream partitions and cluster state are. It never fails.
+func (s *Server) Progress(context.Context) (*pb.ProgressResponse, error) {
+	res := &pb.ProgressResponse{HasLeader: s.hasLeader.Load(), AppliedIndex: s.env.View.State().Index}
+	res.Lagging, res.Fed = s.consumers.Progress()
+	return res, nil
+}
 
 // StreamOffsets resolves positions in a table's stream for the controllers.
 func (s *Server) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {

@@ -185,10 +185,12 @@ func (x *QueryRequest) GetUncommittedDeletes() []*SegmentRows {
 // QueryChunk is part of a result: an Arrow IPC stream with one record batch of rows or partial
 // aggregates. The last chunk carries the statistics.
 type QueryChunk struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Batch         []byte                 `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
-	Stats         []byte                 `protobuf:"bytes,2,opt,name=stats,proto3" json:"stats,omitempty"`
-	Error         *QueryError            `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Batch []byte                 `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
+	Stats []byte                 `protobuf:"bytes,2,opt,name=stats,proto3" json:"stats,omitempty"`
+	Error *QueryError            `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// Where the scan ends in each stream partition that it reads. Only the first chunk has this field.
+	ReadPositions []*PartitionProgress `protobuf:"bytes,520,rep,name=read_positions,json=readPositions,proto3" json:"read_positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -244,6 +246,195 @@ func (x *QueryChunk) GetError() *QueryError {
 	return nil
 }
 
+func (x *QueryChunk) GetReadPositions() []*PartitionProgress {
+	if x != nil {
+		return x.ReadPositions
+	}
+	return nil
+}
+
+// PartitionProgress says how far a server has read a stream partition.
+type PartitionProgress struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	TableId         uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	Partition       uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Rows            uint64                 `protobuf:"varint,3,opt,name=rows,proto3" json:"rows,omitempty"`                                              // sequence number after the last row; 0 for a feeder
+	StalenessMillis int64                  `protobuf:"varint,4,opt,name=staleness_millis,json=stalenessMillis,proto3" json:"staleness_millis,omitempty"` // the server has every record that the stream had this long ago
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *PartitionProgress) Reset() {
+	*x = PartitionProgress{}
+	mi := &file_pb_server_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartitionProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartitionProgress) ProtoMessage() {}
+
+func (x *PartitionProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_server_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartitionProgress.ProtoReflect.Descriptor instead.
+func (*PartitionProgress) Descriptor() ([]byte, []int) {
+	return file_pb_server_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PartitionProgress) GetTableId() uint32 {
+	if x != nil {
+		return x.TableId
+	}
+	return 0
+}
+
+func (x *PartitionProgress) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *PartitionProgress) GetRows() uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *PartitionProgress) GetStalenessMillis() int64 {
+	if x != nil {
+		return x.StalenessMillis
+	}
+	return 0
+}
+
+type ProgressRequest struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ProgressRequest) Reset() {
+	*x = ProgressRequest{}
+	mi := &file_pb_server_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProgressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProgressRequest) ProtoMessage() {}
+
+func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_server_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
+func (*ProgressRequest) Descriptor() ([]byte, []int) {
+	return file_pb_server_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ProgressRequest) GetProtocolVersion() uint32 {
+	if x != nil {
+		return x.ProtocolVersion
+	}
+	return 0
+}
+
+// ProgressResponse tells a broker how current a server is.
+type ProgressResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	HasLeader     bool                   `protobuf:"varint,1,opt,name=has_leader,json=hasLeader,proto3" json:"has_leader,omitempty"`          // a leader answered the server's last heartbeat
+	AppliedIndex  uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"` // log index of the server's cluster state
+	Lagging       []*PartitionProgress   `protobuf:"bytes,3,rep,name=lagging,proto3" json:"lagging,omitempty"`                                // the replicas of stream partitions that have fallen behind
+	Fed           []*PartitionProgress   `protobuf:"bytes,4,rep,name=fed,proto3" json:"fed,omitempty"`                                        // all stream partitions that the server reads as a feeder
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProgressResponse) Reset() {
+	*x = ProgressResponse{}
+	mi := &file_pb_server_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProgressResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProgressResponse) ProtoMessage() {}
+
+func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_server_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
+func (*ProgressResponse) Descriptor() ([]byte, []int) {
+	return file_pb_server_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ProgressResponse) GetHasLeader() bool {
+	if x != nil {
+		return x.HasLeader
+	}
+	return false
+}
+
+func (x *ProgressResponse) GetAppliedIndex() uint64 {
+	if x != nil {
+		return x.AppliedIndex
+	}
+	return 0
+}
+
+func (x *ProgressResponse) GetLagging() []*PartitionProgress {
+	if x != nil {
+		return x.Lagging
+	}
+	return nil
+}
+
+func (x *ProgressResponse) GetFed() []*PartitionProgress {
+	if x != nil {
+		return x.Fed
+	}
+	return nil
+}
+
 type QueryError struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Sqlstate        string                 `protobuf:"bytes,1,opt,name=sqlstate,proto3" json:"sqlstate,omitempty"`
@@ -258,7 +449,7 @@ type QueryError struct {
 
 func (x *QueryError) Reset() {
 	*x = QueryError{}
-	mi := &file_pb_server_proto_msgTypes[2]
+	mi := &file_pb_server_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -270,7 +461,7 @@ func (x *QueryError) String() string {
 func (*QueryError) ProtoMessage() {}
 
 func (x *QueryError) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[2]
+	mi := &file_pb_server_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -283,7 +474,7 @@ func (x *QueryError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryError.ProtoReflect.Descriptor instead.
 func (*QueryError) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{2}
+	return file_pb_server_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *QueryError) GetSqlstate() string {
@@ -337,7 +528,7 @@ type CancelRequest struct {
 
 func (x *CancelRequest) Reset() {
 	*x = CancelRequest{}
-	mi := &file_pb_server_proto_msgTypes[3]
+	mi := &file_pb_server_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -349,7 +540,7 @@ func (x *CancelRequest) String() string {
 func (*CancelRequest) ProtoMessage() {}
 
 func (x *CancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[3]
+	mi := &file_pb_server_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -362,7 +553,7 @@ func (x *CancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRequest.ProtoReflect.Descriptor instead.
 func (*CancelRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{3}
+	return file_pb_server_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CancelRequest) GetQueryId() string {
@@ -381,7 +572,7 @@ type CancelResponse struct {
 
 func (x *CancelResponse) Reset() {
 	*x = CancelResponse{}
-	mi := &file_pb_server_proto_msgTypes[4]
+	mi := &file_pb_server_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +584,7 @@ func (x *CancelResponse) String() string {
 func (*CancelResponse) ProtoMessage() {}
 
 func (x *CancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[4]
+	mi := &file_pb_server_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +597,7 @@ func (x *CancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelResponse.ProtoReflect.Descriptor instead.
 func (*CancelResponse) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{4}
+	return file_pb_server_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CancelResponse) GetFound() bool {
@@ -429,7 +620,7 @@ type SystemTableRequest struct {
 
 func (x *SystemTableRequest) Reset() {
 	*x = SystemTableRequest{}
-	mi := &file_pb_server_proto_msgTypes[5]
+	mi := &file_pb_server_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +632,7 @@ func (x *SystemTableRequest) String() string {
 func (*SystemTableRequest) ProtoMessage() {}
 
 func (x *SystemTableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[5]
+	mi := &file_pb_server_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +645,7 @@ func (x *SystemTableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SystemTableRequest.ProtoReflect.Descriptor instead.
 func (*SystemTableRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{5}
+	return file_pb_server_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SystemTableRequest) GetProtocolVersion() uint32 {
@@ -487,7 +678,7 @@ type SystemTableResponse struct {
 
 func (x *SystemTableResponse) Reset() {
 	*x = SystemTableResponse{}
-	mi := &file_pb_server_proto_msgTypes[6]
+	mi := &file_pb_server_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +690,7 @@ func (x *SystemTableResponse) String() string {
 func (*SystemTableResponse) ProtoMessage() {}
 
 func (x *SystemTableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[6]
+	mi := &file_pb_server_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +703,7 @@ func (x *SystemTableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SystemTableResponse.ProtoReflect.Descriptor instead.
 func (*SystemTableResponse) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{6}
+	return file_pb_server_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SystemTableResponse) GetBatch() []byte {
@@ -535,7 +726,7 @@ type CheckStreamRequest struct {
 
 func (x *CheckStreamRequest) Reset() {
 	*x = CheckStreamRequest{}
-	mi := &file_pb_server_proto_msgTypes[7]
+	mi := &file_pb_server_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -547,7 +738,7 @@ func (x *CheckStreamRequest) String() string {
 func (*CheckStreamRequest) ProtoMessage() {}
 
 func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[7]
+	mi := &file_pb_server_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -560,7 +751,7 @@ func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamRequest.ProtoReflect.Descriptor instead.
 func (*CheckStreamRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{7}
+	return file_pb_server_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckStreamRequest) GetProtocolVersion() uint32 {
@@ -596,7 +787,7 @@ type CheckStreamResponse struct {
 
 func (x *CheckStreamResponse) Reset() {
 	*x = CheckStreamResponse{}
-	mi := &file_pb_server_proto_msgTypes[8]
+	mi := &file_pb_server_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +799,7 @@ func (x *CheckStreamResponse) String() string {
 func (*CheckStreamResponse) ProtoMessage() {}
 
 func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[8]
+	mi := &file_pb_server_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +812,7 @@ func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamResponse.ProtoReflect.Descriptor instead.
 func (*CheckStreamResponse) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{8}
+	return file_pb_server_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckStreamResponse) GetError() string {
@@ -657,7 +848,7 @@ type StreamOffsetsRequest struct {
 
 func (x *StreamOffsetsRequest) Reset() {
 	*x = StreamOffsetsRequest{}
-	mi := &file_pb_server_proto_msgTypes[9]
+	mi := &file_pb_server_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -669,7 +860,7 @@ func (x *StreamOffsetsRequest) String() string {
 func (*StreamOffsetsRequest) ProtoMessage() {}
 
 func (x *StreamOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[9]
+	mi := &file_pb_server_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -682,7 +873,7 @@ func (x *StreamOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*StreamOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{9}
+	return file_pb_server_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StreamOffsetsRequest) GetProtocolVersion() uint32 {
@@ -717,7 +908,7 @@ type OffsetSpec struct {
 
 func (x *OffsetSpec) Reset() {
 	*x = OffsetSpec{}
-	mi := &file_pb_server_proto_msgTypes[10]
+	mi := &file_pb_server_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -729,7 +920,7 @@ func (x *OffsetSpec) String() string {
 func (*OffsetSpec) ProtoMessage() {}
 
 func (x *OffsetSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[10]
+	mi := &file_pb_server_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -742,7 +933,7 @@ func (x *OffsetSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetSpec.ProtoReflect.Descriptor instead.
 func (*OffsetSpec) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{10}
+	return file_pb_server_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OffsetSpec) GetPartition() uint32 {
@@ -775,7 +966,7 @@ type StreamOffsetsResponse struct {
 
 func (x *StreamOffsetsResponse) Reset() {
 	*x = StreamOffsetsResponse{}
-	mi := &file_pb_server_proto_msgTypes[11]
+	mi := &file_pb_server_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +978,7 @@ func (x *StreamOffsetsResponse) String() string {
 func (*StreamOffsetsResponse) ProtoMessage() {}
 
 func (x *StreamOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[11]
+	mi := &file_pb_server_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +991,7 @@ func (x *StreamOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*StreamOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{11}
+	return file_pb_server_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StreamOffsetsResponse) GetPartitions() []*PartitionOffsets {
@@ -829,7 +1020,7 @@ type PartitionOffsets struct {
 
 func (x *PartitionOffsets) Reset() {
 	*x = PartitionOffsets{}
-	mi := &file_pb_server_proto_msgTypes[12]
+	mi := &file_pb_server_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -841,7 +1032,7 @@ func (x *PartitionOffsets) String() string {
 func (*PartitionOffsets) ProtoMessage() {}
 
 func (x *PartitionOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[12]
+	mi := &file_pb_server_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -854,7 +1045,7 @@ func (x *PartitionOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionOffsets.ProtoReflect.Descriptor instead.
 func (*PartitionOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{12}
+	return file_pb_server_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PartitionOffsets) GetPartition() uint32 {
@@ -944,7 +1135,7 @@ type CopySegmentRequest struct {
 
 func (x *CopySegmentRequest) Reset() {
 	*x = CopySegmentRequest{}
-	mi := &file_pb_server_proto_msgTypes[13]
+	mi := &file_pb_server_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1147,7 @@ func (x *CopySegmentRequest) String() string {
 func (*CopySegmentRequest) ProtoMessage() {}
 
 func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[13]
+	mi := &file_pb_server_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1160,7 @@ func (x *CopySegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentRequest.ProtoReflect.Descriptor instead.
 func (*CopySegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{13}
+	return file_pb_server_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CopySegmentRequest) GetProtocolVersion() uint32 {
@@ -1025,7 +1216,7 @@ type CopySegmentChunk struct {
 
 func (x *CopySegmentChunk) Reset() {
 	*x = CopySegmentChunk{}
-	mi := &file_pb_server_proto_msgTypes[14]
+	mi := &file_pb_server_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1228,7 @@ func (x *CopySegmentChunk) String() string {
 func (*CopySegmentChunk) ProtoMessage() {}
 
 func (x *CopySegmentChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[14]
+	mi := &file_pb_server_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1241,7 @@ func (x *CopySegmentChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopySegmentChunk.ProtoReflect.Descriptor instead.
 func (*CopySegmentChunk) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{14}
+	return file_pb_server_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CopySegmentChunk) GetFile() string {
@@ -1087,7 +1278,7 @@ type FeederStatus struct {
 
 func (x *FeederStatus) Reset() {
 	*x = FeederStatus{}
-	mi := &file_pb_server_proto_msgTypes[15]
+	mi := &file_pb_server_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1099,7 +1290,7 @@ func (x *FeederStatus) String() string {
 func (*FeederStatus) ProtoMessage() {}
 
 func (x *FeederStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[15]
+	mi := &file_pb_server_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,7 +1303,7 @@ func (x *FeederStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeederStatus.ProtoReflect.Descriptor instead.
 func (*FeederStatus) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{15}
+	return file_pb_server_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FeederStatus) GetTableId() uint32 {
@@ -1188,7 +1379,7 @@ type FeederStatusRequest struct {
 
 func (x *FeederStatusRequest) Reset() {
 	*x = FeederStatusRequest{}
-	mi := &file_pb_server_proto_msgTypes[16]
+	mi := &file_pb_server_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1391,7 @@ func (x *FeederStatusRequest) String() string {
 func (*FeederStatusRequest) ProtoMessage() {}
 
 func (x *FeederStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[16]
+	mi := &file_pb_server_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1404,7 @@ func (x *FeederStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeederStatusRequest.ProtoReflect.Descriptor instead.
 func (*FeederStatusRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{16}
+	return file_pb_server_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FeederStatusRequest) GetProtocolVersion() uint32 {
@@ -1245,7 +1436,7 @@ type ReadBucketRequest struct {
 
 func (x *ReadBucketRequest) Reset() {
 	*x = ReadBucketRequest{}
-	mi := &file_pb_server_proto_msgTypes[17]
+	mi := &file_pb_server_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1448,7 @@ func (x *ReadBucketRequest) String() string {
 func (*ReadBucketRequest) ProtoMessage() {}
 
 func (x *ReadBucketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[17]
+	mi := &file_pb_server_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1461,7 @@ func (x *ReadBucketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadBucketRequest.ProtoReflect.Descriptor instead.
 func (*ReadBucketRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{17}
+	return file_pb_server_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadBucketRequest) GetProtocolVersion() uint32 {
@@ -1324,7 +1515,7 @@ type ExchangeChunk struct {
 
 func (x *ExchangeChunk) Reset() {
 	*x = ExchangeChunk{}
-	mi := &file_pb_server_proto_msgTypes[18]
+	mi := &file_pb_server_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1527,7 @@ func (x *ExchangeChunk) String() string {
 func (*ExchangeChunk) ProtoMessage() {}
 
 func (x *ExchangeChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[18]
+	mi := &file_pb_server_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1349,7 +1540,7 @@ func (x *ExchangeChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeChunk.ProtoReflect.Descriptor instead.
 func (*ExchangeChunk) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{18}
+	return file_pb_server_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ExchangeChunk) GetProtocolVersion() uint32 {
@@ -1403,7 +1594,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_pb_server_proto_msgTypes[19]
+	mi := &file_pb_server_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1606,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[19]
+	mi := &file_pb_server_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1619,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{19}
+	return file_pb_server_proto_rawDescGZIP(), []int{22}
 }
 
 var File_pb_server_proto protoreflect.FileDescriptor
@@ -1448,12 +1639,26 @@ const file_pb_server_proto_rawDesc = "" +
 	"buildSides\x12!\n" +
 	"\fdelete_index\x18\x1e \x01(\x04R\vdeleteIndex\x12N\n" +
 	"\x12uncommitted_blocks\x18( \x03(\v2\x1f.alluvium.cluster.v1.WriteBlockR\x11uncommittedBlocks\x12Q\n" +
-	"\x13uncommitted_deletes\x18) \x03(\v2 .alluvium.cluster.v1.SegmentRowsR\x12uncommittedDeletes\"o\n" +
+	"\x13uncommitted_deletes\x18) \x03(\v2 .alluvium.cluster.v1.SegmentRowsR\x12uncommittedDeletes\"\xbf\x01\n" +
 	"\n" +
 	"QueryChunk\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\fR\x05batch\x12\x14\n" +
 	"\x05stats\x18\x02 \x01(\fR\x05stats\x125\n" +
-	"\x05error\x18\x03 \x01(\v2\x1f.alluvium.cluster.v1.QueryErrorR\x05error\"\xb5\x01\n" +
+	"\x05error\x18\x03 \x01(\v2\x1f.alluvium.cluster.v1.QueryErrorR\x05error\x12N\n" +
+	"\x0eread_positions\x18\x88\x04 \x03(\v2&.alluvium.cluster.v1.PartitionProgressR\rreadPositions\"\x8b\x01\n" +
+	"\x11PartitionProgress\x12\x19\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x12\n" +
+	"\x04rows\x18\x03 \x01(\x04R\x04rows\x12)\n" +
+	"\x10staleness_millis\x18\x04 \x01(\x03R\x0fstalenessMillis\"<\n" +
+	"\x0fProgressRequest\x12)\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\"\xd2\x01\n" +
+	"\x10ProgressResponse\x12\x1d\n" +
+	"\n" +
+	"has_leader\x18\x01 \x01(\bR\thasLeader\x12#\n" +
+	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12@\n" +
+	"\alagging\x18\x03 \x03(\v2&.alluvium.cluster.v1.PartitionProgressR\alagging\x128\n" +
+	"\x03fed\x18\x04 \x03(\v2&.alluvium.cluster.v1.PartitionProgressR\x03fed\"\xb5\x01\n" +
 	"\n" +
 	"QueryError\x12\x1a\n" +
 	"\bsqlstate\x18\x01 \x01(\tR\bsqlstate\x12\x18\n" +
@@ -1550,7 +1755,7 @@ const file_pb_server_proto_rawDesc = "" +
 	"\fFeederHealth\x12\x0f\n" +
 	"\vFEEDER_IDLE\x10\x00\x12\x13\n" +
 	"\x0fFEEDER_IMPAIRED\x10\x01\x12\x12\n" +
-	"\x0eFEEDER_HEALTHY\x10\x022\xcd\x06\n" +
+	"\x0eFEEDER_HEALTHY\x10\x022\xa6\a\n" +
 	"\x06Server\x12c\n" +
 	"\x14ExchangeFeederStatus\x12(.alluvium.cluster.v1.FeederStatusRequest\x1a!.alluvium.cluster.v1.FeederStatus\x12W\n" +
 	"\n" +
@@ -1559,7 +1764,8 @@ const file_pb_server_proto_rawDesc = "" +
 	"\vCheckStream\x12'.alluvium.cluster.v1.CheckStreamRequest\x1a(.alluvium.cluster.v1.CheckStreamResponse\x12O\n" +
 	"\aExecute\x12!.alluvium.cluster.v1.QueryRequest\x1a\x1f.alluvium.cluster.v1.QueryChunk0\x01\x12T\n" +
 	"\bExchange\x12\".alluvium.cluster.v1.ExchangeChunk\x1a\".alluvium.cluster.v1.ExchangeReply(\x01\x12Q\n" +
-	"\x06Cancel\x12\".alluvium.cluster.v1.CancelRequest\x1a#.alluvium.cluster.v1.CancelResponse\x12`\n" +
+	"\x06Cancel\x12\".alluvium.cluster.v1.CancelRequest\x1a#.alluvium.cluster.v1.CancelResponse\x12W\n" +
+	"\bProgress\x12$.alluvium.cluster.v1.ProgressRequest\x1a%.alluvium.cluster.v1.ProgressResponse\x12`\n" +
 	"\vSystemTable\x12'.alluvium.cluster.v1.SystemTableRequest\x1a(.alluvium.cluster.v1.SystemTableResponse\x12_\n" +
 	"\vCopySegment\x12'.alluvium.cluster.v1.CopySegmentRequest\x1a%.alluvium.cluster.v1.CopySegmentChunk0\x01B'Z%github.com/alluviumdb/alluvium/api/pbb\x06proto3"
 
@@ -1576,63 +1782,71 @@ func file_pb_server_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_server_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pb_server_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_pb_server_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_pb_server_proto_goTypes = []any{
 	(FeederHealth)(0),             // 0: alluvium.cluster.v1.FeederHealth
 	(*QueryRequest)(nil),          // 1: alluvium.cluster.v1.QueryRequest
 	(*QueryChunk)(nil),            // 2: alluvium.cluster.v1.QueryChunk
-	(*QueryError)(nil),            // 3: alluvium.cluster.v1.QueryError
-	(*CancelRequest)(nil),         // 4: alluvium.cluster.v1.CancelRequest
-	(*CancelResponse)(nil),        // 5: alluvium.cluster.v1.CancelResponse
-	(*SystemTableRequest)(nil),    // 6: alluvium.cluster.v1.SystemTableRequest
-	(*SystemTableResponse)(nil),   // 7: alluvium.cluster.v1.SystemTableResponse
-	(*CheckStreamRequest)(nil),    // 8: alluvium.cluster.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil),   // 9: alluvium.cluster.v1.CheckStreamResponse
-	(*StreamOffsetsRequest)(nil),  // 10: alluvium.cluster.v1.StreamOffsetsRequest
-	(*OffsetSpec)(nil),            // 11: alluvium.cluster.v1.OffsetSpec
-	(*StreamOffsetsResponse)(nil), // 12: alluvium.cluster.v1.StreamOffsetsResponse
-	(*PartitionOffsets)(nil),      // 13: alluvium.cluster.v1.PartitionOffsets
-	(*CopySegmentRequest)(nil),    // 14: alluvium.cluster.v1.CopySegmentRequest
-	(*CopySegmentChunk)(nil),      // 15: alluvium.cluster.v1.CopySegmentChunk
-	(*FeederStatus)(nil),          // 16: alluvium.cluster.v1.FeederStatus
-	(*FeederStatusRequest)(nil),   // 17: alluvium.cluster.v1.FeederStatusRequest
-	(*ReadBucketRequest)(nil),     // 18: alluvium.cluster.v1.ReadBucketRequest
-	(*ExchangeChunk)(nil),         // 19: alluvium.cluster.v1.ExchangeChunk
-	(*ExchangeReply)(nil),         // 20: alluvium.cluster.v1.ExchangeReply
-	(*WriteBlock)(nil),            // 21: alluvium.cluster.v1.WriteBlock
-	(*SegmentRows)(nil),           // 22: alluvium.cluster.v1.SegmentRows
+	(*PartitionProgress)(nil),     // 3: alluvium.cluster.v1.PartitionProgress
+	(*ProgressRequest)(nil),       // 4: alluvium.cluster.v1.ProgressRequest
+	(*ProgressResponse)(nil),      // 5: alluvium.cluster.v1.ProgressResponse
+	(*QueryError)(nil),            // 6: alluvium.cluster.v1.QueryError
+	(*CancelRequest)(nil),         // 7: alluvium.cluster.v1.CancelRequest
+	(*CancelResponse)(nil),        // 8: alluvium.cluster.v1.CancelResponse
+	(*SystemTableRequest)(nil),    // 9: alluvium.cluster.v1.SystemTableRequest
+	(*SystemTableResponse)(nil),   // 10: alluvium.cluster.v1.SystemTableResponse
+	(*CheckStreamRequest)(nil),    // 11: alluvium.cluster.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil),   // 12: alluvium.cluster.v1.CheckStreamResponse
+	(*StreamOffsetsRequest)(nil),  // 13: alluvium.cluster.v1.StreamOffsetsRequest
+	(*OffsetSpec)(nil),            // 14: alluvium.cluster.v1.OffsetSpec
+	(*StreamOffsetsResponse)(nil), // 15: alluvium.cluster.v1.StreamOffsetsResponse
+	(*PartitionOffsets)(nil),      // 16: alluvium.cluster.v1.PartitionOffsets
+	(*CopySegmentRequest)(nil),    // 17: alluvium.cluster.v1.CopySegmentRequest
+	(*CopySegmentChunk)(nil),      // 18: alluvium.cluster.v1.CopySegmentChunk
+	(*FeederStatus)(nil),          // 19: alluvium.cluster.v1.FeederStatus
+	(*FeederStatusRequest)(nil),   // 20: alluvium.cluster.v1.FeederStatusRequest
+	(*ReadBucketRequest)(nil),     // 21: alluvium.cluster.v1.ReadBucketRequest
+	(*ExchangeChunk)(nil),         // 22: alluvium.cluster.v1.ExchangeChunk
+	(*ExchangeReply)(nil),         // 23: alluvium.cluster.v1.ExchangeReply
+	(*WriteBlock)(nil),            // 24: alluvium.cluster.v1.WriteBlock
+	(*SegmentRows)(nil),           // 25: alluvium.cluster.v1.SegmentRows
 }
 var file_pb_server_proto_depIdxs = []int32{
-	21, // 0: alluvium.cluster.v1.QueryRequest.uncommitted_blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	22, // 1: alluvium.cluster.v1.QueryRequest.uncommitted_deletes:type_name -> alluvium.cluster.v1.SegmentRows
-	3,  // 2: alluvium.cluster.v1.QueryChunk.error:type_name -> alluvium.cluster.v1.QueryError
-	11, // 3: alluvium.cluster.v1.StreamOffsetsRequest.specs:type_name -> alluvium.cluster.v1.OffsetSpec
-	13, // 4: alluvium.cluster.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.cluster.v1.PartitionOffsets
-	0,  // 5: alluvium.cluster.v1.FeederStatus.health:type_name -> alluvium.cluster.v1.FeederHealth
-	16, // 6: alluvium.cluster.v1.FeederStatusRequest.status:type_name -> alluvium.cluster.v1.FeederStatus
-	17, // 7: alluvium.cluster.v1.Server.ExchangeFeederStatus:input_type -> alluvium.cluster.v1.FeederStatusRequest
-	18, // 8: alluvium.cluster.v1.Server.ReadBucket:input_type -> alluvium.cluster.v1.ReadBucketRequest
-	10, // 9: alluvium.cluster.v1.Server.StreamOffsets:input_type -> alluvium.cluster.v1.StreamOffsetsRequest
-	8,  // 10: alluvium.cluster.v1.Server.CheckStream:input_type -> alluvium.cluster.v1.CheckStreamRequest
-	1,  // 11: alluvium.cluster.v1.Server.Execute:input_type -> alluvium.cluster.v1.QueryRequest
-	19, // 12: alluvium.cluster.v1.Server.Exchange:input_type -> alluvium.cluster.v1.ExchangeChunk
-	4,  // 13: alluvium.cluster.v1.Server.Cancel:input_type -> alluvium.cluster.v1.CancelRequest
-	6,  // 14: alluvium.cluster.v1.Server.SystemTable:input_type -> alluvium.cluster.v1.SystemTableRequest
-	14, // 15: alluvium.cluster.v1.Server.CopySegment:input_type -> alluvium.cluster.v1.CopySegmentRequest
-	16, // 16: alluvium.cluster.v1.Server.ExchangeFeederStatus:output_type -> alluvium.cluster.v1.FeederStatus
-	2,  // 17: alluvium.cluster.v1.Server.ReadBucket:output_type -> alluvium.cluster.v1.QueryChunk
-	12, // 18: alluvium.cluster.v1.Server.StreamOffsets:output_type -> alluvium.cluster.v1.StreamOffsetsResponse
-	9,  // 19: alluvium.cluster.v1.Server.CheckStream:output_type -> alluvium.cluster.v1.CheckStreamResponse
-	2,  // 20: alluvium.cluster.v1.Server.Execute:output_type -> alluvium.cluster.v1.QueryChunk
-	20, // 21: alluvium.cluster.v1.Server.Exchange:output_type -> alluvium.cluster.v1.ExchangeReply
-	5,  // 22: alluvium.cluster.v1.Server.Cancel:output_type -> alluvium.cluster.v1.CancelResponse
-	7,  // 23: alluvium.cluster.v1.Server.SystemTable:output_type -> alluvium.cluster.v1.SystemTableResponse
-	15, // 24: alluvium.cluster.v1.Server.CopySegment:output_type -> alluvium.cluster.v1.CopySegmentChunk
-	16, // [16:25] is the sub-list for method output_type
-	7,  // [7:16] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	24, // 0: alluvium.cluster.v1.QueryRequest.uncommitted_blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	25, // 1: alluvium.cluster.v1.QueryRequest.uncommitted_deletes:type_name -> alluvium.cluster.v1.SegmentRows
+	6,  // 2: alluvium.cluster.v1.QueryChunk.error:type_name -> alluvium.cluster.v1.QueryError
+	3,  // 3: alluvium.cluster.v1.QueryChunk.read_positions:type_name -> alluvium.cluster.v1.PartitionProgress
+	3,  // 4: alluvium.cluster.v1.ProgressResponse.lagging:type_name -> alluvium.cluster.v1.PartitionProgress
+	3,  // 5: alluvium.cluster.v1.ProgressResponse.fed:type_name -> alluvium.cluster.v1.PartitionProgress
+	14, // 6: alluvium.cluster.v1.StreamOffsetsRequest.specs:type_name -> alluvium.cluster.v1.OffsetSpec
+	16, // 7: alluvium.cluster.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.cluster.v1.PartitionOffsets
+	0,  // 8: alluvium.cluster.v1.FeederStatus.health:type_name -> alluvium.cluster.v1.FeederHealth
+	19, // 9: alluvium.cluster.v1.FeederStatusRequest.status:type_name -> alluvium.cluster.v1.FeederStatus
+	20, // 10: alluvium.cluster.v1.Server.ExchangeFeederStatus:input_type -> alluvium.cluster.v1.FeederStatusRequest
+	21, // 11: alluvium.cluster.v1.Server.ReadBucket:input_type -> alluvium.cluster.v1.ReadBucketRequest
+	13, // 12: alluvium.cluster.v1.Server.StreamOffsets:input_type -> alluvium.cluster.v1.StreamOffsetsRequest
+	11, // 13: alluvium.cluster.v1.Server.CheckStream:input_type -> alluvium.cluster.v1.CheckStreamRequest
+	1,  // 14: alluvium.cluster.v1.Server.Execute:input_type -> alluvium.cluster.v1.QueryRequest
+	22, // 15: alluvium.cluster.v1.Server.Exchange:input_type -> alluvium.cluster.v1.ExchangeChunk
+	7,  // 16: alluvium.cluster.v1.Server.Cancel:input_type -> alluvium.cluster.v1.CancelRequest
+	4,  // 17: alluvium.cluster.v1.Server.Progress:input_type -> alluvium.cluster.v1.ProgressRequest
+	9,  // 18: alluvium.cluster.v1.Server.SystemTable:input_type -> alluvium.cluster.v1.SystemTableRequest
+	17, // 19: alluvium.cluster.v1.Server.CopySegment:input_type -> alluvium.cluster.v1.CopySegmentRequest
+	19, // 20: alluvium.cluster.v1.Server.ExchangeFeederStatus:output_type -> alluvium.cluster.v1.FeederStatus
+	2,  // 21: alluvium.cluster.v1.Server.ReadBucket:output_type -> alluvium.cluster.v1.QueryChunk
+	15, // 22: alluvium.cluster.v1.Server.StreamOffsets:output_type -> alluvium.cluster.v1.StreamOffsetsResponse
+	12, // 23: alluvium.cluster.v1.Server.CheckStream:output_type -> alluvium.cluster.v1.CheckStreamResponse
+	2,  // 24: alluvium.cluster.v1.Server.Execute:output_type -> alluvium.cluster.v1.QueryChunk
+	23, // 25: alluvium.cluster.v1.Server.Exchange:output_type -> alluvium.cluster.v1.ExchangeReply
+	8,  // 26: alluvium.cluster.v1.Server.Cancel:output_type -> alluvium.cluster.v1.CancelResponse
+	5,  // 27: alluvium.cluster.v1.Server.Progress:output_type -> alluvium.cluster.v1.ProgressResponse
+	10, // 28: alluvium.cluster.v1.Server.SystemTable:output_type -> alluvium.cluster.v1.SystemTableResponse
+	18, // 29: alluvium.cluster.v1.Server.CopySegment:output_type -> alluvium.cluster.v1.CopySegmentChunk
+	20, // [20:30] is the sub-list for method output_type
+	10, // [10:20] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_pb_server_proto_init() }
@@ -1647,7 +1861,7 @@ func file_pb_server_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_server_proto_rawDesc), len(file_pb_server_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

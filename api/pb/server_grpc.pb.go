@@ -26,6 +26,7 @@ const (
 	Server_Execute_FullMethodName              = "/alluvium.cluster.v1.Server/Execute"
 	Server_Exchange_FullMethodName             = "/alluvium.cluster.v1.Server/Exchange"
 	Server_Cancel_FullMethodName               = "/alluvium.cluster.v1.Server/Cancel"
+	Server_Progress_FullMethodName             = "/alluvium.cluster.v1.Server/Progress"
 	Server_SystemTable_FullMethodName          = "/alluvium.cluster.v1.Server/SystemTable"
 	Server_CopySegment_FullMethodName          = "/alluvium.cluster.v1.Server/CopySegment"
 )
@@ -41,6 +42,7 @@ type ServerClient interface {
 	Execute(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryChunk], error)
 	Exchange(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[ExchangeChunk, ExchangeReply], error)
 	Cancel(ctx context.Context, in *CancelRequest, opts ...grpc.CallOption) (*CancelResponse, error)
+	Progress(ctx context.Context, in *ProgressRequest, opts ...grpc.CallOption) (*ProgressResponse, error)
 	SystemTable(ctx context.Context, in *SystemTableRequest, opts ...grpc.CallOption) (*SystemTableResponse, error)
 	CopySegment(ctx context.Context, in *CopySegmentRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CopySegmentChunk], error)
 }
@@ -144,6 +146,16 @@ func (c *serverClient) Cancel(ctx context.Context, in *CancelRequest, opts ...gr
 	return out, nil
 }
 
+func (c *serverClient) Progress(ctx context.Context, in *ProgressRequest, opts ...grpc.CallOption) (*ProgressResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ProgressResponse)
+	err := c.cc.Invoke(ctx, Server_Progress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *serverClient) SystemTable(ctx context.Context, in *SystemTableRequest, opts ...grpc.CallOption) (*SystemTableResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SystemTableResponse)
@@ -184,6 +196,7 @@ type ServerServer interface {
 	Execute(*QueryRequest, grpc.ServerStreamingServer[QueryChunk]) error
 	Exchange(grpc.ClientStreamingServer[ExchangeChunk, ExchangeReply]) error
 	Cancel(context.Context, *CancelRequest) (*CancelResponse, error)
+	Progress(context.Context, *ProgressRequest) (*ProgressResponse, error)
 	SystemTable(context.Context, *SystemTableRequest) (*SystemTableResponse, error)
 	CopySegment(*CopySegmentRequest, grpc.ServerStreamingServer[CopySegmentChunk]) error
 	mustEmbedUnimplementedServerServer()
@@ -216,6 +229,9 @@ func (UnimplementedServerServer) Exchange(grpc.ClientStreamingServer[ExchangeChu
 }
 func (UnimplementedServerServer) Cancel(context.Context, *CancelRequest) (*CancelResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Cancel not implemented")
+}
+func (UnimplementedServerServer) Progress(context.Context, *ProgressRequest) (*ProgressResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Progress not implemented")
 }
 func (UnimplementedServerServer) SystemTable(context.Context, *SystemTableRequest) (*SystemTableResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SystemTable not implemented")
@@ -345,6 +361,24 @@ func _Server_Cancel_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Server_Progress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ProgressRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ServerServer).Progress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Server_Progress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ServerServer).Progress(ctx, req.(*ProgressRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Server_SystemTable_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SystemTableRequest)
 	if err := dec(in); err != nil {
@@ -396,6 +430,10 @@ var Server_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Cancel",
 			Handler:    _Server_Cancel_Handler,
+		},
+		{
+			MethodName: "Progress",
+			Handler:    _Server_Progress_Handler,
 		},
 		{
 			MethodName: "SystemTable",

@@ -60,7 +60,7 @@ type Cursor struct {
 	seen  int64 // rows read from the query
 	// generation counts fetches. A new fetch invalidates an earlier one that is still being read.
 	generation int
-	// notices and stats come from the finished query. The next fetch reports them.
+	// notices and stats come from the query, stats once it has finished. The next fetch reports them.
 	notices []stmt.Notice
 	stats   *leaf.Stats
 }
@@ -164,9 +164,10 @@ func (c *Cursor) pull() error {
 	if err == nil && b == nil {
 		err = c.query.Finish()
 		stats := c.query.Stats()
-		c.notices, c.stats = c.query.Notices(), &stats
+		c.stats = &stats
 		c.query.Close()
 	}
+	c.notices = append(c.notices, c.query.Notices()...)
 	switch {
 	case err != nil:
 		c.close()

@@ -370,6 +370,7 @@ func (h *Handler) statement(ctx context.Context, s *session.Session, p *stmt.Pre
 		return nil, err
 	}
 	resp.addStats(res.Stats())
+	resp.Warnings = append(resp.Warnings, res.Stale()...)
 	return resp, nil
 }
 

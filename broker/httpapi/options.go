@@ -28,6 +28,7 @@ var optionSettings = map[string]string{
 	"applicationname":        "application_name",
 	"timezone":               "timezone",
 	"dialect":                "dialect",
+	"max_staleness":          "max_staleness",
 	"memory_limit":           "memory_limit",
 	"float_sum":              "float_sum",
 	"result_cache":           "result_cache",

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -132,7 +133,8 @@ func (f *rowFormat) send(out *streamWriter, res *session.Result, warnings []stri
 	if id := res.QueryID(); id != "" {
 		h.Set("Alluvium-Query-Id", id)
 	}
-	for _, w := range warnings {
+	early := res.Stale()
+	for _, w := range slices.Concat(warnings, early) {
 		h.Add("Alluvium-Warning", w)
 	}
 	w, err := f.writer(out, res.FnContext(), res.Columns())
@@ -158,6 +160,9 @@ func (f *rowFormat) send(out *streamWriter, res *session.Result, warnings []stri
 		// The snapshot that the query read is known only after the last row, when the headers have
 		// already been sent, so it goes into an HTTP trailer.
 		h.Set(http.TrailerPrefix+"Alluvium-Snapshot", st.Snapshot.String())
+	}
+	for _, w := range res.Stale()[len(early):] {
+		h.Add(http.TrailerPrefix+"Alluvium-Warning", w)
 	}
 	if err := commit(); err != nil {
 		return err

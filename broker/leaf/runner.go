@@ -5,6 +5,7 @@ package leaf
 
 import (
 	"context"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/broker/txn"
@@ -51,8 +52,10 @@ type Options struct {
 	// that commit does not determine them.
 	ForReceipt bool
 	// CatchUp, if not nil, must be called before the query reads the cluster state. It waits for
-	// commits from other brokers.
-	CatchUp func() error
+	// commits from other brokers. If it cannot, staleness bounds the age of the commits that may be missing.
+	CatchUp func() (staleness time.Duration, err error)
+	// MaxStaleness, if not 0, fails a query whose result may be further behind a stream or the commits.
+	MaxStaleness time.Duration
 	// Reading tracks a snapshot that the query shares with other statements. If it is nil, the
 	// query reads the latest data.
 	Reading *snapshot.Tracker
@@ -62,6 +65,9 @@ type Options struct {
 type Runner interface {
 	Exchanger
 	Stats() Stats
+	// Stale returns the warnings, so far, that the result may lack recent rows. Each is known before
+	// the first row that it affects. The list only grows.
+	Stale() []string
 	// SetRepeatedTables names the tables that several leaves read. These leaves must see the same rows.
 	SetRepeatedTables(tables []uint32)
 	// ExportSnapshot returns the query's snapshot, extended to all tables for whose IDs include

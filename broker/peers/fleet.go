@@ -55,9 +55,10 @@ type Fleet struct {
 	wg      sync.WaitGroup
 
 	// mu guards the fields below and serializes updates of peers and health.
-	mu     sync.Mutex
-	ranks  map[string]routing.HealthRank
-	closed bool
+	mu       sync.Mutex
+	ranks    map[string]routing.HealthRank
+	replicas routing.ReplicaRanks
+	closed   bool
 
 	hedgingDisabled bool // set only before the first query, so reading it needs no lock
 }
@@ -67,7 +68,7 @@ func New(ping func(ctx context.Context, instance string) error, reg prometheus.R
 	f := &Fleet{ping: ping, metrics: newMetrics(reg), ranks: map[string]routing.HealthRank{}}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.peers.Store(&map[string]*Peer{})
-	f.health.Store(routing.NewHealth(nil))
+	f.health.Store(routing.NewHealth(nil, nil))
 	f.hedges.left.Store(hedgeBurst * hedgeUnit)
 	return f
 }
@@ -125,7 +126,18 @@ func (f *Fleet) publishRank(instance string, r routing.HealthRank) {
 		delete(next, instance)
 	}
 	f.ranks = next
-	f.health.Store(routing.NewHealth(next))
+	f.health.Store(routing.NewHealth(next, f.replicas))
+}
+
+// RankReplicas publishes a new Health with the replicas that have fallen behind their streams, unless
+// they are unchanged. It takes ownership of the map.
+func (f *Fleet) RankReplicas(replicas routing.ReplicaRanks) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !maps.EqualFunc(f.replicas, replicas, maps.Equal) {
+		f.replicas = replicas
+		f.health.Store(routing.NewHealth(f.ranks, replicas))
+	}
 }
 
 // remove drops a server that has left the cluster.

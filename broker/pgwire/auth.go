@@ -20,6 +20,9 @@ func (c *conn) authenticate(user string) error {
 	if !c.started() {
 		return sqlerr.New(sqlerr.CannotConnectNow, "the database system is starting up")
 	}
+	if err := c.srv.cfg.Engine.CheckLease(); err != nil {
+		return err
+	}
 	client := auth.Client{Protocol: "postgres", Addr: c.raw.RemoteAddr().String()}
 	if c.tls != nil {
 		state := c.tls.ConnectionState()

@@ -90,6 +90,7 @@ func (c *conn) rows(p *portal, limit int) error {
 				// right position.
 				p.result.Unread(p.batch.N - p.next)
 			}
+			c.notices(p.result)
 			p.result.Suspend()
 			c.out.send(&pgproto3.PortalSuspended{})
 			return nil

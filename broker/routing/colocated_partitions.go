@@ -35,7 +35,8 @@ func completeReplicas(st *clusterview.State, segs []*pb.Segment, h *Health) []st
 			slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return !slices.Contains(clusterstate.Serving(seg), id) })
 	})
 	slices.SortFunc(all, func(a, b string) int {
-		return cmp.Or(cmp.Compare(h.Of(st.Instances[b]), h.Of(st.Instances[a])), cmp.Compare(rendezvousScore(key, b), rendezvousScore(key, a)))
+		return cmp.Or(cmp.Compare(h.ofPartition(st.Instances[b], segs[0]), h.ofPartition(st.Instances[a], segs[0])),
+			cmp.Compare(rendezvousScore(key, b), rendezvousScore(key, a)))
 	})
 	return all
 }
@@ -53,7 +54,7 @@ func (rs *replicaSelector) requireCompleteReplicas(st *clusterview.State, h *Hea
 	for partition, segs := range of {
 		all := completeReplicas(st, segs, h)
 		for _, id := range all {
-			if i, ok := slices.BinarySearch(rs.servers, id); ok && h.Of(st.Instances[id]) == h.Of(st.Instances[all[0]]) {
+			if i, ok := slices.BinarySearch(rs.servers, id); ok && h.ofPartition(st.Instances[id], segs[0]) == h.ofPartition(st.Instances[all[0]], segs[0]) {
 				may[partition] = append(may[partition], int32(i))
 			}
 		}

@@ -1,6 +1,10 @@
 package routing
 
-import "github.com/alluviumdb/alluvium/api/pb"
+import (
+	"maps"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
 
 // HealthRank orders instances by routing preference. Only the highest-ranked replicas of a segment
 // receive queries.
@@ -12,6 +16,10 @@ const (
 	Absent HealthRank = iota
 	// Silent instances are unresponsive.
 	Silent
+	// Overtaken replicas are Lagging, and another lagging replica of their partition is ahead of them.
+	Overtaken
+	// Lagging replicas of a stream partition have fallen behind the stream.
+	Lagging
 	// Starting instances are still loading their segments.
 	Starting
 	// Slow instances have much higher latency than others on similar requests.
@@ -24,15 +32,35 @@ const (
 
 // String returns the name shown in system.routes.
 func (r HealthRank) String() string {
-	return [...]string{"ABSENT", "SILENT", "STARTING", "SLOW", "LEAVING", "GOOD"}[r]
+	return [...]string{"ABSENT", "SILENT", "OVERTAKEN", "LAGGING", "STARTING", "SLOW", "LEAVING", "GOOD"}[r]
 }
 
-// Health holds the ranks of the instances that a broker has found to be worse than Good. It is
-// immutable, so cached routes are validated by pointer comparison.
-type Health struct{ ranks map[string]HealthRank }
+// Replica identifies one server's copy of a stream partition of a table.
+type Replica struct {
+	Instance  string
+	Partition uint32
+}
 
-// NewHealth returns a Health that takes ownership of the map.
-func NewHealth(grades map[string]HealthRank) *Health { return &Health{grades} }
+// ReplicaRanks holds, by table ID, the replicas that are Lagging or Overtaken.
+type ReplicaRanks map[uint32]map[Replica]HealthRank
+
+// Health holds the ranks of the instances and replicas that a broker has found to be worse than
+// Good. It is immutable.
+type Health struct {
+	ranks    map[string]HealthRank
+	replicas ReplicaRanks
+}
+
+// NewHealth returns a Health that takes ownership of the maps.
+func NewHealth(ranks map[string]HealthRank, replicas ReplicaRanks) *Health {
+	return &Health{ranks, replicas}
+}
+
+// sameFor reports whether h and other route a table alike. A replica that falls behind thus
+// invalidates only the routing tables of its own table.
+func (h *Health) sameFor(other *Health, table uint32) bool {
+	return h == other || h != nil && other != nil && maps.Equal(h.ranks, other.ranks) && maps.Equal(h.replicas[table], other.replicas[table])
+}
 
 // Rank returns the observed rank of an instance. A nil Health ranks every instance as Good.
 func (h *Health) Rank(instance string) HealthRank {
@@ -58,4 +86,23 @@ func (h *Health) Of(inst *pb.Instance) HealthRank {
 		r = min(r, Leaving)
 	}
 	return r
+}
+
+// OfReplica is like Of, but also considers whether the instance has fallen behind in seg's partition,
+// unless seg is committed and thus the same everywhere.
+func (h *Health) OfReplica(inst *pb.Instance, seg *pb.Segment) HealthRank {
+	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && seg.Status != pb.SegmentStatus_SEGMENT_ENDED {
+		return h.Of(inst)
+	}
+	return h.ofPartition(inst, seg)
+}
+
+// ofPartition ranks an instance for reading the whole partition to which seg belongs.
+func (h *Health) ofPartition(inst *pb.Instance, seg *pb.Segment) HealthRank {
+	if h != nil {
+		if r, ok := h.replicas[seg.TableId][Replica{inst.GetId(), seg.Partition}]; ok {
+			return min(r, h.Of(inst))
+		}
+	}
+	return h.Of(inst)
 }

@@ -63,8 +63,8 @@ func (t *routingTables) servers() (out []string) {
 	return out
 }
 
-func (t *routingTables) validFor(lst *listing, st *clusterview.State, h *Health) bool {
-	return t != nil && t.listing == lst && t.health == h &&
+func (t *routingTables) validFor(id uint32, lst *listing, st *clusterview.State, h *Health) bool {
+	return t != nil && t.listing == lst && t.health.sameFor(h, id) &&
 		reflect.ValueOf(t.instances).Pointer() == reflect.ValueOf(st.Instances).Pointer()
 }
 
@@ -73,7 +73,7 @@ type routingCache struct{ tableCache[routingTables] }
 
 func (c *routingCache) of(st *clusterview.State, id uint32, lst *listing, h *Health) *routingTables {
 	t := c.get(id)
-	if t.validFor(lst, st, h) {
+	if t.validFor(id, lst, st, h) {
 		return t
 	}
 	t = newRoutingTables(st, lst, h)
@@ -171,7 +171,7 @@ func (rs *replicaSelector) candidates(st *clusterview.State, seg *pb.Segment, h 
 	var out []int32
 	best := Absent + 1
 	for _, inst := range clusterstate.Serving(seg) {
-		r := h.Of(st.Instances[inst])
+		r := h.OfReplica(st.Instances[inst], seg)
 		if r > best {
 			best, out = r, out[:0]
 		}

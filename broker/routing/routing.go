@@ -274,7 +274,7 @@ func pick(st *clusterview.State, seg *pb.Segment, h *Health, avoid []string) str
 	best, bestScore := "", uint64(0)
 	key := affinity(seg)
 	for _, inst := range clusterstate.Serving(seg) {
-		r := h.Of(st.Instances[inst])
+		r := h.OfReplica(st.Instances[inst], seg)
 		if r == Absent {
 			continue
 		}

@@ -63,7 +63,7 @@ func silent(instances ...string) func() *Health {
 	for _, i := range instances {
 		grades[i] = Silent
 	}
-	h := NewHealth(grades)
+	h := NewHealth(grades, nil)
 	return func() *Health { return h }
 }
 

@@ -3,6 +3,7 @@ package scatter
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
@@ -16,7 +17,7 @@ func TestFailedCatchUp(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.exchangers()
 		behind := errors.New("nobody answers")
-		o := leaf.Options{Reading: &snapshot.Tracker{}, CatchUp: func() error { return behind }}
+		o := leaf.Options{Reading: &snapshot.Tracker{}, CatchUp: func() (time.Duration, error) { return 0, behind }}
 		if _, _, err := g.run(t.Context(), o); !errors.Is(err, behind) {
 			t.Errorf("a leaf: %v", err)
 		}

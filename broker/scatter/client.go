@@ -135,7 +135,7 @@ func (r *remote) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	return r.receive(ctx, req, emit)
+	return r.receive(ctx, req, f.OnStart, emit)
 }
 
 // request encodes a fragment and its build sides.
@@ -163,8 +163,8 @@ func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, er
 	}, nil
 }
 
-// receive sends a request and streams the response to emit.
-func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*column.Batch) error) (st stats.Leaf, _ error) {
+// receive sends a request and streams the response to emit. start is the fragment's OnStart.
+func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([]plan.ReadPosition), emit func(*column.Batch) error) (st stats.Leaf, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := r.c.Execute(ctx, req)
@@ -179,6 +179,9 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 		if err != nil {
 			return st, r.classifyError(err)
 		}
+		if len(chunk.ReadPositions) > 0 && start != nil {
+			start(decodeReadPositions(chunk.ReadPositions))
+		}
 		switch {
 		case chunk.Error != nil:
 			json.Unmarshal(chunk.Stats, &st) // the query error matters more than unreadable statistics
@@ -186,6 +189,8 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 		case chunk.Stats != nil:
 			err := json.Unmarshal(chunk.Stats, &st)
 			return st, err
+		case chunk.Batch == nil && len(chunk.ReadPositions) > 0:
+			continue
 		}
 		b, err := batchcodec.Decode(chunk.Batch)
 		if err != nil {
@@ -195,6 +200,14 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 			return st, err
 		}
 	}
+}
+
+func decodeReadPositions(list []*pb.PartitionProgress) []plan.ReadPosition {
+	out := make([]plan.ReadPosition, len(list))
+	for i, p := range list {
+		out[i] = plan.ReadPosition{Partition: p.Partition, Seq: p.Rows, Staleness: time.Duration(p.StalenessMillis) * time.Millisecond}
+	}
+	return out
 }
 
 // classifyError separates a rejected request from a transport failure. Retrying a rejected request
@@ -259,6 +272,11 @@ func (r *remote) SystemTable(ctx context.Context, name string) (*column.Batch, e
 		return nil, api.Plain(err)
 	}
 	return batchcodec.Decode(res.Batch)
+}
+
+// Progress implements Server.
+func (r *remote) Progress(ctx context.Context) (*pb.ProgressResponse, error) {
+	return r.c.Progress(ctx, &pb.ProgressRequest{ProtocolVersion: api.ProtocolVersion})
 }
 
 // Local implements Servers for a standalone process. It calls the server in the same process

@@ -182,6 +182,11 @@ func (r *gatherRun) runScan(s *scan, part int, ready func()) {
 	var shared int
 	f.ReadWatermarks, shared = s.run.marks(r.st, asg)
 	f.Send = s.send(part)
+	f.OnStart = func(positions []plan.ReadPosition) {
+		if err := s.run.recordStart(positions); err != nil {
+			r.fail(err, false)
+		}
+	}
 	waits := len(s.inputs) > 0
 	if waits {
 		f.Inputs = &plan.Inputs{ID: s.inputsOf(part), BuildSides: slices.Clone(s.inputs)}

@@ -109,7 +109,7 @@ func (l *leafRun) runHedge(ctx *fn.Context, asg *routing.Assignment, pushdown *p
 	st := l.r.s.view.State()
 	parts, missing, gone := l.place(st, *asg, avoid)
 	_, stuck := untried(parts, avoid)
-	if gone || len(missing)+len(stuck) > 0 || l.anySilent(parts) || !r.enter() {
+	if gone || len(missing)+len(stuck) > 0 || l.anyUnfit(st, parts, why) || !r.enter() {
 		return
 	}
 	l.r.s.fleet.RecordRetry(why)
@@ -150,9 +150,15 @@ func (l *leafRun) overdue(ctx context.Context, instance string, hedgeDelay time.
 	return 0, false
 }
 
-func (l *leafRun) anySilent(parts []routing.Assignment) bool {
+// anyUnfit reports whether a hedge would go to a silent server, or would trade a slow result for a stale one.
+func (l *leafRun) anyUnfit(st *clusterview.State, parts []routing.Assignment, why peers.Reason) bool {
 	h := l.r.s.fleet.Health()
-	return slices.ContainsFunc(parts, func(asg routing.Assignment) bool { return h.Rank(asg.Instance) == routing.Silent })
+	return slices.ContainsFunc(parts, func(asg routing.Assignment) bool {
+		lags := func(name string) bool {
+			return h.OfReplica(st.Instances[asg.Instance], st.Segment(l.leaf.Table.ID, name)) <= routing.Lagging
+		}
+		return h.Rank(asg.Instance) == routing.Silent || why == peers.WhileSlow && slices.ContainsFunc(asg.Consuming, lags)
+	})
 }
 
 // tryAll sends the requests in parts concurrently, as a single attempt that fails if any request
@@ -199,6 +205,7 @@ func (l *leafRun) try(
 	}
 	var shared int
 	f.ReadWatermarks, shared = l.marks(st, asg)
+	f.OnStart = rb.start
 	var cost stats.Leaf
 	if err == nil {
 		cost, err = l.r.execute(ctx, srv, f, func(b *column.Batch) error {
@@ -244,8 +251,9 @@ func (l *leafRun) choice(st *clusterview.State, asg *routing.Assignment, why str
 	h := l.r.s.fleet.Health()
 	var others []string
 	for _, name := range asg.Segments {
-		for _, inst := range clusterstate.Serving(st.Segment(l.leaf.Table.ID, name)) {
-			if text := inst + " " + strings.ToLower(h.Of(st.Instances[inst]).String()); inst != asg.Instance && !slices.Contains(others, text) {
+		seg := st.Segment(l.leaf.Table.ID, name)
+		for _, inst := range clusterstate.Serving(seg) {
+			if text := inst + " " + strings.ToLower(h.OfReplica(st.Instances[inst], seg).String()); inst != asg.Instance && !slices.Contains(others, text) {
 				others = append(others, text)
 			}
 		}

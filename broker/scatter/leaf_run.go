@@ -106,6 +106,9 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 	if err := l.awaitOwnBlocks(ctx); err != nil {
 		return nil, err
 	}
+	if err := l.checkFeeders(); err != nil {
+		return nil, err
+	}
 	switch {
 	case l.positions:
 		return l.routeConsuming(st)

@@ -67,7 +67,7 @@ func (r *remote) executeCharged(
 	var st stats.Leaf
 	var failed error
 	safego.Go(nil, func() (err error) {
-		st, err = r.receive(open, req, func(b *column.Batch) error {
+		st, err = r.receive(open, req, f.OnStart, func(b *column.Batch) error {
 			select {
 			case batches <- b:
 			case <-left:

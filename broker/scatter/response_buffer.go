@@ -34,6 +34,7 @@ type responseBuffer struct {
 	bytes     int64
 	streaming bool // rows have been emitted, so the attempt cannot be retried
 	done      []reply
+	positions []plan.ReadPosition // not yet recorded, because the attempt may still be discarded
 }
 
 type bufferedBatch struct {
@@ -52,16 +53,20 @@ type reply struct {
 	choice string // why this server was chosen, for EXPLAIN ANALYZE
 }
 
+// start implements plan.Fragment.OnStart.
+func (rb *responseBuffer) start(positions []plan.ReadPosition) {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.positions = append(rb.positions, positions...)
+}
+
 func (rb *responseBuffer) put(b *column.Batch, finished bool) error {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
-	if rb.streaming {
-		return rb.l.deliver(b, finished)
-	}
 	rb.buffered = append(rb.buffered, bufferedBatch{b, finished})
 	n := column.MemoryBytes(b.Cols)
 	rb.bytes += n
-	if rb.l.buffered.Add(n) <= rb.l.bufferLimit() {
+	if rb.l.buffered.Add(n) <= rb.l.bufferLimit() && !rb.streaming {
 		return nil
 	}
 	return rb.release()
@@ -72,9 +77,12 @@ func (rb *responseBuffer) release() error {
 	if rb.race != nil && !rb.race.win(rb) {
 		return errLostRace
 	}
-	rb.streaming = true
-	held := rb.buffered
+	held, positions := rb.buffered, rb.positions
+	rb.streaming, rb.positions = true, nil
 	rb.drop()
+	if err := rb.l.recordStart(positions); err != nil {
+		return err
+	}
 	for _, p := range held {
 		if err := rb.l.deliver(p.batch, p.finished); err != nil {
 			return err
@@ -106,10 +114,8 @@ func (rb *responseBuffer) addReply(a reply) {
 func (rb *responseBuffer) finish() error {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
-	if !rb.streaming {
-		if err := rb.release(); err != nil {
-			return err
-		}
+	if err := rb.release(); err != nil {
+		return err
 	}
 	for i := range rb.done {
 		rb.l.recordReply(&rb.done[i])

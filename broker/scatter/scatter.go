@@ -8,7 +8,7 @@
 // unavailable, the query fails with an error that names the segment or its server, unless partial
 // results are allowed.
 //
-// Lock order: responseBuffer.mu, then hedgeRace.mu, leafRun.mu or readWatermarks.mu.
+// Lock order: responseBuffer.mu, then hedgeRace.mu, leafRun.mu, runner.mu or readWatermarks.mu.
 package scatter
 
 import (
@@ -48,6 +48,8 @@ type Server interface {
 	Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 	// SystemTable returns the server's rows of a system table.
 	SystemTable(ctx context.Context, name string) (*column.Batch, error)
+	// Progress reports how current the server's stream partitions and cluster state are.
+	Progress(ctx context.Context) (*pb.ProgressResponse, error)
 }
 
 // Servers resolves instance IDs to Server clients.
@@ -69,6 +71,7 @@ type Scatter struct {
 	sampler     columnSampler
 	meter       *metering.Meter
 	watermarks  readWatermarks
+	progress    progressMonitor
 	gathers     atomic.Uint64 // counter that gives each exchange attempt a unique number
 	eager       bool
 	awaitBlocks func(context.Context, []*pb.WriteBlock) error
@@ -171,6 +174,9 @@ type runner struct {
 	clamped   []uint32                // IDs of tables whose history retention may have limited the result
 	lines     map[*plan.Leaf][]string // EXPLAIN ANALYZE output by leaf; nil unless tracing
 
+	stale       []string // warnings that the result may be stale
+	staleTables []uint32 // the table of each such warning
+
 	charged         []string  // names of the tables for which quotas have already counted this query
 	chargedBuf      [2]string // initial backing array of charged, which saves an allocation
 	commit          uint64    // commit at which temporal tables were read
@@ -180,12 +186,11 @@ type runner struct {
 // pinned returns the cluster state captured at the query's first read, so that all leaves see the
 // same segments despite concurrent loads.
 func (r *runner) pinned() *clusterview.State {
-	return r.reading.State(func() (*clusterview.State, error) {
-		var err error
+	return r.reading.State(func() (_ *clusterview.State, staleness time.Duration, err error) {
 		if r.opt.CatchUp != nil {
-			err = r.opt.CatchUp()
+			staleness, err = r.opt.CatchUp()
 		}
-		return r.s.view.State(), err
+		return r.s.view.State(), staleness, err
 	})
 }
 
@@ -311,6 +316,9 @@ func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, part bool, make
 func (r *runner) admit(t *schema.Table) error {
 	r.pinned()
 	if err := r.reading.CatchUpError(); err != nil {
+		return err
+	}
+	if err := r.checkStateStaleness(); err != nil {
 		return err
 	}
 	if err := r.checkEnabled(t); err != nil {

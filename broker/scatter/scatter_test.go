@@ -1,6 +1,7 @@
 package scatter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -54,8 +55,9 @@ func (f *fakeController) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*
 type server struct {
 	Server // left nil, because these tests never call the write methods
 
-	execute func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
-	calls   atomic.Int32
+	execute  func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
+	calls    atomic.Int32
+	progress atomic.Pointer[pb.ProgressResponse]
 	// ping is atomic because the broker probes an unresponsive server in the background.
 	ping atomic.Pointer[func(context.Context) error]
 }
@@ -80,6 +82,10 @@ func (s *server) Execute(ctx context.Context, _ string, f *plan.Fragment, emit f
 
 func (s *server) SystemTable(context.Context, string) (*column.Batch, error) {
 	return nil, errors.New("not asked")
+}
+
+func (s *server) Progress(context.Context) (*pb.ProgressResponse, error) {
+	return cmp.Or(s.progress.Load(), &pb.ProgressResponse{}), nil
 }
 
 func answer(f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
@@ -130,7 +136,7 @@ func newRig(t *testing.T, names ...string) *rig {
 	var changes []*pb.Change
 	for _, n := range names {
 		g.servers[n] = &server{}
-		changes = append(changes, &pb.Change{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: n}}})
+		changes = append(changes, &pb.Change{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: n, Role: pb.Role_ROLE_SERVER}}})
 	}
 	changes = append(changes, &pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{Id: 1, Name: "t"}}})
 	g.index.Store(1)

@@ -254,6 +254,9 @@ func (r *runner) ExportSnapshot(ctx *fn.Context, include func(table uint32) bool
 	if err := r.reading.CatchUpError(); err != nil {
 		return nil, err
 	}
+	if err := r.checkStateStaleness(); err != nil {
+		return nil, err
+	}
 	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(st.Tables)), func(id uint32) bool { return st.Tables[id].Def == nil || !include(id) })
 	versions := make([]*snapshot.Table, len(ids))
 	err := parallel(ctx, exportConcurrency, func(ctx *fn.Context, worker int) error {

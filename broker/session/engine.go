@@ -73,8 +73,11 @@ type Config struct {
 	// that set an unsupported property. If the function is nil, every option is accepted.
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
 	// CatchUp waits until this broker has applied the changes that were committed before the call.
-	// It is nil if nothing else changes the cluster.
-	CatchUp func(stmt.CatchUpMode) error
+	// If the mode lets it give up, staleness bounds the age of the changes that may be missing. It is
+	// nil if nothing else changes the cluster.
+	CatchUp func(stmt.CatchUpMode) (staleness time.Duration, err error)
+	// CheckLease fails if the broker's users and privileges are too old to be trusted. It may be nil.
+	CheckLease func() error
 	// DDLApplier executes DDL. If it is nil, DDL is rejected.
 	DDLApplier txn.DDLApplier
 	// MaxStatementTime limits the duration of every statement, regardless of statement_timeout; 0
@@ -148,7 +151,7 @@ func New(cfg Config) *Engine {
 	}
 	e.services = &stmt.Services{
 		ClusterState: cfg.ClusterState, DeepStoreURI: cfg.DeepStoreURI,
-		Statistics:   cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
+		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
 		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
 		Admission: resource.NewAdmissionQueue(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
 	}
@@ -174,6 +177,14 @@ func (e *Engine) Open(o Options) (*Session, error) {
 	s.audit = newAuditLogger(e.cfg.Audit, s.env, o.Remote, s.pid)
 	e.sessions[s.pid] = s
 	return s, nil
+}
+
+// CheckLease calls Config.CheckLease. Sessions call it for each statement, and protocols for each login.
+func (e *Engine) CheckLease() error {
+	if e.cfg.CheckLease == nil {
+		return nil
+	}
+	return e.cfg.CheckLease()
 }
 
 func (e *Engine) unregister(s *Session) {

@@ -42,6 +42,9 @@ func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column
 	if s.block.failed && !syntax.EndsFailedBlock(p.Parsed.Node) {
 		return nil, inFailedBlock()
 	}
+	if err := s.checkLease(p.Parsed); err != nil {
+		return nil, err
+	}
 	if err := s.txn.Locks.Load().Check(); err != nil {
 		return nil, err
 	}
@@ -59,6 +62,14 @@ func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column
 		r.auditor.Started()
 	}
 	return r, nil
+}
+
+// checkLease is like Engine.CheckLease, but always lets a session end its transaction.
+func (s *Session) checkLease(parsed *sql.Statement) error {
+	if parsed == nil || syntax.EndsFailedBlock(parsed.Node) {
+		return nil
+	}
+	return s.eng.CheckLease()
 }
 
 // matchArrayDimensions prepares a statement again if an array parameter has a different number of

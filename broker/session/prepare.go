@@ -286,12 +286,15 @@ func (s *Session) DropPrepared(name string) { delete(s.stored, name) }
 // for this broker to catch up with the replicated log and retries, because the relevant DDL may
 // have just committed on another broker.
 func (s *Session) prepareWithCatchUp(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
+	if err := s.checkLease(parsed); err != nil {
+		return nil, err
+	}
 	wait, level := s.eng.cfg.CatchUp, s.settings.Parsed().Consistency
 	if wait == nil {
 		return s.prepare(ctx, parsed, types)
 	}
 	if level == settings.ReadLinearizable {
-		if err := wait(stmt.CatchUpStrict); err != nil {
+		if _, err := wait(stmt.CatchUpStrict); err != nil {
 			return nil, err
 		}
 	}
@@ -303,7 +306,10 @@ func (s *Session) prepareWithCatchUp(ctx context.Context, parsed *sql.Statement,
 	default:
 		return p, err
 	}
-	if level != settings.ReadLatest || wait(stmt.CatchUpDefinitions) != nil || s.txn.Catalog().Version() == known {
+	if level != settings.ReadLatest {
+		return p, err
+	}
+	if _, failed := wait(stmt.CatchUpDefinitions); failed != nil || s.txn.Catalog().Version() == known {
 		return p, err
 	}
 	return s.prepare(ctx, parsed, types)

@@ -76,7 +76,9 @@ func (r *Result) Resume() {
 		r.exec.FetchTimer.Reset(r.exec.FetchTimeout)
 	}
 	r.session.running.Store(r.exec.Running)
-	if err := r.exec.Admit(); err != nil {
+	if err := r.session.eng.CheckLease(); err != nil {
+		r.exec.Running.Cancel(err)
+	} else if err := r.exec.Admit(); err != nil {
 		r.exec.Running.Cancel(err)
 	}
 }
@@ -154,8 +156,12 @@ func (r *Result) Stats() leaf.Stats {
 	return *r.exec.Stats
 }
 
+// Stale returns the warnings, so far, that the result may lack recent rows. Notices includes them.
+func (r *Result) Stale() []string { return r.exec.Stale() }
+
 // Notices returns the notices since the last call, filtered by client_min_messages.
 func (r *Result) Notices() []stmt.Notice {
+	r.exec.Stale()
 	n := r.exec.Notices
 	r.exec.Notices = nil
 	if least := r.session.settings.Parsed().MinSeverity; n != nil {

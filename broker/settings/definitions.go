@@ -229,6 +229,13 @@ var ownSettings = []setting{
 	},
 	{name: "max_index_keys", kind: settingInt, def: "32", readOnly: true, doc: "Maximum number of columns in an index, reported for compatibility."},
 	{
+		name: "max_staleness",
+		kind: settingMillis,
+		def:  "0",
+		doc: "Fails a statement whose result may be more than this far behind a stream or the latest commit. " +
+			"If set to 0, a stale result only carries a warning. An idle stream is confirmed about twice a second, so use at least 2 s.",
+	},
+	{
 		name: "memory_limit",
 		kind: settingBytes,
 		def:  sizeUnits.format(resource.Process().Query),
@@ -241,7 +248,7 @@ var ownSettings = []setting{
 		def:  ReadLatest,
 		doc: "Controls whether a statement sees commits made through other brokers. " +
 			"The default, 'latest', guarantees that the statement sees all commits to tables that do not ingest from a stream. " +
-			"If no controller responds, however, a query can read stale data. " +
+			"If no controller responds, however, a query can read stale data, with a warning. " +
 			"'linearizable' extends the guarantee to all tables, and makes the statement fail if no controller responds. " +
 			"With 'local', the statement sees only the commits that have reached this broker.",
 	},

@@ -16,6 +16,7 @@ type Parsed struct {
 	Application, Zone, SearchPath string
 	Timeout                       time.Duration // statement_timeout; 0 means none
 	Idle                          time.Duration // idle_session_timeout; 0 means none
+	MaxStaleness                  time.Duration // max_staleness; 0 means none
 	Escapes                       bool          // standard_conforming_strings is off
 	MinSeverity                   int           // client_min_messages, as an index into Severities
 	MemoryLimit                   int64         // memory_limit; 0 means none
@@ -46,7 +47,7 @@ type Parsed struct {
 func (vals *Values) Parsed() *Parsed {
 	if vals.cache == nil {
 		p := &Parsed{
-			Timeout: vals.Duration("statement_timeout"), MemoryLimit: vals.bytes("memory_limit"),
+			Timeout: vals.Duration("statement_timeout"), MemoryLimit: vals.bytes("memory_limit"), MaxStaleness: vals.Duration("max_staleness"),
 			AllowPartial: vals.Bool("allow_partial"), LeafJoins: vals.Bool("leaf_joins"), KeepSubqueries: !vals.Bool("subquery_joins"),
 			Idle: vals.Duration("idle_session_timeout"), Escapes: !vals.Bool("standard_conforming_strings"),
 			Styles: vals.styles(), Servers: vals.ForServers(), ReadOnly: vals.Bool("transaction_read_only"), RowSecurityOff: !vals.Bool("row_security"),

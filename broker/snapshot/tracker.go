@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 )
@@ -18,15 +19,18 @@ type Tracker struct {
 
 	mu         sync.Mutex // guards the fields below
 	state      *clusterview.State
-	catchUpErr error // failure to catch up with the controllers, so state may be stale
+	staleness  time.Duration // see Staleness
+	catchUpErr error         // failure to catch up with the controllers, so state may be stale
 	tables     map[uint32]*Table
 	exported   map[uint32]*Table // versions that were fixed for an export, whether or not they were read
 	pinning    map[uint32]*sync.Mutex
 	names      map[uint32]string // table ID to the name that the table had when it was first read
 }
 
-// NewTracker returns a Tracker whose reads all see the cluster state st.
-func NewTracker(st *clusterview.State) *Tracker { return &Tracker{PinBeforeRead: true, state: st} }
+// NewTracker returns a Tracker whose reads all see the cluster state st, which has the given Staleness.
+func NewTracker(st *clusterview.State, staleness time.Duration) *Tracker {
+	return &Tracker{PinBeforeRead: true, state: st, staleness: staleness}
+}
 
 // Pinned returns the pinned cluster state, or nil if there is none yet. tr may be nil.
 func (tr *Tracker) Pinned() *clusterview.State {
@@ -40,11 +44,11 @@ func (tr *Tracker) Pinned() *clusterview.State {
 
 // State returns the pinned cluster state. The first call obtains the state from the callback now.
 // If the callback returns an error, the state may be stale, and CatchUpError reports that error.
-func (tr *Tracker) State(now func() (*clusterview.State, error)) *clusterview.State {
+func (tr *Tracker) State(now func() (_ *clusterview.State, staleness time.Duration, _ error)) *clusterview.State {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	if tr.state == nil {
-		tr.state, tr.catchUpErr = now()
+		tr.state, tr.staleness, tr.catchUpErr = now()
 	}
 	return tr.state
 }
@@ -65,6 +69,14 @@ func (tr *Tracker) CatchUpError() error {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	return tr.catchUpErr
+}
+
+// Staleness returns 0 if the state was current when it was pinned. If the controllers could not confirm
+// that, it returns the age of the oldest commit that the state may lack.
+func (tr *Tracker) Staleness() time.Duration {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.staleness
 }
 
 // ResetIfStale unpins the state if pinning reported an error, so that the next statement retries.

@@ -101,7 +101,7 @@ type Services struct {
 	Files               Files
 	DeepStoreURI        func() string
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
-	CatchUp             func(CatchUpMode) error
+	CatchUp             func(CatchUpMode) (staleness time.Duration, err error)
 	Spill               *resource.Spill
 	Rules               func() *resource.Rules
 	Now                 func() time.Time

@@ -3,6 +3,7 @@ package stmt
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -58,6 +59,7 @@ type Execution struct {
 	Watch         *authz.Watch
 	HasHiddenData bool // a policy hides rows or values from the statement
 
+	stale         []string // the warnings about staleness that have been queued as notices
 	workloadClass *resource.Rule
 	releaseSlot   func() // releases the admission slot; nil without one
 	caughtUp      bool   // the broker has already waited for recent commits on behalf of this statement
@@ -162,6 +164,24 @@ func (ex *Execution) ClientError(err error) error {
 // Notice queues a message for the client.
 func (ex *Execution) Notice(severity, code, message string) {
 	ex.Notices = append(ex.Notices, Notice{severity, code, message})
+}
+
+// Stale returns the warnings, so far, that the result may lack recent rows. It also queues the new ones
+// as notices.
+func (ex *Execution) Stale() []string {
+	if ex.Runner != nil {
+		ex.warnStale(ex.Runner.Stale())
+	}
+	return ex.stale
+}
+
+func (ex *Execution) warnStale(warnings []string) {
+	for _, w := range warnings {
+		if !slices.Contains(ex.stale, w) {
+			ex.stale = append(ex.stale, w)
+			ex.Notice("WARNING", sqlerr.StaleResult, w)
+		}
+	}
 }
 
 // RedactRow removes the row values from a constraint violation, in place.

@@ -196,6 +196,7 @@ func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *sn
 		Imported:       name != "" && name == env.Txn.Imported,
 		Reading:        reading,
 		CatchUp:        env.CatchUpFunc(ex),
+		MaxStaleness:   p.MaxStaleness,
 		SystemTime:     p.SystemTime,
 		ValidTime:      p.ValidTime,
 		Present:        env.Present,

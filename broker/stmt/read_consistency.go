@@ -1,6 +1,10 @@
 package stmt
 
-import "github.com/alluviumdb/alluvium/broker/settings"
+import (
+	"time"
+
+	"github.com/alluviumdb/alluvium/broker/settings"
+)
 
 // A broker learns of another broker's commit shortly after that broker's client does. Behind a load
 // balancer, a client can therefore reach a broker that has not seen the client's own write. To
@@ -11,9 +15,11 @@ import "github.com/alluviumdb/alluvium/broker/settings"
 type CatchUpMode int
 
 const (
-	// CatchUpWrites waits, on a best-effort basis, for the writes that other brokers have
-	// committed.
-	CatchUpWrites CatchUpMode = iota
+	// CatchUpNone does not wait. It only reports whether the broker has lost contact with the controllers.
+	CatchUpNone CatchUpMode = iota
+	// CatchUpWrites waits for the writes that other brokers have committed. If no controller responds
+	// in time, it reports how stale the broker's state may be.
+	CatchUpWrites
 	// CatchUpDefinitions is like CatchUpWrites, but also waits for changes made through the
 	// controller's HTTP API. It therefore applies even in a cluster with a single broker.
 	CatchUpDefinitions
@@ -27,30 +33,31 @@ const (
 )
 
 // CatchUpFunc returns the function with which a statement waits for changes committed through other
-// brokers, as read_consistency requires. It returns nil if the statement need not wait.
-func (env *Env) CatchUpFunc(ex *Execution) func() error { return env.catchUpFunc(ex, false) }
+// brokers, as read_consistency requires (see leaf.Options.CatchUp). It returns nil if the statement
+// need not wait.
+func (env *Env) CatchUpFunc(ex *Execution) func() (time.Duration, error) {
+	return env.catchUpFunc(ex, false)
+}
 
 // catchUpFunc is like CatchUpFunc. anyTable is true if the statement fixes a snapshot in which later
 // statements can read tables that it does not read itself.
-func (env *Env) catchUpFunc(ex *Execution, anyTable bool) func() error {
+func (env *Env) catchUpFunc(ex *Execution, anyTable bool) func() (time.Duration, error) {
 	if env.CatchUp == nil || ex.caughtUp {
 		return nil
 	}
-	switch env.Settings.Parsed().Consistency {
-	case settings.ReadLinearizable:
-		return func() error { return env.CatchUp(CatchUpStrict) }
-	case settings.ReadLatest:
-		if ex.Prepared.Kind == KindDDL {
-			return func() error { return env.CatchUp(CatchUpDefinitions) }
-		}
-		if ex.Prepared.IsWrite() {
-			return func() error { return env.CatchUp(CatchUpBeforeWrite) }
-		}
-		if anyTable || ex.Prepared.readsWritableTables() {
-			return func() error { return env.CatchUp(CatchUpWrites) }
-		}
+	mode := CatchUpNone
+	switch level := env.Settings.Parsed().Consistency; {
+	case level == settings.ReadLinearizable:
+		mode = CatchUpStrict
+	case level != settings.ReadLatest:
+	case ex.Prepared.Kind == KindDDL:
+		mode = CatchUpDefinitions
+	case ex.Prepared.IsWrite():
+		mode = CatchUpBeforeWrite
+	case anyTable || ex.Prepared.readsWritableTables():
+		mode = CatchUpWrites
 	}
-	return nil
+	return func() (time.Duration, error) { return env.CatchUp(mode) }
 }
 
 // catchUpBeforeReplan waits for all committed DDL if read_consistency is linearizable, so that a
@@ -60,7 +67,7 @@ func (env *Env) catchUpBeforeReplan(ex *Execution) error {
 	if env.CatchUp == nil || ex.caughtUp || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
 		return nil
 	}
-	err := env.CatchUp(CatchUpStrict)
+	_, err := env.CatchUp(CatchUpStrict)
 	ex.caughtUp = err == nil
 	return err
 }

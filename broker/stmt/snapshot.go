@@ -3,7 +3,9 @@ package stmt
 import (
 	"cmp"
 	"slices"
+	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -15,16 +17,17 @@ import (
 // TakeSnapshot fixes the snapshot of a REPEATABLE READ or SERIALIZABLE transaction that has none
 // yet. The session calls it before it executes a query, a write or DDL, whether or not that
 // statement reads a table.
-func (env *Env) TakeSnapshot(ex *Execution) error {
+func (env *Env) TakeSnapshot(ex *Execution) (err error) {
 	if env.ClusterState == nil || !env.Txn.Repeatable() || env.Txn.Snapshot != nil {
 		return nil
 	}
+	var staleness time.Duration
 	if catchUp := env.catchUpFunc(ex, true); catchUp != nil {
-		if err := catchUp(); err != nil {
+		if staleness, err = catchUp(); err != nil {
 			return err
 		}
 	}
-	env.Txn.TakeSnapshot(env.ClusterState())
+	env.Txn.TakeSnapshot(env.ClusterState(), staleness)
 	return nil
 }
 
@@ -36,18 +39,22 @@ func (env *Env) ExportSnapshot(ctx *fn.Context, ex *Execution) (string, error) {
 	}
 	tracker := cmp.Or(env.Txn.ReadSnapshot(false), &snapshot.Tracker{})
 	if catchUp := env.catchUpFunc(ex, true); catchUp != nil && !env.Txn.Repeatable() {
-		if err := catchUp(); err != nil {
+		staleness, err := catchUp()
+		if err != nil {
 			return "", err
 		}
+		tracker.State(func() (*clusterview.State, time.Duration, error) { return env.ClusterState(), staleness, nil })
 	}
 	c, privileges := env.Catalog(), env.Authz.Privileges()
-	snap, err := env.OpenRunnerAt(ex, false, "", tracker).ExportSnapshot(ctx, func(table uint32) bool {
+	runner := env.OpenRunnerAt(ex, false, "", tracker)
+	snap, err := runner.ExportSnapshot(ctx, func(table uint32) bool {
 		if privileges.Superuser() {
 			return true
 		}
 		o, ok := c.ProtectedStorage(table)
 		return ok && privileges.OnAnyColumn(o).Has(access.Select)
 	})
+	ex.warnStale(runner.Stale())
 	return snap.String(), err
 }
 

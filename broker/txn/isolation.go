@@ -3,6 +3,7 @@ package txn
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -33,9 +34,10 @@ func (tx *Txn) ReadSnapshot(paused bool) *snapshot.Tracker {
 	return tx.Snapshot
 }
 
-// TakeSnapshot makes st the snapshot of a REPEATABLE READ or SERIALIZABLE transaction.
-func (tx *Txn) TakeSnapshot(st *clusterview.State) {
-	tx.Snapshot, tx.snapshotHead = snapshot.NewTracker(st), st.Head()
+// TakeSnapshot makes st the snapshot of a REPEATABLE READ or SERIALIZABLE transaction. For staleness,
+// see snapshot.Tracker.Staleness.
+func (tx *Txn) TakeSnapshot(st *clusterview.State, staleness time.Duration) {
+	tx.Snapshot, tx.snapshotHead = snapshot.NewTracker(st, staleness), st.Head()
 }
 
 // DefinitionIndex returns the log index whose table definitions a query on the named snapshot sees.

@@ -84,6 +84,7 @@ const (
 	StoppedPartition       = "01A02"
 	PastErased             = "01A03"
 	NotCoveredByTag        = "01A04"
+	StaleResult            = "01A05"
 
 	// Codes specific to temporal tables.
 	PeriodTaken    = "TM001"

@@ -22,6 +22,8 @@ var States = []State{
 		"A query as of a tag uses the current version of a table, view or function, because the tag did not capture that object. " +
 			"The result can therefore change over time.",
 		"For reproducible results, read only bitemporal tables. Define the calculation in a view before you create the tag."},
+	{"01A05", "stale_result", "The result may lack recent rows, because no replica is current with the stream or the controllers are unreachable.",
+		"Check `system.consumers` and the controllers. To get an error instead, set `max_staleness`."},
 	{"02000", "no_data", "The statement found no data to operate on.", ""},
 	{"08003", "connection_does_not_exist", "The connection is closed.", "Reconnect."},
 	{"08006", "connection_failure", "Another process in the cluster is unreachable.", "Retry. Check `system.instances` for unresponsive processes."},
@@ -162,7 +164,7 @@ var States = []State{
 	{"55P03", "lock_not_available", "Another session holds the lock.", "Retry."},
 	{"57014", "query_canceled", "The statement was canceled or exceeded statement_timeout.", ""},
 	{"57P01", "admin_shutdown", "The broker is shutting down.", "Connect to another broker."},
-	{"57P03", "cannot_connect_now", "The broker is starting or draining.", "Connect to another broker."},
+	{"57P03", "cannot_connect_now", "The broker is starting, draining or cut off from the controllers.", "Connect to another broker."},
 	{"57P05", "idle_session_timeout", "The session was terminated because it was idle for too long.", "Reconnect."},
 	{"58000", "system_error", "A system operation failed.", "Check the log of the process that the message names."},
 	{"58030", "io_error", "Some segments, or the servers that hold them, are unavailable.",

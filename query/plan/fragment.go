@@ -2,6 +2,7 @@ package plan
 
 import (
 	"errors"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -60,6 +61,9 @@ type Fragment struct {
 	// EncodeBuildSides encodes, in at most limit bytes, the build rows that can match the
 	// fragment's segments. It is used only on the broker and may be nil.
 	EncodeBuildSides func(limit int) ([][]byte, error)
+	// OnStart, if not nil, is called before the first batch if the fragment reads consuming segments
+	// of a stream. It is not part of the wire format.
+	OnStart func([]ReadPosition)
 	// Fence identifies the cluster state used for planning. It is sent in the request, outside the
 	// encoded fragment.
 	Fence Fence
@@ -107,6 +111,14 @@ type Fence struct {
 // ErrFenced is wrapped by the error of a server that cannot satisfy a Fence. The fragment can be
 // retried on another replica, or later.
 var ErrFenced = errors.New("the server's cluster state is out of sync with the query plan")
+
+// ReadPosition is where a scan ends in a stream partition.
+type ReadPosition struct {
+	Partition uint32
+	Seq       uint64 // sequence number after the last row
+	// Staleness bounds the age of the records that the stream has and the scan does not see.
+	Staleness time.Duration
+}
 
 // SnapshotMark is the read limit for one table partition: rows whose sequence number (_seq) is Seq
 // or higher are not visible.

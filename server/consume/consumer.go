@@ -133,6 +133,9 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 		reporter: newProgressReporter(rt, seg), stops: stopReporter{env: s.env, tableName: table.Name, seg: seg},
 	}
 	c.beforePublish = c.persistWatermark
+	if !schema.IsWritePartition(seg.Partition) {
+		c.reader.Tracker = rt.Track(seg.Partition, time.UnixMicro(seg.CreatedMicros))
+	}
 	c.keys = s.keys.Attach(c.h, t.Def)
 	c.keys.RewindTo(seg.FirstSeq + uint64(live.Rows()))
 	c.h.SetConsuming(live, j)

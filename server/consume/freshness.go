@@ -3,6 +3,7 @@ package consume
 import (
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -26,6 +27,41 @@ func (s *Service) Freshness(segs []segment.Segment) int64 {
 		}
 	}
 	return oldest
+}
+
+// Staleness returns how far this server is behind the stream in a partition that it consumes.
+func (s *Service) Staleness(table, partition uint32) time.Duration {
+	if rt := s.runtime(table); rt != nil {
+		if tracker := rt.Tracker(partition); tracker != nil {
+			return tracker.Staleness()
+		}
+	}
+	return 0
+}
+
+// lagThreshold is the staleness from which brokers should prefer other replicas. A healthy replica
+// stays below it, and brokers ask often enough to leave a replica before it is two seconds behind.
+const lagThreshold = 1200 * time.Millisecond
+
+// Progress returns the stream partitions whose consumers have fallen behind, and all stream
+// partitions that this server reads as a feeder.
+func (s *Service) Progress() (lagging, fed []*pb.PartitionProgress) {
+	for _, c := range s.All() {
+		if c.reader.Tracker == nil {
+			continue
+		}
+		if staleness := c.reader.Tracker.Staleness(); staleness > lagThreshold {
+			lagging = append(lagging, &pb.PartitionProgress{
+				TableId: c.table.ID, Partition: c.seg.Partition, Rows: c.nextSeq(), StalenessMillis: staleness.Milliseconds(),
+			})
+		}
+	}
+	for _, rt := range s.runtimes() {
+		if rt.Def().Source() == schema.SourceStreamAndSQL {
+			fed = append(fed, rt.feed.Progress()...)
+		}
+	}
+	return lagging, fed
 }
 
 // watchMoveTime is how long the cluster state watch may be disconnected while it fails over to

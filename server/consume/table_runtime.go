@@ -153,6 +153,9 @@ var _ ingest.Events = streamEvents{}
 // FetchRetry implements ingest.Events.
 func (e streamEvents) FetchRetry(partition uint32, attempt int, err error) {
 	s, def := e.rt.svc, e.rt.Def()
+	if tracker := e.rt.Tracker(partition); tracker != nil {
+		tracker.FetchFailed()
+	}
 	state := streams.ConsumerRetrying
 	if errors.Is(err, ingest.ErrUnknownPartition) {
 		state = streams.ConsumerNoPartition

@@ -80,6 +80,30 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 	}
 }
 
+// measureStaleness returns a read position, still without its sequence number, for each of
+// f.ReadWatermarks. It returns nil unless they are stream partitions. Call it before acquiring the
+// segments, which then have at least the rows that the staleness promises.
+func (s *Service) measureStaleness(f *plan.Fragment) (positions []plan.ReadPosition) {
+	for _, m := range f.ReadWatermarks {
+		if f.OnStart == nil || schema.IsWritePartition(m.Partition) {
+			return nil
+		}
+		positions = append(positions, plan.ReadPosition{Partition: m.Partition, Staleness: s.consumers.Staleness(f.Leaf.Table.ID, m.Partition)})
+	}
+	return positions
+}
+
+// reportStart completes the result of measureStaleness with the ends of the acquired segments, and
+// passes it to f.OnStart.
+func reportStart(f *plan.Fragment, positions []plan.ReadPosition, ends []stats.ReadWatermark) {
+	for i := range positions {
+		positions[i].Seq = ends[i].Rows
+	}
+	if len(positions) > 0 {
+		f.OnStart(positions)
+	}
+}
+
 // partitionEnds returns, for each partition named in marks, the sequence number after that
 // partition's last row in segs.
 func partitionEnds(segs []segment.Segment, marks []plan.SnapshotMark) []stats.ReadWatermark {

@@ -37,6 +37,8 @@ type Config struct {
 type Consumers interface {
 	// Freshness returns the Unix ms up to which all consuming segments in segs have rows, or 0.
 	Freshness(segs []segment.Segment) int64
+	// Staleness returns how far this server is behind the stream in a partition.
+	Staleness(table, partition uint32) time.Duration
 	// AtEnd reports whether a partition had no more records at some point after the given time.
 	AtEnd(table, partition uint32, after time.Time) bool
 	// ExpectsWrites reports whether the committed rows up to seq are worth waiting for.
@@ -103,12 +105,14 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	if f.Stage != nil {
 		return s.runStage(ctx, end, f, emit)
 	}
+	positions := s.measureStaleness(f)
 	// Acquire the segments before looking up the table. Acquiring waits for them to arrive, and by
 	// then this server's cluster view also contains their table.
 	segs, watermarks, err := s.acquireMonotonic(ctx, f)
 	if err != nil {
 		return stats.Leaf{}, err
 	}
+	reportStart(f, positions, watermarks)
 	if len(f.UncommittedBlocks) > 0 {
 		own, err := s.uncommitted.Segments(ctx, f)
 		if err != nil {

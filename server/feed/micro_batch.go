@@ -78,9 +78,12 @@ func (f *feeder) spill(mb *microBatch) error {
 
 // runCommits commits micro-batches in order.
 func (f *feeder) runCommits() error {
+	defer f.feed.committingSince.Store(nil)
 	for {
+		f.feed.committingSince.Store(nil)
 		select {
 		case mb := <-f.batches:
+			f.feed.committingSince.Store(new(time.Now()))
 			if err := f.commit(mb); err != nil {
 				return err
 			}

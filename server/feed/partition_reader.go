@@ -87,6 +87,7 @@ func (f *feeder) newPartitionReader(p ingest.Partition, at *pb.StreamPosition) (
 
 // run reads the partition to its end, or until the reader is stopped.
 func (r *partitionReader) run() {
+	r.reader.Tracker = r.f.feed.Track(r.part.ID, time.Time{})
 	var wait retry.Backoff
 	for r.ctx.Err() == nil {
 		before := r.at

@@ -101,6 +101,8 @@ type Feed struct {
 	status    feedStatus
 	leases    *leaseTable
 	announced atomic.Uint64 // version of the status that the peers were last sent
+	// committingSince is when the commit in progress began, or nil.
+	committingSince atomic.Pointer[time.Time]
 }
 
 // NewFeed returns a feed that is idle until Run. events receives the notifications of its source.
@@ -121,6 +123,21 @@ func (fd *Feed) impaired() bool {
 // Unavailable reports whether another server should be elected instead of this one.
 func (fd *Feed) Unavailable() bool {
 	return fd.impaired() || fd.env.Draining.Load() && fd.leases.status().Health == pb.FeederHealth_FEEDER_IDLE
+}
+
+// Progress returns the staleness of each stream partition that this server reads. It includes the
+// time for which a commit has been held up, but not the wait until a commit is due.
+func (fd *Feed) Progress() (out []*pb.PartitionProgress) {
+	var heldUp time.Duration
+	if since := fd.committingSince.Load(); since != nil {
+		heldUp = time.Since(*since)
+	}
+	for partition, tracker := range fd.Trackers {
+		if tracker.Reading() {
+			out = append(out, &pb.PartitionProgress{TableId: fd.Def().ID, Partition: partition, StalenessMillis: max(tracker.Staleness(), heldUp).Milliseconds()})
+		}
+	}
+	return out
 }
 
 // PendingErrors returns the rejected records that are not stored in any segment yet.

@@ -13,6 +13,10 @@ import (
 // Reader reads one stream partition for a consumer, a replay or a feeder. The zero value is closed,
 // and a closed Reader can be opened again. It is not safe for concurrent use.
 type Reader struct {
+	// Tracker, if not nil, follows the reader's progress. Set it while the reader is closed. A batch
+	// counts as processed when Fetch next turns to the stream.
+	Tracker *StalenessTracker
+
 	src       ingest.Source
 	partition uint32
 	conn      ingest.Reader      // nil if closed
@@ -29,6 +33,9 @@ func (r *Reader) Open(ctx context.Context, src ingest.Source, partition uint32, 
 		return err
 	}
 	r.src, r.partition, r.conn = src, partition, conn
+	if r.Tracker != nil {
+		r.Tracker.opened(at.Offset)
+	}
 	return nil
 }
 
@@ -36,6 +43,9 @@ func (r *Reader) Open(ctx context.Context, src ingest.Source, partition uint32, 
 func (r *Reader) Close() {
 	if r.conn != nil {
 		r.conn.Close()
+		if r.Tracker != nil {
+			r.Tracker.closed()
+		}
 	}
 	r.conn, r.unread = nil, nil
 }
@@ -46,6 +56,10 @@ func (r *Reader) Fetch(ctx context.Context) (b *ingest.RawBatch, idle bool, err 
 	if n := len(r.unread); n > 0 {
 		b, r.unread = r.unread[n-1], r.unread[:n-1]
 		return b, false, nil
+	}
+	if r.Tracker != nil {
+		r.Tracker.beginFetch(r.conn)
+		defer func() { r.Tracker.endFetch(b, idle) }()
 	}
 	b, err = r.conn.Fetch(ctx)
 	return b, err != nil && errors.Is(err, ctx.Err()), err

@@ -5,6 +5,7 @@ package streams
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +31,7 @@ type Table struct {
 	env        *instance.Env
 	connect    OpenSource
 	definition atomic.Pointer[schema.Table]
+	trackers   sync.Map // *StalenessTracker by partition ID
 }
 
 // NewTable returns the state of a table that is ingested until ctx is canceled.

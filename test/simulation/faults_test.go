@@ -83,7 +83,6 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 						kind.inbound && to == m.name && strings.HasPrefix(from, link.peers)
 				}})
 			})
-			faults[len(faults)-1].StallsIngestion = link.peers == streamHost
 		}
 	}
 	return faults

@@ -30,6 +30,8 @@ type Result struct {
 	Affected int64
 	// Text holds the values of text columns, in row order. They are 0 in Rows.
 	Text []string
+	// Stale is true if the broker warned that the result may be stale.
+	Stale bool
 }
 
 // DialFunc opens a network connection, like net.Dialer.DialContext.
@@ -43,22 +45,27 @@ func Connect(ctx context.Context, dial DialFunc, addr, password string) (Conn, e
 	}
 	cfg.DialFunc = pgconn.DialFunc(dial)
 	cfg.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
-	conn, err := pgconn.ConnectConfig(ctx, cfg)
-	if err != nil {
+	c := &pgConn{}
+	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { c.stale = c.stale || n.Code == "01A05" }
+	if c.conn, err = pgconn.ConnectConfig(ctx, cfg); err != nil {
 		return nil, err
 	}
-	return pgConn{conn}, nil
+	return c, nil
 }
 
-type pgConn struct{ conn *pgconn.PgConn }
+type pgConn struct {
+	conn  *pgconn.PgConn
+	stale bool // the current statement has received the warning stale_result
+}
 
-func (c pgConn) Exec(ctx context.Context, sql string) (Result, error) {
+func (c *pgConn) Exec(ctx context.Context, sql string) (Result, error) {
+	c.stale = false
 	results, err := c.conn.Exec(ctx, sql).ReadAll()
 	if err != nil {
 		return Result{}, err
 	}
 	last := results[len(results)-1]
-	out := Result{Affected: last.CommandTag.RowsAffected()}
+	out := Result{Affected: last.CommandTag.RowsAffected(), Stale: c.stale}
 	for _, values := range last.Rows {
 		row := make([]int64, len(values))
 		for i, value := range values {
@@ -76,7 +83,7 @@ func (c pgConn) Exec(ctx context.Context, sql string) (Result, error) {
 	return out, nil
 }
 
-func (c pgConn) Close() { c.conn.Conn().Close() }
+func (c *pgConn) Close() { c.conn.Conn().Close() }
 
 // sqlState returns the SQLSTATE of an error, or "" if the broker did not respond.
 func sqlState(err error) string {
@@ -99,6 +106,8 @@ type client struct {
 	// positions are the highest stream positions that the current connection has returned, by
 	// partition. A restarted broker may return lower ones, so a broken connection resets them.
 	positions map[int]int64
+	// stale is true if the latest call of read returned a warning that its result may be stale.
+	stale bool
 	// inTransaction is true between BEGIN and the end of the transaction block.
 	inTransaction bool
 	// final is set once writers have stopped: every record of a stream must then be visible.
@@ -127,7 +136,7 @@ func (h horizon) covers(acked time.Time) bool {
 	return !acked.IsZero() && acked.Before(h.end) && !h.lost.contains(acked)
 }
 
-// horizon returns the horizon of a linearizable read that starts now.
+// horizon returns the horizon of a read that starts now.
 func (c *client) horizon() horizon { return horizon{end: time.Now(), lost: c.runner.lost} }
 
 // exec runs a statement on the client's broker with the default read consistency.
@@ -143,6 +152,7 @@ func (c *client) read(ctx context.Context, format string, args ...any) ([][]int6
 	if err != nil && ctx.Err() == nil && before.promisesReads(c.broker) && c.runner.phase.Load().promisesReads(c.broker) {
 		return nil, violationf("a read failed with at most one faulty node: %v", err)
 	}
+	c.stale = res.Stale
 	return res.Rows, err
 }
 

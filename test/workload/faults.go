@@ -22,9 +22,6 @@ type Fault struct {
 	Exclusive bool
 	// Outage marks a fault that affects several nodes, so that any statement may fail.
 	Outage bool
-	// StallsIngestion marks a fault that keeps a server from reading its streams while it still
-	// answers queries.
-	StallsIngestion bool
 	// Inject starts the fault and returns the function that ends it. Neither may wait for the cluster
 	// to recover unless the fault is exclusive, because other faults can prevent that.
 	Inject func(victim string) (heal func())
@@ -38,8 +35,6 @@ type phase struct {
 	// available is true if at most one node has been faulty since the cluster last converged.
 	available bool
 	victim    string
-	// ingestionStalled is true if a replica may serve stale stream rows.
-	ingestionStalled bool
 	// strict is true if statements may fail only because of transaction conflicts.
 	strict bool
 	// since is when the latest fault began or ended.
@@ -141,8 +136,7 @@ func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	available := len(round) == 1 && !round[0].fault.Outage && r.cfg.Replication != 1
 	beginPhase := func() {
-		r.phase.Store(&phase{available: available, victim: round[0].victim,
-			ingestionStalled: round[0].fault.StallsIngestion, since: time.Now(), busy: busy})
+		r.phase.Store(&phase{available: available, victim: round[0].victim, since: time.Now(), busy: busy})
 	}
 	var elapsed time.Duration
 	for _, e := range events {

@@ -16,25 +16,9 @@ import (
 // flushTime is the age at which a stream segment is sealed.
 const flushTime = 20 * time.Second
 
-// maxBrokerSkew returns how long a stream position that one broker has returned may remain invisible
-// through another broker while at most one node is faulty.
-//
-// Reads are monotonic only per broker, so the skew is the lag between replicas.
-func (p *phase) maxBrokerSkew() time.Duration {
-	const replicaLag = 2 * time.Second
-	switch {
-	case p.ingestionStalled:
-		// The stalled server keeps serving stale rows until the other replica seals the segment.
-		return flushTime + replicaLag
-	case strings.HasPrefix(p.victim, "controller"):
-		// While the controllers have no leader, no segment can be committed, and each replica
-		// pauses ingestion once its consuming segment exceeds twice the flush threshold. Replicas
-		// fetch batches of different sizes, so they pause at different offsets until a leader is
-		// elected.
-		return writeRecoveryTime
-	}
-	return replicaLag
-}
+// maxStaleness is how long a stream position that one read has returned may remain invisible to others.
+// With more than one faulty node, a read may exceed it if it carries a warning.
+const maxStaleness = 2 * time.Second
 
 // topic produces the records of one table and tracks the positions that reads have returned.
 type topic struct {
@@ -42,8 +26,8 @@ type topic struct {
 	table   string
 	options string
 	record  func(partition int, seq int64) string
-	// committed is true if the table ingests records through transaction commits. A broker may
-	// learn of a commit late, so the maxBrokerSkew check is skipped for such a table.
+	// committed is true if the table ingests records through transaction commits. A broker cannot
+	// learn of commits during an election, so a warning always excuses a stale read of such a table.
 	committed bool
 
 	mu       sync.Mutex
@@ -85,7 +69,7 @@ func (t *topic) write(_ context.Context, c *client) error {
 
 // checkPositions validates the result of a read that began at started. positions holds the number
 // of the last visible record of each partition. It must not exceed what was produced, decrease for
-// one client, or lag other reads for longer than maxBrokerSkew.
+// one client, or lag other reads for longer than maxStaleness.
 func (t *topic) checkPositions(c *client, started time.Time, positions map[int]int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,9 +84,9 @@ func (t *topic) checkPositions(c *client, started time.Time, positions map[int]i
 			return fmt.Errorf("partition %d has ingested only %d of %d records", partition, position, produced)
 		}
 		c.positions[partition] = position
-		if p := c.runner.phase.Load(); !t.committed && p.promisesReads(c.broker) {
+		if !c.stale || !t.committed && c.runner.phase.Load().promisesReads(c.broker) {
 			for i := len(history) - 1; i >= 0 && history[i].position > position; i-- {
-				if age := started.Sub(history[i].at); age > p.maxBrokerSkew() {
+				if age := started.Sub(history[i].at); age > maxStaleness {
 					return violationf("partition %d is at record %d, but a read returned %d already %v earlier", partition, position, history[i].position, age)
 				}
 			}

@@ -72,20 +72,24 @@ func (l *ledger) check(ctx context.Context, c *client) error {
 		first = end - ledgerWindow
 	}
 	const query = "SELECT batch, count(*), sum(line)::bigint FROM ledger WHERE batch >= %d AND batch < %d GROUP BY batch"
-	// A read with the default consistency may be stale, but must succeed even if one node is
-	// faulty.
+	// A read with the default consistency must succeed even if one node is faulty. It may be stale only
+	// if it says so.
+	required := c.horizon()
 	rows, err := c.read(ctx, query, first, end)
 	if err != nil {
 		return err
 	}
-	if err := l.checkBatches(rows, first, end, horizon{}); err != nil {
-		return err
+	if c.stale {
+		required = horizon{}
 	}
-	horizon := c.horizon()
+	if err := l.checkBatches(rows, first, end, required); err != nil {
+		return fmt.Errorf("default read: %w", err)
+	}
+	required = c.horizon()
 	if rows, err = c.readLinearizable(ctx, query, first, end); err != nil {
 		return err
 	}
-	return l.checkBatches(rows, first, end, horizon)
+	return l.checkBatches(rows, first, end, required)
 }
 
 // checkBatches checks the result for the batches in [first, end). The batches that horizon covers must

@@ -157,22 +157,22 @@ func TestScheduleStaysWithinWhatTheClusterSurvives(t *testing.T) {
 	}
 }
 
-func TestBrokerSkew(t *testing.T) {
+func TestStaleness(t *testing.T) {
 	for _, tc := range []struct {
-		victim    string
-		stalled   bool
-		age       time.Duration
-		violation bool
+		available, warned bool
+		age               time.Duration
+		violation         bool
 	}{
-		{"server-0", false, time.Second, false}, {"server-0", false, 3 * time.Second, true},
-		{"server-0", true, flushTime, false}, {"server-0", true, 2 * flushTime, true},
-		{"controller-0", false, 3 * time.Second, false}, {"controller-0", false, flushTime, true},
+		{true, false, time.Second, false}, {true, false, 3 * time.Second, true}, {true, true, 3 * time.Second, true},
+		{false, false, 3 * time.Second, true}, {false, true, flushTime, false},
 	} {
 		now, cfg := time.Now(), Config{Brokers: 1}
 		w, r := newEvents(&cannedCluster{}, cfg), newRunner(&cannedCluster{}, cfg)
 		w.produced[0], w.observed[0] = 4, []observation{{now.Add(-tc.age), 4}}
-		r.phase.Store(&phase{available: true, victim: tc.victim, ingestionStalled: tc.stalled})
-		if err := w.checkPositions(r.newClient(0), now, map[int]int64{0: 3}); isViolation(err) != tc.violation {
+		r.phase.Store(&phase{available: tc.available})
+		c := r.newClient(0)
+		c.stale = tc.warned
+		if err := w.checkPositions(c, now, map[int]int64{0: 3}); isViolation(err) != tc.violation {
 			t.Errorf("%+v: got %v", tc, err)
 		}
 	}

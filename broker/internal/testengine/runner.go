@@ -33,6 +33,9 @@ func (r *runner) Stats() leaf.Stats {
 	return r.stats
 }
 
+// Stale implements leaf.Runner.
+func (*runner) Stale() []string { return nil }
+
 // Rows implements leaf.Runner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	segs, _ := r.c.snapshot(leaf.Table.ID)

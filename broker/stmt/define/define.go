@@ -102,7 +102,7 @@ func (h Handler) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	if wait := env.CatchUpFunc(ex); wait != nil {
 		// Wait for DDL that was committed through other brokers, so that names resolve against the
 		// latest catalog.
-		if err := wait(); err != nil {
+		if _, err := wait(); err != nil {
 			return err
 		}
 	}

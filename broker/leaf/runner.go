@@ -28,7 +28,9 @@ type Options struct {
 	// NoExchange forbids shuffling rows between servers.
 	NoExchange  bool
 	MemoryLimit int64
-	Trace       bool
+	// Spill provides disk space for resuming a large result after a server's failure. It may be nil.
+	Spill *resource.Spill
+	Trace bool
 	// Writes are the uncommitted writes that the query must see.
 	Writes *txn.WriteSet
 	// CheckConflicts returns an error if the transaction's uncommitted Writes conflict with the

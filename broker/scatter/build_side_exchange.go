@@ -68,12 +68,14 @@ func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.Grou
 }
 
 func (r *runner) joined(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	return r.runExchange(ctx, withBuildSides(nil, leaf), func(run *gatherRun) error {
-		run.done, run.emit = r.done, emit
+	rs := r.newResumer(ctx, leaf, emit)
+	defer rs.close()
+	return r.runExchange(ctx, withBuildSides(nil, leaf), rs, func(run *gatherRun) error {
+		run.done = r.done
 		if err := run.leaf(ctx, leaf, pushdown, nil); err != nil || len(run.servers) > 0 {
 			return err
 		}
-		return (&leafRun{leaf: leaf, emit: emit}).empty()
+		return (&leafRun{leaf: leaf, emit: rs.put}).empty()
 	})
 }
 

@@ -38,16 +38,18 @@ func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.
 	for _, l := range g.Leaves {
 		leaves = withBuildSides(leaves, l)
 	}
-	return r.runExchange(ctx, leaves, func(run *gatherRun) error {
-		run.done, run.emit = g.Done, func(b *column.Batch, _ bool) error { return emit(b) }
+	rs := r.newResumer(ctx, nil, func(b *column.Batch, _ bool) error { return emit(b) })
+	defer rs.close()
+	return r.runExchange(ctx, leaves, rs, func(run *gatherRun) error {
+		run.done = g.Done
 		return run.stage(ctx, g, g.Node.Input, nil, nil)
 	})
 }
 
 // runExchange runs fragments that send rows to each other. They cannot be retried individually, so
-// a retryable failure restarts all of them with fresh routes, until rows have been emitted or
-// retryTimeout has passed. prepare adds the stages and scans of each attempt.
-func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, prepare func(*gatherRun) error) error {
+// a retryable failure restarts all of them with fresh routes, until retryTimeout has passed. rs
+// receives the result. prepare adds the stages and scans of each attempt.
+func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, rs *resumer, prepare func(*gatherRun) error) error {
 	for _, leaf := range leaves {
 		parts, err := r.splitHybrid(leaf)
 		if err != nil {
@@ -59,21 +61,30 @@ func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, prepare func(
 			}
 		}
 	}
-	until := time.Now().Add(retryTimeout)
+	until, retried := time.Now().Add(retryTimeout), false
 	for st := r.pinned(); ; {
-		run := &gatherRun{r: r, st: st, id: r.opt.QueryID + "/" + strconv.FormatUint(r.s.gathers.Add(1), 36)}
+		run := &gatherRun{r: r, st: st, resumer: rs, id: r.opt.QueryID + "/" + strconv.FormatUint(r.s.gathers.Add(1), 36)}
 		err := prepare(run)
 		if err == nil {
 			err = run.run(ctx)
 		}
 		if err == nil {
 			run.reportStats()
-			return nil
+			return rs.finish()
 		}
 		if ctx.Err() != nil || timedOut(ctx, err) {
 			return run.interrupted(ctx, err)
 		}
-		if !run.canRetry(err) || !time.Now().Before(until) {
+		resumes := run.emitted() && isOutage(err)
+		if resumes || rs.active && !retried {
+			// With a second replica, try again however long the attempt has run.
+			until, retried = time.Now().Add(retryTimeout), true
+		}
+		if resumes {
+			if err := run.prepareResume(ctx, clientError(err)); err != nil {
+				return err
+			}
+		} else if !run.canRetry(err) || !time.Now().Before(until) {
 			return clientError(err)
 		}
 		r.s.fleet.RecordRetry(peers.AfterFailure)
@@ -104,6 +115,19 @@ func (r *runner) awaitRetry(ctx *fn.Context, st *clusterview.State, leaves []*pl
 		}
 	}
 	return st, nil
+}
+
+// prepareResume makes the next attempt continue the result that this one has begun to emit.
+func (r *gatherRun) prepareResume(ctx *fn.Context, cause error) error {
+	if err := r.resumer.restart(cause); err != nil {
+		return err
+	}
+	for _, s := range r.scans {
+		if err := r.r.pinInterrupted(ctx, s.of, s.run); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // canRetry reports whether another attempt may succeed.

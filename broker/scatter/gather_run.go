@@ -27,10 +27,10 @@ import (
 // runs on every server that scans a table for the plan. Receivers start before their senders, so a
 // sender that cannot find its receiver knows that the receiver has finished.
 type gatherRun struct {
-	r    *runner
-	st   *clusterview.State
-	id   string
-	emit func(b *column.Batch, finished bool) error
+	r       *runner
+	st      *clusterview.State
+	id      string
+	resumer *resumer // receives the result
 	// done, if not nil, receives each operator's statistics over all servers.
 	done func(n plan.Node, s rel.Stats)
 
@@ -50,10 +50,10 @@ type gatherRun struct {
 	complete    bool       // the result is complete
 	scanning    []string   // instances with a running scan
 
-	out       sync.Mutex // guards the fields below, serialises emit
+	out       sync.Mutex // guards the fields below, serialises the output
 	buffered  []bufferedBatch
 	bytes     int64
-	streaming bool // output has started, so no retry is possible
+	streaming bool // output has started, so a retry has to resume it
 }
 
 // stage is the part of a plan between exchanges.
@@ -333,7 +333,7 @@ func (r *gatherRun) put(b *column.Batch, finished bool) error {
 	r.out.Lock()
 	defer r.out.Unlock()
 	if r.streaming {
-		return r.emit(b, finished)
+		return r.resumer.put(b, finished)
 	}
 	r.buffered = append(r.buffered, bufferedBatch{b, finished})
 	r.bytes += column.MemoryBytes(b.Cols)
@@ -357,7 +357,7 @@ func (r *gatherRun) flushBuffered() error {
 	held := r.buffered
 	r.streaming, r.buffered = true, nil
 	for _, p := range held {
-		if err := r.emit(p.batch, p.finished); err != nil {
+		if err := r.resumer.put(p.batch, p.finished); err != nil {
 			return err
 		}
 	}

@@ -110,6 +110,7 @@ func (r *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupP
 		return nil, unserved(route.Unserved)
 	}
 	run.tally.pruned, run.tally.stats.TotalDocs = route.Pruned, route.PrunedDocs
+	r.resumer.routed(route.Parts)
 	s := &scan{run: run, parts: route.Parts}
 	if pushdown == nil || len(route.Parts) < 2 {
 		s.pushdown = pushdown

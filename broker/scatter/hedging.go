@@ -239,7 +239,11 @@ func (l *leafRun) try(
 	} else {
 		peer.Released()
 	}
-	return err, retryable && !rb.emitted()
+	if retryable && rb.emitted() {
+		l.brokeOff.Store(true)
+		return err, false
+	}
+	return err, retryable
 }
 
 // choice describes for EXPLAIN ANALYZE why a server was chosen: the reason for a hedge, or the

@@ -30,6 +30,10 @@ type leafRun struct {
 	// aggregates.
 	pushdown *plan.GroupPushdown
 	emit     func(b *column.Batch, finished bool) error
+	// resumer is behind emit, or nil. brokeOff is set if a server failed after its response had begun
+	// to stream, which only the resumer can repair.
+	resumer  *resumer
+	brokeOff atomic.Bool
 	until    time.Time    // retry deadline
 	buffered atomic.Int64 // total bytes buffered from all servers' responses
 	// positions is true if the run returns no rows and only fetches how far each consuming
@@ -90,6 +94,7 @@ func (l *leafRun) scatter(ctx *fn.Context, st *clusterview.State) error {
 	if len(route.Parts) == 0 {
 		return l.empty()
 	}
+	l.resumer.routed(route.Parts)
 	if a := l.groupPartitioning(route); a != nil {
 		return l.runPartitionWise(ctx, st, route.Parts, a)
 	}

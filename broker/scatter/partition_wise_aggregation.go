@@ -152,6 +152,9 @@ func (l *leafRun) runPartitionWise(ctx *fn.Context, st *clusterview.State, parts
 		}
 		return rest.parts(ctx, st, others, nil)
 	})
+	if rest.brokeOff.Load() {
+		l.brokeOff.Store(true)
+	}
 	l.tally.stats.Merge(rest.tally.withoutSegmentCounts())
 	l.tally.lines = append(l.tally.lines, rest.tally.lines...)
 	l.tally.missing = append(l.tally.missing, rest.tally.missing...)

@@ -22,7 +22,7 @@ var errLostRace = errors.New("another replica responded first")
 
 // responseBuffer holds the batches of one request attempt until the attempt completes, so that
 // retries and hedges never emit a row twice. If the leaf exceeds its buffer limit, the attempt
-// starts streaming and can no longer be retried.
+// starts streaming and can no longer be retried on its own (see resumer).
 type responseBuffer struct {
 	l    *leafRun
 	race *hedgeRace // picks the winning attempt; nil if the request cannot be hedged

@@ -4,9 +4,9 @@
 // broker's operators. It also coordinates exchanges, in which servers send rows to each other. A
 // query's pinned state is the cluster state at its first read, which all its leaves start from.
 //
-// Each segment contributes exactly once, despite retries and hedged requests. If a segment is
-// unavailable, the query fails with an error that names the segment or its server, unless partial
-// results are allowed.
+// Each row is returned exactly once, despite retries, hedged requests and resumed results. If a
+// segment is unavailable, the query fails with an error that names the segment or its server, unless
+// partial results are allowed.
 //
 // Lock order: responseBuffer.mu, then hedgeRace.mu, leafRun.mu, runner.mu or readWatermarks.mu.
 package scatter
@@ -265,19 +265,32 @@ func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, pushdown *plan.G
 	if err := r.admit(leaf.Table); err != nil {
 		return err
 	}
-	st := r.pinned()
-	run, err := r.attempt(ctx, st, of != leaf, func() *leafRun {
-		run := &leafRun{leaf: leaf, pushdown: pushdown, emit: emit}
-		if of == leaf {
-			run.codes.Store(leaf.Codes)
+	rs := r.newResumer(ctx, leaf, emit)
+	defer rs.close()
+	for st := r.pinned(); ; st = r.s.view.State() {
+		run, err := r.attempt(ctx, st, of != leaf, func() *leafRun {
+			run := &leafRun{leaf: leaf, pushdown: pushdown, emit: rs.put, resumer: rs}
+			if of == leaf && rs.cause == nil {
+				run.codes.Store(leaf.Codes)
+			}
+			return run
+		})
+		if err != nil && run.brokeOff.Load() && isOutage(err) && ctx.Err() == nil {
+			if err = rs.restart(err); err == nil {
+				err = r.pinInterrupted(ctx, of, run)
+			}
+			if err == nil {
+				r.s.fleet.RecordRetry(peers.AfterFailure)
+				continue
+			}
 		}
-		return run
-	})
-	r.addLeafStats(of, leaf, &run.tally)
-	if err == nil {
+		r.addLeafStats(of, leaf, &run.tally)
+		if err != nil {
+			return err
+		}
 		r.recordSnapshot(of, run)
+		return rs.finish()
 	}
-	return err
 }
 
 // attempt creates a leafRun by calling make, and executes it. If the route is stale or incomplete,

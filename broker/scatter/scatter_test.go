@@ -272,8 +272,8 @@ func TestOutageIsNamed(t *testing.T) {
 	f("query error", sqlerr.New(sqlerr.DivisionByZero, "division by zero"), sqlerr.DivisionByZero, "division by zero")
 }
 
-// A response that breaks off is retried without duplicate rows, unless it has exceeded the buffer
-// and started streaming.
+// A response that breaks off is retried without duplicate rows. If it has exceeded the buffer
+// and started streaming, the retry must produce the same rows.
 func TestTruncatedResponses(t *testing.T) {
 	f := func(name string, bytes int, want string, ok bool) {
 		t.Run(name, func(t *testing.T) {

@@ -294,6 +294,13 @@ func (l *leafRun) recordReadPosition(partition uint32, seq uint64) {
 	l.ends[partition] = max(l.ends[partition], seq)
 }
 
+func (l *leafRun) hasReadPosition(partition uint32) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, known := l.ends[partition]
+	return known
+}
+
 // buildSnapshot returns a table's snapshot entry, which consists of the given Raft log index and
 // the row position up to which this scan has read each partition.
 func (l *leafRun) buildSnapshot(table uint32, index uint64) *snapshot.Table {
@@ -304,7 +311,7 @@ func (l *leafRun) buildSnapshot(table uint32, index uint64) *snapshot.Table {
 	return out
 }
 
-// recordSnapshot adds the table version that the completed scan l has read to the query's snapshot.
+// recordSnapshot adds the table version that the scan l has read to the query's snapshot.
 func (r *runner) recordSnapshot(of *plan.Leaf, l *leafRun) {
 	if l.src.at != nil || l.positionsUnknown.Load() {
 		return

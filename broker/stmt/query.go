@@ -188,6 +188,7 @@ func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *sn
 		AllowPartial:   p.AllowPartial && !ex.Prepared.IsWrite() && ex.Prepared.Kind != KindDDL && !ex.Prepared.policyReads(),
 		NoExchange:     p.Exchange == "off",
 		MemoryLimit:    p.MemoryLimit,
+		Spill:          env.Spill,
 		Trace:          trace,
 		Settings:       p.Servers,
 		Writes:         writes,

@@ -1,0 +1,149 @@
+package scatter
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/binary"
+	"hash/maphash"
+	"io"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// fingerprint is a 128-bit hash of a row. Even among billions of rows, a collision is far less likely
+// than an undetected hardware error. The seeds are random, so nobody can construct one.
+type fingerprint [2]uint64
+
+const fingerprintBytes = 16
+
+var fingerprintSeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+
+func (f fingerprint) compare(other fingerprint) int {
+	return cmp.Or(cmp.Compare(f[0], other[0]), cmp.Compare(f[1], other[1]))
+}
+
+// rowHasher computes fingerprints. It reuses its buffer between rows.
+type rowHasher struct{ row []byte }
+
+func (h *rowHasher) of(b *column.Batch, i int) fingerprint {
+	h.row = h.row[:0]
+	for _, v := range b.Cols {
+		h.row = appendIdentity(h.row, v, i)
+	}
+	return fingerprint{maphash.Bytes(fingerprintSeeds[0], h.row), maphash.Bytes(fingerprintSeeds[1], h.row)}
+}
+
+// appendIdentity is like kernel.AppendKey, but also tells apart values that are equal and print
+// differently, such as 1.0 and 1.00.
+func appendIdentity(dst []byte, v *column.Vector, i int) []byte {
+	if v.Const {
+		i = 0
+	}
+	if v.Nulls.Get(i) {
+		return append(dst, 0)
+	}
+	switch v.Kind() {
+	case schema.KindBytes:
+		return append(binary.AppendUvarint(append(dst, 1), uint64(len(v.Bytes(i)))), v.Bytes(i)...)
+	case schema.KindList:
+		dst = binary.AppendUvarint(append(dst, 1), uint64(v.Offsets[i+1]-v.Offsets[i]))
+		for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
+			dst = appendIdentity(dst, v.Elems, int(k))
+		}
+		return dst
+	case schema.KindFloat32:
+		return binary.LittleEndian.AppendUint32(append(dst, 1), math.Float32bits(v.Float32s[i]))
+	case schema.KindFloat64:
+		return binary.LittleEndian.AppendUint64(append(dst, 1), math.Float64bits(v.Float64s[i]))
+	case schema.KindDecimal:
+		scale := int(v.Decimals[i].Scale)
+		if v.Decimals[i].IsWide() {
+			scale = v.Numeric(i).Scale
+		}
+		return binary.AppendVarint(kernel.AppendKey(dst, v, i), int64(scale))
+	case schema.KindInterval:
+		dst = binary.AppendVarint(kernel.AppendKey(dst, v, i), int64(v.Intervals[i].Months))
+		return binary.AppendVarint(dst, int64(v.Intervals[i].Days))
+	}
+	return kernel.AppendKey(dst, v, i)
+}
+
+// fingerprintLog is a list of fingerprints that needs little memory until it is loaded.
+type fingerprintLog struct {
+	rowHasher
+	log spillLog
+	n   int
+}
+
+// add appends the fingerprints of b's rows.
+func (l *fingerprintLog) add(b *column.Batch) error {
+	l.log.tail = slices.Grow(l.log.tail, b.N*fingerprintBytes)
+	for i := range b.N {
+		f := l.of(b, i)
+		l.log.tail = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(l.log.tail, f[0]), f[1])
+	}
+	l.n += b.N
+	return l.log.spillIfFull()
+}
+
+// load returns the fingerprints as a set that is charged to memory, or nil if there are none.
+func (l *fingerprintLog) load(memory *resource.Account) (*fingerprintSet, error) {
+	if l.n == 0 {
+		return nil, nil
+	}
+	s := &fingerprintSet{left: l.n, memory: resource.Reservation{Account: memory}}
+	if err := s.memory.Set(int64(l.n) * (fingerprintBytes + 1)); err != nil {
+		return nil, err
+	}
+	s.sorted, s.removed = make([]fingerprint, l.n), make([]bool, l.n)
+	in, raw := bufio.NewReaderSize(l.log.reader(), 64<<10), make([]byte, fingerprintBytes)
+	for i := range s.sorted {
+		if _, err := io.ReadFull(in, raw); err != nil {
+			s.close()
+			return nil, err
+		}
+		s.sorted[i] = fingerprint{binary.LittleEndian.Uint64(raw), binary.LittleEndian.Uint64(raw[8:])}
+	}
+	slices.SortFunc(s.sorted, fingerprint.compare)
+	return s, nil
+}
+
+// fingerprintSet is a multiset of fingerprints that only shrinks.
+type fingerprintSet struct {
+	rowHasher
+	sorted []fingerprint
+	// removed marks elements of sorted. Among equal fingerprints, the removed ones come first.
+	removed []bool
+	left    int
+	memory  resource.Reservation
+}
+
+// remove removes one fingerprint for each row of b, and returns the rows for which none was left.
+func (s *fingerprintSet) remove(b *column.Batch) *column.Batch {
+	return b.Where(func(i int) bool {
+		f := s.of(b, i)
+		at := sort.Search(len(s.sorted), func(k int) bool {
+			order := s.sorted[k].compare(f)
+			return order > 0 || order == 0 && !s.removed[k]
+		})
+		if at == len(s.sorted) || s.sorted[at] != f {
+			return true
+		}
+		s.removed[at] = true
+		s.left--
+		return false
+	})
+}
+
+// close releases the set's memory. s may be nil.
+func (s *fingerprintSet) close() {
+	if s != nil {
+		s.memory.Account.Release(s.memory.Held())
+	}
+}

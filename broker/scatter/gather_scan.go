@@ -110,6 +110,7 @@ func (r *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupP
 		return nil, unserved(route.Unserved)
 	}
 	run.tally.pruned, run.tally.stats.TotalDocs = route.Pruned, route.PrunedDocs
+	r.resumer.routed(route.Parts)
 	s := &scan{run: run, parts: route.Parts}
 	if pushdown == nil || len(route.Parts) < 2 {
 		s.pushdown = pushdown
@@ -182,6 +183,11 @@ func (r *gatherRun) runScan(s *scan, part int, ready func()) {
 	var shared int
 	f.ReadWatermarks, shared = s.run.marks(r.st, asg)
 	f.Send = s.send(part)
+	f.OnStart = func(positions []plan.ReadPosition) {
+		if err := s.run.recordStart(positions); err != nil {
+			r.fail(err, false)
+		}
+	}
 	waits := len(s.inputs) > 0
 	if waits {
 		f.Inputs = &plan.Inputs{ID: s.inputsOf(part), BuildSides: slices.Clone(s.inputs)}

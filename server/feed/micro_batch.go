@@ -78,11 +78,12 @@ func (f *feeder) spill(mb *microBatch) error {
 
 // runCommits commits micro-batches in order.
 func (f *feeder) runCommits() error {
-	defer f.feed.status.setCommitting(time.Time{})
+	defer f.feed.committingSince.Store(nil)
 	for {
+		f.feed.committingSince.Store(nil)
 		select {
 		case mb := <-f.batches:
-			f.feed.status.setCommitting(time.Now())
+			f.feed.committingSince.Store(new(time.Now()))
 			if err := f.commit(mb); err != nil {
 				return err
 			}
@@ -93,7 +94,6 @@ func (f *feeder) runCommits() error {
 			if err := f.awaitConsumers(); err != nil {
 				return err
 			}
-			f.feed.status.setCommitting(time.Time{})
 		case <-f.ctx.Done():
 			return nil
 		}

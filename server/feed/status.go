@@ -28,8 +28,6 @@ type feedStatus struct {
 	lost, tried time.Time
 	// The first and the last failed attempt to commit since the last successful one.
 	firstFailure, lastFailure time.Time
-	// committingSince is when the feeder began the commit that it is working on, or zero.
-	committingSince time.Time
 }
 
 // partitionStatus is the reported status of one partition.
@@ -105,10 +103,12 @@ func (s *feedStatus) retain(fd *Feed, keep func(partition uint32) bool) {
 // stuckCommitTime is how long one commit may take before the feeder reports that it is not ingesting.
 const stuckCommitTime = 5 * time.Second
 
-func (s *feedStatus) setCommitting(since time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.committingSince = since
+// heldUp returns how long the commit in progress has taken, or 0.
+func (fd *Feed) heldUp() time.Duration {
+	if since := fd.committingSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
 }
 
 // recordCommitFailure records a failed attempt to stage or commit rows. The attempt continues a
@@ -348,7 +348,7 @@ func (fd *Feed) Reports() (out []*pb.ConsumerReport) {
 			r.State, r.Error = streams.ConsumerRetrying, "the stream has not responded for "+silent.Round(time.Second).String()
 			r.LagRecords, r.LagMillis = -1, -1
 		}
-		if stuck := now.Sub(s.committingSince); !s.committingSince.IsZero() && stuck > stuckCommitTime && r.State != streams.ConsumerEnded {
+		if stuck := fd.heldUp(); stuck > stuckCommitTime && r.State != streams.ConsumerEnded {
 			// The lag dates from the last commit. The lag probe measures the current one.
 			r.State, r.Error = streams.ConsumerRetrying, cmp.Or(s.lastError, "no commit has completed for "+stuck.Round(time.Second).String())
 			r.LagRecords, r.LagMillis = -1, -1

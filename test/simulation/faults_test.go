@@ -45,7 +45,6 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 		for _, kind := range diskFaultKinds {
 			add(role, kind.name, false, func(m *machine) func() { return c.slowDisk(m, kind.delay, kind.hangs) })
 			faults[len(faults)-1].ResumesIngestion = true
-			faults[len(faults)-1].StallsIngestion = role == "server" && kind.name == "hanging disk"
 		}
 	}
 
@@ -90,7 +89,6 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 						kind.inbound && to == m.name && strings.HasPrefix(from, link.peers)
 				}})
 			})
-			faults[len(faults)-1].StallsIngestion = link.peers == streamHost
 		}
 	}
 	return faults

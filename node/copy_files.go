@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -111,6 +112,7 @@ func parquetInput(store objstore.Store, object objstore.Info) (file.Input, file.
 // Parquet implements stmt.Files.
 func (c copyFiles) Parquet(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) (stmt.FileRows, error) {
 	in, opt := parquetInput(store, object)
+	opt.Decode = decode.Options{PostgresInput: s.PostgresInput, VerbatimJSON: func(*schema.Field) bool { return true }}
 	r, err := file.Open(ctx, in, s, opt)
 	if err != nil {
 		return nil, copyError(err)

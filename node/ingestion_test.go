@@ -267,7 +267,7 @@ func TestDimensionTable(t *testing.T) {
 	c.eventually(points, 3300)
 	write("teams/c.csv", "id,wins\nthree,1\n3,1\n")
 	c.eventually(points, 303)
-	c.eventually(`SELECT count(*) FROM system.ingestion_errors WHERE table_name LIKE 'teams%' AND offset_text LIKE '%c.csv, row 1' AND reason LIKE 'id: cannot convert string three%'`, 1)
+	c.eventually(`SELECT count(*) FROM system.ingestion_errors WHERE table_name LIKE 'teams%' AND offset_text LIKE '%c.csv, row 1' AND reason LIKE 'id: invalid input syntax%three%'`, 1)
 
 	write("few/a.csv", "id,wins\n1,1\n")
 	create("few", "few", "REFRESH")

@@ -16,7 +16,9 @@ import (
 func EncodeSchema(s *schema.Schema) *pb.Schema {
 	s = s.Clone()
 	s.AssignIDs()
-	out := &pb.Schema{Name: s.Name, ColumnNulls: s.ColumnNulls, NextColumnId: s.NextColumnID, NextConstraintId: s.NextConstraintID}
+	out := &pb.Schema{
+		Name: s.Name, ColumnNulls: s.ColumnNulls, PostgresInput: s.PostgresInput, NextColumnId: s.NextColumnID, NextConstraintId: s.NextConstraintID,
+	}
 	columnIDs := make(map[string]uint32, len(s.Fields))
 	for i := range s.Fields {
 		c := encodeColumn(&s.Fields[i])
@@ -55,7 +57,7 @@ func encodeColumn(f *schema.Field) *pb.Column {
 		Id: f.ID, Name: f.Name, Role: uint32(f.Role), NotNull: f.NotNull,
 		Type: uint32(t.ID), Precision: uint32(t.Precision), Scale: uint32(t.Scale), Length: t.Length, List: t.List,
 		Computed: f.Computed, Missing: f.Missing, Identity: f.Identity, MaxLength: int64(f.MaxLength),
-		Path: f.Path, Transform: f.Transform, Comment: f.Comment,
+		Path: f.Path, Transform: f.Transform, Comment: f.Comment, Automatic: f.Automatic,
 	}
 	if f.HasDefault {
 		c.DefaultValue = proto.String(f.Default)
@@ -63,7 +65,7 @@ func encodeColumn(f *schema.Field) *pb.Column {
 	if f.HasTimePrecision {
 		c.TimePrecision = proto.Uint32(uint32(f.TimePrecision))
 	}
-	if f.Role == schema.DateTime {
+	if f.Role == schema.DateTime || f.Format.Kind != schema.FormatTimestamp {
 		c.TimeFormat = f.Format.String()
 	}
 	return c
@@ -71,7 +73,10 @@ func encodeColumn(f *schema.Field) *pb.Column {
 
 // DecodeSchema is the inverse of EncodeSchema. It leaves the version 0.
 func DecodeSchema(in *pb.Schema) (*schema.Schema, error) {
-	s := &schema.Schema{Name: in.GetName(), ColumnNulls: in.GetColumnNulls(), NextColumnID: in.GetNextColumnId(), NextConstraintID: in.GetNextConstraintId()}
+	s := &schema.Schema{
+		Name: in.GetName(), ColumnNulls: in.GetColumnNulls(), PostgresInput: in.GetPostgresInput(),
+		NextColumnID: in.GetNextColumnId(), NextConstraintID: in.GetNextConstraintId(),
+	}
 	names := make(map[uint32]string, len(in.GetColumns()))
 	for _, c := range in.GetColumns() {
 		if _, taken := names[c.Id]; taken || c.Id == 0 || c.Id >= in.NextColumnId {
@@ -123,9 +128,9 @@ func decodeColumn(c *pb.Column) (f schema.Field, err error) {
 		Default: c.GetDefaultValue(), HasDefault: c.DefaultValue != nil,
 		Computed: c.Computed, Missing: c.Missing, Identity: c.Identity, MaxLength: int(c.MaxLength),
 		TimePrecision: uint8(c.GetTimePrecision()), HasTimePrecision: c.TimePrecision != nil,
-		Path: c.Path, Transform: c.Transform, Comment: c.Comment,
+		Path: c.Path, Transform: c.Transform, Comment: c.Comment, Automatic: c.Automatic,
 	}
-	if f.Role == schema.DateTime {
+	if f.Role == schema.DateTime || c.TimeFormat != "" {
 		f.Format, err = schema.ParseTimeFormat(c.TimeFormat)
 	}
 	return f, err
@@ -136,7 +141,7 @@ func SameSchema(a, b *pb.Schema) bool { return proto.Equal(contentOf(a), content
 
 // contentOf returns the parts of a schema that give the rows of a table their meaning.
 func contentOf(s *pb.Schema) *pb.Schema {
-	return &pb.Schema{Columns: s.GetColumns(), Constraints: s.GetConstraints(), ColumnNulls: s.GetColumnNulls()}
+	return &pb.Schema{Columns: s.GetColumns(), Constraints: s.GetConstraints(), ColumnNulls: s.GetColumnNulls(), PostgresInput: s.GetPostgresInput()}
 }
 
 // ColumnOf returns the column with the given ID, or nil.

@@ -1533,10 +1533,11 @@ type Schema struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// In Table.schema_history, the table's schema_version. A schema on its own counts its changes.
-	Version     uint32        `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	Columns     []*Column     `protobuf:"bytes,420,rep,name=columns,proto3" json:"columns,omitempty"`
-	Constraints []*Constraint `protobuf:"bytes,421,rep,name=constraints,proto3" json:"constraints,omitempty"`
-	ColumnNulls bool          `protobuf:"varint,422,opt,name=column_nulls,json=columnNulls,proto3" json:"column_nulls,omitempty"`
+	Version       uint32        `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Columns       []*Column     `protobuf:"bytes,420,rep,name=columns,proto3" json:"columns,omitempty"`
+	Constraints   []*Constraint `protobuf:"bytes,421,rep,name=constraints,proto3" json:"constraints,omitempty"`
+	ColumnNulls   bool          `protobuf:"varint,422,opt,name=column_nulls,json=columnNulls,proto3" json:"column_nulls,omitempty"`
+	PostgresInput bool          `protobuf:"varint,560,opt,name=postgres_input,json=postgresInput,proto3" json:"postgres_input,omitempty"`
 	// The next unused IDs. The ID of a dropped column or constraint is never given to another.
 	NextColumnId     uint32 `protobuf:"varint,423,opt,name=next_column_id,json=nextColumnId,proto3" json:"next_column_id,omitempty"`
 	NextConstraintId uint32 `protobuf:"varint,424,opt,name=next_constraint_id,json=nextConstraintId,proto3" json:"next_constraint_id,omitempty"`
@@ -1618,6 +1619,13 @@ func (x *Schema) GetColumnNulls() bool {
 	return false
 }
 
+func (x *Schema) GetPostgresInput() bool {
+	if x != nil {
+		return x.PostgresInput
+	}
+	return false
+}
+
 func (x *Schema) GetNextColumnId() uint32 {
 	if x != nil {
 		return x.NextColumnId
@@ -1675,6 +1683,7 @@ type Column struct {
 	Path          string                 `protobuf:"bytes,17,opt,name=path,proto3" json:"path,omitempty"`
 	Transform     string                 `protobuf:"bytes,18,opt,name=transform,proto3" json:"transform,omitempty"`
 	Comment       string                 `protobuf:"bytes,19,opt,name=comment,proto3" json:"comment,omitempty"`
+	Automatic     bool                   `protobuf:"varint,561,opt,name=automatic,proto3" json:"automatic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1840,6 +1849,13 @@ func (x *Column) GetComment() string {
 		return x.Comment
 	}
 	return ""
+}
+
+func (x *Column) GetAutomatic() bool {
+	if x != nil {
+		return x.Automatic
+	}
+	return false
 }
 
 // Constraint is a key, a foreign key or a CHECK constraint of a table.
@@ -17827,19 +17843,20 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"timeMicros\x12\x12\n" +
 	"\x04code\x18\x04 \x01(\tR\x04code\x12\x11\n" +
 	"\x03key\x18\x84\x02 \x01(\tR\x03key\x12\x1c\n" +
-	"\tkey_state\x18\x85\x02 \x01(\tR\bkeyState\"\x90\x03\n" +
+	"\tkey_state\x18\x85\x02 \x01(\tR\bkeyState\"\xb8\x03\n" +
 	"\x06Schema\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x126\n" +
 	"\acolumns\x18\xa4\x03 \x03(\v2\x1b.alluvium.cluster.v1.ColumnR\acolumns\x12B\n" +
 	"\vconstraints\x18\xa5\x03 \x03(\v2\x1f.alluvium.cluster.v1.ConstraintR\vconstraints\x12\"\n" +
-	"\fcolumn_nulls\x18\xa6\x03 \x01(\bR\vcolumnNulls\x12%\n" +
+	"\fcolumn_nulls\x18\xa6\x03 \x01(\bR\vcolumnNulls\x12&\n" +
+	"\x0epostgres_input\x18\xb0\x04 \x01(\bR\rpostgresInput\x12%\n" +
 	"\x0enext_column_id\x18\xa7\x03 \x01(\rR\fnextColumnId\x12-\n" +
 	"\x12next_constraint_id\x18\xa8\x03 \x01(\rR\x10nextConstraintId\x12\x1a\n" +
 	"\bdocument\x18\x03 \x01(\fR\bdocument\x12\x1f\n" +
 	"\vconfig_json\x18< \x01(\fR\n" +
 	"configJson\x12%\n" +
-	"\x0ereplaced_index\x18L \x01(\x04R\rreplacedIndex\"\xa8\x04\n" +
+	"\x0ereplaced_index\x18L \x01(\x04R\rreplacedIndex\"\xc7\x04\n" +
 	"\x06Column\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -17862,7 +17879,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"timeFormat\x12\x12\n" +
 	"\x04path\x18\x11 \x01(\tR\x04path\x12\x1c\n" +
 	"\ttransform\x18\x12 \x01(\tR\ttransform\x12\x18\n" +
-	"\acomment\x18\x13 \x01(\tR\acommentB\x10\n" +
+	"\acomment\x18\x13 \x01(\tR\acomment\x12\x1d\n" +
+	"\tautomatic\x18\xb1\x04 \x01(\bR\tautomaticB\x10\n" +
 	"\x0e_default_valueB\x11\n" +
 	"\x0f_time_precision\"\xb2\x04\n" +
 	"\n" +

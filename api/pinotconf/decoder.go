@@ -117,7 +117,7 @@ func readCSVFormat(o *object, prefix string, f *schema.RecordFormat) {
 		}
 		return cmp.Or(text, string(def))[0]
 	}
-	f.Delimiter, f.ListDelimiter, f.Quote = one("delimiter", delimiter), one("multiValueDelimiter", ';'), one("quoteCharacter", '"')
+	f.Delimiter, f.ListDelimiter, f.Quote = one("delimiter", delimiter), one("multiValueDelimiter", 0), one("quoteCharacter", '"')
 	f.Header, _ = o.str(prefix + "header")
 	f.Null, _ = o.str(prefix + "nullStringValue")
 	for _, key := range []string{"commentMarker", "escapeCharacter", "skipHeader", "ignoreSurroundingSpaces", "recordSeparator"} {

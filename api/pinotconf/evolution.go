@@ -123,7 +123,7 @@ func CheckField(old, next *schema.Field) error {
 		return refuse("the precision", was.TimeDigits(), is.TimeDigits())
 	case was.Role != is.Role && (was.Role == schema.DateTime || is.Role == schema.DateTime):
 		return refuse("the role", was.Role, is.Role)
-	case was.Format != is.Format:
+	case was.Format != is.Format && !is.Type.Elem().IsTime(): // the format of a timestamp applies only to its input
 		return refuse("the format", was.Format, is.Format)
 	case was.Missing != is.Missing:
 		return refuse("the missingValue", strconv.Quote(was.Missing), strconv.Quote(is.Missing))

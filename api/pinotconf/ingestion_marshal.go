@@ -121,7 +121,10 @@ func decoderFields(f *schema.RecordFormat) fields {
 		out["compression"] = f.Compression
 	}
 	if f.Delimiter != 0 {
-		out["delimiter"], out["multiValueDelimiter"], out["quoteCharacter"] = string(f.Delimiter), string(f.ListDelimiter), string(f.Quote)
+		out["delimiter"], out["quoteCharacter"] = string(f.Delimiter), string(f.Quote)
+		if f.ListDelimiter != 0 {
+			out["multiValueDelimiter"] = string(f.ListDelimiter)
+		}
 	}
 	return out
 }

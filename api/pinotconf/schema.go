@@ -93,6 +93,7 @@ func readSchema(o *object) *schema.Schema {
 	}
 	o.reject("complexFieldSpecs")
 	s.ColumnNulls = o.boolean("enableColumnBasedNullHandling", false)
+	s.PostgresInput = o.boolean("postgresInput", false)
 	reorderFields(s, o.names(keyOrder))
 	for _, c := range o.children(keyChecks) {
 		check := schema.Check{NotValid: c.boolean("notValid", false)}
@@ -176,6 +177,7 @@ func readField(o *object, role schema.Role) schema.Field {
 	f.Comment, _ = o.str("description")
 	f.Computed, _ = o.str("defaultExpression")
 	f.Identity, _ = o.str("identity")
+	f.Automatic = o.boolean("automatic", false)
 	readFormat(o, role, &f)
 	readDefault(o, &f)
 	f.Missing, _ = o.str("missingValue")
@@ -228,7 +230,7 @@ func readFormat(o *object, role schema.Role, f *schema.Field) {
 	switch {
 	case !ok && role == schema.DateTime:
 		o.fail("format", "is missing")
-	case ok && role != schema.DateTime:
+	case ok && role != schema.DateTime && !f.Type.Elem().IsTime():
 		o.warn("format", "has no effect on a field outside dateTimeFieldSpecs")
 	case ok:
 		format, err := schema.ParseTimeFormat(text)

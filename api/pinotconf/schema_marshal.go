@@ -25,6 +25,7 @@ type fieldSpec struct {
 	Path        string `json:"path,omitempty"`
 	Transform   string `json:"transformFunction,omitempty"`
 	Comment     string `json:"description,omitempty"`
+	Automatic   bool   `json:"automatic,omitempty"`
 }
 
 type schemaDocument struct {
@@ -35,6 +36,7 @@ type schemaDocument struct {
 	PrimaryKey []string       `json:"primaryKeyColumns,omitempty"`
 	KeyName    string         `json:"primaryKeyName,omitempty"`
 	Nulls      bool           `json:"enableColumnBasedNullHandling,omitempty"`
+	Postgres   bool           `json:"postgresInput,omitempty"`
 	Order      []string       `json:"columnOrder,omitempty"`
 	Checks     []schema.Check `json:"checkConstraints,omitempty"`
 
@@ -64,7 +66,9 @@ func fieldOrder(s *schema.Schema) []string {
 
 // MarshalClientSchema is MarshalSchema with each type replaced by the Pinot type that query results report.
 func MarshalClientSchema(s *schema.Schema) ([]byte, error) {
-	return marshalSchema(s, func(t schema.Type) string { return schema.Type{ID: t.Elem().ID}.PinotName() }, nil)
+	plain := *s
+	plain.PostgresInput = false // Pinot's clients do not know the key
+	return marshalSchema(&plain, func(t schema.Type) string { return schema.Type{ID: t.Elem().ID}.PinotName() }, nil)
 }
 
 func marshalSchema(s *schema.Schema, typeName func(schema.Type) string, order []string) ([]byte, error) {
@@ -74,6 +78,7 @@ func marshalSchema(s *schema.Schema, typeName func(schema.Type) string, order []
 		Checks:        s.Checks,
 		PrimaryKey:    s.PrimaryKey,
 		Nulls:         s.ColumnNulls,
+		Postgres:      s.PostgresInput,
 		Uniques:       s.Uniques,
 		ForeignKeys:   s.ForeignKeys,
 		UniqueIndexes: s.UniqueIndexes,
@@ -101,7 +106,7 @@ func marshalSchema(s *schema.Schema, typeName func(schema.Type) string, order []
 
 func specOf(f *schema.Field, typeName func(schema.Type) string) fieldSpec {
 	spec := fieldSpec{
-		Name: f.Name, DataType: typeName(f.Type), NotNull: f.NotNull, Missing: f.Missing,
+		Name: f.Name, DataType: typeName(f.Type), NotNull: f.NotNull, Missing: f.Missing, Automatic: f.Automatic,
 		Computed: f.Computed, Identity: f.Identity, MaxLength: f.MaxLength, Path: f.Path, Transform: f.Transform, Comment: f.Comment,
 	}
 	if f.Type.List {
@@ -113,6 +118,8 @@ func specOf(f *schema.Field, typeName func(schema.Type) string) fieldSpec {
 	}
 	if f.Role == schema.DateTime {
 		spec.Format, spec.Granularity = f.Format.String(), granularity(f.Format)
+	} else if f.Format.Kind != schema.FormatTimestamp {
+		spec.Format = f.Format.String()
 	}
 	if f.HasDefault {
 		spec.Default = defaultValue(f)

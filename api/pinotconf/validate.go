@@ -41,7 +41,6 @@ func Validate(cfg *schema.TableConfig, s *schema.Schema) error {
 	v.buckets(cfg)
 	v.upsertColumns(cfg)
 	v.temporal(cfg)
-	v.records(cfg)
 	slices.SortFunc(v.errs, func(a, b error) int { return compareText(a.Error(), b.Error()) })
 	return errors.Join(v.errs...)
 }
@@ -101,31 +100,6 @@ func (v *validator) primaryKey(path string) {
 			v.fail("%s: column %q of type %s cannot be part of a key", path, name, t)
 		}
 	}
-}
-
-// records rejects columns of a type that the decoder of the table's stream cannot produce.
-func (v *validator) records(cfg *schema.TableConfig) {
-	for i := range v.schema.Fields {
-		if f := &v.schema.Fields[i]; cfg.Stream != nil && f.Type.OnlySQL() && !decodesType(cfg.Stream.Decoder, f.Type) {
-			v.fail("streamConfigs: column %q of type %s cannot be ingested from this stream; the type is supported only in tables written with SQL",
-				f.Name, schema.DataTypeName(f.Type))
-		}
-	}
-}
-
-// decodesType reports whether the named stream decoder can produce values of t, one of the types
-// that normally only SQL can write (see Type.OnlySQL).
-func decodesType(decoder string, t schema.Type) bool {
-	if t.ID == schema.TypeJSONB {
-		return true
-	}
-	switch decoder {
-	case "debezium":
-		return t.ID != schema.TypeBit && t.ID != schema.TypeVarbit && t.ID != schema.TypeNested
-	case "protobuf":
-		return t.ID == schema.TypeInterval
-	}
-	return false
 }
 
 func (v *validator) columns(path string, names []string) {

@@ -247,6 +247,7 @@ func (t *Table) addColumn(c *pg.AlterTableCmd) error {
 	if t.Schema.Index(def.Colname) >= 0 {
 		return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", def.Colname, t.Schema.Name)
 	}
+	t.keepDocumentColumn()
 	serials := len(t.SerialColumns)
 	if err := t.Add(def); err != nil {
 		return err

@@ -20,3 +20,9 @@ func (t *Table) mapDocumentColumn() {
 	f.Path = schema.WholeRecordPath
 	t.notice(fmt.Sprintf("column %q will store the entire stream record; use the \"paths\" option to store a single field instead", f.Name))
 }
+
+// keepDocumentColumn saves the mapping of a table without a stream before the table gains a column,
+// so that its document column goes on receiving whole records.
+func (t *Table) keepDocumentColumn() {
+	t.Schema.Fields = (&schema.Table{Schema: t.Schema, Config: t.config}).WithDocumentPath(t.Schema).Fields
+}

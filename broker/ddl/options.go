@@ -27,6 +27,7 @@ import (
 var options = withListOptions(map[string]func(t *Table, value string) error{
 	"time_column":        (*Table).setTimeColumn,
 	"time_format":        (*Table).setTimeFormat,
+	"time_formats":       (*Table).setTimeFormats,
 	"retention":          (*Table).setRetention,
 	"snapshot_retention": (*Table).setSnapshotRetention,
 	"tiers":              (*Table).setTiers,
@@ -483,8 +484,7 @@ func (t *Table) setTimeColumn(name string) error {
 		return nil
 	}
 	switch {
-	case f.Type.IsTime():
-		f.Format = schema.TimeFormat{Kind: schema.FormatTimestamp}
+	case f.Type.IsTime(): // keeps any format that time_formats has declared
 	case f.Type.IsInteger():
 		f.Format = schema.TimeFormat{Kind: schema.FormatEpoch, Unit: schema.UnitMillis, Size: 1}
 	default:

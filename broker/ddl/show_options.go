@@ -27,11 +27,14 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	if def.isUpsertOrDedup() || !t.Config.UniqueKey {
 		found["primary_key"] = csvRecord(t.Schema.PrimaryKey)
 	}
-	var metrics, paths []string
+	var metrics, paths, formats []string
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
 		if f.Role == schema.Metric {
 			metrics = append(metrics, f.Name)
+		}
+		if f.Type.Elem().IsTime() && f.Format.Kind != schema.FormatTimestamp {
+			formats = append(formats, f.Name+"="+f.Format.String())
 		}
 		if f.Path != "" && f.Path != f.Name {
 			paths = append(paths, f.Name+"="+f.Path)
@@ -43,6 +46,7 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 		}
 	}
 	found["metrics"] = strings.Join(metrics, ",")
+	found["time_formats"] = strings.Join(formats, ",")
 	found["paths"] = strings.Join(paths, ",")
 	// Omit uniqueKey, because the PRIMARY KEY constraint sets it. A dump may add that constraint
 	// only after CREATE TABLE.

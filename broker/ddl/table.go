@@ -73,7 +73,7 @@ type Table struct {
 
 // New returns a table without columns.
 func New(name string) *Table {
-	return &Table{Schema: &schema.Schema{Name: name, ColumnNulls: true}, Type: schema.Offline, config: &schema.TableConfig{}}
+	return &Table{Schema: &schema.Schema{Name: name, ColumnNulls: true, PostgresInput: true}, Type: schema.Offline, config: &schema.TableConfig{}}
 }
 
 // Open returns a mutable copy of an existing table's definition.
@@ -369,7 +369,8 @@ func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Typ
 	switch typ.ID {
 	case schema.TypeBool, schema.TypeInt16, schema.TypeInt32, schema.TypeInt64, schema.TypeFloat32, schema.TypeFloat64, schema.TypeDate,
 		schema.TypeTime, schema.TypeTimestamp, schema.TypeTimestampTZ, schema.TypeText, schema.TypeVarchar, schema.TypeSymbol, schema.TypeJSON,
-		schema.TypeJSONB, schema.TypeBytea, schema.TypeUUID:
+		schema.TypeJSONB, schema.TypeBytea, schema.TypeUUID, schema.TypeInterval, schema.TypeMoney, schema.TypeInet, schema.TypeCIDR,
+		schema.TypeMacaddr, schema.TypeMacaddr8, schema.TypeTimeTZ, schema.TypeBit, schema.TypeVarbit, schema.TypeNested:
 		return typ, nil
 	case schema.TypeNumeric:
 		p, scale := typ.Digits()
@@ -393,9 +394,7 @@ func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Typ
 	case schema.TypeOID:
 		typ.ID = schema.TypeInt64
 	default:
-		if !typ.OnlySQL() {
-			return typ, sqlerr.Unsupported("a column of type " + typ.String()).At(loc)
-		}
+		return typ, sqlerr.Unsupported("a column of type " + typ.String()).At(loc)
 	}
 	return typ, nil
 }

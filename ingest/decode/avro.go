@@ -132,7 +132,16 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 		if reason, err = r.in.Fill(t, to.beginValue(), depth); err != nil {
 			return "", err
 		}
-		if reason = to.rejection(reason); reason != "" {
+		if root := r.d.root.at; reason != "" && r.d.beginMisfit(to) {
+			r.in.b = at
+			if root.unknown, err = r.in.AppendJSON(root.unknown, t, depth); err != nil {
+				return "", err
+			}
+			reason = r.in.TakeInvalid()
+		} else {
+			reason = to.rejection(reason)
+		}
+		if reason != "" {
 			return reason, nil
 		}
 	}

@@ -83,8 +83,10 @@ func (r *csvRows) row(b []byte) (rest []byte, reason string) {
 			root.at.unknown = AppendQuoted(root.at.unknown, cell.Text)
 		}
 		for _, t := range r.columns[cells-1] {
-			if rejection := t.rejection(r.put(t.beginValue(), cell.Text, cell.Quoted)); rejection != "" {
-				reason = rejection
+			misfit := r.put(t.beginValue(), cell.Text, cell.Quoted)
+			if root := r.d.root.at; misfit != "" && r.d.beginMisfit(t) {
+				root.unknown = AppendQuoted(root.unknown, cell.Text)
+			} else if reason = t.rejection(misfit); reason != "" {
 				return false
 			}
 		}
@@ -110,7 +112,7 @@ func (r *csvRows) put(f *Filler, cell []byte, quoted bool) string {
 	case r.isNull(cell, quoted):
 		return f.Null()
 	case f.List() && utf8.Valid(cell):
-		return f.DelimitedList(cell, r.ListDelimiter)
+		return f.ListCell(cell, r.ListDelimiter)
 	}
 	return f.Cell(cell)
 }

@@ -333,8 +333,6 @@ func (dbz *debezium) value(b []byte, typ *connectType, n *node) (reason string) 
 	d := dbz.d
 	hasPaths := len(n.children) > 0 || n.items != nil
 	switch {
-	case typ == nil && isImplausibleTime(b, n) && dbz.current().Op != ingest.ChangeDelete:
-		return fmt.Sprintf("%s: %s is not a plausible timestamp in milliseconds, and the event has no schema to specify another unit", n.targets[0].name, b)
 	case n != &d.root && (typ == nil || !typ.logical || b[0] == 'n'):
 		return dbz.plain(b, n)
 	case hasPaths && b[0] == '"' && typ.Name == connectJSON:
@@ -361,17 +359,6 @@ func (dbz *debezium) value(b []byte, typ *connectType, n *node) (reason string) 
 		}
 	}
 	return reason
-}
-
-// isImplausibleTime reports whether a timestamp column would read a number as milliseconds beyond
-// the year 9999. Such a number is Debezium's count of microseconds or nanoseconds.
-func isImplausibleTime(b []byte, n *node) bool {
-	const maxPlausibleMillis = 253402300799999
-	if len(n.targets) == 0 || n.targets[0].op != opInstant || n.targets[0].time.kind != schema.FormatTimestamp || b[0] == '"' {
-		return false
-	}
-	v, ok := parseInt(b)
-	return ok && (v > maxPlausibleMillis || v < -maxPlausibleMillis)
 }
 
 // plain reads a value that needs no conversion.

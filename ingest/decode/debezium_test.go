@@ -134,13 +134,7 @@ func TestDebeziumAvroTypes(t *testing.T) {
 			{"name":"span","type":{"type":"long","connect.name":"io.debezium.time.MicroDuration"}},
 			{"name":"body","type":["null","string"]},{"name":"tags","type":{"type":"array","items":"string"}}]}]},
 		{"name":"after","type":["null","Value"]},{"name":"op","type":"string"}]}`}
-	opt := registered
-	opt.ParseSQL = func(text []byte, typ schema.Type) (v column.Value, err error) {
-		_, err = fmt.Sscanf(string(text), "%d days %d microseconds", &v.Iv.Days, &v.Iv.Micros)
-		v.Type = typ
-		return v, err
-	}
-	d := decoderOf(t, "debezium", opt, schema.Field{Name: "n", Type: schema.Numeric}, schema.Field{Name: "body", Type: schema.Text},
+	d := decoderOf(t, "debezium", registered, schema.Field{Name: "n", Type: schema.Numeric}, schema.Field{Name: "body", Type: schema.Text},
 		schema.Field{Name: "tags", Type: schema.Text.AsList()}, schema.Field{Name: "span", Type: schema.Interval})
 	out := decodeRecords(d, framed(w, avro(0, 1, 2, "\x04\xd2", 86_400_000_005, 1, placeholder, 1, placeholder, 0, "u")),
 		framed(w, avro(0, 1, -2, "\x01", 0, 1, "text", 1, "tag", 0, "u")))
@@ -157,5 +151,5 @@ func TestDebeziumAvroTypes(t *testing.T) {
 func TestDebeziumTimeWithoutSchema(t *testing.T) {
 	d := decoderOf(t, "debezium", Options{}, schema.Field{Name: "at", Type: schema.Timestamp})
 	expect(t, decodeAll(d, `{"op":"c","after":{"at":1709294400123}}`, `{"op":"c","after":{"at":1709294400123456}}`), "2024-03-01T12:00:00.123",
-		"#1 at: 1709294400123456 is not a plausible timestamp in milliseconds, and the event has no schema to specify another unit")
+		"#1 at: 1709294400123456 is not a plausible timestamp in milliseconds"+formatHint)
 }

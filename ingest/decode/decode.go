@@ -1,6 +1,6 @@
 // Package decode converts raw stream records (JSON, Avro, Protobuf, CSV, Debezium) to typed column
 // vectors. It implements JSON paths, array unnesting, type coercion and time formats, and is
-// independent of stream sources, segments and queries.
+// independent of stream sources and segments. Text is parsed by package textio, as in INSERT and COPY.
 //
 // A target builds one output column. The JSON paths of all columns form a tree of nodes. A level
 // holds the columns of the top-level object or of one unnested array. Functions that convert a
@@ -19,22 +19,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/payload"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // DefaultMaxDepth is the maximum nesting depth of objects and arrays in a record if
 // Options.MaxDepth is zero.
 const DefaultMaxDepth = 256
-
-// BytesFormat is the encoding of BYTES values in text records.
-type BytesFormat uint8
-
-// The formats of BYTES values.
-const (
-	BytesHex    BytesFormat = iota // pairs of hexadecimal digits, as Pinot writes them; a leading \x is allowed
-	BytesBase64                    // RFC 4648, with or without padding
-)
 
 // Options configure a decoder. The zero value is useful.
 type Options struct {
@@ -45,12 +35,15 @@ type Options struct {
 	MaxRecordBytes int
 	// MaxDepth bounds nesting; 0 means DefaultMaxDepth.
 	MaxDepth int
-	// IgnoreCase lets a record's key match a field case-insensitively if no key matches exactly.
-	// Fields whose names have no upper-case letters always match that way.
-	IgnoreCase bool
-	// Bytes is the format of BYTES values.
-	Bytes BytesFormat
-	// FillDefault reports whether a missing value becomes the field's default instead of NULL. It
+	// PostgresInput turns off Pinot's formats for bytes, timestamps, arrays and JSON, except where
+	// Field.Format or Format.ListDelimiter declares one. See schema.Schema.PostgresInput.
+	PostgresInput bool
+	// RequireMatch rejects a record in which no field matches a column.
+	RequireMatch bool
+	// DefaultsOmitted reports whether a field that a record omits gets its SQL DEFAULT. If that is not
+	// a constant, the record is rejected. DefaultsOmitted may be nil.
+	DefaultsOmitted func(*schema.Field) bool
+	// FillDefault reports whether both a missing value and a null become the field's default. It
 	// may be nil.
 	FillDefault func(*schema.Field) bool
 	// VerbatimJSON reports whether a json field keeps its whitespace. If VerbatimJSON is nil,
@@ -75,8 +68,6 @@ type Options struct {
 	Format schema.RecordFormat
 	// Avro configures how Avro field aliases and a reader schema's defaults are applied.
 	Avro schema.AvroResolution
-	// ParseSQL, if set, parses the text of types that have no form in JSON, such as interval and inet.
-	ParseSQL func(text []byte, t schema.Type) (column.Value, error)
 }
 
 // ContinueOnErrorFor reports whether a row is kept if its value for a field is invalid.

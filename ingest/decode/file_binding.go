@@ -5,12 +5,12 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strconv"
-	"time"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/hive"
-	"github.com/alluviumdb/alluvium/internal/timetext"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // fileBinding is an ingest.FileInfo resolved against the columns of a decoder.
@@ -133,8 +133,6 @@ func (f *Filler) Partition(value []byte) string {
 		return f.Null()
 	case f.List():
 		return "an array cannot be a partition key"
-	case f.e.op == opBool && (string(value) == "t" || string(value) == "f"): // COPY TO writes booleans as t and f
-		return f.Bool(value[0] == 't')
 	}
 	return f.Cell(value)
 }
@@ -143,23 +141,10 @@ func (f *Filler) Partition(value []byte) string {
 // the value back to its original type, t.source, and appends it with the same Filler method that a
 // batch load of the file would use.
 func (d *jsonDecoder) fromTyped(t *target, s []byte) string {
-	column := t.owner.filler
 	f := &d.typed
-	f.t, f.e, f.ticks = t, t, column.ticks
+	f.t, f.e, f.ticks = t, t, t.owner.filler.ticks
 	switch t.source {
-	case ingest.CellValue:
-		if !column.List() {
-			return f.Untyped(s)
-		}
-		for len(s) > 0 {
-			var element []byte
-			element, s, _ = bytes.Cut(s, []byte{';'})
-			if reason := f.Untyped(element); reason != "" {
-				return reason
-			}
-		}
-		return ""
-	case ingest.DocumentValue:
+	case ingest.CellValue, ingest.DocumentValue:
 		return f.Untyped(s)
 	case ingest.BinaryValue:
 		if b, err := hex.AppendDecode(nil, bytes.TrimPrefix(s, []byte(`\x`))); err == nil {
@@ -169,20 +154,20 @@ func (d *jsonDecoder) fromTyped(t *target, s []byte) string {
 			return f.Binary(b)
 		}
 	case ingest.UUIDValue:
-		if id := make([]byte, 16); f.AcceptsBinary() && parseUUID(id, s) {
-			return f.Binary(id)
+		if v := d.parseTyped(s, schema.UUID); v != nil && f.AcceptsBinary() {
+			return f.Binary(v.Bytes(0))
 		}
 	case ingest.DateValue:
-		if days, ok := timetext.ParseDate(s); ok {
-			return f.Date(days)
+		if v := d.parseTyped(s, schema.Date); v != nil {
+			return f.Date(v.Int32s[0])
 		}
 	case ingest.TimeValue:
-		if micros, ok := timetext.ParseTimeOfDay(s); ok {
-			return f.TimeOfDay(micros)
+		if v := d.parseTyped(s, schema.Time); v != nil {
+			return f.TimeOfDay(v.Int64s[0])
 		}
 	case ingest.TimestampValue:
-		if micros, ok := timetext.ParseTimestamp(s, time.UTC); ok {
-			return f.Instant(micros)
+		if v := d.parseTyped(s, schema.TimestampTZ); v != nil {
+			return f.Instant(v.Int64s[0])
 		}
 	case ingest.Float32Value:
 		if v, err := strconv.ParseFloat(string(s), 32); err == nil {
@@ -194,4 +179,13 @@ func (d *jsonDecoder) fromTyped(t *target, s []byte) string {
 		}
 	}
 	return f.Text(s)
+}
+
+// parseTyped returns s as one value of type typ, which is valid until the next call, or nil if s is invalid.
+func (d *jsonDecoder) parseTyped(s []byte, typ schema.Type) *column.Vector {
+	d.typedValue.Reset(typ)
+	if t := (target{typ: typ, vec: &d.typedValue}); t.parse(s) != "" {
+		return nil
+	}
+	return &d.typedValue
 }

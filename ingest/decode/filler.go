@@ -1,7 +1,6 @@
 package decode
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"strconv"
@@ -18,7 +17,8 @@ import (
 // returns a rejection reason.
 //
 // For a multi-value field, call BeginList, append the elements, and call EndList. A value outside a
-// list becomes a one-element list. A Filler is not safe for concurrent use.
+// list becomes a one-element list, except that text is an array literal (see Options.PostgresInput).
+// A Filler is not safe for concurrent use.
 type Filler struct {
 	t      *target // builds the field's column
 	e      *target // appends single values: t itself, or t.elem if the column is a list
@@ -66,21 +66,19 @@ func (f *Filler) Tolerate(reason string) string {
 // Copy appends row i of a column that was built for the same field.
 func (f *Filler) Copy(v *column.Vector, i int) { f.t.vec.AppendFrom(v, i) }
 
-// DelimitedList splits b at delimiter and appends the parts as a list, converting each as Untyped
-// does.
-func (f *Filler) DelimitedList(b []byte, delimiter byte) string {
-	f.BeginList()
-	for len(b) > 0 {
-		value, rest, _ := bytes.Cut(b, []byte{delimiter})
-		if reason := f.Untyped(value); reason != "" {
-			f.AbortList()
-			return reason
-		}
-		b = rest
+// ListCell appends the text of a whole array: a literal such as {a,b}, or elements that are separated
+// by delimiter, which is 0 unless the user has declared one.
+func (f *Filler) ListCell(b []byte, delimiter byte) string {
+	if reason := f.e.elementsFromCell(b, delimiter); reason != "" {
+		f.AbortList()
+		return reason
 	}
 	f.EndList()
 	return ""
 }
+
+// takesLiteral reports whether text stands for the whole array rather than for one element.
+func (f *Filler) takesLiteral() bool { return f.t != f.e && !f.inList && !f.e.pinot }
 
 // Document appends a JSON value as the JSON decoder would. Invalid JSON is treated as a string.
 func (f *Filler) Document(b []byte) string {
@@ -148,57 +146,37 @@ func (f *Filler) AcceptsBinary() bool { return f.e.op == opBytes || f.e.op == op
 // List reports whether the field is multi-valued.
 func (f *Filler) List() bool { return f.t != f.e }
 
-// Null appends NULL or the default. It returns a reason if the field requires a value.
+// Null appends what an explicit null becomes. It returns a reason if the field requires a value.
 func (f *Filler) Null() string {
 	if f.inList {
 		f.e.vec.AppendNull()
 		return ""
 	}
-	if f.t.required != "" {
-		return f.t.required
-	}
-	f.t.putNull()
-	return ""
+	return f.t.replace(&f.t.null)
 }
+
+// Omitted is like Null for a field that the input does not have, which can get the column's DEFAULT.
+func (f *Filler) Omitted() string { return f.t.replace(&f.t.omitted) }
 
 // Text appends a value whose source type is string.
 func (f *Filler) Text(s []byte) string {
-	if f.e.op == opText {
-		return f.done(f.e.putText(s))
-	}
-	if f.e.op == opNumeric && f.e.digits == 0 { // unlike the JSON decoder, accept infinities
-		if v, ok := specialFloat(s); ok && math.IsInf(v, 0) {
-			d, _ := column.Special(v).Decimal()
-			f.e.putDecimal(d)
-			return f.done("")
-		}
-	}
-	if f.e.op == opJSON {
+	switch {
+	case f.takesLiteral():
+		return f.ListCell(s, 0)
+	case f.e.op == opJSON:
 		f.buf = AppendQuoted(f.buf[:0], s)
 		return f.done(f.e.fromText(s, f.buf))
 	}
 	return f.done(f.e.fromText(s, s))
 }
 
-// Untyped appends a value from a format that has only text, such as CSV. A JSON field stores valid
-// JSON as a document and anything else as a JSON string. Other fields convert the value as Text
-// does.
+// Untyped appends a value from a format that has only text, such as CSV. A JSON field takes it as a
+// document. Other fields convert the value as Text does.
 func (f *Filler) Untyped(s []byte) string {
-	if f.e.op == opInt && len(s) > 0 {
-		if v, end, ok := integerFast(s, 0); ok && end == len(s) && f.e.putInt(v) {
-			return f.done("")
-		}
+	if f.takesLiteral() {
+		return f.ListCell(s, 0)
 	}
-	if f.e.op != opJSON {
-		return f.Text(s)
-	}
-	sub := jsonscan.Scanner{MaxDepth: f.e.maxDepth}
-	if i := jsonscan.SkipSpace(s, 0); i < len(s) {
-		if end := sub.Skip(s, i, 0); end >= 0 && jsonscan.SkipSpace(s, end) == len(s) {
-			return f.done(f.e.fromJSON(s))
-		}
-	}
-	return f.done(f.e.putJSON(AppendQuoted(f.buf[:0], s)))
+	return f.done(f.e.fromCell(s))
 }
 
 // AppendQuoted appends s as a JSON string, replacing invalid UTF-8.
@@ -230,7 +208,7 @@ func (f *Filler) Int(v int64) string {
 	if f.e.op == opInt && f.e.putInt(v) {
 		return f.done("")
 	}
-	if t := f.e; t.op == opInstant && t.time.nanos == 1e6 && t.time.kind != schema.FormatSimpleDate && -maxMillis < v && v < maxMillis {
+	if t := f.e; t.op == opInstant && t.time.nanos == 1e6 && t.time.kind != schema.FormatSimpleDate && t.isPlausible(v) {
 		t.putInt64(v * 1000)
 		return f.done("")
 	}
@@ -320,8 +298,7 @@ func (f *Filler) Date(days int32) string {
 	t := f.e
 	switch t.op {
 	case opDate:
-		t.vec.Int32s = append(t.vec.Int32s, days)
-		t.vec.N++
+		t.putDate(days)
 		return f.done("")
 	case opText:
 		f.buf = time.Unix(int64(days)*86400, 0).UTC().AppendFormat(f.buf[:0], time.DateOnly)

@@ -103,7 +103,7 @@ func TestAvroRecords(t *testing.T) {
 		"2,NULL,NULL,NULL,OLD,NULL,NULL,NULL,NULL",
 		"3,1970-01-01T00:00:00,0,0.00,NEW,[],NULL,NULL,NULL",
 		"5,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL",
-		"#2 id: 1099511627776 is out of range for INT",
+		`#2 id: value "1099511627776" is out of range for type integer`,
 		"#3 malformed Avro: a value is truncated",
 		"#4 malformed Avro: 1 unexpected bytes after the record",
 		"#6 malformed Avro: the record declares too many values for its size in bytes",
@@ -261,7 +261,7 @@ func TestCSVRecords(t *testing.T) {
 	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), `1,x,"a,""b""",1;2`, `2,,"",`, "3,,\\N,\n4,,\"\n\",5",
 		"5,,,\n6,,,1;x", "7", `8,,"a`, `9,,"a"b,`, "10,,\xff,"),
 		`1,a,"b",[1|2]`, "2,,NULL", "3,NULL,NULL", "4,\n,[5]",
-		"#3 tags: cannot convert string x to INT", "#4 malformed CSV: found 1 fields, but the header has 4", "#5 malformed CSV: unterminated quoted field",
+		`#3 tags: invalid input syntax for type integer: "x"`, "#4 malformed CSV: found 1 fields, but the header has 4", "#5 malformed CSV: unterminated quoted field",
 		"#6 malformed CSV: unexpected text after the closing quote of a field", "#7 state: text is not valid UTF-8")
 }
 
@@ -273,9 +273,9 @@ func TestLenient(t *testing.T) {
 	records := []string{`{"at":1,"x":1e505}`, `{"at":2,"s":"a\u0000b"}`, `{"at":3,"l":[1,"x"]}`, `{"at":4,"l":[2]}`, `{"at":"x"}`, `{"at":5,"l":["x",}`}
 	expect(t, decodeAll(newJSON(t, Options{Lenient: true, TimeColumn: "at"}, fields...), records...),
 		"1,NULL,NULL,NULL", "2,NULL,NULL,NULL", "3,NULL,NULL,NULL", "4,NULL,NULL,[2]",
-		`#4 at: cannot convert string "x" to LONG`, "#5 malformed JSON at byte 17: unexpected character '}', expected a value")
+		`#4 at: invalid input syntax for type bigint: "x"`, "#5 malformed JSON at byte 17: unexpected character '}', expected a value")
 	// Elements of a rejected list must not leak into the next list.
-	expect(t, decodeAll(newJSON(t, Options{}, fields...), records[2:4]...), "4,NULL,NULL,[2]", `#0 l: cannot convert string "x" to INT`)
+	expect(t, decodeAll(newJSON(t, Options{}, fields...), records[2:4]...), "4,NULL,NULL,[2]", `#0 l: invalid input syntax for type integer: "x"`)
 }
 
 // FuzzFormats checks that an arbitrary record does not affect its neighbors in the batch.

@@ -33,6 +33,8 @@ type jsonDecoder struct {
 	variable []*column.Vector // variable-size vectors of cols: strings and list elements
 	maxBytes int
 	unknown  func(key []byte)
+	// requireMatch rejects a row in which no field matches a column (Options.RequireMatch).
+	requireMatch bool
 
 	// Name matching state (see name_matching.go).
 	objects     uint64 // counts the JSON objects read
@@ -46,6 +48,8 @@ type jsonDecoder struct {
 	recordIndex int // index of the current record in its batch
 	// failed is the column whose value was rejected, or nil for malformed JSON.
 	failed *target
+	// hexBytes is true if the JSON comes from Avro, Protobuf or Debezium, and so has bytes in hexadecimal.
+	hexBytes bool
 	// value holds the unescaped form of the string being read.
 	value   []byte
 	rowsPer []uint32
@@ -60,9 +64,10 @@ type jsonDecoder struct {
 	changes *debezium
 	avro    schema.AvroResolution
 
-	file   fileBinding  // describes the file that the current record comes from
-	parser jsonb.Parser // converts jsonb values; its growth limit is reset for each record
-	typed  Filler       // scratch Filler that converts typed values read from files
+	file       fileBinding   // describes the file that the current record comes from
+	parser     jsonb.Parser  // converts jsonb values; its growth limit is reset for each record
+	typed      Filler        // scratch Filler that converts typed values read from files
+	typedValue column.Vector // scratch vector for one such value
 }
 
 // NewJSON returns a JSON decoder for a schema. It fails on unsupported column types and paths.
@@ -89,7 +94,9 @@ func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
 			return nil, fmt.Errorf("field %q: %w", s.Fields[i].Name, err)
 		}
 	}
-	d.root.seal(opt.IgnoreCase)
+	d.root.seal()
+	// Rows that come from an unnested array have matched that array.
+	d.requireMatch = opt.RequireMatch && len(d.root.children) > 0 && len(d.levels) == 1
 	if opt.Runs {
 		d.runs = make([]column.Encoded, len(d.cols))
 	}
@@ -244,6 +251,7 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
 	}
 	d.record, d.failed, d.parser = r, nil, jsonb.Parser{}
+	d.hexBytes = d.plain != nil || r.Schema != nil && r.Schema.Format != formatJSON
 	switch {
 	case r.Schema != nil && r.Schema.GlueID != "":
 		// Package payload has already stripped the AWS Glue Schema Registry header.
@@ -284,10 +292,13 @@ func (d *jsonDecoder) read(b []byte) string {
 
 // reason formats the recorded error after a parsing method has returned -1.
 func (d *jsonDecoder) reason() string {
-	if d.failed != nil {
-		return d.failed.name + ": " + d.ErrMsg
+	switch d.failed {
+	case nil:
+		return fmt.Sprintf("malformed JSON at byte %d: %s", d.ErrPos, d.ErrMsg)
+	case wholeRecord:
+		return d.ErrMsg
 	}
-	return fmt.Sprintf("malformed JSON at byte %d: %s", d.ErrPos, d.ErrMsg)
+	return d.failed.name + ": " + d.ErrMsg
 }
 
 // reject records a conversion error for t and returns -1.
@@ -338,25 +349,32 @@ func (d *jsonDecoder) oneRow(b []byte, i, depth int) int {
 // fillMissing appends NULL, the default or the arrival time to the columns that have no value for
 // the current element. It returns false if the record must be rejected.
 func (d *jsonDecoder) fillMissing(l *level) bool {
+	// A TRUNCATE event is a row without values.
+	matched := !d.requireMatch || d.changes != nil && d.changes.current().Op == ingest.ChangeTruncate
 	for _, t := range l.targets {
-		if t.vec.N > l.row {
-			continue
-		}
 		switch {
+		case t.vec.N > l.row:
+			matched = true
 		case t.fromArrival:
 			if !t.appendArrival(d.record.Timestamp) {
 				d.reject(t, "the record's timestamp is out of range")
 				return false
 			}
-		case t.required != "":
-			d.reject(t, t.required)
-			return false
 		default:
-			t.putNull()
+			if reason := t.replace(&t.omitted); reason != "" {
+				d.reject(t, reason)
+				return false
+			}
 		}
 	}
-	return true
+	if !matched {
+		d.reject(wholeRecord, "no field of the record matches a column")
+	}
+	return matched
 }
+
+// wholeRecord stands for the failed column if a well-formed record is rejected as a whole.
+var wholeRecord = &target{}
 
 // object reads the members of an object after its opening brace.
 func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
@@ -503,18 +521,34 @@ func (d *jsonDecoder) field(b []byte, i int, t *target, depth int) int {
 	} else {
 		end = d.list(b, i, t, depth)
 	}
-	if end < 0 && d.failed != nil && t.tolerate() {
-		d.failed = nil
-		return d.Skip(b, i, depth)
+	if end >= 0 || d.failed == nil {
+		return end
+	}
+	misfit := d.beginMisfit(t)
+	if !misfit && !t.tolerate() {
+		return -1
+	}
+	d.failed = nil
+	if end = d.Skip(b, i, depth); end >= 0 && misfit {
+		t.at.unknown = append(t.at.unknown, b[i:end]...)
 	}
 	return end
 }
 
-// list reads a JSON array into a multi-value column. A scalar is treated as a one-element array.
+// list reads a JSON array into a multi-value column. A scalar is treated as a one-element array,
+// unless it is the text of a whole array.
 func (d *jsonDecoder) list(b []byte, i int, t *target, depth int) int {
 	switch {
 	case b[i] == 'n':
 		return d.null(b, i, t)
+	case b[i] == '"' && (t.elem.source == ingest.CellValue || !t.elem.pinot && t.elem.source <= ingest.TextValue):
+		var s []byte
+		if s, i = d.unquote(b, i); i < 0 {
+			return -1
+		}
+		if msg := t.elem.elementsFromCell(s, 0); msg != "" {
+			return d.reject(t, msg)
+		}
 	case b[i] != '[':
 		i = d.scalar(b, i, t.elem, depth)
 	default:
@@ -553,10 +587,9 @@ func (d *jsonDecoder) null(b []byte, i int, t *target) int {
 	if i = d.Literal(b, i, "null"); i < 0 {
 		return -1
 	}
-	if t.required != "" {
-		return d.reject(t, t.required)
+	if reason := t.replace(&t.null); reason != "" {
+		return d.reject(t, reason)
 	}
-	t.putNull()
 	return i
 }
 
@@ -579,6 +612,16 @@ func (d *jsonDecoder) scalar(b []byte, i int, t *target, depth int) int {
 	}
 }
 
+// unquote returns the value of the string at b[i], and the position after it or -1.
+func (d *jsonDecoder) unquote(b []byte, i int) ([]byte, int) {
+	end, _ := d.Text(b, i+1)
+	if end < 0 {
+		return nil, -1
+	}
+	d.value = jsonscan.Unescape(d.value[:0], b[i+1:end])
+	return d.value, end + 1
+}
+
 func (d *jsonDecoder) stringValue(b []byte, i int, t *target) int {
 	end, escaped := d.Text(b, i+1)
 	if end < 0 {
@@ -590,10 +633,13 @@ func (d *jsonDecoder) stringValue(b []byte, i int, t *target) int {
 		s = d.value
 	}
 	var msg string
-	if t.source == ingest.PlainValue {
-		msg = t.fromText(s, b[i:end+1])
-	} else {
+	switch {
+	case t.source != ingest.PlainValue:
 		msg = d.fromTyped(t, s)
+	case t.op == opBytes && d.hexBytes:
+		msg = t.fromHex(s)
+	default:
+		msg = t.fromText(s, b[i:end+1])
 	}
 	if msg != "" {
 		return d.reject(t, msg)
@@ -657,4 +703,28 @@ func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
 		return d.reject(t, msg)
 	}
 	return end
+}
+
+// integerFast reads a JSON integer of at most 18 digits, without a fraction or exponent, in one pass.
+func integerFast(b []byte, i int) (v int64, end int, ok bool) {
+	neg := b[i] == '-'
+	if neg {
+		i++
+	}
+	start := i
+	for i < len(b) && jsonscan.IsDigit(b[i]) {
+		v = v*10 + int64(b[i]-'0')
+		i++
+	}
+	n := i - start
+	if n == 0 || n > 18 || n > 1 && b[start] == '0' {
+		return 0, i, false
+	}
+	if i < len(b) && (b[i] == '.' || b[i]|0x20 == 'e') {
+		return 0, i, false
+	}
+	if neg {
+		v = -v
+	}
+	return v, i, true
 }

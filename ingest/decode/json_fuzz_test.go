@@ -189,15 +189,17 @@ func compareNumber(t *testing.T, out *ingest.Decoded, n string) {
 	col := out.Rows.Cols[0]
 	taken := len(out.Rejected) == 0
 	exact, exactErr := column.ParseDecimal(n)
+	mantissa, _, _ := strings.Cut(strings.ToLower(n), "e")
+	underflows := func(x float64) bool { return x == 0 && strings.ContainsAny(mantissa, "123456789") } // an error in PostgreSQL
 	switch col.Kind() {
 	case schema.KindFloat64:
 		want, err := strconv.ParseFloat(n, 64)
-		if taken != (err == nil) || taken && math.Float64bits(want) != math.Float64bits(col.Float64s[0]) {
+		if taken != (err == nil && !underflows(want)) || taken && math.Float64bits(want) != math.Float64bits(col.Float64s[0]) {
 			t.Errorf("%s as float64: %s, want %v (%v)", n, rows(out), want, err)
 		}
 	case schema.KindFloat32:
 		want, err := strconv.ParseFloat(n, 32)
-		if taken != (err == nil) || taken && math.Float32bits(float32(want)) != math.Float32bits(col.Float32s[0]) {
+		if taken != (err == nil && !underflows(want)) || taken && math.Float32bits(float32(want)) != math.Float32bits(col.Float32s[0]) {
 			t.Errorf("%s as float32: %s, want %v (%v)", n, rows(out), want, err)
 		}
 	case schema.KindDecimal:

@@ -120,55 +120,55 @@ func TestJSONTypes(t *testing.T) {
 	f(schema.Int32, `true`, "1")
 	f(schema.Int32, `null`, "NULL")
 	f(schema.Int32, `2147483647`, "2147483647")
-	f(schema.Int32, `2147483648`, "#0 f: 2147483648 is out of range for INT")
-	f(schema.Int32, `1e99999`, "#0 f: 1e99999 is out of range for INT")
-	f(schema.Int32, `12.5`, "#0 f: cannot convert number 12.5 to INT")
-	f(schema.Int32, `"abc"`, `#0 f: cannot convert string "abc" to INT`)
-	f(schema.Int32, `""`, `#0 f: cannot convert string "" to INT`)
-	f(schema.Int32, `{"a":1}`, `#0 f: cannot convert object {"a":1} to INT`)
-	f(schema.Int32, `[1]`, `#0 f: cannot convert array [1] to INT`)
-	f(schema.Int16, `32768`, "#0 f: 32768 is out of range for INT")
+	f(schema.Int32, `2147483648`, `#0 f: value "2147483648" is out of range for type integer`)
+	f(schema.Int32, `1e99999`, `#0 f: value "1e99999" is out of range for type integer`)
+	f(schema.Int32, `12.5`, "#0 f: cannot convert number 12.5 to type integer")
+	f(schema.Int32, `"abc"`, `#0 f: invalid input syntax for type integer: "abc"`)
+	f(schema.Int32, `""`, `#0 f: invalid input syntax for type integer: ""`)
+	f(schema.Int32, `{"a":1}`, `#0 f: cannot convert object {"a":1} to type integer`)
+	f(schema.Int32, `[1]`, `#0 f: cannot convert array [1] to type integer`)
+	f(schema.Int16, `32768`, `#0 f: value "32768" is out of range for type smallint`)
 	f(schema.Int64, `9223372036854775807`, "9223372036854775807")
 	f(schema.Int64, `-9223372036854775808`, "-9223372036854775808")
-	f(schema.Int64, `9223372036854775808`, "#0 f: 9223372036854775808 is out of range for LONG")
-	f(schema.Int64, `123456789012345678901234567890`, "#0 f: 123456789012345678901234567890 is out of range for LONG")
+	f(schema.Int64, `9223372036854775808`, `#0 f: value "9223372036854775808" is out of range for type bigint`)
+	f(schema.Int64, `123456789012345678901234567890`, `#0 f: value "123456789012345678901234567890" is out of range for type bigint`)
 
 	f(schema.Float64, `0.1`, "0.1")
 	f(schema.Float64, `1e22`, "1e+22")
 	f(schema.Float64, `1.7976931348623157e308`, "1.7976931348623157e+308")
 	f(schema.Float64, `123456789012345678901234567890.5`, "1.2345678901234568e+29")
-	f(schema.Float64, `1e400`, "#0 f: 1e400 is out of range for DOUBLE")
+	f(schema.Float64, `1e400`, `#0 f: "1e400" is out of range for type double precision`)
 	f(schema.Float64, `"NaN"`, "NaN")
 	f(schema.Float64, `"-Infinity"`, "-Inf")
 	f(schema.Float64, `"1.5"`, "1.5")
-	f(schema.Float64, `"0x10"`, `#0 f: cannot convert string "0x10" to DOUBLE`)
+	f(schema.Float64, `"0x10"`, `#0 f: invalid input syntax for type double precision: "0x10"`)
 	f(schema.Float32, `0.1`, fmt.Sprint(float64(float32(0.1))))
 	f(schema.Float32, `16777217`, "1.6777216e+07")
-	f(schema.Float32, `1e39`, "#0 f: 1e39 is out of range for FLOAT")
+	f(schema.Float32, `1e39`, `#0 f: "1e39" is out of range for type real`)
 	f(schema.Float32, `"inf"`, "+Inf")
 
 	f(schema.Numeric, `1.50`, "1.50")
 	f(schema.Numeric, `1e3`, "1000")
 	f(schema.Numeric, `12345678901234567890123.456`, "12345678901234567890123.456")
 	f(schema.Numeric, `"NaN"`, "NaN")
-	f(schema.Numeric, `"Infinity"`, `#0 f: cannot convert string "Infinity" to NUMERIC`)
-	f(schema.Numeric, `1e40`, "#0 f: 1e40 is out of range for NUMERIC")
+	f(schema.Numeric, `"Infinity"`, "Infinity")
+	f(schema.Numeric, `1e40`, `#0 f: value "1e40" is out of range for type numeric`)
 	f(numeric(10, 2), `12.345`, "1235")
 	f(numeric(10, 2), `-12.345`, "-1235")
 	f(numeric(10, 2), `"7"`, "700")
 	f(numeric(4, 2), `99.994`, "9999")
-	f(numeric(4, 2), `99.995`, "#0 f: 99.995 is out of range for NUMERIC(4,2)")
+	f(numeric(4, 2), `99.995`, "#0 f: numeric field overflow")
 	f(numeric(4, 2), `0.00000000000000000000000000000001`, "0")
 	f(numeric(30, 3), `1234567890123456789012.3456`, "1234567890123456789012.346")
-	f(numeric(20, 0), `100000000000000000000`, "#0 f: 100000000000000000000 is out of range for NUMERIC(20,0)")
+	f(numeric(20, 0), `100000000000000000000`, "#0 f: numeric field overflow")
 
 	f(schema.Bool, `true`, "true")
 	f(schema.Bool, `0`, "false")
 	f(schema.Bool, `1.0`, "true")
 	f(schema.Bool, `"TRUE"`, "true")
 	f(schema.Bool, `"0"`, "false")
-	f(schema.Bool, `2`, "#0 f: cannot convert number 2 to BOOLEAN")
-	f(schema.Bool, `"yes"`, `#0 f: cannot convert string "yes" to BOOLEAN`)
+	f(schema.Bool, `2`, "#0 f: cannot convert number 2 to type boolean")
+	f(schema.Bool, `"yes"`, "true")
 
 	f(schema.Text, `"a\u00e9\n\ud83d\ude00\/"`, "aé\n😀/")
 	f(schema.Text, `0012`, "#0 malformed JSON at byte 6: number with a leading zero")
@@ -191,30 +191,33 @@ func TestJSONTypes(t *testing.T) {
 
 	f(schema.Bytea, `"00fFa1"`, "00ffa1")
 	f(schema.Bytea, `"\\x0a"`, "0a")
-	f(schema.Bytea, `"0"`, `#0 f: cannot convert string "0" to BYTES`)
-	f(schema.Bytea, `12`, `#0 f: cannot convert number 12 to BYTES`)
+	f(schema.Bytea, `"0"`, "#0 f: invalid hexadecimal data")
+	f(schema.Bytea, `12`, `#0 f: cannot convert number 12 to type bytea`)
 	f(schema.UUID, `"123E4567-e89b-12d3-a456-426614174000"`, "123e4567e89b12d3a456426614174000")
 	f(schema.UUID, `"{123e4567e89b12d3a456426614174000}"`, "123e4567e89b12d3a456426614174000")
-	f(schema.UUID, `"123e4567"`, `#0 f: cannot convert string "123e4567" to UUID`)
-	f(schema.UUID, `"123e4567-e89b-12d3-a456-426614174000-"`, `#0 f: cannot convert string "123e4567-e89b-12d3-a456-426614174000-" to UUID`)
+	f(schema.UUID, `"123e4567"`, `#0 f: invalid input syntax for type uuid: "123e4567"`)
+	f(schema.UUID, `"123e4567-e89b-12d3-a456-426614174000-"`, `#0 f: invalid input syntax for type uuid: "123e4567-e89b-12d3-a456-426614174000-"`)
 
 	f(schema.Date, `"2024-02-29"`, "2024-02-29")
 	f(schema.Date, `"2024-02-29T23:59:59Z"`, "2024-02-29")
-	f(schema.Date, `"2023-02-29"`, `#0 f: cannot convert string "2023-02-29" to DATE`)
-	f(schema.Date, `19000`, "#0 f: cannot convert number 19000 to DATE")
+	f(schema.Date, `"2023-02-29"`, `#0 f: date/time field value out of range: "2023-02-29"`)
+	f(schema.Date, `19000`, "#0 f: cannot convert number 19000 to type date"+formatHint)
+	f(schema.Date, `"20240301"`, "2024-03-01")
+	f(schema.Date, `"2026-03-01Z"`, "2026-03-01")
+	f(schema.Date, `"2026-01-01T23:30:00-05:00"`, "2026-01-01")
 	f(schema.Time, `"12:34:56.5"`, "45296500000")
 	f(schema.Timestamp, `"2024-05-06 07:08:09.1234567"`, "2024-05-06T07:08:09.123457")
 	f(schema.Timestamp, `"2024-05-06T07:08:09+02:00"`, "2024-05-06T05:08:09")
 	f(schema.TimestampTZ, `1700000000123`, "2023-11-14T22:13:20.123")
 	f(schema.Timestamp, `"1700000000123"`, "2023-11-14T22:13:20.123")
-	f(schema.Timestamp, `"soon"`, `#0 f: cannot convert string "soon" to TIMESTAMP`)
-	f(schema.Timestamp, `true`, `#0 f: cannot convert boolean true to TIMESTAMP`)
+	f(schema.Timestamp, `"soon"`, `#0 f: invalid input syntax for type timestamp without time zone: "soon"`)
+	f(schema.Timestamp, `true`, `#0 f: cannot convert boolean true to type timestamp without time zone`)
 
 	f(schema.Int32.AsList(), `[1,"2",null]`, "[1|2|NULL]")
 	f(schema.Int32.AsList(), `[]`, "[]")
 	f(schema.Int32.AsList(), `7`, "[7]")
 	f(schema.Int32.AsList(), `null`, "NULL")
-	f(schema.Int32.AsList(), `[1,"x"]`, `#0 f: cannot convert string "x" to INT`)
+	f(schema.Int32.AsList(), `[1,"x"]`, `#0 f: invalid input syntax for type integer: "x"`)
 	f(schema.Text.AsList(), `["a",["b", 1]]`, `[a|["b",1]]`)
 }
 
@@ -242,7 +245,7 @@ func TestJSONRecords(t *testing.T) {
 	f(`{"n":1}`, "#0 at: missing time value")
 	f(`{"n":1,"at":null}`, "#0 at: missing time value")
 	f(`{`+day+`}`, "#0 n: missing value (the field is NOT NULL)")
-	f(`{"n":1,`+day+`}{"n":"x",`+day+`}`, `#0 n: cannot convert string "x" to INT`)
+	f(`{"n":1,`+day+`}{"n":"x",`+day+`}`, `#0 n: invalid input syntax for type integer: "x"`)
 	f(`{"n":1,`+day+`} x`, "#0 malformed JSON at byte 26: unexpected character 'x', expected an object")
 	f(`{"n":1,`+day+`},{}`, "#0 malformed JSON at byte 25: unexpected character ',', expected an object")
 	f(`[{"n":1,`+day+`},3]`, "#0 malformed JSON at byte 27: unexpected character '3', expected an object")
@@ -285,7 +288,7 @@ func TestJSONBatch(t *testing.T) {
 		out := decodeAll(d, `{"s":"a","n":1}`, `{"l":[1,2],"s":"b"}{"s":"c","l":[3],"n":"x"}`,
 			`{"s":"d"}{"n":4,"l":[5]}`, `{"s":null,"l":[6`, `{"s":"e","n":6}`)
 		expect(t, out, "a,NULL,1", "d,NULL,NULL", "NULL,[5],4", "e,NULL,6",
-			`#1 n: cannot convert string "x" to INT`,
+			`#1 n: invalid input syntax for type integer: "x"`,
 			"#3 malformed JSON at byte 16: unexpected end of record, expected ',' or ']'")
 		if got := fmt.Sprint(out.RecordRows); got != "[1 0 2 0 1]" {
 			t.Errorf("RecordRows %s", got)
@@ -327,16 +330,42 @@ func TestJSONWholeRecord(t *testing.T) {
 		`{"a":1,"z":[2]},1`, `3.5,NULL`, `"x",NULL`, `[1,2],NULL`)
 }
 
-func TestJSONOptions(t *testing.T) {
-	fields := []schema.Field{
-		{Name: "userID", Type: schema.Text, MaxLength: 3},
-		{Name: "raw", Type: schema.Bytea},
+func TestMaxLength(t *testing.T) {
+	d := newJSON(t, Options{}, schema.Field{Name: "s", Type: schema.Text, MaxLength: 3})
+	expect(t, decodeAll(d, `{"s":"äbcd"}`, `{"s":"abcd"}`), "äbc", "abc")
+}
+
+// TestPinotFormats shows each value that a Pinot schema reads differently from a SQL table.
+func TestPinotFormats(t *testing.T) {
+	f := func(typ schema.Type, in, pinot, postgres string) {
+		t.Helper()
+		for postgresInput, want := range map[bool]string{false: pinot, true: postgres} {
+			opt := csvOptions("f")
+			opt.PostgresInput = postgresInput
+			if got := rows(decodeAll(decoderOf(t, "csv", opt, schema.Field{Name: "f", Type: typ}), in)); !strings.HasPrefix(got, want) {
+				t.Errorf("%s from %s, PostgresInput %t: %s, want %s", typ, in, postgresInput, got, want)
+			}
+		}
 	}
-	in := `{"USERid":"äbcd","raw":"AQID/w=="}`
-	d := newJSON(t, Options{IgnoreCase: true, Bytes: BytesBase64}, fields...)
-	expect(t, decodeAll(d, in, `{"userID":"abcd"}`), "äbc,010203ff", "abc,NULL")
-	d = newJSON(t, Options{Bytes: BytesBase64}, fields...)
-	expect(t, decodeAll(d, in), "NULL,010203ff")
+	f(schema.Bytea, "3031", "3031\n", "33303331\n")
+	f(schema.Timestamp, "2024-05-06T07:08:09+02:00", "2024-05-06T05:08:09\n", "2024-05-06T07:08:09\n")
+	f(schema.Timestamp, "1700000000123", "2023-11-14T22:13:20.123\n", "#0")
+	f(schema.Int32.AsList(), "1;2", "[1|2]\n", "#0 f: malformed array literal")
+	f(schema.Int32.AsList(), `"{1,NULL}"`, "[1|NULL]\n", "[1|NULL]\n")
+	f(schema.JSON, "word", `"word"`, "#0 f: invalid input syntax for type json")
+}
+
+func TestImplausibleTimestamps(t *testing.T) {
+	d := newJSON(t, Options{PostgresInput: true}, schema.Field{Name: "at", Type: schema.TimestampTZ})
+	const reason = " is not a plausible timestamp in milliseconds" + formatHint
+	expect(t, decodeAll(d, `{"at":1798444800.25}`, `{"at":1798444800000000}`, `{"at":1798444800250}`, `{"at":0}`, `{"at":-631152000000}`),
+		"2026-12-28T08:00:00.25", "1970-01-01T00:00:00", "1950-01-01T00:00:00", "#0 at: 1798444800.25"+reason, "#1 at: 1798444800000000"+reason)
+}
+
+func TestRecordWithoutMatch(t *testing.T) {
+	d := newJSON(t, Options{RequireMatch: true}, schema.Field{Name: "a", Type: schema.Int32}, schema.Field{Name: "at", Type: schema.Date, FromArrival: true})
+	const reason = " no field of the record matches a column"
+	expect(t, decodeAll(d, `{"a":null}`, `{"b":1}`, `{}`), "NULL,2023-11-14", "#1"+reason, "#2"+reason)
 }
 
 func TestJSONTimeFormats(t *testing.T) {
@@ -359,16 +388,16 @@ func TestJSONTimeFormats(t *testing.T) {
 	f(schema.Timestamp, epoch(schema.UnitNanos, 1), `1700000000123456789`, "2023-11-14T22:13:20.123457")
 	f(schema.Timestamp, epoch(schema.UnitMinutes, 15), `"2"`, "1970-01-01T00:30:00")
 	f(schema.Timestamp, epoch(schema.UnitDays, 1), `-1`, "1969-12-31T00:00:00")
-	f(schema.Timestamp, epoch(schema.UnitDays, 1), `99999999999999`, "#0 f: cannot convert number 99999999999999 to TIMESTAMP")
+	f(schema.Timestamp, epoch(schema.UnitDays, 1), `99999999999999`, `#0 f: value "99999999999999" is out of range for type timestamp without time zone`)
 	f(schema.Date, epoch(schema.UnitDays, 1), `19000`, "2022-01-08")
 	f(schema.Date, epoch(schema.UnitMillis, 1), `-1`, "1969-12-31")
 	f(schema.Int64, epoch(schema.UnitSeconds, 1), `"1700000000"`, "1700000000")
 	f(schema.Timestamp, simple("yyyyMMdd", ""), `20240506`, "2024-05-06T00:00:00")
 	f(schema.Timestamp, simple("yyyy-MM-dd hh:mm:ss", ""), `"2026-11-24 12:05:09"`, "2026-11-24T00:05:09")
-	f(schema.Timestamp, simple("yyyy-MM-dd hh:mm:ss", ""), `"2026-11-24 13:05:09"`, `#0 f: cannot convert string "2026-11-24 13:05:09" to TIMESTAMP`)
+	f(schema.Timestamp, simple("yyyy-MM-dd hh:mm:ss", ""), `"2026-11-24 13:05:09"`, `#0 f: "2026-11-24 13:05:09" does not match the column's time format`)
 	f(schema.Timestamp, simple("yyyy-MM-dd HH:mm", "Europe/Berlin"), `"2024-07-01 12:00"`, "2024-07-01T10:00:00")
 	f(schema.Date, simple("dd.MM.yyyy", ""), `"24.12.2023"`, "2023-12-24")
-	f(schema.Timestamp, schema.TimeFormat{Zone: "Asia/Tokyo"}, `"2024-07-01T12:00:00"`, "2024-07-01T03:00:00")
+	f(schema.Timestamp, epoch(schema.UnitSeconds, 1), `"2024-07-01 12:00:00"`, "2024-07-01T12:00:00")
 	f(schema.Text, simple("yyyy", ""), `"as it is"`, "as it is")
 }
 
@@ -398,7 +427,8 @@ func TestNewRejects(t *testing.T) {
 	f(`time column "t" is not in the schema`, Options{TimeColumn: "t"}, schema.Field{Name: "i", Type: schema.Text})
 	f(`field "i": cannot store the record's arrival time in a column of type text with format TIMESTAMP`,
 		Options{}, schema.Field{Name: "i", Type: schema.Text, FromArrival: true})
-	f(`field "i": unknown time zone "Mars/Base"`, Options{}, schema.Field{Name: "i", Type: schema.Timestamp, Format: schema.TimeFormat{Zone: "Mars/Base"}})
+	f(`field "i": time pattern "yyyy": unknown time zone "Mars/Base"`, Options{},
+		schema.Field{Name: "i", Type: schema.Timestamp, Format: schema.TimeFormat{Kind: schema.FormatSimpleDate, Pattern: "yyyy", Zone: "Mars/Base"}})
 	f(`field "i": time pattern "YYYY-MM-DD": letter 'D' (day of the year) cannot be combined with month-based letters; use 'd' for the day of the month`,
 		Options{},
 		schema.Field{Name: "i", Type: schema.Timestamp, Format: schema.TimeFormat{Kind: schema.FormatSimpleDate, Pattern: "YYYY-MM-DD"}})

@@ -23,6 +23,12 @@ const (
 	maxForeignKeyBytes = 128
 )
 
+// NameMatches reports whether a column, or a key of its path, reads the input field with the given
+// name. The decoders apply the same rule through node.folded.
+func NameMatches(column, field string) bool {
+	return column == field || isFolded(column) && strings.ToLower(column) == strings.ToLower(field) //nolint:staticcheck // EqualFold folds more than ToLower
+}
+
 // isFolded reports whether a name could be an unquoted SQL identifier after case folding.
 func isFolded(name string) bool {
 	return !strings.ContainsFunc(name, func(r rune) bool { return 'A' <= r && r <= 'Z' })

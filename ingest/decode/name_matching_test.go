@@ -24,7 +24,7 @@ func TestJSONNamesInAnyCase(t *testing.T) {
 				`{"userid":null,"userId":0}`,
 				`{"userId":"no number"}`),
 				"1,NULL,a,5", "2,2,NULL,NULL", "3,NULL,NULL,NULL", "4,NULL,b,NULL", "NULL,NULL,NULL,NULL",
-				`#5 userid: cannot convert string "no number" to INT`)
+				`#5 userid: invalid input syntax for type integer: "no number"`)
 		}
 		check()
 		check() // again, now that the decoder has cached the key spellings

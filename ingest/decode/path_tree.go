@@ -84,12 +84,12 @@ func isPlain(key string) bool {
 }
 
 // seal builds the lookup tables after all paths have been added.
-func (n *node) seal(ignoreCase bool) {
+func (n *node) seal() {
 	n.leaves = append(n.leaves, n.targets...)
 	n.stored = n.stored || len(n.targets) > 0
 	if n.items != nil {
 		n.items.path, n.items.stored = strings.TrimSuffix(n.path, ".")+"[*].", n.stored
-		n.items.seal(ignoreCase)
+		n.items.seal()
 		n.unnests = true
 	}
 	if len(n.children) == 0 {
@@ -99,13 +99,13 @@ func (n *node) seal(ignoreCase bool) {
 	n.folded = map[string]*node{}
 	for i, k := range n.children {
 		k.path, k.stored = n.path+k.key+".", n.stored
-		k.seal(ignoreCase)
+		k.seal()
 		n.leaves = append(n.leaves, k.leaves...)
 		n.unnests = n.unnests || k.unnests
 		n.insert(k)
 		k.next = n.children[(i+1)%len(n.children)]
 		// If several keys differ only by case, the first one in the schema wins.
-		if low := strings.ToLower(k.key); (ignoreCase || isFolded(k.key)) && n.folded[low] == nil {
+		if low := strings.ToLower(k.key); isFolded(k.key) && n.folded[low] == nil {
 			n.folded[low] = &node{foreign: true, aliasOf: k}
 		}
 	}

@@ -1,6 +1,7 @@
 package decode
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -18,8 +19,7 @@ const (
 	opBool
 	opFloat32
 	opFloat64
-	opScaled  // NUMERIC as a scaled int64
-	opNumeric // NUMERIC as a column.Decimal
+	opNumeric // numeric and money
 	opDate    // days since 1970
 	opTime    // µs since midnight
 	opInstant // TIMESTAMP, TIMESTAMPTZ: µs since 1970
@@ -28,7 +28,7 @@ const (
 	opBytes
 	opUUID         // UUID as 16 raw bytes
 	opRowOperation // PUT, DELETE or CLOSE: the operation column of a temporal table
-	opSQL          // a type without a JSON form; see Options.ParseSQL
+	opSQL          // a type that records can hold only as text, such as interval or inet
 )
 
 // target fills one column. Its from… methods either append one value to vec and return "", or
@@ -46,29 +46,25 @@ type target struct {
 	wide   *column.Vector
 	// elem fills the elements of a multi-value column; nil for a single value.
 	elem *target
-	// required is the rejection reason for a missing value, or "" if it is optional.
-	required     string
-	defaultValue *column.Vector // one row that replaces missing values; nil means NULL
-	fromArrival  bool
-	probe        bool                                            // the column only records whether the value is an explicit null (see NullProbe)
-	lenient      bool                                            // treat an inconvertible value as missing (Options.Lenient)
-	filler       *Filler                                         // appends values from non-JSON formats to this column
-	absent       int                                             // number of missing values in the batch, including those of rejected rows
-	parseSQL     func([]byte, schema.Type) (column.Value, error) // parser for opSQL columns (Options.ParseSQL)
+	// null says what an explicit null becomes, and omitted what a field that the record lacks becomes.
+	null, omitted replacement
+	fromArrival   bool
+	probe         bool    // the column only records whether the value is an explicit null (see NullProbe)
+	lenient       bool    // treat an inconvertible value as a null (Options.Lenient)
+	automatic     bool    // an inconvertible value goes to the unknown fields (schema.Field.Automatic)
+	pinot         bool    // Pinot's formats are accepted too (see Options.PostgresInput)
+	filler        *Filler // appends values from non-JSON formats to this column
+	absent        int     // number of missing values in the batch, including those of rejected rows
 
 	source ingest.ValueKind // original type of the column's values in the current file
 	owner  *target          // the enclosing list's target for a list element; otherwise this target
 
-	lo, hi    int64 // range of valid values for opInt and opScaled
+	lo, hi    int64 // range of valid values for opInt
 	maxLength int   // opText: longer strings are truncated; 0 means no limit
 	length    int   // opText: n of VARCHAR(n) or CHAR(n); longer strings are rejected
 	padded    bool  // opText: pad with spaces, for CHAR(n)
-	digits    uint8 // opNumeric: the precision, 0 if unconstrained
-	scale     uint8 // digits after the decimal point, for opScaled and opNumeric
 	time      *timeParser
-	lastDate  [10]byte // opDate: last parsed string; lastDays is its value
-	lastDays  int32
-	bytes     BytesFormat
+	text      []byte        // scratch buffer
 	nulls     column.Bitmap // reusable buffer for vec.Nulls
 	maxDepth  int           // opJSON: maximum nesting depth of JSON embedded in a string
 
@@ -78,6 +74,12 @@ type target struct {
 	// jsonb.MaxGrowth applies to the whole record. It is nil if the column is exempt from
 	// jsonb.Check or is filled without a decoder (see NewFiller).
 	parser *jsonb.Parser
+}
+
+// replacement is what a column stores if a record has no value for it. The zero value stands for NULL.
+type replacement struct {
+	value  *column.Vector // one row
+	reason string         // if set, the record is rejected instead
 }
 
 // newTarget builds the target that converts and stores the values of a field.
@@ -92,72 +94,83 @@ func newTarget(f *schema.Field, opt Options) (*target, error) {
 		t.vec = column.New(f.Type, 0)
 		t.vec.Elems = elem.vec
 	}
-	switch {
-	case t.op == opRowOperation: // a temporal table's operation column is optional and defaults to PUT
-	case f.Name == opt.TimeColumn:
-		t.required = "missing time value"
-	case f.NotNull:
-		t.required = "missing value (the field is NOT NULL)"
+	if err := t.setReplacements(f, opt); err != nil || !f.FromArrival {
+		return t, err
 	}
-	if f.FromArrival {
-		return t, t.checkArrival(f)
-	}
-	if opt.FillDefault != nil && opt.FillDefault(f) {
-		return t, t.setDefault(f)
-	}
-	return t, nil
+	return t, t.checkArrival(f)
 }
 
-// setDefault makes the field's default replace missing values.
-func (t *target) setDefault(f *schema.Field) error {
-	e := t
-	if t.elem != nil {
-		e = t.elem
+// setReplacements decides what a null and an omitted field become. Every route and format relies on it.
+func (t *target) setReplacements(f *schema.Field, opt Options) error {
+	switch {
+	case t.op == opRowOperation: // a temporal table's operation column is optional and defaults to PUT
+		t.null.value = column.NewConst(column.IntValue(t.typ, int64(schema.OpPut)), 1).Flatten()
+	case opt.FillDefault != nil && opt.FillDefault(f):
+		text, _ := f.NullReplacement()
+		if t.null = parseDefault(f, text, opt); t.null.reason != "" {
+			return errors.New(t.null.reason)
+		}
+	case f.Name == opt.TimeColumn:
+		t.null.reason = "missing time value"
+	case f.NotNull:
+		t.null.reason = "missing value (the field is NOT NULL)"
 	}
-	text, _ := f.NullReplacement()
-	if reason := e.fromText([]byte(text), []byte(text)); reason != "" {
-		return fmt.Errorf("defaultNullValue: %s", reason)
+	switch text, constant := f.ConstantDefault(); {
+	case opt.DefaultsOmitted == nil || !opt.DefaultsOmitted(f):
+		t.omitted = t.null
+	case constant:
+		opt.PostgresInput = true
+		t.omitted = parseDefault(f, text, opt)
+	default:
+		t.omitted.reason = "missing value (only INSERT, COPY and HTTP ingestion can evaluate the column's DEFAULT)"
 	}
-	if t.elem != nil {
-		t.vec.Offsets = append(t.vec.Offsets, 1)
-		t.vec.N = 1
-	}
-	t.defaultValue = column.New(t.typ, 1)
-	t.defaultValue.AppendFrom(t.vec, 0)
-	t.required = ""
-	t.reset()
 	return nil
 }
 
-// putNull appends the replacement for a missing value: NULL or the default.
-func (t *target) putNull() {
-	t.absent++
-	switch {
-	case t.op == opRowOperation: // the default operation is PUT
-		t.vec.Int32s = append(t.vec.Int32s, schema.OpPut)
-		t.vec.N++
-		return
-	case t.defaultValue != nil:
-		t.vec.AppendFrom(t.defaultValue, 0)
-		return
+// parseDefault converts the text of a default. Pinot writes it like a value in a record, and gives an
+// array its only element.
+func parseDefault(f *schema.Field, text string, opt Options) replacement {
+	plain := schema.Field{Name: f.Name, Type: f.Type, MaxLength: f.MaxLength}
+	if !opt.PostgresInput {
+		plain.Format = f.Format
 	}
-	t.vec.AppendNull()
+	fill, err := NewFiller(&plain, Options{PostgresInput: opt.PostgresInput, VerbatimJSON: opt.VerbatimJSON})
+	if err != nil {
+		return replacement{reason: err.Error()}
+	}
+	if reason := fill.Cell([]byte(text)); reason != "" {
+		return replacement{reason: "invalid default: " + reason}
+	}
+	return replacement{value: fill.Finish()}
 }
 
-// tolerate treats a rejected value as missing if the column is lenient and optional, and reports
+// replace appends r for a value that the record does not have. It returns a rejection reason, or "".
+func (t *target) replace(r *replacement) string {
+	switch {
+	case r.reason != "":
+		return r.reason
+	case r.value != nil:
+		t.vec.AppendFrom(r.value, 0)
+	default:
+		t.vec.AppendNull()
+	}
+	t.absent++
+	return ""
+}
+
+// tolerate treats a rejected value as a null if the column is lenient and optional, and reports
 // whether it did.
 func (t *target) tolerate() bool {
-	if !t.lenient || t.required != "" {
+	if !t.lenient {
 		return false
 	}
 	truncate(t.vec, t.vec.N)
-	t.putNull()
-	return true
+	return t.replace(&t.null) == ""
 }
 
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
 	lenient := opt.ContinueOnErrorFor(f)
-	t := &target{name: f.Name, typ: typ, bytes: opt.Bytes, lenient: lenient, maxDepth: opt.MaxDepth}
+	t := &target{name: f.Name, typ: typ, pinot: !opt.PostgresInput, lenient: lenient, automatic: f.Automatic, maxDepth: opt.MaxDepth}
 	if t.maxDepth <= 0 {
 		t.maxDepth = DefaultMaxDepth
 	}
@@ -179,8 +192,8 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		t.op = opFloat32
 	case schema.TypeFloat64:
 		t.op = opFloat64
-	case schema.TypeNumeric:
-		t.setNumeric()
+	case schema.TypeNumeric, schema.TypeMoney:
+		t.op = opNumeric
 	case schema.TypeDate:
 		t.op = opDate
 	case schema.TypeTime:
@@ -199,11 +212,11 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		t.op = opBytes
 	case schema.TypeUUID:
 		t.op = opUUID
+	case schema.TypeInterval, schema.TypeInet, schema.TypeCIDR, schema.TypeMacaddr, schema.TypeMacaddr8, schema.TypeTimeTZ,
+		schema.TypeBit, schema.TypeVarbit, schema.TypeNested:
+		t.op = opSQL
 	default:
-		if !typ.OnlySQL() {
-			return nil, fmt.Errorf("JSON input is not supported for columns of type %s", typ)
-		}
-		t.op, t.parseSQL = opSQL, opt.ParseSQL
+		return nil, fmt.Errorf("JSON input is not supported for columns of type %s", typ)
 	}
 	if t.op == opDate || t.op == opInstant || f.FromArrival {
 		reader, err := newTimeParser(f.Format)
@@ -213,15 +226,6 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		t.time = reader
 	}
 	return t, nil
-}
-
-func (t *target) setNumeric() {
-	t.op, t.digits, t.scale = opNumeric, t.typ.Precision, t.typ.Scale
-	if t.typ.Kind() == schema.KindInt64 {
-		t.op = opScaled
-		t.hi = int64(pow10[t.typ.Precision]) - 1
-		t.lo = -t.hi
-	}
 }
 
 // checkArrival marks t as an arrival time column, and fails if its type is unsuitable.
@@ -289,41 +293,39 @@ func (t *target) putFloat32(v float32) {
 	t.vec.N++
 }
 
+func (t *target) putDate(days int32) {
+	t.vec.Int32s = append(t.vec.Int32s, days)
+	t.vec.N++
+}
+
 // putDays appends the date of a timestamp. It returns false if the date is out of range.
 func (t *target) putDays(micros int64) bool {
 	days := floorDiv(micros, microsPerDay)
 	if int64(int32(days)) != days {
 		return false
 	}
-	t.vec.Int32s = append(t.vec.Int32s, int32(days))
-	t.vec.N++
+	t.putDate(int32(days))
 	return true
 }
 
-// typeName returns the type name for error messages, preferring Pinot's.
-func (t *target) typeName() string {
-	if t.op == opText || t.typ.PinotName() != "STRING" && t.op != opNumeric && t.op != opScaled {
-		return t.typ.PinotName()
-	}
-	return strings.ToUpper(t.typ.String())
-}
-
-// cannotConvert formats a conversion error. what is the source type, e.g. "string".
+// cannotConvert formats a conversion error. what is the source type, e.g. "object".
 func (t *target) cannotConvert(what string, value []byte) string {
-	return fmt.Sprintf("cannot convert %s %s to %s", what, clip(value), t.typeName())
+	return fmt.Sprintf("cannot convert %s %s to type %s", what, clip(value, maxValueBytes), t.typ)
 }
 
 func (t *target) outOfRange(value []byte) string {
-	return fmt.Sprintf("%s is out of range for %s", clip(value), t.typeName())
+	return fmt.Sprintf("value %q is out of range for type %s", clip(value, maxValueBytes), t.typ)
 }
 
-// clip truncates a value for an error message.
-func clip(b []byte) string {
-	const limit = 64
-	if len(b) <= limit {
-		return string(b)
+// Limits on a value that a rejection reason quotes, and on a reason that comes from package textio.
+const maxValueBytes, maxReasonBytes = 64, 160
+
+// clip truncates text for an error message.
+func clip[T string | []byte](text T, limit int) string {
+	if len(text) <= limit {
+		return string(text)
 	}
-	return strings.ToValidUTF8(string(b[:limit]), "") + "…"
+	return strings.ToValidUTF8(string(text[:limit]), "") + "…"
 }
 
 // reset empties the column for a new batch and keeps its memory.

@@ -2,6 +2,7 @@ package decode
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -12,11 +13,11 @@ var temporalOps = [...]string{schema.OpPut: "PUT", schema.OpDelete: "DELETE", sc
 // rowOperationFromText parses the name of a temporal row operation and appends its code.
 func (t *target) rowOperationFromText(s, raw []byte) string {
 	for op, name := range temporalOps {
-		if foldEqual(s, name) {
+		if strings.EqualFold(string(s), name) {
 			t.vec.Int32s = append(t.vec.Int32s, int32(op))
 			t.vec.N++
 			return ""
 		}
 	}
-	return fmt.Sprintf("%s is not one of PUT, DELETE or CLOSE", clip(raw))
+	return fmt.Sprintf("%s is not one of PUT, DELETE or CLOSE", clip(raw, maxValueBytes))
 }

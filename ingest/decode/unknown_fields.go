@@ -15,6 +15,17 @@ func (d *jsonDecoder) beginUnknown(n *node, name string) bool {
 	return true
 }
 
+// beginMisfit is like beginUnknown for a value that column t has rejected. If t is an automatic
+// column, it gets a NULL, and the value stays among the unknown fields.
+func (d *jsonDecoder) beginMisfit(t *target) bool {
+	root := d.root.at
+	if !t.automatic || root.unknownColumn == nil || t.at != root || t.replace(&t.null) != "" {
+		return false
+	}
+	root.unknown = append(AppendQuoted(append(root.unknown, ','), []byte(t.name)), ':')
+	return true
+}
+
 // storeUnknown appends the row's unknown fields to their column. It returns false on a rejection.
 func (d *jsonDecoder) storeUnknown(l *level) bool {
 	l.unknown[0] = '{'

@@ -2,6 +2,7 @@ package decode
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,4 +33,20 @@ func TestUnknownFields(t *testing.T) {
 		fmt.Fprintf(&keys, `,"k%d":0`, i)
 	}
 	f("json", schema.RecordFormat{}, `{"n":1`+keys.String()+`,"N":2}`, "{"+keys.String()[1:]+"}")
+}
+
+func TestAutomaticColumnKeepsMisfits(t *testing.T) {
+	f := func(kind string, format schema.RecordFormat, record string) {
+		t.Helper()
+		fields := slices.Clone(withUnknown)
+		if out := decodeAll(decoderOf(t, kind, Options{Format: format}, fields...), record); len(out.Rejected) != 1 {
+			t.Errorf("%s: a declared column gave %s", kind, rows(out))
+		}
+		fields[0].Automatic = true
+		expect(t, decodeAll(decoderOf(t, kind, Options{Format: format}, fields...), record), `NULL,{"n":"x"}`)
+	}
+	f("json", schema.RecordFormat{}, `{"N":"x"}`)
+	f("csv", schema.RecordFormat{Delimiter: ',', Quote: '"'}, "n\nx")
+	f("avro", schema.RecordFormat{Schema: `{"type":"record","name":"r","fields":[{"name":"n","type":"string"}]}`}, "\x02x")
+	f("protobuf", schema.RecordFormat{Schema: `syntax = "proto3"; message R { string n = 1; }`}, "\x0a\x01x")
 }

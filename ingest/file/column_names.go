@@ -64,11 +64,7 @@ func (x *columnIndex) find(name string) int {
 // nameMatches reports whether a table field's dotted name matches a file column's dotted name,
 // component by component.
 func nameMatches(field, column string) bool {
-	return slices.EqualFunc(strings.Split(field, "."), strings.Split(column, "."), keyMatches)
-}
-
-func keyMatches(field, column string) bool {
-	return field == column || field == strings.ToLower(column)
+	return slices.EqualFunc(strings.Split(field, "."), strings.Split(column, "."), decode.NameMatches)
 }
 
 // keyPath formats keys as a JSON path. It returns false if a key cannot be quoted.

@@ -2,7 +2,6 @@ package file
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -152,12 +151,12 @@ func (r *csvReader) addRow() error {
 func (r *csvReader) cell(field int, b []byte, quoted bool) string {
 	f := r.rows.fillers[field]
 	switch {
-	case !quoted && r.opt.null(b):
+	case !quoted && string(b) == r.opt.Null:
 		return f.Null()
 	case !isASCII(b) && !utf8.Valid(b):
 		return notUTF8
 	case f.List():
-		return f.DelimitedList(b, cmp.Or(r.opt.ListDelimiter, ';'))
+		return f.ListCell(b, 0)
 	}
 	return f.Untyped(b)
 }

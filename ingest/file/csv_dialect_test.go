@@ -46,7 +46,7 @@ func TestDialects(t *testing.T) {
 	f("a.csv", "id,txt\r1,\"a\nc\"\r2,\"b\"", "1|a\nc\n2|b")
 	f("a.csv", "id;txt\n1;a\n2;b\n", want)
 	f("a.csv", "id|txt\n1|a,b\n2|b\n", "1|a,b\n2|b")
-	f("a.csv", "id,txt\n1,\\N\n2,\"\\N\"\n", "1|\n2|\\N")
+	f("a.csv", "id,txt\n1,\\N\n2,\"\\N\"\n", "1|\\N\n2|\\N")
 	f("a.tbl", "id|txt\n1|a|\n2|b|\n", want)
 	f("a.csv", "id\ttxt\n1\ta\n2\tb\n", want)
 	f("a.tsv", "id,txt\n1,a\n2,b\n", want)

@@ -29,7 +29,7 @@ func TestErrorLocations(t *testing.T) {
 			t.Fatalf("%s %q: %v", name, data, err)
 		}
 	}
-	f("a.csv", "id,name\n1,a\nx,b\n", ErrMismatch, `row 2, column "id": file does not match the schema: cannot convert string x to INT`)
+	f("a.csv", "id,name\n1,a\nx,b\n", ErrMismatch, `row 2, column "id": file does not match the schema: invalid input syntax for type integer: "x"`)
 	f("a.csv", "id,name\n1,a\n,b\n", ErrMismatch, `row 2, column "id"`)
 	f("a.csv", "id,name\n1,a\n5000000000,b\n", ErrMismatch, `row 2, column "id"`)
 	f("a.csv", "id,name\n1,a,3\n", ErrCorrupt, "row 1: corrupt file: found 3 fields, but the header has 2")
@@ -42,7 +42,7 @@ func TestErrorLocations(t *testing.T) {
 	f("a.csv.zst", "\xff no zstd", ErrCorrupt, "unrecognized file content")
 	f("a.csv", "PK\x03\x04 and more", ErrUnsupported, "ZIP")
 	f("a.csv.gz", string(gzipBytes([]byte("id,name\n1,a\n"))[:25]), ErrCorrupt, "")
-	f("a.json", `{"id":1}`+"\n"+`{"id":"x"}`, ErrMismatch, `row 2: file does not match the schema: id: cannot convert string "x" to INT`)
+	f("a.json", `{"id":1}`+"\n"+`{"id":"x"}`, ErrMismatch, `row 2: file does not match the schema: id: invalid input syntax for type integer: "x"`)
 	f("a.json", `{"id":1}`+"\n"+`{"id":1`, ErrCorrupt, "row 2: corrupt file: the file ends within a JSON object")
 	f("a.json", `{"id":1}`+"\n"+`{"id":,}`, ErrCorrupt, "row 2")
 	f("a.json", `[{"id":1} {"id":2}]`, ErrCorrupt, "expected ',' or ']'")

@@ -80,8 +80,7 @@ type Options struct {
 	Format Format
 	// Delimiter separates CSV fields; 0 means auto-detect.
 	Delimiter byte
-	// Null is the unquoted CSV value that means NULL. If it is "", both an empty field and \N are
-	// NULL.
+	// Null is the unquoted CSV value that means NULL. As in COPY, the default is an empty field.
 	Null string
 	// Escape escapes a quote inside a quoted CSV field; 0 auto-detects doubled quotes or
 	// backslashes.
@@ -92,9 +91,6 @@ type Options struct {
 	// Encoding is the WHATWG name of the CSV or JSON encoding, e.g. windows-1252. If it is "",
 	// UTF-16 and UTF-32 are auto-detected and the default is UTF-8.
 	Encoding string
-	// ListDelimiter separates the values of a multi-value field in a CSV cell;
-	// 0 means a semicolon.
-	ListDelimiter byte
 	// Header names the columns of CSV files without a header row; nil means
 	// that the first row is one.
 	Header []string
@@ -123,11 +119,6 @@ type Options struct {
 
 	content blob                 // the file's bytes, if the caller supplied them through Records
 	pool    *resource.DecodePool // memory budget for decoding; nil means the process-wide pool
-}
-
-// null reports whether an unquoted CSV cell is NULL.
-func (o *Options) null(cell []byte) bool {
-	return string(cell) == o.Null || o.Null == "" && string(cell) == `\N`
 }
 
 // Input is one file to read.

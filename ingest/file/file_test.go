@@ -550,7 +550,7 @@ func TestParquetRanges(t *testing.T) {
 }
 
 // jsonb values are canonicalized, and a file may omit columns of SQL-only types.
-func TestSQLOnlyTypes(t *testing.T) {
+func TestTypesWithoutPinotNames(t *testing.T) {
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "doc", Type: schema.JSONB}, {Name: "took", Type: schema.Interval}}}
 	read := func(name, text string) (*column.Batch, error) {
 		path := filepath.Join(t.TempDir(), name)
@@ -573,7 +573,7 @@ func TestSQLOnlyTypes(t *testing.T) {
 			t.Errorf("%s: %s, %v", name, got, b.Cols[1].Value(0))
 		}
 	}
-	if _, err := read("y.csv", "took\n1 day\n"); err == nil || !strings.Contains(err.Error(), "INTERVAL") {
+	if b, err := read("y.csv", "took\n1 day\n"); err != nil || b.Cols[1].Intervals[0].Days != 1 {
 		t.Errorf("reading an INTERVAL column: %v", err)
 	}
 }

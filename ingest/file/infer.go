@@ -231,7 +231,7 @@ func (inf *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
 		}
 		inf.rows++
 		for i, name := range names {
-			if i < len(r.Fields) && (r.Fields[i].Quoted || !inf.opt.File.null(r.Fields[i].Text)) {
+			if i < len(r.Fields) && (r.Fields[i].Quoted || string(r.Fields[i].Text) != inf.opt.File.Null) {
 				c := inf.column(name)
 				c.guess.cell(r.Fields[i].Text)
 				c.rows++

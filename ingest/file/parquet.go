@@ -27,6 +27,7 @@ type ParquetFile struct {
 // parquetColumn locates a field's values in the file.
 type parquetColumn struct {
 	defaultValue *column.Vector // one row that replaces NULLs, or nil
+	required     string         // if set, the reason for rejecting a NULL
 	node         *parquetNode   // the field's node in the Parquet schema; nil if it is not read from the file
 	// leaf is set if the field is decoded directly from one column chunk. Otherwise the nested
 	// value at node is rebuilt as JSON, and mapKeys is the remainder of the field's path within
@@ -36,7 +37,7 @@ type parquetColumn struct {
 }
 
 // OpenParquet opens a Parquet file for reading as columns of s. A field that
-// the file lacks has the value of its partition directory in all rows, or else NULL.
+// the file lacks has the value of its partition directory in all rows, or else its default or NULL.
 func OpenParquet(ctx context.Context, in Input, s *schema.Schema, opt Options) (*ParquetFile, error) {
 	b, err := openBlob(ctx, in, opt)
 	if err != nil {
@@ -83,14 +84,14 @@ func (p *ParquetFile) resolve() error {
 		}
 		switch {
 		case partition == nil:
-			if c.defaultValue, err = defaultOf(f, p.opt.Decode); err == nil {
+			if c.defaultValue, c.required, err = replacementOf(f, p.opt.Decode, c.node == nil); err == nil {
 				err = c.check(f)
 			}
 		case !partition.IsNull(0):
 			c.defaultValue = partition
 		}
-		if err == nil && c.node == nil && c.defaultValue == nil && p.file.Rows > 0 && p.required(i) {
-			err = fmt.Errorf("%w: required column is missing from the file", ErrMismatch)
+		if err == nil && c.node == nil && p.file.Rows > 0 && c.required != "" {
+			err = fmt.Errorf("%w: the file has no such column: %s", ErrMismatch, c.required)
 		}
 		if err != nil {
 			return &Error{Path: p.in.Path, Column: f.Name, Err: err}
@@ -150,12 +151,6 @@ func locate(f *schema.Field, columns *columnIndex, nodes []*parquetNode) parquet
 	return parquetColumn{}
 }
 
-// required reports whether a field must have a value.
-func (p *ParquetFile) required(field int) bool {
-	f := &p.schema.Fields[field]
-	return f.NotNull || f.Name == p.opt.Decode.TimeColumn
-}
-
 // check rejects a column whose type can never be converted to the field's.
 func (c *parquetColumn) check(f *schema.Field) error {
 	if c.node == nil {
@@ -171,8 +166,7 @@ func (c *parquetColumn) check(f *schema.Field) error {
 			return fmt.Errorf("%w: the file has lists or nested values, but the table column has type %v; use a JSON or text column", ErrMismatch, f.Type)
 		}
 	}
-	_, err := decode.NewFiller(f, decode.Options{})
-	return err
+	return nil
 }
 
 // NumRows returns the number of rows.

@@ -114,12 +114,12 @@ func (r *chunkReader) flat() error {
 // checkNulls rejects the rows in [lo, hi) that are NULL although the field is required. first is
 // the row number, within the row group, of bit 0 of nulls.
 func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) error {
-	if nulls == nil || r.conv.Required == "" || r.col.defaultValue != nil {
+	if nulls == nil || r.col.required == "" {
 		return nil
 	}
 	for i := lo; i < hi; i++ {
 		if nulls.Get(i) {
-			if err := r.reject(first+int64(i), r.conv.Required); err != nil {
+			if err := r.reject(first+int64(i), r.col.required); err != nil {
 				return err
 			}
 		}

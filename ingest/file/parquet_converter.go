@@ -17,31 +17,21 @@ import (
 // parquetConverter converts physical Parquet values to a field's type. A dictionary is converted once
 // instead of once per row.
 type parquetConverter struct {
-	leaf     *parquetLeaf
-	field    *schema.Field
-	elem     schema.Type
-	opt      decode.Options
-	filler   *decode.Filler // converts and collects single values; for a list field, the elements
-	Required string         // error message for a NULL value, or "" if the field allows NULL
-	fast     func(*column.Vector) (*column.Vector, bool)
+	leaf   *parquetLeaf
+	field  *schema.Field
+	elem   schema.Type
+	opt    decode.Options
+	filler *decode.Filler // converts and collects single values; for a list field, the elements
+	fast   func(*column.Vector) (*column.Vector, bool)
 }
-
-// missingValue is the reason for rejecting a NULL in a NOT NULL field.
-const missingValue = "missing value (the field is NOT NULL)"
 
 // Init prepares c to convert the values of column l to the type of field f.
 func (c *parquetConverter) Init(l *parquetLeaf, f *schema.Field, opt decode.Options) error {
-	c.leaf, c.field, c.elem, c.Required = l, f, f.Type.Elem(), ""
+	c.leaf, c.field, c.elem = l, f, f.Type.Elem()
 	c.opt = opt
-	c.opt.TimeColumn = ""
+	c.opt.TimeColumn, c.opt.DefaultsOmitted = "", nil
 	if err := c.resetFiller(); err != nil {
 		return err
-	}
-	switch {
-	case f.Name == opt.TimeColumn:
-		c.Required = "missing time value"
-	case f.NotNull:
-		c.Required = missingValue
 	}
 	c.fast = c.fastPath()
 	return nil

@@ -1,26 +1,27 @@
 package file
 
 import (
-	"errors"
-
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// defaultOf returns a field's default as a one-row vector, or nil if missing values stay NULL.
-func defaultOf(f *schema.Field, opt decode.Options) (*column.Vector, error) {
-	if opt.FillDefault == nil || !opt.FillDefault(f) {
-		return nil, nil
-	}
-	fl, err := decode.NewFiller(f, opt)
+// replacementOf returns, as a one-row vector, what a NULL in the file becomes, or what all rows get if
+// the file omits the field. It returns nil for NULL, and a reason if the field requires a value.
+func replacementOf(f *schema.Field, opt decode.Options, omitted bool) (_ *column.Vector, reason string, err error) {
+	fill, err := decode.NewFiller(f, opt)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	if reason := fl.Null(); reason != "" {
-		return nil, errors.New(reason)
+	if omitted {
+		reason = fill.Omitted()
+	} else {
+		reason = fill.Null()
 	}
-	return fl.Finish(), nil
+	if v := fill.Finish(); reason == "" && !v.IsNull(0) {
+		return v, "", nil
+	}
+	return nil, reason, nil
 }
 
 // fillNulls wraps f so that each NULL is replaced by value.

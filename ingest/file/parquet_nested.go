@@ -26,6 +26,7 @@ func (p *ParquetFile) readNested(
 	optional.Path, _ = keyPath(append([]string{nestedKey}, c.mapKeys...)) // cannot fail: the keys were parsed from a path
 	opt := p.opt.Decode
 	opt.TimeColumn, opt.FillDefault, opt.Lenient, opt.MaxRecordBytes = "", nil, false, 0
+	opt.DefaultsOmitted, opt.RequireMatch = nil, false
 	decoder, err := decode.NewJSON(&schema.Schema{Fields: []schema.Field{optional}}, opt)
 	if err != nil {
 		return err
@@ -50,8 +51,8 @@ func (p *ParquetFile) readNested(
 		if decoder.Decode(records, &decoded); len(decoded.Rejected) > 0 {
 			reason = strings.TrimPrefix(decoded.Rejected[0].Reason, optional.Name+": ")
 			out.AppendNull()
-		} else if out.AppendFrom(decoded.Rows.Cols[0], 0); decoded.Rows.Cols[0].IsNull(0) && c.defaultValue == nil && p.required(field) {
-			reason = missingValue
+		} else if out.AppendFrom(decoded.Rows.Cols[0], 0); decoded.Rows.Cols[0].IsNull(0) {
+			reason = c.required
 		}
 		if reason != "" {
 			if err := reject(row, reason); err != nil {

@@ -125,7 +125,7 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group i
 			return nil
 		}, func(row int64, reason string) error {
 			switch {
-			case p.opt.Decode.ContinueOnErrorFor(&p.schema.Fields[i]) && (p.cols[i].defaultValue != nil || !p.required(i)):
+			case p.opt.Decode.ContinueOnErrorFor(&p.schema.Fields[i]) && p.cols[i].required == "":
 				excused[int(row-from)] = true
 			case p.opt.Rejected == nil:
 				return p.mismatchError(group, i, row, reason)

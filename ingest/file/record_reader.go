@@ -12,17 +12,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// NeedsRecords reports whether a field reads a whole row or has a path through an array ([*]).
+// NeedsRecords reports whether a field reads a whole row or its unknown fields, or has a path through an array ([*]).
 // Files cannot be read column by column for such a schema, because their rows and columns do not
 // map one-to-one to the table's.
 func NeedsRecords(s *schema.Schema) bool {
 	return slices.ContainsFunc(s.Fields, func(f schema.Field) bool {
 		keys, err := decode.PathKeys(&f)
-		return err != nil || len(keys) == 0
+		return err != nil || len(keys) == 0 || f.Path == schema.UnknownFieldsPath
 	})
 }
 
-// recordReader reads a Parquet or Avro file the way an S3 source does: it converts each row to a
+// recordReader reads a Parquet, Avro or CSV file the way an S3 source does: it converts each row to a
 // record and decodes that. It is slower than the format's own reader but supports every path.
 type recordReader struct {
 	*jsonReader

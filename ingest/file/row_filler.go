@@ -60,7 +60,7 @@ func (r *rowFiller) finish() (*column.Batch, error) {
 }
 
 // fillAbsent fills a field that is missing from the file with the value of the matching key=value
-// directory, or with NULL if there is none.
+// directory, or with its default or NULL if there is none.
 func (r *rowFiller) fillAbsent(field int) error {
 	partition, err := r.in.partitionValue(&r.schema.Fields[field], r.opt)
 	if err != nil {
@@ -69,7 +69,7 @@ func (r *rowFiller) fillAbsent(field int) error {
 	for f := r.fillers[field]; f.Len() < r.batch.N; {
 		if partition != nil {
 			f.Copy(partition, 0)
-		} else if reason := f.Null(); reason != "" {
+		} else if reason := f.Omitted(); reason != "" {
 			return r.mismatchError(field, "the file has no such column: "+reason)
 		}
 	}

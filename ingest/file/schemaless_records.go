@@ -163,7 +163,7 @@ func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault str
 	for i, f := range r.Fields {
 		cell := f.Text
 		switch dst = append(dst, keys[i]...); {
-		case !f.Quoted && r.opt.null(cell):
+		case !f.Quoted && string(cell) == r.opt.Null:
 			dst = append(dst, "null"...)
 		case !isASCII(cell) && !utf8.Valid(cell):
 			return dst, "text is not valid UTF-8"

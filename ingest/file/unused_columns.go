@@ -68,5 +68,5 @@ func columnsOf(names []string) []*sourceColumn {
 // overlap reports whether either the field path a or the column path b is a prefix of the other.
 func overlap(a, b []string) bool {
 	n := min(len(a), len(b))
-	return slices.EqualFunc(a[:n], b[:n], keyMatches)
+	return slices.EqualFunc(a[:n], b[:n], decode.NameMatches)
 }

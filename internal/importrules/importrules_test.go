@@ -102,6 +102,11 @@ var rules = []rule{
 	{"internal/csvtext", nil},
 	{"ingest/avroschema", []string{"ingest", "internal/schema"}},
 	{"ingest/decode/jsonscan", []string{"internal/column"}},
+	// Ingestion parses text with the input functions of SQL.
+	{"ingest/decode", []string{
+		"ingest", "ingest/...", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/csvtext",
+		"internal/timetext", "query/fn/textio", "query/pgtype",
+	}},
 	{"ingest/kpl", nil},
 	{"ingest/payload", []string{"ingest", "ingest/decode/jsonscan", "internal/schema", "internal/json/jsontext"}},
 	{"ingest/pinotseg", nil},

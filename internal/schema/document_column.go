@@ -22,6 +22,19 @@ func (s *Schema) DocumentColumn() *Field {
 	return only
 }
 
+// WithDocumentPath returns the columns that JSON records are decoded into. That is input, a subset of
+// the table's columns, except that a document column gets WholeRecordPath. A stream table has stored
+// that choice when it was created, and so has a table that has gained more columns.
+func (t *Table) WithDocumentPath(input *Schema) *Schema {
+	f := t.Schema.DocumentColumn()
+	if f == nil || f.Path != "" || input.Index(f.Name) < 0 || t.Source().HasStream() || t.Config != nil && len(t.Config.Ingestion.Transforms) > 0 {
+		return input
+	}
+	input = input.Clone()
+	input.Fields[input.Index(f.Name)].Path = WholeRecordPath
+	return input
+}
+
 // CheckCSV returns an error if a column stores whole records, because CSV would leave it NULL.
 func (s *Schema) CheckCSV() error {
 	for i := range s.Fields {

@@ -42,16 +42,6 @@ var pinotTypes = []struct {
 	{"VARBIT", Type{ID: TypeVarbit}},
 }
 
-// OnlySQL reports whether columns of the type can normally be written only with SQL, because stream
-// records and files have no general representation of its values.
-func (t Type) OnlySQL() bool {
-	switch t.ID {
-	case TypeJSONB, TypeInterval, TypeMoney, TypeInet, TypeCIDR, TypeMacaddr, TypeMacaddr8, TypeTimeTZ, TypeBit, TypeVarbit, TypeNested:
-		return true
-	}
-	return false
-}
-
 // DataType describes one allowed value of a column's "dataType" in a Pinot schema document.
 type DataType struct {
 	Name string

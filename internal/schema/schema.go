@@ -38,7 +38,7 @@ type TimeFormatKind uint8
 
 // The formats of a date-time field.
 const (
-	FormatTimestamp  TimeFormatKind = iota // ISO 8601 / SQL timestamp text, or epoch ms as a number
+	FormatTimestamp  TimeFormatKind = iota // timestamp text, or a plausible number of ms since 1970
 	FormatEpoch                            // an integer that counts steps of TimeFormat.Size × Unit since 1970
 	FormatSimpleDate                       // TimeFormat.Pattern (Java SimpleDateFormat) in TimeFormat.Zone
 )
@@ -84,7 +84,7 @@ type Field struct {
 	// HasTimePrecision is set. Values are rounded to p fractional digits when they are written.
 	TimePrecision    uint8 `json:",omitempty"`
 	HasTimePrecision bool  `json:",omitempty"`
-	// Format says how a DateTime field is written in records.
+	// Format says how a DateTime field, or any date or timestamp, is written in records.
 	Format TimeFormat
 	// Path is the JSON path in the record, "" means the field's own name.
 	Path string
@@ -94,7 +94,10 @@ type Field struct {
 	// FromArrival fills the field with the record's timestamp in the stream. A server's clock is
 	// never used, because all replicas must store the same value.
 	FromArrival bool
-	Comment     string
+	// Automatic marks a column that was added for an unknown field (TableConfig.AutoColumns). Its type
+	// is a guess, so a value that does not fit stays among the unknown fields.
+	Automatic bool `json:",omitempty"`
+	Comment   string
 }
 
 // Schema is a versioned list of fields. A Schema is immutable once published.
@@ -110,6 +113,10 @@ type Schema struct {
 	// ColumnNulls enables column-based null handling: each field's NotNull, rather than the table
 	// config, decides whether NULLs are stored.
 	ColumnNulls bool `json:",omitempty"`
+	// PostgresInput is set for a schema that was defined in SQL. Ingestion then reads text only by
+	// PostgreSQL's rules, and applies defaults as INSERT does. A Pinot schema also accepts Pinot's
+	// formats for bytes, timestamps and arrays, and its defaults replace NULL.
+	PostgresInput bool `json:",omitempty"`
 	// Checks are enforced on SQL writes.
 	Checks []Check `json:",omitempty"`
 	// Uniques and ForeignKeys are enforced on SQL writes.

@@ -91,7 +91,7 @@ type RecordFormat struct {
 	CloudWatchLogs bool `json:",omitempty"`
 	// Header is the CSV header line; "" means that each record starts with one.
 	Header string
-	// Delimiter separates CSV fields, ListDelimiter separates values within a field, and Quote
+	// Delimiter separates CSV fields, ListDelimiter (0 for none) separates values within a field, and Quote
 	// encloses fields.
 	Delimiter, ListDelimiter, Quote byte
 	// Null is the CSV NULL string. An unquoted empty field is always NULL.

@@ -3,7 +3,10 @@ package schema
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // TableType is REALTIME or OFFLINE, as in Pinot. (TEMPORAL tables are one of
@@ -33,15 +36,46 @@ type Table struct {
 // NameWithType is Pinot's physical table name, such as "events_REALTIME".
 func (t *Table) NameWithType() string { return t.Name + "_" + string(t.Type) }
 
-// FillsDefault reports whether a record that lacks a value for f is stored with a default instead
-// of NULL. There are two cases, both as in Pinot:
+// DefaultsOmitted reports whether a record that omits f gets the column's DEFAULT, as in an INSERT.
+// An explicit null stays NULL.
+func (t *Table) DefaultsOmitted(f *Field) bool {
+	switch i := t.Schema.Index(f.Name); {
+	case i < 0 || f.Identity == GeneratedStored || f.Computed == "" && !(f.HasDefault && t.Schema.PostgresInput):
+		return false
+	case t.Config == nil:
+		return true
+	case t.Temporal() != nil && t.Config.ReadsChanges() && f.Name == t.Config.Temporal.ValidTo:
+		return false // a version stays valid until the next event for its key
+	default:
+		return !t.OmittedAsNull(i) && !t.aggregatesOther(f)
+	}
+}
+
+// aggregatesOther reports whether f is a metric that aggregates another value. It gets no default, so
+// that a record without that value contributes nothing.
+func (t *Table) aggregatesOther(f *Field) bool {
+	a := t.Config.Ingestion.Aggregation(f.Name)
+	return a != nil && a.Expression != f.Name
+}
+
+// ConstantDefault returns the text of the field's DEFAULT. ok is false if there is none, or if it
+// must be evaluated for each row.
+func (f *Field) ConstantDefault() (text string, ok bool) {
+	// The constant of an array column is stored as a literal with a cast.
+	if literal, ok := strings.CutSuffix(f.Computed, "::"+f.Type.String()); ok && f.Type.List && len(literal) > 1 {
+		text = sqlquote.Unquote(literal)
+		return text, sqlquote.Literal(text) == literal
+	}
+	return f.Default, f.HasDefault
+}
+
+// FillsDefault reports whether a missing or null value of f is stored as a default. That happens only
+// with a Pinot schema, in two cases:
 //
 //   - The field declares a defaultNullValue and null handling is off. With Schema.ColumnNulls, the
-//     field's notNull decides that; otherwise the table's nullHandlingEnabled does. A metric that
-//     aggregates another value stays NULL, so that a record without that value contributes nothing.
+//     field's notNull decides that; otherwise the table's nullHandlingEnabled does.
 //   - The field is notNull in a schema without ColumnNulls, unless it identifies the row or its
-//     time, or is merged with other records. SQL sets ColumnNulls, so its NOT NULL rejects the
-//     record.
+//     time, or is merged with other records.
 func (t *Table) FillsDefault(f *Field) bool {
 	switch {
 	case f.NotNull && t.replacesNull(f):
@@ -49,12 +83,11 @@ func (t *Table) FillsDefault(f *Field) bool {
 	case !f.HasDefault:
 		return false
 	case t.Schema != nil && t.Schema.ColumnNulls:
-		return f.NotNull
+		return f.NotNull && !t.Schema.PostgresInput
 	case t.Config == nil:
 		return true
 	}
-	a := t.Config.Ingestion.Aggregation(f.Name)
-	return !t.Config.Indexing.KeepNulls && (a == nil || a.Expression == f.Name)
+	return !t.Config.Indexing.KeepNulls && !t.aggregatesOther(f)
 }
 
 // replacesNull reports whether a notNull field stores a default instead of rejecting the record.

@@ -146,26 +146,6 @@ func TestParseTimestamp(t *testing.T) {
 	}
 }
 
-func TestParseTimeOfDay(t *testing.T) {
-	f := func(in string, want int64) {
-		t.Helper()
-		got, ok := ParseTimeOfDay([]byte(in))
-		if !ok {
-			got = -1
-		}
-		if got != want {
-			t.Errorf("%q: %d, want %d", in, got, want)
-		}
-	}
-	f("00:00", 0)
-	f("01:02:03.000004", 3_723_000_004)
-	f("24:00:00", 86_400_000_000)
-	f("24:01", -1)
-	f("1:02", -1)
-	f("01:02:03x", -1)
-	f("", -1)
-}
-
 // TestCivilAgainstTime compares this package's date arithmetic with that of package time.
 func TestCivilAgainstTime(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))

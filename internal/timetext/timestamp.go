@@ -249,13 +249,3 @@ func ParseTimestamp(b []byte, loc *time.Location) (micros int64, ok bool) {
 	}
 	return c.resolve(loc), true
 }
-
-// ParseTimeOfDay reads hh:mm[:ss[.fraction]] and returns µs since midnight.
-func ParseTimeOfDay(b []byte) (micros int64, ok bool) {
-	var c civil
-	if len(b) < 5 || c.readClock(b, 0) != len(b) {
-		return 0, false
-	}
-	s := int64(c.hour*3600 + c.minute*60 + c.second)
-	return s*microsPerSecond + int64(c.micros), true
-}

@@ -34,14 +34,23 @@ type builder struct {
 func newBuilder(cols []Column) *builder {
 	fields := make([]arrow.Field, len(cols))
 	for i, c := range cols {
-		fields[i] = arrow.Field{Name: c.Name, Type: arrowType(c.Type), Nullable: true}
+		fields[i] = arrowField(c.Name, c.Type)
 	}
 	return &builder{RecordBuilder: array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(fields, nil))}
 }
 
+// arrowField marks JSON with Arrow's canonical extension type, which tells a document from a string.
+func arrowField(name string, t schema.Type) arrow.Field {
+	f := arrow.Field{Name: name, Type: arrowType(t), Nullable: true}
+	if t == schema.JSON || t == schema.JSONB {
+		f.Metadata = arrow.NewMetadata([]string{"ARROW:extension:name"}, []string{"arrow.json"})
+	}
+	return f
+}
+
 func arrowType(t schema.Type) arrow.DataType {
 	if t.List {
-		return arrow.ListOf(arrowType(t.Elem()))
+		return arrow.ListOfField(arrowField("item", t.Elem()))
 	}
 	switch t.ID {
 	case schema.TypeBool:

@@ -59,6 +59,8 @@ func parquetType(t schema.Type) (physical parquet.Type, logical pq.LogicalType, 
 		return parquet.Types.Int64, pq.NewTimestampLogicalTypeForce(t.ID == schema.TypeTimestampTZ, pq.TimeUnitMicros), unset
 	case schema.TypeBytea:
 		return parquet.Types.ByteArray, pq.NoLogicalType{}, unset
+	case schema.TypeJSON, schema.TypeJSONB:
+		return parquet.Types.ByteArray, pq.JSONLogicalType{}, unset
 	case schema.TypeNumeric:
 		// Parquet has no decimal whose scale exceeds its precision.
 		if t.IsScaled() && t.Scale <= t.Precision {

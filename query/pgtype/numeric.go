@@ -150,3 +150,18 @@ var ErrDivZero = sqlerr.New(sqlerr.DivisionByZero, "division by zero")
 
 // ErrNumericRange is returned for a value with more digits than numeric can store.
 var ErrNumericRange = sqlerr.New(sqlerr.NumericOutOfRange, "value overflows numeric format")
+
+// RoundWide rounds the fraction of a numeric to the number of significant digits that a table can
+// store. A number whose whole part is too long stays wide.
+func RoundWide(x column.Value) column.Value {
+	if x.Null || !x.D.IsWide() {
+		return x
+	}
+	n := x.Numeric()
+	for range 2 { // rounding up can add a digit
+		if excess := column.DigitCount(n.Coef) - schema.MaxPrecision; excess > 0 && excess <= n.Scale {
+			n = n.Rescale(n.Scale - excess)
+		}
+	}
+	return column.NumericValue(x.Type, n)
+}

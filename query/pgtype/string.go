@@ -111,3 +111,15 @@ func FitBits(b []byte, t schema.Type) []byte {
 	}
 	return b
 }
+
+// CheckBitLength rejects a bit string that is too long for a column of type t or, for bit(n), too short.
+func CheckBitLength(b []byte, t schema.Type) *sqlerr.Error {
+	switch n := int32(len(b)); {
+	case t.Length == 0 || n == t.Length || t.ID == schema.TypeVarbit && n < t.Length:
+		return nil
+	case t.ID == schema.TypeVarbit:
+		return sqlerr.New(sqlerr.StringTooLong, "bit string too long for type %s", t)
+	default:
+		return sqlerr.New("22026", "bit string length %d does not match type %s", n, t)
+	}
+}

@@ -30,8 +30,8 @@ const noField = "__no_field"
 func newEventRules(t *schema.Table) (*eventRules, error) {
 	x, full := t.Config.Temporal, t.Schema
 	if x == nil {
-		r := &eventRules{table: t, schema: full, to: -1, op: -1}
-		r.opt = decode.Options{Runs: true, TimeColumn: t.Config.TimeColumn, MaxRecordBytes: t.Config.MaxRecordSize, FillDefault: t.FillsDefault}
+		r := &eventRules{table: t, schema: full, opt: transform.Options(t), to: -1, op: -1}
+		r.opt.Runs = true
 		_, err := r.decoder()
 		return r, err
 	}
@@ -70,14 +70,16 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 			}
 		}
 	}
-	r.opt = decode.Options{Runs: true, MaxRecordBytes: t.Config.MaxRecordSize, FillDefault: func(f *schema.Field) bool {
+	r.opt = transform.Options(t)
+	r.opt.Runs, r.opt.TimeColumn = true, ""
+	r.opt.FillDefault = func(f *schema.Field) bool {
 		// Never fill in a default for the valid-time end, because storedVersions finds only
 		// open-ended row versions.
 		if t.Config.ReadsChanges() && f.Name == x.ValidTo {
 			return false
 		}
 		return t.FillsDefault(&full.Fields[full.Index(f.Name)])
-	}}
+	}
 	_, err := r.decoder()
 	return r, err
 }

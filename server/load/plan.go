@@ -268,9 +268,6 @@ func (o *Options) check() error {
 	if o.RowsPerSegment < 0 {
 		return fmt.Errorf("invalid number of rows per segment: %d", o.RowsPerSegment)
 	}
-	o.File.Decode.FillDefault = o.Table.FillsDefault
-	if o.Table.Config != nil && o.File.Decode.TimeColumn == "" {
-		o.File.Decode.TimeColumn = o.Table.Config.TimeColumn
-	}
+	o.File = transform.FileOptions(o.Table, o.File)
 	return nil
 }

@@ -97,13 +97,21 @@ var scalarKinds = map[arrow.Type]ingest.ValueKind{
 	arrow.TIME32: ingest.TimeValue, arrow.TIME64: ingest.TimeValue,
 }
 
+// fieldType is like valueType, but recognizes the extension type for strings that contain JSON.
+func fieldType(f arrow.Field) (*ingest.ValueType, error) {
+	if name, _ := f.Metadata.GetValue("ARROW:extension:name"); name == "arrow.json" && f.Type.ID() == arrow.STRING {
+		return &ingest.ValueType{Kind: ingest.DocumentValue}, nil
+	}
+	return valueType(f.Type)
+}
+
 // valueType describes an Arrow type to the decoder. It fails if appendValue does not support the type.
 func valueType(t arrow.DataType) (_ *ingest.ValueType, err error) {
 	out := &ingest.ValueType{}
 	switch t := t.(type) {
 	case *arrow.StructType:
 		for _, f := range t.Fields() {
-			field, err := valueType(f.Type)
+			field, err := fieldType(f)
 			if err != nil {
 				return nil, fmt.Errorf("field %q: %w", f.Name, err)
 			}
@@ -115,7 +123,7 @@ func valueType(t arrow.DataType) (_ *ingest.ValueType, err error) {
 		}
 		out.Values, err = valueType(t.ItemType())
 	case arrow.ListLikeType:
-		out.Elem, err = valueType(t.Elem())
+		out.Elem, err = fieldType(t.ElemField())
 	default:
 		var ok bool
 		if out.Kind, ok = scalarKinds[t.ID()]; !ok && !arrow.IsInteger(t.ID()) {

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 const (
@@ -63,15 +62,6 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 		b.decoder.release()
 	}
 	return b.out.Unmatched, err
-}
-
-func parseSQL(text []byte, t schema.Type) (column.Value, error) {
-	if t.IsBits() {
-		// Do not pad bit strings to the column's length, so that the caller can reject a wrong
-		// length.
-		t.Length = 0
-	}
-	return textio.ParseText(nil, text, t)
 }
 
 func invalidBody(format string, args ...any) error {

@@ -62,11 +62,9 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 		if err := read.CheckCSV(); err != nil {
 			return nil, err
 		}
-		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: spec.header, Delimiter: ',', ListDelimiter: ';', Quote: '"'}
+		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: spec.header, Delimiter: ',', Quote: '"'}
 	case "json", "ndjson":
-		if f := read.DocumentColumn(); f != nil && f.Path == "" && t.Schema.DocumentColumn() != nil && len(cfg.Ingestion.Transforms) == 0 {
-			f.Path = schema.WholeRecordPath
-		}
+		read = *t.WithDocumentPath(&read)
 	}
 	d := &rowDecoder{decoderSpec: spec}
 	for _, i := range spec.probed {
@@ -88,7 +86,6 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	opt := transform.Options(t)
 	// Do not require a time in each record, because the time column can have a default.
 	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes)
-	opt.ParseSQL = parseSQL
 	d.Decoder, err = transform.NewDecoder(&cfg, &read, opt)
 	return d, err
 }

@@ -69,7 +69,7 @@ func inferColumns(t *schema.Table, docs *column.Vector, limit int) (added []sche
 			}
 		} else if len(added) < limit && !nameInUse(t, name) {
 			position[name] = len(added)
-			added = append(added, schema.Field{Name: name, Type: typ})
+			added = append(added, schema.Field{Name: name, Type: typ, Automatic: true})
 		}
 		return true
 	}

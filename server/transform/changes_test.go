@@ -32,7 +32,7 @@ func TestDeleteEvents(t *testing.T) {
 		`{"op":"d","before":{"id":1,"at":"","n":0},"source":{"ts_ms":1000}}`, "1|1970-01-01 00:00:01|0|NULL|t",
 		`{"op":"d","before":{"n":1}}`, "refused: id: missing value",
 		`{"op":"c","after":{"id":1,"n":1}}`, "refused: at: missing time value",
-		`{"op":"c","after":{"id":1,"at":"","n":1}}`, "refused: at: cannot convert",
+		`{"op":"c","after":{"id":1,"at":"","n":1}}`, "refused: at: invalid input syntax",
 		truncateEvent, "NULL|1970-01-01 00:00:02|NULL|NULL|t")
 
 	const deleteEvent = `{"op":"d","before":{"id":1}}`

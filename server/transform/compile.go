@@ -42,7 +42,7 @@ type rule struct {
 type compiler struct {
 	cfg      *schema.TableConfig
 	schema   *schema.Schema
-	opt      decode.Options // decoding options for intermediate values, which have no defaults or NOT NULL checks
+	opt      decode.Options // decoding options for intermediate values, which have no NOT NULL checks
 	streamed bool
 	p        *pipeline
 
@@ -79,6 +79,9 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 		c.p.filter = c.emit(filter, schema.Field{Name: "filterFunction", Type: schema.Bool}, nil)
 	}
 	c.finishLevels()
+	if slices.Contains(c.names, schema.RecordKey) {
+		c.p.readOptions.RequireMatch = false // the key is a field of the record too
+	}
 	if streamed && cfg.ReadsChanges() && len(c.errs) == 0 {
 		c.p.changes = c.changeRules()
 	}
@@ -285,10 +288,22 @@ func (c *compiler) column(f *schema.Field, opt decode.Options) output {
 		c.errs = append(c.errs, err)
 		return out
 	}
-	if out.required = fill.Null(); out.required == "" && !fill.Finish().HasNulls() {
+	// The decoder has applied the DEFAULT of a column that it reads. Any other column counts as omitted
+	// if it has no value.
+	replace := fill.Omitted
+	if c.readsDirectly(f) {
+		replace = fill.Null
+	}
+	if out.required = replace(); out.required == "" && !fill.Finish().HasNulls() {
 		out.defaultValue = fill.Finish()
 	}
 	return out
+}
+
+// readsDirectly reports whether a column's value is a single field of the record.
+func (c *compiler) readsDirectly(f *schema.Field) bool {
+	key, plain := recordKey(f)
+	return c.byName[f.Name] == nil && (!plain || len(c.spellings(key)) == 1 && !schema.IsRecordPart(key))
 }
 
 // named resolves a name to a value, compiling it on first use.
@@ -321,7 +336,11 @@ func (c *compiler) raw(name string) *value {
 	} else if !isSource || c.unnests(name) && !c.takesElements(name) {
 		f = schema.Field{Name: name, Type: schema.JSON}
 	}
-	f.NotNull, f.HasDefault = false, false
+	if f.NotNull = false; !c.readsDirectly(&f) {
+		f.HasDefault, f.Computed = false, ""
+	}
+	// A privacy rule would not apply to a value among the unknown fields.
+	f.Automatic = f.Automatic && len(c.cfg.Ingestion.Privacy) == 0
 	key, plain := recordKey(&f)
 	if !plain {
 		return c.p.levels[0].add(f)
@@ -388,16 +407,20 @@ func (c *compiler) computed(f schema.Field, s *step) *value {
 	for _, in := range append(slices.Clone(s.inputs), cmp.Or(s.own, s.to)) {
 		s.to.level = max(s.to.level, in.level)
 	}
-	s.fill = c.filler(f)
+	opt := c.opt
+	opt.PostgresInput = false // Pinot's functions return times as milliseconds and bytes as hexadecimal text
+	s.fill = c.fillerWith(f, opt)
 	s.lenient, s.anyText = c.opt.ContinueOnErrorFor(&f), f.Type == schema.Text && f.MaxLength == 0
 	l := c.p.levels[s.to.level]
 	l.steps, l.values = append(l.steps, s), append(l.values, s.to)
 	return s.to
 }
 
-func (c *compiler) filler(f schema.Field) *decode.Filler {
+func (c *compiler) filler(f schema.Field) *decode.Filler { return c.fillerWith(f, c.opt) }
+
+func (c *compiler) fillerWith(f schema.Field, opt decode.Options) *decode.Filler {
 	f.NotNull = false
-	fill, err := decode.NewFiller(&f, c.opt)
+	fill, err := decode.NewFiller(&f, opt)
 	if err != nil {
 		c.errs = append(c.errs, err)
 	}

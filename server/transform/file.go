@@ -23,8 +23,11 @@ func ChangesFiles(t *schema.Table) bool {
 // to avoid unpacking them. Their unused columns are reported when they are read.
 func Unused(ctx context.Context, inputs []file.Input, t *schema.Table, opt file.Options) ([]string, error) {
 	s := t.Schema
+	if len(inputs) > 0 && inputs[0].Format == file.JSON {
+		s = t.WithDocumentPath(s)
+	}
 	if ChangesFiles(t) {
-		p, err := compile(t.Config, s, withRules(t.Config, t.Schema, opt.Decode), false)
+		p, err := compile(t.Config, s, FileOptions(t, opt).Decode, false)
 		if err != nil {
 			return nil, err
 		}
@@ -33,8 +36,10 @@ func Unused(ctx context.Context, inputs []file.Input, t *schema.Table, opt file.
 	return file.Unused(ctx, slices.DeleteFunc(slices.Clone(inputs), func(in file.Input) bool { return in.Format == file.Pinot }), s, opt)
 }
 
-// FileOptions adds the table's decoding settings, such as continueOnError, to opt.
+// FileOptions returns opt with the table's decoding settings, such as defaults and continueOnError.
 func FileOptions(t *schema.Table, opt file.Options) file.Options {
+	opt.Decode = Options(t)
+	opt.Decode.MaxRecordBytes = 0 // files have their own limits
 	if t.Config != nil {
 		opt.Decode = withRules(t.Config, t.Schema, opt.Decode)
 	}
@@ -50,12 +55,16 @@ func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Opti
 	if err := t.Schema.CheckCSV(); err != nil && in.Format == file.CSV {
 		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: %w", file.ErrMismatch, err)}
 	}
+	s := t.Schema
+	if in.Format == file.JSON {
+		s = t.WithDocumentPath(s)
+	}
 	if opt = FileOptions(t, opt); !ChangesFiles(t) || in.Format == file.Pinot {
-		return file.Open(ctx, in, t.Schema, opt)
+		return file.Open(ctx, in, s, opt)
 	}
 	r := &fileReader{path: in.Path, rejected: opt.Rejected}
 	var err error
-	if r.p, err = compileToRun(t.Config, t.Schema, opt.Decode, false); err != nil {
+	if r.p, err = compileToRun(t.Config, s, opt.Decode, false); err != nil {
 		return nil, err
 	}
 	if opt.Decode = r.p.readOptions; r.rejected != nil {

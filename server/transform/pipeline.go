@@ -55,6 +55,7 @@ type value struct {
 	own      *value
 	unnested bool
 	metadata bool // the value is record or change-event metadata rather than row data
+	unfilled bool // the decoder found only NULLs and defaults in this batch
 	// copies double-buffers vec when rows are repeated or dropped.
 	copies [2]column.Vector
 }
@@ -93,7 +94,7 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 	}
 	p.filled = p.filled[:0]
 	for _, c := range p.columns {
-		p.filled = append(p.filled, c.vec.Nulls.Count() < c.vec.N)
+		p.filled = append(p.filled, !c.unfilled && c.vec.Nulls.Count() < c.vec.N)
 	}
 	if p.changes != nil {
 		p.changes.exemptMarkers(p)
@@ -120,7 +121,7 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 
 func (p *pipeline) begin(count int, out *ingest.Decoded) {
 	for i, v := range p.levels[0].read {
-		v.vec = out.Rows.Cols[i]
+		v.vec, v.unfilled = out.Rows.Cols[i], out.Filled != nil && !out.Filled[i]
 	}
 	p.origin, p.rowErrors = p.origin[:0], p.rowErrors[:0]
 	clear(p.reasons)

@@ -18,7 +18,7 @@ func TestPreview(t *testing.T) {
 	}
 	tab.Config.Stream.Metadata = false
 	check(`{"id":2,"at":"2026-01-01T10:00:00+02:00"}`, "[map[at:2026-01-01 08:00:00 id:2 twice:4]]", false)
-	check(`{"id":2,"at":"01/01/2026 10:05"}`, "[]", true)
+	check(`{"id":2,"at":"31/01/2026 10:05"}`, "[]", true)
 	check(`{"id":"n/a"}`, "[]", true)
 	check(`{"id":-1}`, "[]", false)
 

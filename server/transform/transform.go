@@ -17,12 +17,15 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/payload"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
-// Options returns the base decoding options of t.
+// Options returns the decoding options of t that all routes share: streams, files and HTTP.
 func Options(t *schema.Table) decode.Options {
-	return decode.Options{TimeColumn: t.Config.TimeColumn, MaxRecordBytes: t.Config.MaxRecordSize, FillDefault: t.FillsDefault}
+	opt := decode.Options{PostgresInput: t.Schema.PostgresInput, RequireMatch: true, DefaultsOmitted: t.DefaultsOmitted, FillDefault: t.FillsDefault}
+	if t.Config != nil {
+		opt.TimeColumn, opt.MaxRecordBytes = t.Config.TimeColumn, t.Config.MaxRecordSize
+	}
+	return opt
 }
 
 // withRules adds the decoding settings of cfg to opt.
@@ -30,10 +33,6 @@ func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) de
 	opt.VerbatimJSON = func(*schema.Field) bool { return true }
 	if cfg.Stream != nil {
 		opt.Format, opt.Avro = cfg.Stream.Format, cfg.Ingestion.Avro
-		if cfg.ReadsChanges() || cfg.Stream.Decoder == "protobuf" {
-			// These formats can contain intervals and other values that need the SQL text parser.
-			opt.ParseSQL = func(text []byte, t schema.Type) (column.Value, error) { return textio.ParseText(nil, text, t) }
-		}
 	}
 	if c := cfg.Ingestion.Complex; c != nil {
 		opt.Delimiter = c.Delimiter

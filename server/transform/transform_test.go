@@ -144,11 +144,11 @@ func TestTransforms(t *testing.T) {
 		t.Helper()
 		t.Run(expression, func(t *testing.T) { expect(t, table(t, "x:"+typ, transforms("x", expression)), pairs...) })
 	}
-	f("TIMESTAMP", "fromEpochDays(d)", `{"d":1}`, "1970-01-02 00:00:00", `{}`, "NULL", `{"d":1,"x":5000}`, "1970-01-01 00:00:05", `{"d":"one"}`, "refused")
+	f("TIMESTAMP", "fromEpochDays(d)", `{"d":1}`, "1970-01-02 00:00:00", `{"d":null}`, "NULL", `{"d":1,"x":5000}`, "1970-01-01 00:00:05", `{"d":"one"}`, "refused")
 	f("LONG", `toEpochDays("timestamp")`, `{"timestamp":172800000}`, "2", `{"timestamp":"86400000"}`, "1")
 	f("TIMESTAMP", "fromDateTime(at, 'yyyy-MM-dd''T''HH:mm:ssZ')", `{"at":"2021-07-21T10:00:00+0200"}`, "2021-07-21 08:00:00", `{"at":"soon"}`, "refused: x: ",
 		`{"at":"soon","x":0}`, "1970-01-01 00:00:00", `{"at":"2021-07-21T10:00:00Z"}`, "2021-07-21 10:00:00")
-	f("LONG", "1704067200000", `{}`, "1704067200000", `{"x":1}`, "1")
+	f("LONG", "1704067200000", `{"x":null}`, "1704067200000", `{"x":1}`, "1")
 	f("INT", "a / b", `{"a":7,"b":2}`, "3", `{"a":1e30,"b":2}`, "refused: x: ", `{"a":-7,"b":2}`, "-3")
 	for _, cut := range []string{
 		"CAST(a AS INT)", "CAST(a * 1.0 AS INT)", "CAST(a / 1 AS LONG)", "(a + 0)::int", "CAST(CAST(a AS DOUBLE) AS BIGINT)",
@@ -165,17 +165,17 @@ func TestTransforms(t *testing.T) {
 	f("STRING", "CASE WHEN n >= 10 THEN upper(s) ELSE 'few' END", `{"n":10,"s":"a"}`, "A", `{"n":9,"s":"a"}`, "few")
 	f("STRING", "doc::json -> 'a' ->> 'b'", `{"doc":{"a":{"b":"c"}}}`, "c", `{"doc":"{"}`, "refused: x: ")
 	f("JSON", `jsonFormat("group")`, `{"group":{"a": [1, 2]}}`, `{"a":[1,2]}`)
-	f("STRING[]", "split(s, ',')", `{"s":"a,b"}`, "{a,b}", `{}`, "NULL")
+	f("STRING[]", "split(s, ',')", `{"s":"a,b"}`, "{a,b}", `{"s":null}`, "NULL")
 	f("INT[]", "split(s, ',')", `{"s":"1,x"}`, "refused: x: ", `{"s":"1,2"}`, "{1,2}")
 	f("STRING", "split(s, ',')", `{"s":"a,b"}`, `["a","b"]`)
 	f("INT", "arrayLength(l)", `{"l":["a","b"]}`, "2")
 	f("LONG[]", "other", `{"other":[1,2]}`, "{1,2}")
 	f("BIG_DECIMAL", "other", `{"other":0.10000000000000000001}`, "0.10000000000000000001")
-	f("INT", "toEpochSeconds(ms)", `{"ms":5000}`, "5", `{"ms":9000000000000}`, "refused: x: 9000000000 is out of range")
+	f("INT", "toEpochSeconds(ms)", `{"ms":5000}`, "5", `{"ms":9000000000000}`, `refused: x: value "9000000000" is out of range`)
 	f("STRING", "convert_from(decode(h, 'hex'), 'UTF8')", `{"h":"616161616161616161"}`, "aaaaaaaaa",
 		`{"h":"610061616161616161"}`, "refused: x: ", `{"h":"c3a4"}`, "ä")
-	f("INT!", "a + 1", `{}`, "refused: x: missing value", `{"a":1}`, "2")
-	f("INT=7", "a + 1", `{}`, "7", `{"a":1}`, "2")
+	f("INT!", "a + 1", `{"a":null}`, "refused: x: missing value", `{}`, "refused: no field", `{"a":1}`, "2")
+	f("INT=7", "a + 1", `{"a":null}`, "7", `{"a":1}`, "2")
 	f("STRING", "__key || '/' || __header$from || '/' || __metadata$offset", `{}`, "k/web/0", `{}`, "k/web/1")
 }
 

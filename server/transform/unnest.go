@@ -136,7 +136,8 @@ func (c *compiler) finishLevels() {
 		}
 	}
 	c.p.read.Fields = c.p.levels[0].fields
-	opt := decode.Options{Lenient: c.opt.Lenient, Strict: c.opt.Strict, UncheckedJSONB: c.opt.UncheckedJSONB, VerbatimJSON: c.opt.VerbatimJSON}
+	opt := c.opt
+	opt.RequireMatch, opt.MaxRecordBytes, opt.Delimiter, opt.Unknown = false, 0, "", nil
 	for _, l := range c.p.levels[1:] {
 		var err error
 		if l.elements, err = decode.NewJSON(&schema.Schema{Fields: l.fields}, opt); err != nil {

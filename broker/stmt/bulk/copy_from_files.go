@@ -71,16 +71,19 @@ func findFiles(ctx context.Context, store objstore.Store, prefix string) (out []
 }
 
 // applyPartitions fills the columns that the current file lacks from the column=value directories
-// in its path. inFile reports whether the file has the ith column of the COPY.
-func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
+// in its path. inFile reports whether the file has the ith column of the COPY. The other columns
+// that the file lacks are left out if defaulted returns true for their index in the schema.
+func (c *CopyIn) applyPartitions(inFile, defaulted func(i int) bool) {
 	own := *c.copyFromPlan
 	own.cols = nil
 	constants := map[int]column.Value{}
 	for i, at := range c.cols {
 		f := &c.table.Schema.Fields[at]
 		p, ok := hive.Lookup(c.partitions, f.Name)
-		if !ok || inFile(i) {
+		if inFile(i) || !ok && !defaulted(at) {
 			own.cols = append(own.cols, at)
+			continue
+		} else if !ok {
 			continue
 		}
 		v := column.NullValue(constraint.UnboundedType(f.Type))
@@ -110,7 +113,7 @@ func (c *CopyIn) applyLinePartitions() {
 			name := string(bytes.TrimSpace(p.Text))
 			return name == want || strings.ToLower(name) == want
 		})
-	})
+	}, func(int) bool { return false })
 	c.begin()
 	c.parts = first
 }
@@ -160,20 +163,26 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 // inputSchema returns the columns that are read from the input.
 func (cp *copyFromPlan) inputSchema() *schema.Schema {
 	table := cp.table.Schema
-	s := &schema.Schema{Name: table.Name, Version: table.Version, Fields: make([]schema.Field, 0, len(cp.cols))}
+	s := &schema.Schema{Name: table.Name, Version: table.Version, PostgresInput: table.PostgresInput, Fields: make([]schema.Field, 0, len(cp.cols))}
 	for _, at := range cp.cols {
 		s.Fields = append(s.Fields, table.Fields[at])
 	}
 	return s
 }
 
+// defaultsOmitted reports whether a field gets its DEFAULT if a file has no column for it. WHERE is
+// evaluated before defaults, so it sees NULL.
+func (c *CopyIn) defaultsOmitted(field int) bool {
+	return c.table.DefaultsOmitted(&c.table.Schema.Fields[field]) && (c.where == nil || !slices.Contains(c.where.Fields, field))
+}
+
 func (c *CopyIn) loadParquet(files stmt.Files, store objstore.Store, object objstore.Info) error {
-	if len(c.partitions) > 0 {
+	if len(c.partitions) > 0 || slices.ContainsFunc(c.cols, c.defaultsOmitted) {
 		has, err := files.ParquetColumns(c.ex.Ctx, store, object, c.inputSchema())
 		if err != nil {
 			return err
 		}
-		c.applyPartitions(func(i int) bool { return has[i] })
+		c.applyPartitions(func(i int) bool { return has[i] }, c.defaultsOmitted)
 	}
 	rows, err := files.Parquet(c.ex.Ctx, store, object, c.inputSchema())
 	if err != nil {

@@ -100,8 +100,8 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 	var defaulted []int // the input columns in which the loader replaces missing values
 	for i := range input.Fields {
 		f := &input.Fields[i]
-		if c.takesDefault(f) {
-			defaulted, f.NotNull = append(defaulted, i), false
+		if c.evaluatesDefault(f) {
+			defaulted, f.NotNull, f.Computed = append(defaulted, i), false, ""
 		} else if f.Name == c.table.Config.TimeColumn {
 			f.NotNull = true
 		}
@@ -137,13 +137,11 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 	return err
 }
 
-// takesDefault reports whether a record without a value for f gets the column's SQL default. In a
-// partial upsert, a missing value keeps the stored one instead.
-func (c *CopyIn) takesDefault(f *schema.Field) bool {
-	if c.table.OmittedAsNull(c.table.Schema.Index(f.Name)) {
-		return false
-	}
-	return f.Computed != "" || f.HasDefault && c.table.Schema.ColumnNulls
+// evaluatesDefault reports whether a record that omits f gets a default that only the broker can
+// compute, such as now(). The decoder applies constants.
+func (c *CopyIn) evaluatesDefault(f *schema.Field) bool {
+	_, constant := f.ConstantDefault()
+	return !constant && c.table.DefaultsOmitted(f)
 }
 
 // writeValidRows writes the rows in src. If a row violates a row-level constraint, all rows of the

@@ -77,8 +77,7 @@ func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 	return &own, checkLength(f, &own)
 }
 
-// roundWideNumerics rounds the fraction of each numeric to the number of significant digits that a
-// table can store. A number whose whole part is too long stays as it is, and the write rejects it.
+// roundWideNumerics applies pgtype.RoundWide to each numeric. The write rejects those that stay wide.
 func roundWideNumerics(v *column.Vector) *column.Vector {
 	if v.Kind() == schema.KindList && v.Elems.Wide() {
 		own := *v
@@ -90,18 +89,7 @@ func roundWideNumerics(v *column.Vector) *column.Vector {
 	}
 	out := column.New(v.Type, v.N)
 	for i := range v.N {
-		x := v.Value(i)
-		if x.Null || !x.D.IsWide() {
-			out.Append(x)
-			continue
-		}
-		n := x.Numeric()
-		for range 2 { // rounding up can add a digit
-			if excess := column.DigitCount(n.Coef) - schema.MaxPrecision; excess > 0 && excess <= n.Scale {
-				n = n.Rescale(n.Scale - excess)
-			}
-		}
-		out.AppendNumeric(n)
+		out.Append(pgtype.RoundWide(v.Value(i)))
 	}
 	return out
 }
@@ -157,16 +145,10 @@ func checkLength(f *schema.Field, v *column.Vector) error {
 	return nil
 }
 
-// checkBitLength rejects bit strings that are too long or, for bit(n), too short.
 func checkBitLength(f *schema.Field, v *column.Vector) error {
 	for i := range v.N {
-		n := int32(len(v.Bytes(i)))
-		switch {
-		case v.IsNull(i) || n == f.Type.Length || f.Type.ID == schema.TypeVarbit && n < f.Type.Length:
-		case f.Type.ID == schema.TypeVarbit:
-			return sqlerr.New(sqlerr.StringTooLong, "bit string too long for type %s", f.Type.Elem()).WithDetail("Column %s.", f.Name)
-		default:
-			return sqlerr.New("22026", "bit string length %d does not match type %s", n, f.Type.Elem()).WithDetail("Column %s.", f.Name)
+		if err := pgtype.CheckBitLength(v.Bytes(i), f.Type.Elem()); err != nil && !v.IsNull(i) {
+			return err.WithDetail("Column %s.", f.Name)
 		}
 	}
 	return nil

@@ -24,10 +24,10 @@ type exportFormat uint8
 const (
 	exportParquet exportFormat = iota + 1 // ZSTD compressed, with dictionaries
 	exportCSV                             // with a header; NULL is an empty cell and the empty string is ""
-	exportJSON                            // one object per line, without members that are NULL
+	exportJSON                            // one object per line
 )
 
-// errExportFormat is returned for an unknown format or a value that the format cannot represent.
+// errExportFormat is returned for an unknown format.
 var errExportFormat = errors.New("cannot be written")
 
 // parseExportFormat returns the format of that name.
@@ -139,7 +139,7 @@ func schemaOf(m *segment.Metadata) *schema.Schema {
 	return s
 }
 
-// text appends a scalar value in a format that ingestion can parse.
+// text appends a value in a format that ingestion can parse.
 func text(dst []byte, v *column.Vector, i int) []byte {
 	if v.Kind() == schema.KindBool {
 		if v.Bools[i] {

@@ -2,7 +2,6 @@ package loadcmd
 
 import (
 	"bufio"
-	"encoding/hex"
 	"encoding/json"
 	"io"
 	"math"
@@ -14,13 +13,16 @@ import (
 
 // jsonWriter writes one object per line.
 type jsonWriter struct {
-	w         *bufio.Writer
-	keys      [][]byte // column names, preformatted as `"name":`
+	w    *bufio.Writer
+	keys [][]byte // column names, preformatted as `"name":`
+	// documents is true if the only column is a document column. Each line is then the document itself,
+	// as such a table expects it in a load.
+	documents bool
 	line, buf []byte
 }
 
 func newJSON(w io.Writer, s *schema.Schema) *jsonWriter {
-	j := &jsonWriter{w: bufio.NewWriterSize(w, 1<<16)}
+	j := &jsonWriter{w: bufio.NewWriterSize(w, 1<<16), documents: len(s.Fields) == 1 && s.DocumentColumn() != nil}
 	for i := range s.Fields {
 		j.keys = append(j.keys, append(decode.AppendQuoted(nil, []byte(s.Fields[i].Name)), ':'))
 	}
@@ -29,18 +31,12 @@ func newJSON(w io.Writer, s *schema.Schema) *jsonWriter {
 
 func (j *jsonWriter) block(cols []*column.Vector, rows int) error {
 	for i := range rows {
-		j.line = append(j.line[:0], '{')
-		for k, v := range cols {
-			if v.IsNull(i) {
-				continue
-			}
-			if len(j.line) > 1 {
-				j.line = append(j.line, ',')
-			}
-			j.line = append(j.line, j.keys[k]...)
-			j.value(v, i)
+		if j.line = j.line[:0]; j.documents {
+			j.value(cols[0], i)
+		} else {
+			j.object(cols, i)
 		}
-		j.line = append(j.line, '}', '\n')
+		j.line = append(j.line, '\n')
 		if _, err := j.w.Write(j.line); err != nil {
 			return err
 		}
@@ -48,8 +44,18 @@ func (j *jsonWriter) block(cols []*column.Vector, rows int) error {
 	return nil
 }
 
+// object writes row i. It spells out NULLs, because a load gives an omitted column its default.
+func (j *jsonWriter) object(cols []*column.Vector, i int) {
+	j.line = append(j.line, '{')
+	for k, v := range cols {
+		j.line = append(decode.AppendComma(j.line, k > 0), j.keys[k]...)
+		j.value(v, i)
+	}
+	j.line = append(j.line, '}')
+}
+
 func (j *jsonWriter) value(v *column.Vector, i int) {
-	if v.Kind() != schema.KindList {
+	if v.Kind() != schema.KindList || v.IsNull(i) {
 		j.scalar(v, i)
 		return
 	}
@@ -67,10 +73,6 @@ func (j *jsonWriter) scalar(v *column.Vector, i int) {
 	switch {
 	case v.IsNull(i):
 		j.line = append(j.line, "null"...)
-	case v.Type.ID == schema.TypeBytea:
-		j.line = append(j.line, '"')
-		j.line = hex.AppendEncode(j.line, v.Bytes(i))
-		j.line = append(j.line, '"')
 	case isBareJSON(v, i):
 		start := len(j.line)
 		j.line = text(j.line, v, i)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -57,7 +58,7 @@ var columns = []struct {
 	{"tags", schema.Text.AsList(), func(i int) column.Value {
 		l := column.New(schema.Text, 0)
 		for k := range i % 3 {
-			l.AppendString([]string{"new", "mobile, blue"}[k])
+			l.AppendString([]string{"a;b", "mobile, blue"}[k])
 		}
 		return column.Value{Type: schema.Text.AsList(), List: l}
 	}},
@@ -136,7 +137,7 @@ func readBack(t *testing.T, path string, s *schema.Schema) []*column.Batch {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := file.Open(ctx, inputs[0], s, file.Options{})
+	r, err := file.Open(ctx, inputs[0], s, file.Options{Decode: decode.Options{PostgresInput: true}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,7 +209,7 @@ func TestExportTextForms(t *testing.T) {
 		}
 	}
 	f(exportCSV, "a,f,d\n\"say \"\"x\"\"\",1.5,\"{\"\"k\"\":\n[1]}\"\n,NaN,\"\"\"text\"\"\"\n")
-	f(exportJSON, "{\"a\":\"say \\\"x\\\"\",\"f\":1.5,\"d\":{\"k\": [1]}}\n{\"f\":\"NaN\",\"d\":\"text\"}\n")
+	f(exportJSON, "{\"a\":\"say \\\"x\\\"\",\"f\":1.5,\"d\":{\"k\": [1]}}\n{\"a\":null,\"f\":\"NaN\",\"d\":\"text\"}\n")
 }
 
 func TestExportWriteErrors(t *testing.T) {
@@ -218,11 +219,8 @@ func TestExportWriteErrors(t *testing.T) {
 	b := &column.Batch{N: 1, Cols: []*column.Vector{column.New(schema.Text.AsList(), 0)}}
 	b.Cols[0].Append(column.Value{Type: schema.Text.AsList(), List: l})
 	seg := segmentOf(t, schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), b)
-	if err := exportSegment(ctx, io.Discard, exportCSV, seg, schemaOf(seg.Metadata())); !errors.Is(err, errExportFormat) || !strings.Contains(err.Error(), `row 1, column "tags"`) {
-		t.Errorf("CSV of an element with a semicolon: %v", err)
-	}
 	full := errors.New("disk full")
-	for _, f := range []exportFormat{exportParquet, exportJSON} {
+	for _, f := range []exportFormat{exportParquet, exportCSV, exportJSON} {
 		if err := exportSegment(ctx, failing{full}, f, seg, schemaOf(seg.Metadata())); !errors.Is(err, full) {
 			t.Errorf("format %d on a full disk: %v", f, err)
 		}

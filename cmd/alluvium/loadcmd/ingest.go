@@ -104,7 +104,7 @@ func (o *ingestOptions) addFileFlags(cmd *cobra.Command) {
 	f.StringVar(&o.escape, "csv-escape", "", "byte that escapes a quote inside a quoted CSV field (default: detected)")
 	f.BoolVar(&o.noQuotes, "csv-no-quotes", false, "treat quotes in CSV as ordinary characters (default: detected for tab-separated files)")
 	f.StringVar(&o.encoding, "encoding", "", "encoding of CSV and JSON files, such as windows-1252 (default: UTF-8, or UTF-16 if detected)")
-	f.StringVar(&o.null, "csv-null", "", `string that represents NULL in CSV (default: an empty field or \N)`)
+	f.StringVar(&o.null, "csv-null", "", `string that represents NULL in CSV, such as \N (default: an empty field)`)
 	f.StringSliceVar(&o.header, "csv-header", nil, "column names for CSV files that have no header row")
 	f.StringVar(&o.s3.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible object store, for s3:// paths")
 	f.StringVar(&o.s3.Access.RoleARN, "role-arn", "", "IAM role to assume when reading s3:// paths")

@@ -1,0 +1,417 @@
+package node
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/columnar"
+)
+
+var (
+	routesAllModels = flag.Bool("routes-all-models", false, "TestRoutesAgree sends each format into every table model instead of one")
+	routesMutations = flag.Int("routes-mutations", 60, "the number of randomly damaged values in TestRoutesAgree")
+	routesSeed      = flag.Uint64("routes-seed", 1, "the seed of those values")
+)
+
+// sampleTexts has valid and invalid input for every column type. The samples are separated by "|".
+var sampleTexts = []struct{ typ, texts string }{
+	{"boolean", "t|FALSE|yes| off |1|2|"},
+	{"smallint", "-32768|32768|+7"},
+	{"int", " 12 |007|12.0|1e3|true"},
+	{"bigint", "-9223372036854775808|9223372036854775808"},
+	{"real", "0.1|16777217|1e39|1e-46|-Infinity"},
+	{"double precision", "-0|NaN|1e-320|.5|0x10"},
+	{"numeric", "1.50|1e3|NaN|Infinity|0.1234567890123456789012345678901234567890123|1e50"},
+	{"numeric(5,2)", "12.345|-999.994|999.995"},
+	{"numeric(30,3)", "1234567890123456789012.3456|1e27"},
+	{"money", "$1,234.56|12.345|x"},
+	{"text", "|\\N|NULL| a, \"b\"\né |{a}"},
+	{"varchar(3)", "äöü|abc  |abcd"},
+	{"char(3)", "a|abcd"},
+	{"bytea", `\x00ff|00ff|a\001|\x0|`},
+	{"uuid", "123E4567-e89b-12d3-a456-426614174000|{123e4567e89b12d3a456426614174000}|12-3e4567e89b12d3a456426614174000"},
+	{"date", "2024-02-29|20240301|2026-01-01T23:30:00-05:00|2026-03-01Z|March 1, 2024|2023-02-29|infinity|0044-03-15 BC|19000"},
+	{"time", "12:34:56.5|4:05 PM|24:00:00|10:00:00Z|25:00"},
+	{"timetz", "10:00:00+02|x"},
+	{"timestamp", "2024-05-06 07:08:09.1234567|2024-05-06T07:08:09+02:00|20240301|1700000000123|-infinity|12024-01-01"},
+	{"timestamptz", "2024-05-06T07:08:09.123456789Z|2024-05-06 07:08|2024-07-01 12:00 Europe/Berlin|epoch|infinity|1700000000"},
+	{"timestamptz(0)", "2024-05-06 07:08:09.5+0530"},
+	{"interval", "1 day 02:03:04|P1Y2M|soon"},
+	{"inet", "10.0.0.1/8|::1|10.0.0.256"},
+	{"cidr", "10.0.0.0/8|10.0.0.1/8"},
+	{"macaddr", "08-00-2B-01-02-03|08"},
+	{"macaddr8", "08:00:2b:01:02:03:04:05"},
+	{"bit(3)", "101|1"},
+	{"varbit(3)", "1|1010"},
+	{"json", `{ "a": 1 }|"text"|12|word`},
+	{"jsonb", `{"b":1,"a":[1e2]}|"5"|5|{"a":"\u0000"}|{`},
+	{"text[]", `{red,blue}|{"a,b",NULL,"NULL",""}|{}|red;blue|red`},
+	{"int[]", "{1, 2}|{1,x}|7"},
+	{"varchar(2)[]", "{ab}|{abc}"},
+	{"timestamptz[]", `{"2024-05-06 07:08:09+02"}`},
+	{"bytea[]", `{"\\x00ff"}`},
+	{"jsonb[]", `{"{\"a\": 1}",2}|{word}`},
+	{"int[][]", "{{1,2},{3,4}}|{{1},{2,3}}"},
+}
+
+// sample is a record with an ID and the text for one other column.
+type sample struct {
+	id, column int
+	text       string
+}
+
+// fields returns the record's values in the order of sampleColumns. nil stands for NULL.
+func (s sample) fields() []*string {
+	id := fmt.Sprint(s.id)
+	out := make([]*string, 1+len(sampleTexts))
+	out[0], out[1+s.column] = &id, &s.text
+	return out
+}
+
+func sampleColumns() []string {
+	names := []string{"id"}
+	for i := range sampleTexts {
+		names = append(names, fmt.Sprint("c", i))
+	}
+	return names
+}
+
+// generateSamples returns the sampleTexts, followed by copies with one character replaced.
+func generateSamples() (all []sample) {
+	for i, c := range sampleTexts {
+		for text := range strings.SplitSeq(c.texts, "|") {
+			all = append(all, sample{len(all), i, text})
+		}
+	}
+	rng, given := rand.New(rand.NewPCG(*routesSeed, 0)), len(all)
+	for range *routesMutations {
+		s := all[rng.IntN(given)]
+		if text := []rune(s.text); len(text) > 0 {
+			text[rng.IntN(len(text))] = rune(`019 .-+:,"e{}\`[rng.IntN(14)])
+			all = append(all, sample{len(all), s.column, string(text)})
+		}
+	}
+	return all
+}
+
+// recordEncoders encode a sample as a stream record or as a line of a file.
+var recordEncoders = map[string]func(sample) []byte{
+	"csv": func(s sample) (out []byte) {
+		for _, f := range s.fields() {
+			if out = append(out, ','); f != nil {
+				out = append(out, sqlquote.Ident(*f)...) // CSV is quoted like an identifier
+			}
+		}
+		return out[1:]
+	},
+	"json": func(s sample) []byte {
+		out, _ := json.Marshal(map[string]any{"id": s.id, fmt.Sprint("c", s.column): s.text})
+		return out
+	},
+	"avro": func(s sample) (out []byte) {
+		for _, f := range s.fields() {
+			if f == nil {
+				out = append(out, 0)
+			} else {
+				out = append(binary.AppendVarint(append(out, 2), int64(len(*f))), *f...)
+			}
+		}
+		return out
+	},
+	"protobuf": func(s sample) (out []byte) {
+		for i, f := range s.fields() {
+			if f != nil {
+				out = protowire.AppendString(protowire.AppendTag(out, protowire.Number(i+1), protowire.BytesType), *f)
+			}
+		}
+		return out
+	},
+}
+
+// decoderOptions returns the table options that read the records of recordEncoders.
+func decoderOptions(format string) string {
+	var avro, proto []string
+	for i, name := range sampleColumns() {
+		avro = append(avro, fmt.Sprintf(`{"name":%q,"type":["null","string"]}`, name))
+		proto = append(proto, fmt.Sprintf("optional string %s = %d;", name, i+1))
+	}
+	const property = `, "stream.kafka.decoder.prop.`
+	return "stream.decoder = " + format + map[string]string{
+		"csv":      property + `header" = '` + strings.Join(sampleColumns(), ",") + "'",
+		"avro":     property + `schema" = '{"type":"record","name":"r","fields":[` + strings.Join(avro, ",") + "]}'",
+		"protobuf": property + `schema" = 'syntax = "proto3"; message R {` + strings.Join(proto, " ") + "}'",
+	}[format]
+}
+
+// encodeFile returns the samples as a file or request body. Parquet and Arrow get string columns.
+func encodeFile(t *testing.T, format string, samples []sample) string {
+	var out bytes.Buffer
+	if encode := recordEncoders[format]; encode != nil {
+		if format == "csv" {
+			fmt.Fprintln(&out, strings.Join(sampleColumns(), ","))
+		}
+		for _, s := range samples {
+			fmt.Fprintf(&out, "%s\n", encode(s))
+		}
+		return out.String()
+	}
+	var columns []columnar.Column
+	var vectors []*column.Vector
+	for i, name := range sampleColumns() {
+		v := column.New(schema.Text, len(samples))
+		for _, s := range samples {
+			if f := s.fields()[i]; f == nil {
+				v.AppendNull()
+			} else {
+				v.AppendString(*f)
+			}
+		}
+		columns, vectors = append(columns, columnar.Column{Name: name, Type: schema.Text}), append(vectors, v)
+	}
+	var w interface {
+		Add([]*column.Vector, int) error
+		Close() error
+	}
+	var err error
+	if format == "arrow" {
+		w = columnar.NewArrow(&out, columns)
+	} else if w, err = columnar.NewParquet(&out, columns, 1000); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(w.Add(vectors, len(samples)), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
+var mediaTypes = map[string]string{
+	"csv": "text/csv", "json": "application/x-ndjson", "arrow": "application/vnd.apache.arrow.stream", "parquet": "application/vnd.apache.parquet",
+}
+
+// routeTest compares the ways of ingesting text with INSERT.
+type routeTest struct {
+	*testing.T
+	n       *Node
+	conn    *pgx.Conn
+	samples []sample
+	want    map[string]string // the row that INSERT has stored, by ID
+}
+
+// create creates a table with a column of each type. No record has a value for the last two columns.
+func (r *routeTest) create(table, model, options string) {
+	definition := "id int"
+	for i, c := range sampleTexts {
+		definition += fmt.Sprintf(", c%d %s", i, c.typ)
+	}
+	definition += ", omitted text DEFAULT 'none', version int NOT NULL DEFAULT 1" + map[string]string{
+		"append":   ") WITH (replication = 1",
+		"keyed":    ", PRIMARY KEY (id)) WITH (replication = 1",
+		"upsert":   ", PRIMARY KEY (id)) WITH (mode = upsert",
+		"writable": ", PRIMARY KEY (id)) WITH (mode = upsert, compare_by = version, stream.writable = true",
+		"temporal": ", KEY (id)) WITH SYSTEM VERSIONING WITH (replication = 1",
+	}[model]
+	script(r.T, r.conn, "CREATE TABLE "+table+" ("+definition+options+")")
+}
+
+// rows returns a table's rows by ID, without their NULLs.
+func (r *routeTest) rows(table string) map[string]string {
+	results, err := r.conn.PgConn().Exec(r.Context(), "SELECT "+strings.Join(sampleColumns(), ", ")+", omitted, version FROM "+table).ReadAll()
+	if err != nil {
+		r.Fatal(err)
+	}
+	rows := map[string]string{}
+	for _, row := range results[0].Rows {
+		for i, v := range row[1:] {
+			if v != nil {
+				rows[string(row[0])] += fmt.Sprintf(" c%d=%q", i, v)
+			}
+		}
+	}
+	return rows
+}
+
+// compare checks that a table has exactly those of the samples that INSERT has stored.
+func (r *routeTest) compare(table string, samples []sample) {
+	got := r.rows(table)
+	for _, s := range samples {
+		if id := fmt.Sprint(s.id); got[id] != r.want[id] {
+			r.Errorf("%s: %s %q is stored as [%s], but by INSERT as [%s]", table, sampleTexts[s.column].typ, s.text, got[id], r.want[id])
+		}
+	}
+}
+
+// awaitAll waits until each sample is either a row or in the log of rejected records.
+func (r *routeTest) awaitAll(table string, samples []sample) {
+	awaitAnswer(r, r.conn, fmt.Sprintf("SELECT (SELECT count(*) FROM %s) + (SELECT count(DISTINCT offset_text) FROM system.ingestion_errors "+
+		"WHERE table_name = '%[1]s')", table), fmt.Sprint(len(samples)))
+}
+
+// samplesFor returns the samples that a format can carry as text. Except in CSV, a string for a JSON
+// column is a JSON value. Protobuf's strings, like its bytes, reach a bytea column in hexadecimal.
+func (r *routeTest) samplesFor(format string) []sample {
+	return slices.DeleteFunc(slices.Clone(r.samples), func(s sample) bool {
+		typ := sampleTexts[s.column].typ
+		return format != "csv" && (typ == "json" || typ == "jsonb") || format == "protobuf" && typ == "bytea"
+	})
+}
+
+// load sends a body to a table by HTTP ingestion or as a file.
+func (r *routeTest) load(route, table, format, body string) {
+	if route == "http" {
+		rowsRequest{table: table, mediaType: mediaTypes[format], body: body}.expect(r.T, r.n, "200 ")
+	} else {
+		uploadFile(r, r.n.Addr("controller-addr"), table+"_OFFLINE", "rows."+format, body)
+	}
+}
+
+// export returns the rows of a table in a format of the HTTP query API, or else as COPY writes CSV.
+func (r *routeTest) export(table, format string) string {
+	var out strings.Builder
+	if format == "csv" {
+		if _, err := r.conn.PgConn().CopyTo(r.Context(), &out, "COPY "+table+" TO STDOUT (FORMAT csv, HEADER)"); err != nil {
+			r.Fatal(err)
+		}
+		return out.String()
+	}
+	req, _ := http.NewRequestWithContext(r.Context(), http.MethodPost, "http://"+r.n.Addr("broker-addr")+"/query/sql",
+		strings.NewReader(`{"sql": "SELECT * FROM `+table+`", "queryOptions": "dialect=postgres"}`))
+	req.SetBasicAuth("admin", testPassword)
+	req.Header.Set("Accept", mediaTypes[format])
+	res, err := httpClient.Do(req)
+	if err != nil {
+		r.Fatal(err)
+	}
+	defer res.Body.Close()
+	if _, err := io.Copy(&out, res.Body); err != nil || res.StatusCode != http.StatusOK {
+		r.Fatalf("export as %s: %d %v %s", format, res.StatusCode, err, &out)
+	}
+	return out.String()
+}
+
+// TestRoutesAgree sends text for every type through every route and format, and requires the row that
+// INSERT stores, or a logged rejection if INSERT fails. It then loads each kind of export again.
+func TestRoutesAgree(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	r := &routeTest{T: t, n: n, conn: login(t, n, "admin"), samples: generateSamples()}
+	r.create("inserted", "append", "")
+	for _, s := range r.samples {
+		answer(r.conn, fmt.Sprintf("INSERT INTO inserted (id, c%d) VALUES (%d, %s)", s.column, s.id, sqlquote.Literal(s.text)))
+	}
+	if r.want = r.rows("inserted"); len(r.want) < len(sampleTexts) || len(r.want) == len(r.samples) {
+		t.Fatalf("INSERT has stored %d of %d samples", len(r.want), len(r.samples))
+	}
+
+	for _, route := range []struct{ name, formats, models string }{
+		{"copy", "csv", "keyed append upsert temporal"},
+		{"http", "csv json arrow", "temporal upsert keyed append"},
+		{"file", "csv json parquet", "append"},
+		{"stream", "json csv avro protobuf", "append upsert writable temporal"},
+	} {
+		for i, format := range strings.Fields(route.formats) {
+			models := strings.Fields(route.models)
+			if !*routesAllModels {
+				models = models[i%len(models):][:1]
+			}
+			for _, model := range models {
+				r.send(route.name, format, model)
+			}
+		}
+	}
+
+	for _, reload := range []string{"http_csv", "http_json", "http_arrow", "file_csv", "file_json", "file_parquet"} {
+		route, format, _ := strings.Cut(reload, "_")
+		r.create("again_"+reload, "append", "")
+		r.load(route, "again_"+reload, format, r.export("inserted", format))
+		r.compare("again_"+reload, r.samples)
+	}
+}
+
+// send ingests the samples into a new table and checks the result.
+func (r *routeTest) send(route, format, model string) {
+	table, samples := route+"_"+format+"_"+model, r.samplesFor(format)
+	switch route {
+	case "copy": // one invalid row fails the whole statement
+		r.create(table, model, "")
+		for _, s := range samples {
+			_, _ = r.conn.PgConn().CopyFrom(r.Context(), bytes.NewReader(recordEncoders[format](s)),
+				"COPY "+table+" ("+strings.Join(sampleColumns(), ", ")+") FROM STDIN (FORMAT csv)")
+		}
+	case "stream":
+		address, produce := startKafkaTopics(r.T, table)
+		r.create(table, model, fmt.Sprintf(", stream = kafka, stream.topic = %s, stream.brokers = '%s', stream.start = smallest, %s",
+			table, address, decoderOptions(format)))
+		var records []*kgo.Record
+		for _, s := range samples {
+			records = append(records, kgo.SliceRecord(recordEncoders[format](s)))
+		}
+		produce(records...)
+		r.awaitAll(table, samples)
+	default:
+		r.create(table, model, "")
+		r.load(route, table, format, encodeFile(r.T, format, samples))
+		r.awaitAll(table, samples)
+	}
+	r.compare(table, samples)
+}
+
+// TestRoutesDecideAlike checks the decisions about whole records on the routes that have field names.
+func TestRoutesDecideAlike(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	r := &routeTest{T: t, n: n, conn: login(t, n, "admin")}
+	address, produce := startKafkaTopics(t, "tickets")
+	records := []string{
+		`{"id":1,"seen":1798444800.25}`, `{"ID":2,"status":null,"other":1}`, `{"id":3,"n":null}`, `{"id":4,"at":1798444800}`, `{"id":5,"at":1798444800000}`, `{}`,
+	}
+	const definition = ` (id int, status text DEFAULT 'open', n int NOT NULL DEFAULT 7, seen timestamptz, at timestamptz, extra jsonb)
+		WITH (unknown_fields = extra, time_formats = 'seen = EPOCH|SECONDS'`
+	for _, route := range []string{"stream", "http", "file"} {
+		if route == "stream" {
+			script(t, r.conn, "CREATE TABLE stream"+definition+", stream = kafka, stream.topic = tickets, stream.start = smallest, stream.brokers = '"+address+"')")
+			for _, record := range records {
+				produce(kgo.StringRecord(record))
+			}
+		} else {
+			script(t, r.conn, "CREATE TABLE "+route+definition+")")
+			r.load(route, route, "json", strings.Join(records, "\n"))
+		}
+		awaitAnswer(t, r.conn, "SELECT * FROM "+route+" ORDER BY id",
+			"1|open|7|2026-12-28 08:00:00.25+00|NULL|NULL\n"+`2|NULL|7|NULL|NULL|{"other": 1}`+"\n5|open|7|NULL|2026-12-28 08:00:00+00|NULL")
+		awaitAnswer(t, r.conn, "SELECT DISTINCT left(reason, 33) FROM system.ingestion_errors WHERE table_name = '"+route+"' ORDER BY 1",
+			"at: 1798444800 is not a plausible\nn: missing value (the field is NO\nno field of the record matches a ")
+	}
+
+	script(t, r.conn, "ALTER TABLE http SET (time_formats = 'at = SIMPLE_DATE_FORMAT|MMM d, yyyy, seen = EPOCH|DAYS')")
+	r.load("http", "http", "csv", "id,at,seen,other\n6,\"Mar 1, 2024\",1,x")
+	r.load("file", "file", "csv", "id,other\n6,x")
+	expectAnswer(t, r.conn, "SELECT at::date, seen::date FROM http WHERE id = 6", "2024-03-01|1970-01-02")
+	expectAnswer(t, r.conn, "SELECT status, extra FROM file WHERE id = 6", `open|{"other": "x"}`)
+
+	script(t, r.conn, "CREATE TABLE docs (doc jsonb)")
+	r.load("file", "docs", "json", `{"page":1}`)
+	script(t, r.conn, "ALTER TABLE docs ADD COLUMN received timestamptz DEFAULT now()")
+	r.load("http", "docs", "json", `{"page":2}`)
+	r.load("file", "docs", "parquet", r.export("docs", "parquet"))
+	expectAnswer(t, r.conn, "SELECT doc, count(received) FROM docs GROUP BY 1 ORDER BY 1", `{"page": 1}|2, {"page": 2}|2`)
+}

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"strconv"
 	"sync"
 	"time"
@@ -97,6 +98,17 @@ func (s *feedStatus) retain(fd *Feed, keep func(partition uint32) bool) {
 		// startError would otherwise report it as a failure to start.
 		s.lastError = ""
 	}
+}
+
+// stuckCommitTime is how long one commit may take before the feeder reports that it is not ingesting.
+const stuckCommitTime = 5 * time.Second
+
+// heldUp returns how long the commit in progress has taken, or 0.
+func (fd *Feed) heldUp() time.Duration {
+	if since := fd.committingSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
 }
 
 // recordCommitFailure records a failed attempt to stage or commit rows. The attempt continues a
@@ -211,6 +223,7 @@ func (s *feedStatus) recordError(err error) {
 	for _, p := range s.parts {
 		if p.report.State != streams.ConsumerEnded {
 			p.setLocked(streams.ConsumerRetrying, s.lastError)
+			p.report.LagRecords, p.report.LagMillis = -1, -1
 		}
 	}
 }
@@ -333,6 +346,11 @@ func (fd *Feed) Reports() (out []*pb.ConsumerReport) {
 		if silent := time.Since(p.asOf); !p.busy && silent > streams.SilenceTimeout &&
 			(r.State == streams.ConsumerConsuming || r.State == streams.ConsumerCatchingUp) {
 			r.State, r.Error = streams.ConsumerRetrying, "the stream has not responded for "+silent.Round(time.Second).String()
+			r.LagRecords, r.LagMillis = -1, -1
+		}
+		if stuck := fd.heldUp(); stuck > stuckCommitTime && r.State != streams.ConsumerEnded {
+			// The lag dates from the last commit. The lag probe measures the current one.
+			r.State, r.Error = streams.ConsumerRetrying, cmp.Or(s.lastError, "no commit has completed for "+stuck.Round(time.Second).String())
 			r.LagRecords, r.LagMillis = -1, -1
 		}
 		if p.newest > 0 {

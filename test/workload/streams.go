@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -16,25 +17,9 @@ import (
 // flushTime is the age at which a stream segment is sealed.
 const flushTime = 20 * time.Second
 
-// maxBrokerSkew returns how long a stream position that one broker has returned may remain invisible
-// through another broker while at most one node is faulty.
-//
-// Reads are monotonic only per broker, so the skew is the lag between replicas.
-func (p *phase) maxBrokerSkew() time.Duration {
-	const replicaLag = 2 * time.Second
-	switch {
-	case p.ingestionStalled:
-		// The stalled server keeps serving stale rows until the other replica seals the segment.
-		return flushTime + replicaLag
-	case strings.HasPrefix(p.victim, "controller"):
-		// While the controllers have no leader, no segment can be committed, and each replica
-		// pauses ingestion once its consuming segment exceeds twice the flush threshold. Replicas
-		// fetch batches of different sizes, so they pause at different offsets until a leader is
-		// elected.
-		return writeRecoveryTime
-	}
-	return replicaLag
-}
+// maxStaleness is how long a stream position that one read has returned may remain invisible to others.
+// With more than one faulty node, a read may exceed it if it carries a warning.
+const maxStaleness = 2 * time.Second
 
 // topic produces the records of one table and tracks the positions that reads have returned.
 type topic struct {
@@ -42,8 +27,8 @@ type topic struct {
 	table   string
 	options string
 	record  func(partition int, seq int64) string
-	// committed is true if the table ingests records through transaction commits. A broker may
-	// learn of a commit late, so the maxBrokerSkew check is skipped for such a table.
+	// committed is true if the table ingests records through transaction commits. A broker cannot
+	// learn of commits during an election, so a warning always excuses a stale read of such a table.
 	committed bool
 
 	mu       sync.Mutex
@@ -51,6 +36,8 @@ type topic struct {
 	// observed holds the read history of each stream partition: the last record number that a read
 	// returned, and when. Both the record numbers and the times ascend.
 	observed [][]observation
+	// acknowledged holds, in the same form, when the stream accepted each batch of records.
+	acknowledged [][]observation
 }
 
 type observation struct {
@@ -62,7 +49,7 @@ func newTopic(cluster Cluster, cfg Config, table string, record func(partition i
 	options := cfg.withReplication(fmt.Sprintf("%s, stream.flush_rows = %d, stream.flush_time = '%v'",
 		cluster.CreateTopic(table, cfg.Brokers), cfg.SegmentRows, flushTime))
 	return &topic{cluster: cluster, table: table, options: options, record: record,
-		produced: make([]int64, cfg.Brokers), observed: make([][]observation, cfg.Brokers)}
+		produced: make([]int64, cfg.Brokers), observed: make([][]observation, cfg.Brokers), acknowledged: make([][]observation, cfg.Brokers)}
 }
 
 func (t *topic) name() string { return t.table }
@@ -80,12 +67,29 @@ func (t *topic) write(_ context.Context, c *client) error {
 	if err := t.cluster.Produce(t.table, c.broker, records); err != nil {
 		return violationf("the producer failed, so the content of the stream is unknown: %v", err)
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.acknowledged[c.broker] = append(t.acknowledged[c.broker], observation{time.Now(), t.produced[c.broker]})
+	return nil
+}
+
+// checkIngestion returns a violation if a read that began at started lacks a record although both the
+// record and the phase are older than writeRecoveryTime. The caller holds t.mu.
+func (t *topic) checkIngestion(p *phase, started time.Time, partition int, position int64) error {
+	batches := t.acknowledged[partition]
+	next := sort.Search(len(batches), func(i int) bool { return batches[i].position > position })
+	if next == len(batches) {
+		return nil
+	}
+	if age := min(started.Sub(batches[next].at), started.Sub(p.since)); age > writeRecoveryTime {
+		return violationf("partition %d has not ingested record %d for %v after the fault of one node", partition, position+1, age)
+	}
 	return nil
 }
 
 // checkPositions validates the result of a read that began at started. positions holds the number
 // of the last visible record of each partition. It must not exceed what was produced, decrease for
-// one client, or lag other reads for longer than maxBrokerSkew.
+// one client, or lag other reads for longer than maxStaleness.
 func (t *topic) checkPositions(c *client, started time.Time, positions map[int]int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,9 +104,14 @@ func (t *topic) checkPositions(c *client, started time.Time, positions map[int]i
 			return fmt.Errorf("partition %d has ingested only %d of %d records", partition, position, produced)
 		}
 		c.positions[partition] = position
-		if p := c.runner.phase.Load(); !t.committed && p.promisesReads(c.broker) {
+		if p := c.runner.phase.Load(); p.ingestionResumes && p.promisesReads(c.broker) {
+			if err := t.checkIngestion(p, started, partition, position); err != nil {
+				return err
+			}
+		}
+		if !c.stale || !t.committed && c.runner.phase.Load().promisesReads(c.broker) {
 			for i := len(history) - 1; i >= 0 && history[i].position > position; i-- {
-				if age := started.Sub(history[i].at); age > p.maxBrokerSkew() {
+				if age := started.Sub(history[i].at); age > maxStaleness {
 					return violationf("partition %d is at record %d, but a read returned %d already %v earlier", partition, position, history[i].position, age)
 				}
 			}

@@ -161,3 +161,16 @@ func TestCascadeIgnoresReferencesFromDeletedRows(t *testing.T) {
 		select k from players => 2
 	`)
 }
+
+func TestUpsertModeKeepsReferencedKeys(t *testing.T) {
+	testengine.RunScript(t, `
+		create table p (id int primary key, u text unique, w text unique, n int) with (mode = upsert)
+		create table c (id int references p, u text references p (u), w text references p (w) on update cascade)
+		insert into p values (1, 'a', 'x', 1), (2, 'b', 'y', 1)
+		insert into c values (1, 'a', 'x')
+		insert into p values (1, 'a', 'x', 2), (2, 'c', 'z', 2) => INSERT 0 2
+		insert into p values (1, 'd', 'x', 3) => 23503
+		insert into p values (1, 'a', 'w', 3) => 0A000
+		select * from p order by id => 1|a|x|2 2|c|z|2
+	`)
+}

@@ -141,8 +141,8 @@ func (u *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
 }
 
 // mergeIntoStored merges the incoming rows into the stored rows in found. It implements
-// updatePlan.transform. found has each stored row's segment, row number and columns, and the index of
-// its input row. Incoming rows are applied one by one instead of combined, because a row older than
+// updatePlan.transform. found has each stored row's segment, row number and columns. Its other outputs
+// are kept as they are. Incoming rows are applied one by one instead of combined, because a row older than
 // the stored row must not contribute any value. A stored row is omitted if all incoming rows with
 // its key are older.
 func (u *implicitUpsert) mergeIntoStored(found *column.Batch) *column.Batch {
@@ -161,7 +161,7 @@ func (u *implicitUpsert) mergeIntoStored(found *column.Batch) *column.Batch {
 		for i, rows := range newer {
 			switch {
 			case len(rows) == 0:
-			case c < 2 || c == len(found.Cols)-1:
+			case c < 2 || c >= 2+len(u.strategies):
 				next.AppendFrom(v, i)
 			default:
 				next.Append(u.mergeAll(c-2, v.Value(i), rows))

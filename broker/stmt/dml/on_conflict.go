@@ -84,6 +84,12 @@ func prepareConflict(
 	out.update = &updatePlan{extra: excludedRows(t, &out.excluded), onConflict: true}
 	if implicit != nil {
 		out.update.transform = implicit.mergeIntoStored
+		// The action has no SET list, but it can change every column outside the key.
+		for i := range t.Schema.Fields {
+			if !slices.Contains(implicit.keys, i) {
+				out.update.set = append(out.update.set, t.Schema.Fields[i].Name)
+			}
+		}
 	}
 	own := &stmt.Prepared{Parsed: p.Parsed, DeclaredTypes: p.ParamTypes, CatalogVersion: p.CatalogVersion}
 	if err := out.update.prepare(ctx, env, own, updateClauses{"UPDATE", to, fromExcluded(append(where, c.WhereClause)), c.TargetList, nil}); err != nil {

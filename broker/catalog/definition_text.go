@@ -21,10 +21,15 @@ func (s *snapshot) definitionSQL(o *object, path []string) string {
 	if err != nil {
 		return text
 	}
+	return s.withCurrentNames(text, stmt, o.Refs, path)
+}
+
+// withCurrentNames rewrites the names of tables and functions in text, which is the source of stmt.
+func (s *snapshot) withCurrentNames(text string, stmt *sql.Statement, refs []Ref, path []string) string {
 	var out strings.Builder
 	at := 0
 	for _, r := range stmt.References() {
-		now, ok := s.currentName(o.Refs, &r, path)
+		now, ok := s.currentName(refs, &r, path)
 		if !ok || r.Start < at || r.End > len(text) {
 			continue
 		}

@@ -1,7 +1,16 @@
 package catalog
 
 import (
+	"maps"
+	"slices"
+	"strings"
+
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/query/plan/rls"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
+	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -15,7 +24,48 @@ func (s *snapshot) eachPolicy(masks bool, f func(e *entry, p *access.Policy)) {
 	}
 }
 
-func parenthesized(text string) any { return ifKnown(text != "", "("+text+")") }
+// PolicySQL returns an expression of a policy on table t, rewritten so that it has the same meaning if it
+// is given to CREATE POLICY now, under any search path. text is p.Using or p.Check, and may be empty.
+func (c *Catalog) PolicySQL(p *access.Policy, text string, t *schema.Table) string {
+	return c.snapshot().policySQL(p, text, t, nil)
+}
+
+// policySQL is like PolicySQL, but qualifies only the names that are not on the given search path.
+func (s *snapshot) policySQL(p *access.Policy, text string, t *schema.Table, path []string) string {
+	o := s.objects[p.ID]
+	if text == "" || o == nil {
+		return text
+	}
+	rule, simple, err := rls.ReadRule(text, t)
+	if err != nil {
+		return text
+	}
+	text = s.withCurrentNames(rls.RulePrefix+text, rule.Stmt, o.Refs, path)[len(rls.RulePrefix):]
+	var columns []string
+	renamed := map[string]string{}
+	for _, id := range slices.Sorted(maps.Keys(p.Reads)) {
+		if f, was := fieldByID(t.Schema, id), p.Reads[id]; f != nil {
+			columns = append(columns, pgtype.QuoteIdent(f.Name)+" AS "+pgtype.QuoteIdent(was))
+			if f.Name != was {
+				renamed[was] = f.Name
+			}
+		}
+	}
+	if now, err := storedexpr.RenameColumns(text, schema.ColumnExpression, renamed); err == nil && (simple || len(renamed) == 0) {
+		return now
+	}
+	// A name in a subquery can belong to another table, so keep the names and supply the row under them.
+	return "(SELECT " + text + " FROM (SELECT " + strings.Join(columns, ", ") + ") AS " + pgtype.QuoteIdent(BaseName(t.Name)) + ")"
+}
+
+// parenthesized returns an expression as PostgreSQL prints it, or nil for "". A dump feeds the result to
+// CREATE POLICY, so an expression that has parentheses gets no more.
+func parenthesized(text string) any {
+	if strings.HasPrefix(text, "(") && strings.HasSuffix(text, ")") && sql.Balanced(text[1:len(text)-1]) {
+		return text
+	}
+	return ifKnown(text != "", "("+text+")")
+}
 
 func policyRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "oid", "polname", "polrelid", "polcmd", "polpermissive", "polroles", "polqual", "polwithcheck")
@@ -25,7 +75,9 @@ func policyRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		for _, name := range p.Roles {
 			roles = append(roles, s.roleOID(name))
 		}
-		r.Add(tableOID(p.ID), p.Name, e.oid, letters[p.Commands], !p.Restrictive, roles, parenthesized(p.Using), parenthesized(p.Check))
+		// pg_dump reads these expressions, and restores them with an empty search path.
+		using, check := s.policySQL(p, p.Using, e.table, nil), s.policySQL(p, p.Check, e.table, nil)
+		r.Add(tableOID(p.ID), p.Name, e.oid, letters[p.Commands], !p.Restrictive, roles, parenthesized(using), parenthesized(check))
 	})
 	return r.Done(nil)
 }
@@ -40,7 +92,9 @@ func policiesRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		if p.Commands == access.AllCommands {
 			command = "ALL"
 		}
-		r.Add(e.namespace, e.name, p.Name, kind, p.Roles, command, parenthesized(p.Using), parenthesized(p.Check))
+		path := []string{schema.PublicSchema}
+		using, check := s.policySQL(p, p.Using, e.table, path), s.policySQL(p, p.Check, e.table, path)
+		r.Add(e.namespace, e.name, p.Name, kind, p.Roles, command, parenthesized(using), parenthesized(check))
 	})
 	return r.Done(nil)
 }

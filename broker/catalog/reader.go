@@ -49,6 +49,7 @@ type PrivilegeReader interface {
 	MaterializedSources(oid uint32) ([]access.Object, *plan.Relation, error)
 	FirstEncrypted(ids []uint32) *schema.Table
 	Policy(id uint32) (*pb.SQLObject, *PolicyDefinition, error)
+	PolicySQL(p *access.Policy, text string, t *schema.Table) string
 	Rule(p *access.Policy, text string, t *schema.Table) (*plan.RowRule, error)
 }
 

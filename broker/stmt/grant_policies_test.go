@@ -71,3 +71,37 @@ func TestMasks(t *testing.T) {
 		select a from t => secret
 	`)
 }
+
+// A dump feeds the text in pg_policy to CREATE POLICY, and ALTER POLICY resolves the expression that stays.
+func TestPolicyTextFollowsRenames(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema s
+		create table s.allowed as select 1 x
+		create function s.one() returns int language sql as 'select 1'
+		create table t (x int, y int)
+		insert into t values (1, 2), (2, 1)
+		create user u
+		grant select on t to u
+		grant select on s.allowed to u
+		grant usage on schema s to u
+		alter table t enable row level security
+		set search_path = s, public
+		create policy plain on t using (x=one()) with check ((y>0))
+		create policy nested on t as restrictive using (t.x in(select x from allowed))
+		reset search_path
+		select polqual, polwithcheck from pg_policy where polname = 'plain' => (x=s.one())|(y>0)
+		select polqual = '(t.x in(select x from s.allowed))' from pg_policy where polname = 'nested' => t
+		alter table t rename x to z
+		alter table t rename y to x
+		select qual, with_check from pg_policies where policyname = 'plain' => (z=s.one())|(x>0)
+		alter policy plain on t with check (true)
+		alter policy nested on t with check (true)
+		set role u
+		select z from t => 1
+		reset role
+		drop policy plain on t
+		create policy open on t using (true)
+		set role u
+		select z from t => 1
+	`)
+}

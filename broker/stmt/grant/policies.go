@@ -113,7 +113,11 @@ func AlterPolicy(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	if using+check == "" {
 		return tag, putPolicy(ctx, env, ex, t, old, def)
 	}
-	def.Using, def.Check, def.Reads, def.Refs = cmp.Or(using, def.Using), cmp.Or(check, def.Check), nil, nil
+	// The expression that stays is resolved again, so it must use the current names.
+	def.ID = old.Id
+	def.Using = cmp.Or(using, env.Catalog().PolicySQL(&def.Policy, def.Using, t.table))
+	def.Check = cmp.Or(check, env.Catalog().PolicySQL(&def.Policy, def.Check, t.table))
+	def.Reads, def.Refs = nil, nil
 	return tag, putPolicy(ctx, env, ex, t, old, def, def.Using, def.Check)
 }
 

@@ -13,9 +13,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
+// RulePrefix precedes the expression in the text of a rule's statement.
+const RulePrefix = "SELECT ("
+
 // ReadRule parses a policy or mask expression over table t. simple is true if it has no subquery.
 func ReadRule(text string, t *schema.Table) (rule *plan.RowRule, simple bool, err error) {
-	list, err := sql.Parse("SELECT ("+text+"\n)", false)
+	list, err := sql.Parse(RulePrefix+text+"\n)", false)
 	if err != nil {
 		return nil, false, err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 )
@@ -76,6 +77,26 @@ func TestAlterCatchesUpWithWriters(t *testing.T) {
 	for range progress {
 	}
 	mustAnswer(t, ddl, "SELECT count(*), sum(s), sum(c), count(r) FROM busy", fmt.Sprintf("%d|%[1]d|%[1]d|%[1]d", 20000+written))
+}
+
+// A parallel restore creates the indexes of a table in several sessions at once.
+func TestConcurrentCreateIndex(t *testing.T) {
+	n := sharedNode(t)
+	conn := connect(t, n)
+	run(t, conn, "CREATE TABLE crowded (a int, b int, c int, d int, e int, f int, g int, h int)")
+	var sessions []func()
+	for _, column := range "abcdefgh" {
+		own := connect(t, n)
+		sessions = append(sessions, func() {
+			expectAnswer(t, own, fmt.Sprintf("CREATE INDEX ON crowded USING inverted (%c)", column), "CREATE INDEX")
+		})
+	}
+	var wg sync.WaitGroup
+	for _, session := range sessions {
+		wg.Go(session)
+	}
+	wg.Wait()
+	mustAnswer(t, conn, "SELECT count(*) FROM pg_indexes WHERE tablename = 'crowded'", "8")
 }
 
 // An INSERT that takes longer than the interval between two schema changes still succeeds.

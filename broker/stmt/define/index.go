@@ -133,13 +133,15 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 	}
 	change := tableChange{env: env, ex: ex, verb: "CREATE UNIQUE INDEX", rel: rel, next: t, retried: retried}
 	return env.Txn.Atomically(ctx, func() error {
+		// The controller checks each step together with the earlier ones. The name comes first, so that a
+		// concurrent change of the table is not reported as a duplicate name.
+		if err := object.Create(ctx, env, ex, catalog.KindIndex, at, index, []uint32{rel.ID}, sqlerr.DuplicateObject); err != nil {
+			return err
+		}
 		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, offline...); err != nil {
 			return err
 		}
-		if err := change.apply(ctx); err != nil {
-			return err
-		}
-		return object.Create(ctx, env, ex, catalog.KindIndex, at, index, []uint32{rel.ID}, sqlerr.DuplicateObject)
+		return change.apply(ctx)
 	})
 }
 

@@ -24,6 +24,10 @@ import (
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
+// maxLostRaces bounds how often a schema change is repeated because another one committed first. It exceeds
+// the number of indexes that a parallel restore is likely to create on one table at once.
+const maxLostRaces = 64
+
 // retryChange calls once again after a conflict with another session, and undoes what the failed
 // attempt added to the transaction. A transaction with a snapshot would meet the same conflict
 // again, so it gets a single attempt.
@@ -32,9 +36,20 @@ func retryChange(ctx context.Context, env *stmt.Env, ex *stmt.Execution, once fu
 		return err
 	}
 	notices, savepoint := len(ex.Notices), env.Txn.Savepoint()
-	for attempt := 1; ; attempt++ {
+	for attempt, lostRaces := 1, 0; ; attempt++ {
+		version := env.Txn.SharedVersion()
 		err := once(attempt > 1)
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.Repeatable() || attempt == stmt.MaxAttempts {
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.Repeatable() {
+			return err
+		}
+		// The controller can report a conflict before this broker has received the other change.
+		if env.CatchUp != nil && env.CatchUp(stmt.CatchUpDefinitions) != nil {
+			return err
+		}
+		if env.Txn.SharedVersion() != version && lostRaces < maxLostRaces {
+			lostRaces++
+		}
+		if attempt-lostRaces == stmt.MaxAttempts {
 			return err
 		}
 		env.Txn.RollbackTo(savepoint)

@@ -206,6 +206,11 @@ func refusedWrites(t *testing.T, conn *pgx.Conn) {
 			t.Errorf("%s: %v, want %s", sql, err, state)
 		}
 	}
+	// A parallel restore truncates the table that it has created, which must keep the rows of its stream.
+	const count = "SELECT count(*) FROM facts"
+	before := answer(conn, count)
+	script(t, conn, "BEGIN; SET LOCAL application_name = pg_restore", "TRUNCATE TABLE ONLY facts", "COMMIT")
+	expectAnswer(t, conn, count, before)
 }
 
 // lostWrites checks that concurrent increments cause no lost update.

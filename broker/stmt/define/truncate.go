@@ -2,6 +2,7 @@ package define
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -38,10 +39,6 @@ func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg
 		if err != nil {
 			return err
 		}
-		if !t.Model().SupportsTruncate() {
-			return sqlerr.Unsupported("TRUNCATE of a stream table").
-				WithHint("Use DELETE instead. A deleted key reappears if the stream delivers a newer row for it.")
-		}
 		tables = append(tables, t)
 	}
 	if n.Behavior == pg.DropBehavior_DROP_CASCADE {
@@ -65,9 +62,18 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 	t = p.Statement.(truncatePlan)
 	var changes []txn.Change
 	for _, tab := range t.tables {
-		if env.Txn.Temps.Of(tab) != nil {
+		switch {
+		case env.Txn.Temps.Of(tab) != nil:
 			env.Txn.SetTempRows(tab, nil)
 			continue
+		case tab.Source().HasStream() && env.Settings.Parsed().Application == "pg_restore":
+			// A parallel restore truncates a table only if it has just created it, because that makes COPY
+			// faster in PostgreSQL. The rows that the stream has delivered since then must stay.
+			ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("pg_restore does not truncate stream table %q", catalog.BaseName(tab.Name)))
+			continue
+		case !tab.Model().SupportsTruncate():
+			return sqlerr.Unsupported("TRUNCATE of a stream table").
+				WithHint("Use DELETE instead. A deleted key reappears if the stream delivers a newer row for it.")
 		}
 		c := txn.Change{Table: tab.ID, Truncate: true, CatalogIndex: t.catalogIndex}
 		if tab.Model().KeepsHistory() { // the table becomes empty but keeps its history

@@ -101,15 +101,11 @@ with psycopg.connect(autocommit=True, prepare_threshold=None) as conn, tempfile.
         duck.execute("ATTACH '' AS alluvium (TYPE postgres); USE alluvium")
         assert summarize(duck) == rows, "DuckDB reads different rows"
 
-    # A table that only a stream writes to gets its rows back by reading the stream again. A parallel restore
-    # truncates each table first, which a writable upsert table rejects, so that table is restored by one job.
+    # A table that only a stream writes to gets its rows back by reading the stream again.
     without_rows = [f"--exclude-table-data={table}" for table in STREAMED]
-    selections = {"-j2": ["-t", "model_*", "-T", "model_mixed_upsert", *without_rows], "-j1": ["-t", "model_mixed_upsert"]}
-    for jobs, selection in selections.items():
-        subprocess.run(["pg_dump", "-Fd", "-Z0", "-j2", *selection, "-f", f"{work}/dump{jobs}"], check=True)
+    subprocess.run(["pg_dump", "-Fd", "-Z0", "-j2", "-t", "model_*", *without_rows, "-f", f"{work}/dump"], check=True)
     conn.execute("DROP TABLE " + ", ".join(TABLES))
-    for jobs in selections:
-        subprocess.run(["pg_restore", jobs, "-d", os.environ["PGDATABASE"], f"{work}/dump{jobs}"], check=True)
+    subprocess.run(["pg_restore", "-j2", "-d", os.environ["PGDATABASE"], f"{work}/dump"], check=True)
     for table, (_, want) in STREAMED.items():
         await_rows(conn, table, want)
     for table in MIXED:

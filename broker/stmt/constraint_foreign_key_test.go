@@ -145,6 +145,15 @@ func TestUpdateKeepsKeyThatViolatesNotValid(t *testing.T) {
 		insert into c values (2, 8, 3) on conflict (id) do update set k = excluded.k, v = excluded.v => INSERT 0 1
 		insert into c values (2, 8, 3), (6, 8, 3) on conflict (id) do update set v = 4 => 23503
 		merge into c using (values (3)) s (n) on id = n when matched then update set v = 5 => MERGE 1
+		update c set k = 17 - k where id in (2, 3) => 23503
+		insert into c values (2, 9, 0), (3, 8, 0) on conflict (id) do update set k = excluded.k => 23503
+		merge into c using (values (2), (3)) s (n) on id = n when matched then update set k = 17 - k => 23503
+		merge into c using (values (2), (7)) s (n) on id = n when matched then delete when not matched then insert values (n, 8, 0) => 23503
+		create table latest (id int primary key, k int, v int) with (mode = upsert)
+		insert into latest values (1, 8, 0), (2, 9, 0)
+		alter table latest add foreign key (k) references p not valid
+		insert into latest values (1, 8, 1) => INSERT 0 1
+		insert into latest values (1, 9, 1), (2, 8, 1) => 23503
 		delete from p => 23503
 		create table tree (k int primary key, parent int)
 		insert into tree values (1, 1), (2, 9)

@@ -35,9 +35,9 @@ const ForeignKeyViolation = "23503"
 type ForeignKeyChecker struct {
 	KeyChecker
 	of []schema.ForeignKey
-	// Strict rejects a row that violates a NOT VALID constraint even if it keeps the key of the row that
-	// it replaces. ON DELETE SET DEFAULT needs that, because the default may be the deleted key.
-	Strict bool
+	// kept counts, for each NOT VALID constraint and encoded value, the new rows that have the same value
+	// as the row that they replace.
+	kept []map[string]int
 }
 
 // NewForeignKeyChecker returns a checker for the foreign keys that involve a column in set, or for
@@ -53,9 +53,44 @@ func NewForeignKeyChecker(env *stmt.Env, ex *stmt.Execution, t *schema.Table, se
 			k.Written, k.Index = env.Txn.Writer.Written(t.ID), env.Txn.CatalogIndex()
 		}
 		k.AddKey(schema.Unique{Name: f.Name, Columns: f.Columns})
-		k.of = append(k.of, f)
+		k.of, k.kept = append(k.of, f), append(k.kept, map[string]int{})
 	}
 	return k
+}
+
+// NotValidColumns returns the columns of the NOT VALID foreign keys of t.
+func NotValidColumns(t *schema.Table) (names []string) {
+	for _, f := range t.Schema.ForeignKeys {
+		if f.NotValid {
+			names = append(names, f.Columns...)
+		}
+	}
+	return names
+}
+
+// NoteUpdated records which updated rows keep the value of a NOT VALID foreign key. As in PostgreSQL, such
+// a row may go on violating the constraint. rows has all columns of the table, and old starts with the
+// previous values of its NotValidColumns. k may be nil.
+func (k *ForeignKeyChecker) NoteUpdated(old []*column.Vector, rows *column.Batch) {
+	if k == nil {
+		return
+	}
+	names := NotValidColumns(k.table)
+	var was, now []byte
+	for i, f := range k.of {
+		if !f.NotValid {
+			continue
+		}
+		var before, after []*column.Vector
+		for _, name := range f.Columns {
+			before, after = append(before, old[slices.Index(names, name)]), append(after, rows.Cols[k.table.Schema.Index(name)])
+		}
+		for row := range rows.N {
+			if was, now = rel.AppendRowKey(was[:0], before, row), rel.AppendRowKey(now[:0], after, row); bytes.Equal(was, now) {
+				k.kept[i][string(now)]++
+			}
+		}
+	}
 }
 
 // KeyRows are the distinct values of a key among the rows of a statement.
@@ -240,8 +275,8 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 		if err != nil {
 			return nil, nil, err
 		}
-		if f.NotValid && !k.Strict && deleted != nil && slices.Contains(found, false) {
-			added, err := k.addedKeys(env, ex, i, to, deleted)
+		if len(k.kept[i]) > 0 && slices.Contains(found, false) {
+			added, err := k.addedKeys(ex, i, to)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -273,25 +308,15 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChe
 	return claim, held, nil
 }
 
-// addedKeys returns the values of foreign key i that more new rows have than replaced rows did, encoded
-// as keys of the referenced table to. An UPDATE has left the other values unchanged, so as in PostgreSQL
-// they may go on violating a NOT VALID constraint.
-func (k *ForeignKeyChecker) addedKeys(env *stmt.Env, ex *stmt.Execution, i int, to *schema.Table, replaced *txn.RowSet) (map[string]bool, error) {
+// addedKeys returns the values of foreign key i that some row has newly received, encoded as keys of the
+// referenced table to.
+func (k *ForeignKeyChecker) addedKeys(ex *stmt.Execution, i int, to *schema.Table) (map[string]bool, error) {
 	f := &k.of[i]
 	own, err := DistinctKeys(ex.FnCtx, k.Keys[i].cols, k.rows.N, k.table, f.Columns)
 	if err != nil {
 		return nil, err
 	}
-	err = env.LookUpKeys(ex, k.table, f.Columns, own.Cols, own.N, func(segment []byte, row int64, place int) error {
-		if replaced.Has(segment, row) {
-			own.counts[place]--
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	more := own.Where(func(place int) bool { return own.counts[place] > 0 })
+	more := own.Where(func(place int) bool { return own.counts[place] > k.kept[i][own.Encoded[place]] })
 	values, err := DistinctKeys(ex.FnCtx, more.Cols, more.N, to, f.Keys)
 	if err != nil {
 		return nil, err

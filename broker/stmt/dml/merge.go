@@ -30,6 +30,8 @@ type mergePlan struct {
 	// the number of the WHEN clause that applies, and the column values of every clause.
 	query   *stmt.Prepared
 	clauses []mergeClause
+	// oldReferences is the index of the query's first output from selectOldReferences.
+	oldReferences int
 }
 
 // mergeClause is the action of a WHEN clause.
@@ -100,6 +102,8 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 			sel.TargetList = append(sel.TargetList, syntax.ResTarget(sql.Case(sql.Equal(clause, sql.Int(int64(i+1))), v)))
 		}
 	}
+	m.oldReferences = len(sel.TargetList)
+	sel.TargetList = append(sel.TargetList, selectOldReferences(t, name)...)
 	sel.FromClause = sql.LeftJoin(n.SourceRelation, n.Relation, n.JoinCondition)
 	var targets []*insertPlan
 	for _, c := range m.clauses {
@@ -252,7 +256,7 @@ func (m *mergePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Valu
 	a := strategyOf(m.table).newApplier(ex, w)
 	defer a.close()
 	a.begin("MERGE", nil)
-	n, err := m.collect(env, ex, a, params)
+	n, err := m.collect(ex, a, w, params)
 	if err == nil {
 		err = a.validate()
 	}
@@ -279,8 +283,8 @@ func clausesOf(b *column.Batch) []int {
 
 // collect runs the query that joins source and target, passes the resulting changes to the applier
 // a, and returns the number of affected rows.
-func (m *mergePlan) collect(env *stmt.Env, ex *stmt.Execution, a applier, params []column.Value) (n int64, err error) {
-	err = env.ForEachBatch(ex, m.query, params, func(b *column.Batch) error {
+func (m *mergePlan) collect(ex *stmt.Execution, a applier, w *tableWriter, params []column.Value) (n int64, err error) {
+	err = w.env.ForEachBatch(ex, m.query, params, func(b *column.Batch) error {
 		clause := clausesOf(b)
 		if err := a.retireMatched(m, b, clause); err != nil {
 			return err
@@ -296,6 +300,9 @@ func (m *mergePlan) collect(env *stmt.Env, ex *stmt.Execution, a applier, params
 			rows, err := action.rows.buildRows(ex.FnCtx, of)
 			if err != nil {
 				return err
+			}
+			if action.old {
+				w.refs.NoteUpdated(of.Cols[m.oldReferences:], rows)
 			}
 			if err := a.writeMerged(action, rows); err != nil {
 				return err

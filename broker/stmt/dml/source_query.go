@@ -95,3 +95,12 @@ func (ins *insertPlan) sources() []int {
 func selectPosition(name string) []*pg.Node {
 	return []*pg.Node{syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row"))}
 }
+
+// selectOldReferences returns outputs for the stored values of the NOT VALID foreign keys of t, which has
+// the given alias.
+func selectOldReferences(t *schema.Table, name string) (outputs []*pg.Node) {
+	for _, c := range constraint.NotValidColumns(t) {
+		outputs = append(outputs, syntax.ResTarget(syntax.InternalColumn(name, c)))
+	}
+	return outputs
+}

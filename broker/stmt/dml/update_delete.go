@@ -72,6 +72,8 @@ type updatePlan struct {
 	frees     []freedKey      // foreign keys that reference the table
 	except    *pendingDeletes // rows that the enclosing statements delete
 	isAction  bool            // the statement is a referential action
+	// oldReferences is the index of the first output from selectOldReferences, or 0 if there is none.
+	oldReferences int
 	// onConflict is true if extra is EXCLUDED. The last output of query is then the index of the
 	// input row that causes the update.
 	onConflict bool
@@ -194,7 +196,8 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 
 // plan adds the outputs to sel and plans it as up.query. values holds the new row's expressions,
 // and given holds the known parameter types. For a table with delete bitmaps, the outputs are the
-// row's position, then the values, and then the old keys that foreign keys reference.
+// row's position, then the values, the old keys that foreign keys reference, and the old values of
+// NOT VALID foreign keys.
 func (up *updatePlan) plan(
 	ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type,
 ) (err error) {
@@ -217,6 +220,11 @@ func (up *updatePlan) plan(
 	}
 	if position != nil {
 		up.selectReferencedKeys(env, name, sel)
+		// A referential action is exempt from nothing, because SET DEFAULT may assign the deleted key.
+		if up.verb == "UPDATE" && !up.isAction {
+			up.oldReferences = len(position) + len(sel.TargetList)
+			sel.TargetList = append(sel.TargetList, selectOldReferences(up.table, name)...)
+		}
 		sel.TargetList = append(position, sel.TargetList...)
 	}
 	if up.onConflict {
@@ -248,9 +256,7 @@ func (up *updatePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Va
 	if up.returning != nil {
 		w.retained = emptyRows(up.table)
 	}
-	if a.begin(up.verb, up.set); w.refs != nil {
-		w.refs.Strict = up.isAction
-	}
+	a.begin(up.verb, up.set)
 	frees := up.newFreed(env)
 	n, err := up.collect(ex, a, w, params, frees)
 	if err == nil {
@@ -312,6 +318,9 @@ func (up *updatePlan) collect(ex *stmt.Execution, a applier, w *tableWriter, par
 			return nil
 		}
 		frees.addNew(up.table, out)
+		if up.oldReferences > 0 {
+			w.refs.NoteUpdated(b.Cols[up.oldReferences:], out)
+		}
 		for i := 0; up.onConflict && i < b.N; i++ {
 			w.origins = append(w.origins, origin{input: inputRow(b, i), updated: true})
 		}

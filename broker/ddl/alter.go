@@ -219,12 +219,19 @@ func (t *Table) identity(c *pg.AlterTableCmd, f *schema.Field) error {
 		f.Identity, f.Computed = "", ""
 		return nil
 	}
+	change := SequenceChange{Column: f.Name}
 	for _, n := range c.Def.GetList().GetItems() {
-		d := n.GetDefElem()
-		if d.Defname != "generated" {
-			return sqlerr.Unsupported("changing the sequence of an identity column").WithHint("Use ALTER SEQUENCE instead.")
+		switch d := n.GetDefElem(); d.Defname {
+		case "generated":
+			f.Identity = identities[string(d.Arg.GetInteger().GetIval())]
+		case "restart", "start", "increment", "minvalue", "maxvalue", "cache", "cycle":
+			change.Options = append(change.Options, n)
+		default:
+			return sqlerr.New(sqlerr.SyntaxError, "sequence option %q not supported here", d.Defname).At(int(d.Location))
 		}
-		f.Identity = identities[string(d.Arg.GetInteger().GetIval())]
+	}
+	if len(change.Options) > 0 {
+		t.SequenceChanges = append(t.SequenceChanges, change)
 	}
 	return nil
 }

@@ -21,6 +21,12 @@ type SerialColumn struct {
 	Sequence string
 }
 
+// SequenceChange holds options of ALTER SEQUENCE for the sequence of an identity column.
+type SequenceChange struct {
+	Column  string
+	Options []*pg.Node
+}
+
 // addSerial marks f as needing a sequence. SetSequence links the two once the sequence has a name.
 func (t *Table) addSerial(f *schema.Field, options []*pg.Node) error {
 	if !f.Type.IsInteger() {

@@ -46,6 +46,8 @@ type Table struct {
 	AdoptedIndexes []string
 	// SerialColumns lists the columns that need sequences.
 	SerialColumns []SerialColumn
+	// SequenceChanges lists the changes that must still be applied to the sequences of identity columns.
+	SequenceChanges []SequenceChange
 	// References are the new foreign keys.
 	References []Reference
 

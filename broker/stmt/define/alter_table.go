@@ -74,6 +74,9 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 		if err := change.apply(ctx); err != nil {
 			return err
 		}
+		if err := changeSequences(ctx, env, ex, rel.Table.ID, t.SequenceChanges); err != nil {
+			return err
+		}
 		views, err := dropBrokenDependents(ctx, env, ex, rel, dropped, cascade)
 		if err != nil {
 			return err

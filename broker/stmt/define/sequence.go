@@ -279,6 +279,31 @@ func createSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *
 	return nil
 }
 
+// changeSequences applies options to the sequences of a table's identity columns. The transaction must
+// have the table's new definition, because a type change gives a column another ID.
+func changeSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, table uint32, changes []ddl.SequenceChange) error {
+	for _, c := range changes {
+		names := env.Catalog()
+		var seq *catalog.ResolvedSequence
+		if rel := names.ByTableID(table); rel != nil {
+			if i := rel.Table.Schema.Index(c.Column); i >= 0 {
+				seq = names.Sequence(names.SequenceOf(table, rel.Table.Schema.Fields[i].ID))
+			}
+		}
+		if seq == nil { // a clone uses the sequences of the original table
+			return sqlerr.New(sqlerr.ObjectNotInState, "identity column %q does not own a sequence", c.Column).WithHint("Use ALTER SEQUENCE instead.")
+		}
+		cmd, err := changedSequence(ctx, env, seq.Object, c.Options)
+		if err != nil {
+			return err
+		}
+		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmd); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // newSequence returns the definition of the sequence for a serial or identity column.
 func newSequence(ctx context.Context, env *stmt.Env, n ddl.SerialColumn) (*catalog.Sequence, error) {
 	if n.Like != nil {

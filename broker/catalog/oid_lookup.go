@@ -223,7 +223,7 @@ func (c *Catalog) ConstraintDefIn(path []string, oid uint32) (string, bool) {
 	if e == nil || oid != e.constraintOID() {
 		return "", false
 	}
-	return "PRIMARY KEY (" + identList(e.table.Schema.PrimaryKey) + ")", true
+	return "PRIMARY KEY (" + identList(e.primaryKey()) + ")", true
 }
 
 func identList(names []string) string {

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -42,19 +43,21 @@ func (e *entry) rowTypeOID() uint32    { return e.oid + 3 }
 func (e *entry) arrayTypeOID() uint32 { return e.rowTypeOID() + 1 }
 func (e *entry) ruleOID() uint32      { return e.oid + 5 }
 
-// hasPrimaryKey reports whether the table has an enforced primary key.
-func (e *entry) hasPrimaryKey() bool {
-	return len(e.table.Schema.PrimaryKey) > 0 && e.table.Model().UniquePrimaryKey()
+// primaryKey returns the columns of the table's enforced primary key, if it has one.
+func (e *entry) primaryKey() []string {
+	if t := e.table.Temporal(); t != nil {
+		return ddl.TemporalPrimaryKey(t)
+	}
+	if e.table.Model().UniquePrimaryKey() {
+		return e.table.Schema.PrimaryKey
+	}
+	return nil
 }
 
+func (e *entry) hasPrimaryKey() bool { return len(e.primaryKey()) > 0 }
+
 // keyColumns returns the column numbers of the primary key.
-func (e *entry) keyColumns() []int16 {
-	var out []int16
-	for _, k := range e.table.Schema.PrimaryKey {
-		out = append(out, int16(e.table.Schema.Index(k)+1))
-	}
-	return out
-}
+func (e *entry) keyColumns() []int16 { return attributeNumbers(e.table, e.primaryKey()) }
 
 // snapshot is one version of the catalog. It is immutable except for its caches.
 type snapshot struct {

@@ -155,6 +155,9 @@ func (t *Table) alter(c *pg.AlterTableCmd) error {
 	case pg.AlterTableType_AT_ValidateConstraint:
 		return t.validateConstraint(c.Name)
 	case pg.AlterTableType_AT_DropConstraint:
+		if t.config.Temporal != nil && c.Name == t.Schema.PrimaryKeyName {
+			return sqlerr.Unsupported("dropping the key of a temporal table")
+		}
 		if t.dropConstraint(c.Name) {
 			return nil
 		}

@@ -54,8 +54,9 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	switch {
 	case err != nil:
 		return err
-	case t.isUpsertOrDedup() && slices.Equal(key.Columns, t.Schema.PrimaryKey):
-		// A dump declares the key again, after the option primary_key has set it.
+	case t.isUpsertOrDedup() && slices.Equal(key.Columns, t.Schema.PrimaryKey),
+		t.config.Temporal != nil && slices.Equal(key.Columns, TemporalPrimaryKey(t.config.Temporal)):
+		// A dump declares the key again, after the option primary_key or config has set it.
 		t.Schema.PrimaryKeyName = cmp.Or(key.Name, t.Schema.PrimaryKeyName)
 		return nil
 	case len(t.Schema.PrimaryKey) > 0:

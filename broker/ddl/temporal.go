@@ -39,6 +39,15 @@ func (t *Table) temporalPrimaryKey(c *pg.Constraint, f *schema.Field) (err error
 	return err
 }
 
+// TemporalPrimaryKey returns the columns that the catalog shows as the primary key of a temporal table.
+// They identify a row among the table's current rows.
+func TemporalPrimaryKey(t *schema.Temporal) []string {
+	if t.SystemOnly() {
+		return t.Key
+	}
+	return append(slices.Clip(t.Key), t.ValidFrom)
+}
+
 // makeTemporal configures a temporal table from t.Versioning, if that is set.
 func (t *Table) makeTemporal() error {
 	v := t.Versioning

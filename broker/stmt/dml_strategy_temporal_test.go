@@ -74,3 +74,19 @@ func TestSystemVersionedWrites(t *testing.T) {
 		select * from t order by k => 1|11 4|4
 	`)
 }
+
+func TestTemporalPrimaryKeyInCatalog(t *testing.T) {
+	testengine.RunScript(t, `
+		create table s (k int constraint s_key primary key, v int) with system versioning
+		create table b (k int, f date, u date, key (k), period for valid_time (f, u)) with system versioning
+		select conname, conkey from pg_constraint where contype = 'p' and conrelid in ('s'::regclass, 'b'::regclass) order by 1 => b_pkey|{1,2} s_key|{1}
+		select pg_get_constraintdef(oid) = 'PRIMARY KEY (k, f)' from pg_constraint where conname = 'b_pkey' => t
+		insert into s values (1, 1)
+		insert into s values (1, 2) on conflict on constraint s_key do nothing => INSERT 0 0
+		insert into s values (1, 2) on conflict on constraint other do nothing => 42P10
+		alter table s drop constraint s_key => 0A000
+		create table restored (k int not null, f date not null) with (config = '{"temporalConfig": {"mode": "FORWARD", "keyColumns": ["k"], "validFrom": "f"}}')
+		alter table only restored add constraint dumped primary key (k, f)
+		select conname from pg_constraint where conrelid = 'restored'::regclass => dumped
+	`)
+}

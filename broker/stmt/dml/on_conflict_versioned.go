@@ -74,7 +74,7 @@ func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.Insert
 		return sqlerr.New(sqlerr.SyntaxError, "PUT INTO does not accept ON CONFLICT").At(int(c.Location)).
 			WithDetail("PUT INTO always replaces the existing values for the given key and valid time.")
 	}
-	if named := c.Infer.GetIndexElems(); c.Infer != nil && (t.Model() == schema.ModelTemporal || c.Infer.Conname != t.PrimaryKeyName()) {
+	if named := c.Infer.GetIndexElems(); c.Infer != nil && c.Infer.Conname != t.PrimaryKeyName() {
 		var key []string
 		for _, e := range named {
 			if i, err := t.Schema.Lookup(e.GetIndexElem().GetName(), false); err == nil && i >= 0 {

@@ -29,6 +29,9 @@ func addBootstrapFlags(cmd *cobra.Command, cfg *node.Config, dry *bool) {
 	fs.BoolVar(dry, "dry-run", false, "verify and report what would be restored, without writing anything")
 }
 
+// restoreTimeFormats are the formats of --to: RFC 3339, and the forms in which SQL prints a timestamptz.
+var restoreTimeFormats = []string{time.RFC3339, "2006-01-02 15:04:05Z07", "2006-01-02 15:04:05Z07:00"}
+
 func newRestore() *cobra.Command {
 	var cfg node.Config
 	var opts recovery.RestoreOptions
@@ -96,7 +99,7 @@ Exit status:
 	fs.StringVar(&opts.Cluster, "cluster", "", "ID of the cluster to restore; needed if --data-dir is empty and the deep store holds several clusters")
 	fs.StringVar((*string)(&opts.From), "from", "", "the state to restore: log (the Raft log in --data-dir) or archive (default: the newer one)")
 	fs.StringVar(&opts.Point, "point", "", "ID of the archived point to restore; a restore that meets a hole or a fork lists the IDs")
-	fs.TimeVar(&opts.To, "to", time.Time{}, []string{time.RFC3339}, "return to the last commit at or before this time, such as 2026-03-01T11:59:00Z")
+	fs.TimeVar(&opts.To, "to", time.Time{}, restoreTimeFormats, "return to the last commit at or before this time, such as 2026-03-01T11:59:00Z")
 	fs.BoolVar(&opts.KeepServers, "keep-servers", false, "let the servers rejoin with their disks although --data-dir is empty")
 	return cmd
 }

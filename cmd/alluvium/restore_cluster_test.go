@@ -31,3 +31,17 @@ func TestRestoreReport(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreTimeFormats(t *testing.T) {
+	want := time.Date(2026, 3, 1, 11, 59, 0, 250e6, time.UTC)
+	for _, text := range []string{"2026-03-01T11:59:00.25Z", "2026-03-01 11:59:00.25+00", "2026-03-01 17:29:00.25+05:30"} {
+		flags := newRestore().Flags()
+		err := flags.Set("to", text)
+		if got, _ := flags.GetTime("to"); err != nil || !got.Equal(want) {
+			t.Errorf("%s: got %v, %v", text, got, err)
+		}
+	}
+	if newRestore().Flags().Set("to", "2026-03-01 11:59:00") == nil {
+		t.Error("accepted a time without a zone")
+	}
+}

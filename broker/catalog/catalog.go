@@ -132,6 +132,11 @@ func (p *pathCatalog) Relation(ctx context.Context, schemaName, name string, quo
 	return p.resolveOnPath(ctx, p.path, schemaName, name, quoted)
 }
 
+// Functions implements plan.Catalog.
+func (p *pathCatalog) Functions(schemaName, name string) []*plan.Function {
+	return p.functionsOnPath(p.path, schemaName, name)
+}
+
 func (c *Catalog) resolveOnPath(ctx context.Context, path []string, schemaName, name string, quoted bool) (*plan.Relation, error) {
 	in := strings.ToLower(schemaName)
 	spaces := []string{in}

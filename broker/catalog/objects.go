@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -322,15 +323,34 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 	return &plan.Relation{View: v, OID: e.oid, RowType: e.rowTypeOID()}, nil
 }
 
-// Functions implements plan.Catalog.
+// Functions implements plan.Catalog. It resolves an unqualified name as if the search path were public.
 func (c *Catalog) Functions(schemaName, name string) []*plan.Function {
-	var out []*plan.Function
-	for _, o := range c.snapshot().functions[strings.ToLower(name)] {
-		if schemaName != "" && !strings.EqualFold(schemaName, o.namespace) {
-			continue
-		}
-		if f := c.function(o); f != nil {
-			out = append(out, f)
+	return c.functionsOnPath([]string{schema.PublicSchema}, schemaName, name)
+}
+
+// functionsOnPath returns the overloads of a name in the order of the search path.
+//
+// Stored expressions such as CHECK constraints do not record the search path that they were written for.
+// An unqualified name that is not on the path therefore means the schema that had such a function first.
+// Overloads from further schemas would let the owner of any schema take over the calls of other users.
+func (c *Catalog) functionsOnPath(path []string, schemaName, name string) (out []*plan.Function) {
+	all := c.snapshot().functions[strings.ToLower(name)]
+	in := func(space string) func(*object) bool {
+		return func(o *object) bool { return strings.EqualFold(o.namespace, space) }
+	}
+	if schemaName != "" {
+		path = []string{schemaName}
+	} else if len(all) > 0 && !slices.ContainsFunc(path, func(space string) bool { return slices.ContainsFunc(all, in(space)) }) {
+		path = []string{slices.MinFunc(all, func(a, b *object) int { return cmp.Compare(a.Id, b.Id) }).namespace}
+	}
+	for _, space := range path {
+		for _, o := range all {
+			if !in(space)(o) {
+				continue
+			}
+			if f := c.function(o); f != nil {
+				out = append(out, f)
+			}
 		}
 	}
 	return out

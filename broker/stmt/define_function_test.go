@@ -57,3 +57,24 @@ func TestFunctionsInInformationSchema(t *testing.T) {
 		select parameter_mode, udt_name from information_schema.parameters order by ordinal_position => IN|int4 IN|text OUT|int8
 	`)
 }
+
+// An overload in an unrelated schema must not take over a call, even if it fits the arguments better.
+func TestFunctionsFollowSearchPath(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema early
+		create schema app
+		create schema lib
+		create schema late
+		create function early.answer(int) returns int language sql as 'select 1'
+		create function app.answer(bigint) returns int language sql as 'select 2'
+		create function lib.positive(bigint) returns boolean language sql immutable as 'select $1 > 0'
+		set search_path = app, lib
+		create table t (a int default answer(0), b int check (positive(b)))
+		create function late.positive(int) returns boolean language sql immutable as 'select true'
+		select answer(0), positive(0) => 2|f
+		set search_path = late, early
+		select answer(0), positive(0) => 1|t
+		insert into app.t (b) values (0) => 23514
+		insert into app.t (b) values (1) returning a => 2
+	`)
+}

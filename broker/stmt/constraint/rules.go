@@ -4,6 +4,7 @@
 package constraint
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -27,7 +28,7 @@ import (
 // table. They are immutable and shared by sessions. A nil *Rules has no rules.
 type Rules struct {
 	catalog  uint64                  // catalog version at compile time
-	path     string                  // search path at compile time; another path can resolve to other functions
+	path     string                  // search path at compile time; another path can resolve a regclass literal differently
 	defaults map[int]*compiler.Query // DEFAULT expressions, by column index
 	checks   []RowCheck
 	// Generated holds the expressions of the generated columns, by column index.
@@ -114,7 +115,7 @@ func CompileRules(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, 
 		if err != nil {
 			return nil, err
 		}
-		q, err := env.AnalyzeQuery(ctx, parsed, env.Catalog().In(env.Settings.SearchPath()))
+		q, err := env.AnalyzeQuery(ctx, parsed, catalogFor(env, t))
 		if err == nil {
 			_, err = onlyExpression(q.Root)
 		}
@@ -144,6 +145,12 @@ func CompileRules(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, 
 		r.keys[t.Schema.UniqueIndexes[i].Name] = k
 	}
 	return r, nil
+}
+
+// catalogFor resolves the function names in the stored expressions of t, in the same way for all sessions.
+func catalogFor(env *stmt.Env, t *schema.Table) plan.Catalog {
+	space, _ := schema.SplitSchema(t.Name)
+	return env.Catalog().In(slices.Compact([]string{cmp.Or(space, schema.PublicSchema), schema.PublicSchema}))
 }
 
 // selectExpression returns a query whose only output is a stored expression.
@@ -225,7 +232,7 @@ func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, w
 	for i := range own.Fields {
 		own.Fields[i].ID = uint32(i + 1)
 	}
-	q, err := env.AnalyzeQuery(ctx, parsed, plan.Overlay{Base: env.Catalog(), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
+	q, err := env.AnalyzeQuery(ctx, parsed, plan.Overlay{Base: catalogFor(env, t), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
 	if err != nil {
 		return nil, err
 	}

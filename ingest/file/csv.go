@@ -2,7 +2,6 @@ package file
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -25,6 +24,8 @@ type csvReader struct {
 	length int     // size of the current record in bytes
 	// sawQuotes is set once a tab-separated file has had a quoted cell.
 	sawQuotes bool
+	// oneColumn is true if the header has one name. An empty line is then a row with an empty cell.
+	oneColumn bool
 }
 
 // openText opens the file and detects its dialect.
@@ -57,6 +58,7 @@ func (r *csvReader) delimiterLine() {
 // empty file.
 func (r *csvReader) names() (names []string, err error) {
 	if r.opt.Header != nil {
+		r.oneColumn = len(r.opt.Header) == 1
 		return r.opt.Header, nil
 	}
 	if ok, err := r.record(); err != nil || !ok {
@@ -68,6 +70,7 @@ func (r *csvReader) names() (names []string, err error) {
 		}
 		names = append(names, strings.TrimSpace(string(c.Text)))
 	}
+	r.oneColumn = len(names) == 1
 	return names, nil
 }
 
@@ -152,12 +155,12 @@ func (r *csvReader) addRow() error {
 func (r *csvReader) cell(field int, b []byte, quoted bool) string {
 	f := r.rows.fillers[field]
 	switch {
-	case !quoted && r.opt.null(b):
+	case !quoted && string(b) == r.opt.Null:
 		return f.Null()
 	case !isASCII(b) && !utf8.Valid(b):
 		return notUTF8
 	case f.List():
-		return f.DelimitedList(b, cmp.Or(r.opt.ListDelimiter, ';'))
+		return f.ListCell(b, 0)
 	}
 	return f.Untyped(b)
 }
@@ -171,8 +174,8 @@ func (r *csvReader) Close() error {
 	return nil
 }
 
-// record reads the next record into r.Fields, skipping empty lines. The cells are valid until the
-// next call. It returns false at EOF.
+// record reads the next record into r.Fields, skipping empty lines unless the file has one column.
+// The cells are valid until the next call. It returns false at EOF.
 func (r *csvReader) record() (bool, error) {
 	for {
 		end, status := r.Split(r.buf[r.at:])
@@ -214,7 +217,7 @@ func (r *csvReader) record() (bool, error) {
 		r.collapseDoubledDelimiters()
 		r.at, r.length = r.at+end, end
 		r.sawQuotes = r.sawQuotes || r.Delimiter == '\t' && r.anyQuoted()
-		if !r.blank() {
+		if !r.blank() || r.oneColumn {
 			return true, nil
 		}
 		if r.at == len(r.buf) && r.eof {

@@ -46,7 +46,7 @@ func TestDialects(t *testing.T) {
 	f("a.csv", "id,txt\r1,\"a\nc\"\r2,\"b\"", "1|a\nc\n2|b")
 	f("a.csv", "id;txt\n1;a\n2;b\n", want)
 	f("a.csv", "id|txt\n1|a,b\n2|b\n", "1|a,b\n2|b")
-	f("a.csv", "id,txt\n1,\\N\n2,\"\\N\"\n", "1|\n2|\\N")
+	f("a.csv", "id,txt\n1,\\N\n2,\"\\N\"\n", "1|\\N\n2|\\N")
 	f("a.tbl", "id|txt\n1|a|\n2|b|\n", want)
 	f("a.csv", "id\ttxt\n1\ta\n2\tb\n", want)
 	f("a.tsv", "id,txt\n1,a\n2,b\n", want)
@@ -123,4 +123,22 @@ func TestContentDetection(t *testing.T) {
 		t.Errorf("text in another encoding: %v", err)
 	}
 	f("a.csv", append([]byte("\xef\xbb\xbf"), plain...), Options{})
+}
+
+func TestEmptyLineOfOneColumnIsNull(t *testing.T) {
+	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "n", Type: schema.Int32}}}
+	f := func(text string, header []string, wantRows, wantNulls int) {
+		t.Helper()
+		b, err := readAll(writeTemp(t, "a.csv", []byte(text)), s, Options{Header: header})
+		if err != nil {
+			t.Fatalf("%q: %v", text, err)
+		}
+		if nulls := b.Cols[0].Nulls.Count(); b.N != wantRows || nulls != wantNulls {
+			t.Errorf("%q: got %d rows and %d NULLs, want %d and %d", text, b.N, nulls, wantRows, wantNulls)
+		}
+	}
+	f("n\n1\n\n2", nil, 3, 1)
+	f("\r\nn\r\n\r\n1\r\n\r\n", nil, 3, 2)
+	f("\n1\n", []string{"n"}, 2, 1)
+	f("n,m\n1,1\n\n2,2\n\n", nil, 2, 0)
 }

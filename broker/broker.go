@@ -112,6 +112,7 @@ type Broker struct {
 	engine       *session.Engine
 	scatter      *scatter.Scatter
 	writer       *write.Writer
+	rejected     *bulk.RejectedLog
 	deepStore    deepStore
 	locks        *locks.Manager
 	pg           *pgwire.Server
@@ -189,12 +190,14 @@ func New(cfg Config) *Broker {
 		ConnectionLimit: b.connectionLimit,
 		Starting:        func() bool { return !b.view.State().Synced }, Database: Database, Logger: cfg.Logger, Registerer: cfg.Registerer,
 	})
+	b.rejected = bulk.NewRejectedLog(cfg.Registerer)
 	queries := httpapi.New(httpapi.Config{
 		Engine:        b.engine,
 		BrokerID:      cfg.Instance.Id,
 		Database:      Database,
 		Logger:        cfg.Logger,
 		DecodeRecords: cfg.DecodeRecords,
+		RejectedLog:   b.rejected,
 		User:          func(r *http.Request) string { return auth.User(r.Context()) },
 		Reader:        func(r *http.Request) bool { return !auth.IsAdmin(r.Context()) },
 		Boundary:      b.boundaryFor(cat),

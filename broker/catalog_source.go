@@ -26,6 +26,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // source implements catalog.Source on the broker's view of the cluster.
@@ -401,6 +402,15 @@ func (s *source) IngestionErrors(ctx context.Context) ([]catalog.IngestionError,
 			Table: text(b, 0, i), Partition: int32(b.Cols[1].Int64s[i]), Offset: text(b, 2, i), At: micros(b.Cols[3].Int64s[i]),
 			Reason: text(b, 4, i), Record: []byte(text(b, 5, i)),
 		})
+	})
+	tables := s.b.view.State().Tables
+	s.b.rejected.Pending(func(id uint32) *schema.Table {
+		if t := tables[id]; t != nil {
+			return t.Def
+		}
+		return nil
+	}, func(t *schema.Table, e segment.RowError) {
+		out = append(out, catalog.IngestionError{Table: t.Name, Offset: e.Offset, At: micros(e.Time), Reason: e.Reason, Record: []byte(e.Sample)})
 	})
 	slices.SortFunc(out, func(a, b catalog.IngestionError) int {
 		return cmp.Or(strings.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition), a.At.Compare(b.At))

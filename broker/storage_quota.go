@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/metering"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -38,11 +39,11 @@ type fullTables struct {
 const fullTablesTTL = time.Second
 
 // Stage implements txn.Writer.
-func (w *quotaWriter) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) ([]*pb.WriteBlock, error) {
+func (w *quotaWriter) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, rejected blockstore.Rejected, carry int) ([]*pb.WriteBlock, error) {
 	if err := w.checkQuota(t); err != nil {
 		return nil, err
 	}
-	return w.Writer.Stage(ctx, t, rows, carry)
+	return w.Writer.Stage(ctx, t, rows, rejected, carry)
 }
 
 // Insert implements txn.Writer.

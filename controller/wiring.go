@@ -29,6 +29,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/security/audit"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
@@ -98,7 +99,7 @@ func (c *Controller) wireServices() {
 		Secret: cfg.Secret, DeepStore: cfg.DeepStore, TempFS: cfg.TempFS, LoadExpiry: cfg.LoadExpiry,
 		Now: cfg.Now, TableNames: cfg.TableNames, WithDefaultLimit: cfg.WithDefaultLimit,
 		BuildFile: cfg.BuildFile, FindPartitions: cfg.FindPartitions, OpenFile: cfg.OpenFile,
-		FindFiles: cfg.FindFiles,
+		FindFiles: cfg.FindFiles, Rejected: obs.RejectedRecords(cfg.Registerer),
 	})
 	c.offsets = &tables.OffsetMover{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
 	c.gc = &gc.Collector{

@@ -98,10 +98,16 @@ func (c *batchCluster) try(method, path string, body []byte) (status int, raw []
 
 // uploadCSV loads a file through the controller.
 func uploadCSV(t testing.TB, controller, table, csv string) {
+	t.Helper()
+	uploadFile(t, controller, table, "rows.csv", csv)
+}
+
+// uploadFile is like uploadCSV for the format that name implies.
+func uploadFile(t testing.TB, controller, table, name, content string) {
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
-	part, _ := form.CreateFormFile("file", "rows.csv") // writes to a buffer cannot fail
-	io.WriteString(part, csv)
+	part, _ := form.CreateFormFile("file", name) // writes to a buffer cannot fail
+	io.WriteString(part, content)
 	form.Close()
 	res, err := httpClient.Post("http://"+url.UserPassword("admin", testPassword).String()+"@"+controller+
 		"/ingestFromFile?tableNameWithType="+table,

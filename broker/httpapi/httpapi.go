@@ -64,6 +64,8 @@ type Config struct {
 	ForwardAuth func(*http.Request) string
 	// DecodeRecords decodes the bodies of POST /v1/tables/{table}/rows. Nil disables the endpoint.
 	DecodeRecords bulk.RecordDecoder
+	// RejectedLog receives the records that the endpoint rejects.
+	RejectedLog *bulk.RejectedLog
 }
 
 // timeBoundary serves Pinot's GET /debug/timeBoundary/{table}.

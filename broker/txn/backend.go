@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -29,11 +30,11 @@ type Writer interface {
 	HistoryPruner
 	// Stage starts to upload rows, as one block for each hash bucket that receives rows. The rows
 	// are invisible until their block is committed. rows has the table's columns in schema order.
-	// The caller must release the blocks.
+	// One of the blocks carries rejected to the log of rejected records. The caller must release the blocks.
 	//
 	// To save a round trip, small blocks may instead keep their rows inline, to be sent with the
 	// commit. carry limits the total size of such blocks in bytes.
-	Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) ([]*pb.WriteBlock, error)
+	Stage(ctx context.Context, t *schema.Table, rows *column.Batch, rejected blockstore.Rejected, carry int) ([]*pb.WriteBlock, error)
 	// Insert stages and commits rows, in a group commit with concurrent inserts.
 	Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error
 	// Publish waits for the upload of the commands' blocks, and then commits the commands atomically.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/settings"
@@ -23,7 +24,7 @@ type fakeWriter struct {
 	committed, released []uint64
 }
 
-func (w *fakeWriter) Stage(_ context.Context, _ *schema.Table, rows *column.Batch, _ int) ([]*pb.WriteBlock, error) {
+func (w *fakeWriter) Stage(_ context.Context, _ *schema.Table, rows *column.Batch, _ blockstore.Rejected, _ int) ([]*pb.WriteBlock, error) {
 	return []*pb.WriteBlock{{Rows: uint64(rows.N)}}, nil
 }
 

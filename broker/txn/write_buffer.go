@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -82,7 +83,7 @@ func (tx *Txn) BufferMayConflict(t *schema.Table, eachKey func(func([]byte))) (f
 func (tx *Txn) FlushWrites(ctx context.Context) error {
 	for len(tx.buffers) > 0 {
 		l := tx.buffers[0]
-		blocks, err := tx.Writer.Stage(ctx, l.table, l.rows, tx.Writes.InlineBudget())
+		blocks, err := tx.Writer.Stage(ctx, l.table, l.rows, blockstore.Rejected{}, tx.Writes.InlineBudget())
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -94,7 +95,7 @@ func (w *Writer) groupedSize(t *schema.Table, rows *column.Batch) (size int, ok 
 // upload stages rows as the blocks of p, and waits until they can be committed. The caller must
 // release the blocks, even after an error.
 func (w *Writer) upload(ctx context.Context, p *part, rows *column.Batch) (err error) {
-	if p.blocks, err = w.Stage(ctx, p.table, rows, clusterstate.MaxInlineBlockBytes); err != nil {
+	if p.blocks, err = w.Stage(ctx, p.table, rows, blockstore.Rejected{}, clusterstate.MaxInlineBlockBytes); err != nil {
 		return err
 	}
 	return w.AwaitBlocks(ctx, p.blocks)

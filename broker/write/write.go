@@ -98,10 +98,17 @@ func (w *Writer) Close() {
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Stage implements txn.Writer.
-func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) ([]*pb.WriteBlock, error) {
+func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, rejected blockstore.Rejected, carry int) ([]*pb.WriteBlock, error) {
 	rows = withOp(t, rows)
+	var tail []byte
+	if rejected.Count > 0 {
+		var err error
+		if tail, err = json.Marshal(rejected); err != nil {
+			return nil, err
+		}
+	}
 	if t.Buckets() == 1 || t.BucketKey() == nil {
-		b, err := w.stageBlock(ctx, t, mathrand.N(t.Buckets()), rows, carry)
+		b, err := w.stageBlock(ctx, t, mathrand.N(t.Buckets()), rows, tail, carry)
 		if err != nil {
 			return nil, err
 		}
@@ -112,8 +119,10 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	group, groupCtx := safego.NewGroup(ctx)
 	for bucket, part := range rowblock.SplitByKey(t, rows) {
 		if part != nil {
+			own := tail
+			tail = nil
 			group.Start(func() (err error) {
-				blocks[bucket], err = w.stageBlock(groupCtx, t, schema.Bucket(bucket), part, carry*part.N/rows.N)
+				blocks[bucket], err = w.stageBlock(groupCtx, t, schema.Bucket(bucket), part, own, carry*part.N/rows.N)
 				return err
 			})
 		}
@@ -128,11 +137,13 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 }
 
 // stageBlock starts to upload the rows of one hash bucket. It may instead embed the rows in the
-// returned block if their encoded size does not exceed carry, a limit in bytes.
-func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.Bucket, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
+// returned block if their encoded size does not exceed carry, a limit in bytes. tail is an encoded
+// blockstore.Rejected, or nil.
+func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.Bucket, rows *column.Batch, tail []byte, carry int) (*pb.WriteBlock, error) {
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf) // the uploader does not retain the data
 	data, err := rowblock.Append((*buf)[:0], rows)
+	data = append(data, tail...)
 	*buf = data
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "could not encode rows for table %q: %w", t.Name, err)
@@ -150,7 +161,7 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 	w.mu.Unlock()
 	b := &pb.WriteBlock{
 		Id: clusterstate.BlockID(w.id, n), TableId: t.ID, Bucket: uint32(bucket), Rows: uint64(rows.N), Bytes: uint64(len(data)),
-		SchemaVersion: t.Schema.Version,
+		SchemaVersion: t.Schema.Version, RejectedBytes: uint32(len(tail)),
 	}
 	if t.Model().KeepsHistory() {
 		b.Digest = rowblock.Digest(rows)

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -43,6 +45,7 @@ type Config struct {
 	Boundaries *tables.Boundaries
 	Encryption *tables.KeyMonitor
 
+	Rejected         *prometheus.CounterVec // see obs.RejectedRecords
 	Log              *slog.Logger
 	UploadDir        string
 	Secret           string
@@ -129,8 +132,21 @@ func (mgr *Manager) Commit(ctx context.Context, l *pb.Load, segments uint64, wai
 	out, err := mgr.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: segments}}})
 	if err == nil {
 		mgr.Log.Info("load committed", "load", l.Id, "segments", out.Segments, "rows", out.Rows, "replaced", out.Replaced)
+		if l.Status == pb.LoadStatus_LOAD_OPEN {
+			mgr.countRejected(out)
+		}
 	}
 	return out, err
+}
+
+// countRejected adds the rows that a load has skipped to the metric.
+func (mgr *Manager) countRejected(l *pb.Load) {
+	st := mgr.Cluster.State()
+	for seg := range st.LoadSegments(l) {
+		if seg.Rejected > 0 {
+			mgr.Rejected.WithLabelValues(st.Table(l.TableId).GetName(), "file").Add(float64(seg.Rejected))
+		}
+	}
 }
 
 // awaitStaged waits until every staged segment of a load is served by all of its live replicas, of

@@ -52,7 +52,7 @@ groups:
         annotations:
           summary: "{{ $labels.table }} partition {{ $labels.partition }} is {{ $value | humanizeDuration }} behind, and the lag is growing."
       - alert: AlluviumRecordsRejected
-        expr: rate(alluvium_server_records_rejected_total[10m]) > 0
+        expr: rate(alluvium_records_rejected_total[10m]) > 0
         for: 10m
         annotations:
           summary: "{{ $labels.table }} is rejecting records. See system.ingestion_errors."

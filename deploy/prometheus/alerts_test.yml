@@ -39,7 +39,7 @@ tests:
       - {series: 'alluvium_component_healthy{instance="s1",role="server",component="table trades partition 3"}', values: 0x60}
       - {series: 'alluvium_server_consumer_lag_seconds{table="paused"}', values: 0+60x60}
       - {series: 'alluvium_server_consumer_loss_horizon_seconds{table="paused"}', values: 4000-60x60}
-      - {series: 'alluvium_server_records_rejected_total{table="orders"}', values: 0+5x60}
+      - {series: 'alluvium_records_rejected_total{table="orders"}', values: 0+5x60}
     promql_expr_test:
       - expr: *firing
         eval_time: 40m

@@ -261,7 +261,8 @@ func TestCSVRecords(t *testing.T) {
 	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), `1,x,"a,""b""",1;2`, `2,,"",`, "3,,\\N,\n4,,\"\n\",5",
 		"5,,,\n6,,,1;x", "7", `8,,"a`, `9,,"a"b,`, "10,,\xff,"),
 		`1,a,"b",[1|2]`, "2,,NULL", "3,NULL,NULL", "4,\n,[5]",
-		`#3 tags: invalid input syntax for type integer: "x"`, "#4 malformed CSV: found 1 fields, but the header has 4", "#5 malformed CSV: unterminated quoted field",
+		`#3 tags: invalid input syntax for type integer: "x"`,
+		"#4 malformed CSV: found 1 fields, but the header has 4", "#5 malformed CSV: unterminated quoted field",
 		"#6 malformed CSV: unexpected text after the closing quote of a field", "#7 state: text is not valid UTF-8")
 }
 

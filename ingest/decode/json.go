@@ -48,7 +48,7 @@ type jsonDecoder struct {
 	recordIndex int // index of the current record in its batch
 	// failed is the column whose value was rejected, or nil for malformed JSON.
 	failed *target
-	// hexBytes is true if the JSON comes from Avro, Protobuf or Debezium, and so has bytes in hexadecimal.
+	// hexBytes is true if the JSON comes from Protobuf or Debezium, and so has bytes in hexadecimal.
 	hexBytes bool
 	// value holds the unescaped form of the string being read.
 	value   []byte
@@ -253,8 +253,7 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if d.maxBytes > 0 && len(b) > d.maxBytes {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
 	}
-	d.record, d.failed, d.parser = r, nil, jsonb.Parser{}
-	d.hexBytes = d.plain != nil || r.Schema != nil && r.Schema.Format != formatJSON
+	d.record, d.failed, d.parser, d.hexBytes = r, nil, jsonb.Parser{}, d.changes != nil
 	switch {
 	case r.Schema != nil && r.Schema.GlueID != "":
 		// Package payload has already stripped the AWS Glue Schema Registry header.

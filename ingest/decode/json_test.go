@@ -388,13 +388,15 @@ func TestJSONTimeFormats(t *testing.T) {
 	f(schema.Timestamp, epoch(schema.UnitNanos, 1), `1700000000123456789`, "2023-11-14T22:13:20.123457")
 	f(schema.Timestamp, epoch(schema.UnitMinutes, 15), `"2"`, "1970-01-01T00:30:00")
 	f(schema.Timestamp, epoch(schema.UnitDays, 1), `-1`, "1969-12-31T00:00:00")
-	f(schema.Timestamp, epoch(schema.UnitDays, 1), `99999999999999`, `#0 f: value "99999999999999" is out of range for type timestamp without time zone`)
+	f(schema.Timestamp, epoch(schema.UnitDays, 1), `99999999999999`,
+		`#0 f: value "99999999999999" is out of range for type timestamp without time zone`)
 	f(schema.Date, epoch(schema.UnitDays, 1), `19000`, "2022-01-08")
 	f(schema.Date, epoch(schema.UnitMillis, 1), `-1`, "1969-12-31")
 	f(schema.Int64, epoch(schema.UnitSeconds, 1), `"1700000000"`, "1700000000")
 	f(schema.Timestamp, simple("yyyyMMdd", ""), `20240506`, "2024-05-06T00:00:00")
 	f(schema.Timestamp, simple("yyyy-MM-dd hh:mm:ss", ""), `"2026-11-24 12:05:09"`, "2026-11-24T00:05:09")
-	f(schema.Timestamp, simple("yyyy-MM-dd hh:mm:ss", ""), `"2026-11-24 13:05:09"`, `#0 f: "2026-11-24 13:05:09" does not match the column's time format`)
+	f(schema.Timestamp, simple("yyyy-MM-dd hh:mm:ss", ""), `"2026-11-24 13:05:09"`,
+		`#0 f: "2026-11-24 13:05:09" does not match the column's time format`)
 	f(schema.Timestamp, simple("yyyy-MM-dd HH:mm", "Europe/Berlin"), `"2024-07-01 12:00"`, "2024-07-01T10:00:00")
 	f(schema.Date, simple("dd.MM.yyyy", ""), `"24.12.2023"`, "2023-12-24")
 	f(schema.Timestamp, epoch(schema.UnitSeconds, 1), `"2024-07-01 12:00:00"`, "2024-07-01T12:00:00")

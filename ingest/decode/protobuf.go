@@ -212,6 +212,7 @@ func (r *protobufRows) fieldOf(fd protoreflect.FieldDescriptor) protoField {
 }
 
 func (r *protobufRows) read(b []byte) string {
+	r.d.hexBytes = true
 	reason, err := r.record(b)
 	if err != nil {
 		return "malformed Protobuf: " + err.Error()

@@ -134,7 +134,7 @@ func newestArrival(b *ingest.RawBatch) int64 {
 }
 
 // blockRejections returns the rejected records listed in the last decoded write block. Only blocks
-// from transactional stream ingestion list any.
+// from HTTP and transactional stream ingestion list any.
 func (a *appender) blockRejections() writelog.RejectedRecords {
 	if d, ok := a.dec.(*writelog.Decoder); ok {
 		return d.Rejected

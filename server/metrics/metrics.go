@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/obs"
 )
 
 // Metrics holds the Prometheus collectors that a server's components share.
@@ -97,7 +98,7 @@ func New(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		Records:  counter("records_consumed_total", "Total number of stream records consumed.", "table"),
 		Rows:     counter("rows_ingested_total", "Total number of ingested rows made visible to queries.", "table"),
-		Rejected: counter("records_rejected_total", "Total number of stream records rejected.", "table", "partition"),
+		Rejected: obs.RejectedRecords(reg),
 		LateRows: counter("late_rows_total",
 			"Total number of rows that arrived late in a hybrid table. A row is late if its timestamp is at or before the table's time boundary.", "table"),
 		Retries: counter("fetch_retries_total", "Total number of stream fetches retried after an error.", "table"),
@@ -156,7 +157,7 @@ func New(reg prometheus.Registerer) *Metrics {
 	}
 	m.QueryTime, m.QueriesOK = m.Steps.WithLabelValues(StepQuery), m.Queries.WithLabelValues("ok")
 	if reg != nil {
-		reg.MustRegister(m.Records, m.Rows, m.LateRows, m.Rejected, m.Retries, m.Steps, m.StepErrors, m.Freshness, m.lag, m.lagSeconds,
+		reg.MustRegister(m.Records, m.Rows, m.LateRows, m.Retries, m.Steps, m.StepErrors, m.Freshness, m.lag, m.lagSeconds,
 			m.lossHorizon, m.Memory, m.Sealed, m.Queries, m.Quarantined, m.ScrubBytes, m.ScrubDamaged,
 			m.ScrubRepaired, m.DiskBytes, m.PendingUploads, m.MemoryHeld, m.KeysHeld, m.MemoryWaits, m.Restarts)
 	}

@@ -48,7 +48,7 @@ func TestArrow(t *testing.T) {
 	w.Close()
 
 	var accepted, rejected []int32
-	_, err = Decode(table, table.Schema, nil, "arrow", stream.Bytes(), func(rows *column.Batch, _ []*column.Vector, lines []int32) error {
+	_, err = Decode(table, table.Schema, nil, "arrow", stream.Bytes(), func(rows *column.Batch, _ []*column.Vector, lines []int32, _ func(int32) []byte) error {
 		accepted = append(accepted, lines...)
 		for i := 0; i < len(want) && rows.N > 0; i++ {
 			if got := string(textio.FormatText(nil, nil, rows.Cols[i], 0)); got != want[i] {
@@ -56,13 +56,14 @@ func TestArrow(t *testing.T) {
 			}
 		}
 		return nil
-	}, func(line int32, _ string) { rejected = append(rejected, line) })
+	}, func(line int32, _ string, _ []byte) { rejected = append(rejected, line) })
 	if err != nil || len(accepted) != 2 || accepted[1] != 4 || len(rejected) != 2 || rejected[1] != 3 {
 		t.Fatalf("accepted %v, rejected %v, error %v", accepted, rejected, err)
 	}
 
 	decode := func(body []byte) error {
-		_, err := Decode(table, table.Schema, nil, "arrow", body, func(*column.Batch, []*column.Vector, []int32) error { return nil }, func(int32, string) {})
+		_, err := Decode(table, table.Schema, nil, "arrow", body, func(*column.Batch, []*column.Vector, []int32, func(int32) []byte) error { return nil },
+			func(int32, string, []byte) {})
 		return err
 	}
 	if decode(stream.Bytes()[:stream.Len()-20]) == nil {

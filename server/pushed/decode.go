@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -28,12 +29,14 @@ const (
 //
 // accept receives each batch, possibly empty, with the line on which each row's record starts.
 // nulls[k], unless nil, is true where a record has an explicit null for column probed[k] of input.
-// The arguments are valid only during the call. Lines count from 1 and identify the records. In
-// formats other than NDJSON and CSV, they are the positions of the records.
+// record returns the text of one of the batch's records. The arguments are valid only during the
+// call. Lines count from 1 and identify the records. In formats other than NDJSON and CSV, they are
+// the positions of the records.
 // reject receives the invalid records. ignored names fields that match no column. The caller must
 // apply the table's privacy rules.
 func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
-	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error) {
+	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32, record func(line int32) []byte) error,
+	reject func(line int32, reason string, record []byte)) (ignored []string, err error) {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
 	spec := decoderSpec{table: t, input: input, probed: probed, format: format}
 	b := &batcher{accept: accept, reject: reject, arrival: time.Now().UnixMicro()}
@@ -121,8 +124,8 @@ func csvRecordLength(size int) func([]byte) int {
 // batcher collects records and decodes them in batches.
 type batcher struct {
 	decoder *rowDecoder
-	accept  func(*column.Batch, []*column.Vector, []int32) error
-	reject  func(int32, string)
+	accept  func(*column.Batch, []*column.Vector, []int32, func(int32) []byte) error
+	reject  func(int32, string, []byte)
 	arrival int64            // the timestamp of all records, in µs since 1970
 	types   *ingest.FileInfo // original column types of an Arrow stream; nil for other formats
 
@@ -197,11 +200,15 @@ func (b *batcher) decode(records []ingest.Record, lines []int32) error {
 		return b.decode(records[half:], lines[half:])
 	}
 	for _, r := range b.out.Rejected {
-		b.reject(lines[r.Record], r.Reason)
+		b.reject(lines[r.Record], r.Reason, records[r.Record].Value)
+	}
+	record := func(line int32) []byte {
+		i, _ := slices.BinarySearch(lines, line)
+		return records[i].Value
 	}
 	rows, nulls := b.decoder.splitProbes(&b.out.Rows)
 	if b.out.RecordRows == nil {
-		return b.accept(rows, nulls, lines)
+		return b.accept(rows, nulls, lines, record)
 	}
 	rowLines := make([]int32, 0, b.out.Rows.N)
 	for i, n := range b.out.RecordRows {
@@ -209,5 +216,5 @@ func (b *batcher) decode(records []ingest.Record, lines []int32) error {
 			rowLines = append(rowLines, lines[i])
 		}
 	}
-	return b.accept(rows, nulls, rowLines)
+	return b.accept(rows, nulls, rowLines, record)
 }

@@ -20,7 +20,7 @@ func outcomes(t *testing.T, f schema.Field, format, body string) string {
 	s := &schema.Schema{Fields: []schema.Field{f}}
 	var out []string
 	_, err := Decode(&schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil, format, []byte(body),
-		func(rows *column.Batch, _ []*column.Vector, lines []int32) error {
+		func(rows *column.Batch, _ []*column.Vector, lines []int32, _ func(int32) []byte) error {
 			for i, line := range lines {
 				value := "NULL"
 				if !rows.Cols[0].IsNull(i) {
@@ -29,7 +29,7 @@ func outcomes(t *testing.T, f schema.Field, format, body string) string {
 				out = append(out, fmt.Sprint(line, ":", value))
 			}
 			return nil
-		}, func(line int32, _ string) { out = append(out, fmt.Sprint(line, ":rejected")) })
+		}, func(line int32, _ string, _ []byte) { out = append(out, fmt.Sprint(line, ":rejected")) })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,10 +30,11 @@ func TestRequestsAreIndependent(t *testing.T) {
 			for _, i := range []int{first, second} {
 				var values []int32
 				r := requests[i]
-				ignored, err := Decode(r.table, r.input, nil, r.format, []byte(r.body), func(rows *column.Batch, _ []*column.Vector, _ []int32) error {
-					values = append(values, rows.Cols[0].Int32s...)
-					return nil
-				}, func(_ int32, reason string) { t.Error(reason) })
+				ignored, err := Decode(r.table, r.input, nil, r.format, []byte(r.body),
+					func(rows *column.Batch, _ []*column.Vector, _ []int32, _ func(int32) []byte) error {
+						values = append(values, rows.Cols[0].Int32s...)
+						return nil
+					}, func(_ int32, reason string, _ []byte) { t.Error(reason) })
 				if got := fmt.Sprint(values, ignored); err != nil || got != r.want {
 					t.Errorf("requests %d and %d: got %s, %v; want %s", first, second, got, err, r.want)
 				}
@@ -59,10 +60,10 @@ func TestJSONColumnKeepsItsText(t *testing.T) {
 		s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSON, Path: path}}}
 		var got string
 		_, err := Decode(&schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil,
-			"ndjson", []byte(body), func(rows *column.Batch, _ []*column.Vector, _ []int32) error {
+			"ndjson", []byte(body), func(rows *column.Batch, _ []*column.Vector, _ []int32, _ func(int32) []byte) error {
 				got += string(rows.Cols[0].Data)
 				return nil
-			}, func(_ int32, reason string) { t.Error(reason) })
+			}, func(_ int32, reason string, _ []byte) { t.Error(reason) })
 		if err != nil || got != value {
 			t.Errorf("path %q: got %s, %v", path, got, err)
 		}

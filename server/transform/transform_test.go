@@ -144,7 +144,8 @@ func TestTransforms(t *testing.T) {
 		t.Helper()
 		t.Run(expression, func(t *testing.T) { expect(t, table(t, "x:"+typ, transforms("x", expression)), pairs...) })
 	}
-	f("TIMESTAMP", "fromEpochDays(d)", `{"d":1}`, "1970-01-02 00:00:00", `{"d":null}`, "NULL", `{"d":1,"x":5000}`, "1970-01-01 00:00:05", `{"d":"one"}`, "refused")
+	f("TIMESTAMP", "fromEpochDays(d)", `{"d":1}`, "1970-01-02 00:00:00", `{"d":null}`, "NULL",
+		`{"d":1,"x":5000}`, "1970-01-01 00:00:05", `{"d":"one"}`, "refused")
 	f("LONG", `toEpochDays("timestamp")`, `{"timestamp":172800000}`, "2", `{"timestamp":"86400000"}`, "1")
 	f("TIMESTAMP", "fromDateTime(at, 'yyyy-MM-dd''T''HH:mm:ssZ')", `{"at":"2021-07-21T10:00:00+0200"}`, "2021-07-21 08:00:00", `{"at":"soon"}`, "refused: x: ",
 		`{"at":"soon","x":0}`, "1970-01-01 00:00:00", `{"at":"2021-07-21T10:00:00Z"}`, "2021-07-21 10:00:00")

@@ -155,7 +155,7 @@ func (u *Uncommitted) buildSegment(
 		if err != nil {
 			return nil, sqlerr.New(sqlerr.IOError, "could not read the transaction's uncommitted rows: %w", err)
 		}
-		runs, n, err := dec.DecodeBlock(data)
+		runs, n, err := dec.DecodeBlock(data[:max(len(data)-int(b.RejectedBytes), 0)])
 		if err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
@@ -73,12 +74,8 @@ func (d *Decoder) DecodeBlock(data []byte) ([]column.Encoded, int, error) {
 	return runs, n, nil
 }
 
-// RejectedRecords describes stream records that produced no rows. It is appended to a block as
-// JSON, so that the segment that receives the block reports them.
-type RejectedRecords struct {
-	Count int
-	List  []segment.RowError // at most mutable.MaxErrors
-}
+// RejectedRecords collects the rejected records of a block, up to as many as a segment logs.
+type RejectedRecords blockstore.Rejected
 
 // Add appends o, keeping the full count but only the first mutable.MaxErrors records.
 func (r *RejectedRecords) Add(o RejectedRecords) {

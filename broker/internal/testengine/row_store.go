@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/leaf"
@@ -46,7 +47,7 @@ func (s *rowStore) Objects() iter.Seq[*pb.SQLObject] {
 	return slices.Values(objects)
 }
 
-func (s *rowStore) Stage(_ context.Context, t *schema.Table, rows *column.Batch, _ int) ([]*pb.WriteBlock, error) {
+func (s *rowStore) Stage(_ context.Context, t *schema.Table, rows *column.Batch, _ blockstore.Rejected, _ int) ([]*pb.WriteBlock, error) {
 	t = withHiddenColumns(t)
 	if len(rows.Cols) < len(t.Schema.Fields) {
 		put := column.NewConst(column.IntValue(schema.Int32, int64(schema.OpPut)), rows.N)
@@ -81,7 +82,7 @@ func (s *rowStore) Release(blocks []*pb.WriteBlock) {
 }
 
 func (s *rowStore) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
-	blocks, err := s.Stage(ctx, t, rows, 0)
+	blocks, err := s.Stage(ctx, t, rows, blockstore.Rejected{}, 0)
 	s.rows[t.ID] = s.rowsAfter(t.ID, txn.TableChanges{Blocks: blocks})
 	return err
 }

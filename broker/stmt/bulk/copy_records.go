@@ -10,21 +10,25 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // RecordDecoder converts a request body to rows, using the decoders and transforms of stream
 // ingestion. It is injected because the broker does not import the server's packages. The
 // implementation, pushed.Decode, documents the arguments.
 type RecordDecoder func(t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
-	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error)
+	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32, record func(line int32) []byte) error,
+	reject func(line int32, reason string, record []byte)) (ignored []string, err error)
 
 // Records is the input of CopyIn.LoadRecords.
 type Records struct {
 	Decode RecordDecoder
+	Log    *RejectedLog
 	Format string
 	Body   []byte
 	// AbortOnError writes nothing if any record is rejected.
@@ -43,6 +47,8 @@ type RecordsReport struct {
 	// Errors describes the first maxLineErrors rejected records, in input order.
 	Errors        []LineError `json:"errors,omitempty"`
 	IgnoredFields []string    `json:"ignoredFields,omitempty"`
+
+	logged []segment.RowError // the entries for the log of rejected records
 }
 
 // LineError describes why an input record was rejected. It identifies the record by the 1-based
@@ -54,7 +60,13 @@ type LineError struct {
 
 const maxLineErrors = 100
 
-func (r *RecordsReport) reject(line int32, reason string) {
+// reject adds a record to the report and to the next block of rows.
+func (c *CopyIn) reject(r *RecordsReport, line int32, reason string, record []byte) {
+	next := c.writer.Rejected()
+	if next.Count++; len(r.logged) < maxLineErrors {
+		entry := rejectedRecord(c.table, line, reason, record)
+		r.logged, next.List = append(r.logged, entry), append(next.List, entry)
+	}
 	r.Rejected++
 	at, _ := slices.BinarySearchFunc(r.Errors, line, func(e LineError, line int32) int { return cmp.Compare(e.Line, line) })
 	r.Errors = slices.Insert(r.Errors, at, LineError{line, reason})
@@ -74,6 +86,8 @@ func (c *CopyIn) Fail(err error) error {
 // the valid records atomically and reports the invalid ones. It fails if all records are invalid.
 // No transaction may be open.
 func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
+	earlier := in.Log.take(c.table)
+	*c.writer.Rejected() = blockstore.Rejected{Count: earlier.Count, List: slices.Clone(earlier.List)}
 	write := func() error { return c.writeRecords(in, &report) }
 	if in.Key == "" {
 		err = write()
@@ -84,6 +98,16 @@ func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
 		digest := sha256.Sum256(fmt.Appendf(nil, "%q %s %x", in.Key, in.Format, sha256.Sum256(in.Body)))
 		err = c.txn.CommitOnce(c.ex.Ctx, c.table.ID, key[:hashBytes], digest[:hashBytes], write)
 	}
+	// The request's own records count only if the outcome is final. After any other error, the client
+	// sends them again.
+	if (err == nil || IsDataError(err)) && report.Rejected > 0 {
+		in.Log.counter.WithLabelValues(c.table.Name, "http").Add(float64(report.Rejected))
+		earlier.Count, earlier.List = earlier.Count+int(report.Rejected), append(earlier.List, report.logged...)
+	}
+	if err == nil {
+		earlier = *c.writer.Rejected() // the records that no block has carried
+	}
+	in.Log.keep(c.table, earlier)
 	switch {
 	case errors.Is(err, txn.ErrDuplicateRequest):
 		report.Duplicate, c.ex.Tag, err = true, "COPY 0", nil
@@ -109,7 +133,7 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 	// reserved is the memory reserved for the largest decoded batch so far. A decoded batch can be
 	// far larger than the request body.
 	var reserved int64
-	accept := func(decoded *column.Batch, nulls []*column.Vector, lines []int32) (err error) {
+	accept := func(decoded *column.Batch, nulls []*column.Vector, lines []int32, record func(int32) []byte) (err error) {
 		if err := context.Cause(c.ex.Ctx); err != nil || decoded.N == 0 {
 			return err
 		}
@@ -125,9 +149,10 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 				return err
 			}
 		}
-		return c.writeValidRows(src, lines, report)
+		return c.writeValidRows(src, lines, record, report)
 	}
-	if report.IgnoredFields, err = in.Decode(c.table, input, defaulted, in.Format, in.Body, accept, report.reject); err != nil {
+	reject := func(line int32, reason string, record []byte) { c.reject(report, line, reason, record) }
+	if report.IgnoredFields, err = in.Decode(c.table, input, defaulted, in.Format, in.Body, accept, reject); err != nil {
 		return err
 	}
 	if report.Rejected > 0 && (in.AbortOnError || report.Accepted == 0) {
@@ -146,14 +171,14 @@ func (c *CopyIn) evaluatesDefault(f *schema.Field) bool {
 
 // writeValidRows writes the rows in src. If a row violates a row-level constraint, all rows of the
 // same input record are left out.
-func (c *CopyIn) writeValidRows(src *column.Batch, lines []int32, report *RecordsReport) error {
+func (c *CopyIn) writeValidRows(src *column.Batch, lines []int32, record func(line int32) []byte, report *RecordsReport) error {
 	rows, err := c.loader.BuildRows(c.ex.FnCtx, src)
 	if IsDataError(err) {
 		invalid := map[int32]bool{}
 		for i, line := range lines {
 			if _, err := c.loader.BuildRows(c.ex.FnCtx, src.Slice(i, i+1)); IsDataError(err) && !invalid[line] {
 				invalid[line] = true
-				report.reject(line, err.Error())
+				c.reject(report, line, err.Error(), record(line))
 			}
 		}
 		if src = src.Where(func(i int) bool { return !invalid[lines[i]] }); src.N == 0 {

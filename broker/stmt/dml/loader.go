@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -115,6 +116,9 @@ func (l *Load) AddOwned(rows *column.Batch) error { return l.w.addOwned(rows) }
 
 // AddBorrowed writes rows from BuildRows. The caller may still read them, but must not modify them.
 func (l *Load) AddBorrowed(rows *column.Batch) error { return l.w.addBorrowed(rows) }
+
+// Rejected returns the rejected records that the next block of rows will carry. The caller may add to them.
+func (l *Load) Rejected() *blockstore.Rejected { return &l.w.rejected }
 
 // TakeSpare returns a batch whose memory the caller may reuse with VectorFor, or nil.
 func (l *Load) TakeSpare() *column.Batch {

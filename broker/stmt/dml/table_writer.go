@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
@@ -68,6 +69,8 @@ type tableWriter struct {
 	// keysUnchecked is true for a write that depends on the rows of an upsert table. Its keys are
 	// collected only for conflict detection at commit.
 	keysUnchecked bool
+	// rejected holds the rejected input records that the next block will carry.
+	rejected blockstore.Rejected
 }
 
 type stagedBlock struct {
@@ -235,10 +238,11 @@ func (w *tableWriter) stage() error {
 	}
 	flight := make(chan stagedBlock, 1)
 	w.inFlight = flight
-	carry := w.env.Txn.Writes.InlineBudget()
+	carry, rejected := w.env.Txn.Writes.InlineBudget(), w.rejected
+	w.rejected = blockstore.Rejected{}
 	var b []*pb.WriteBlock
 	safego.Go(nil, func() (err error) {
-		b, err = w.env.Txn.Writer.Stage(w.ctx, w.table, rows, carry)
+		b, err = w.env.Txn.Writer.Stage(w.ctx, w.table, rows, rejected, carry)
 		return err
 	}, func(err error) { flight <- stagedBlock{b, spare, err} })
 	return nil
@@ -298,9 +302,9 @@ func (w *tableWriter) finish() error {
 // ownCommit reports whether the rows must bypass group commit and the transaction's write buffer. A
 // commit to a temporal table records a single author and a single base commit for conflict
 // detection, so these rows cannot be combined with others. The keys of an upsert table reach the commit
-// only through takeChanges.
+// only through takeChanges, and rejected records only through stage.
 func (w *tableWriter) ownCommit() bool {
-	return w.read != nil || w.keysUnchecked || w.table.Model().KeepsHistory() && !w.env.Txn.DefersCommit()
+	return w.read != nil || w.keysUnchecked || w.rejected.Count > 0 || w.table.Model().KeepsHistory() && !w.env.Txn.DefersCommit()
 }
 
 // setBase enables conflict detection for a write to a temporal table. It records the commit that

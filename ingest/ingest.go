@@ -133,9 +133,9 @@ type RawBatch struct {
 	Origin string
 }
 
-// Split divides a batch of at least two records in half. The results share memory with b.
-func (b *RawBatch) Split() (first, second *RawBatch) {
-	x, y, n := *b, *b, len(b.Records)/2
+// SplitAt divides a batch before record n, which must not be the first. The results share memory with b.
+func (b *RawBatch) SplitAt(n int) (first, second *RawBatch) {
+	x, y := *b, *b
 	x.Records, x.Next, x.Mark = b.Records[:n], b.Offset(n), ""
 	y.Records, y.Offset = b.Records[n:], func(i int) Offset { return b.Offset(n + i) }
 	if x.Lag >= 0 {

@@ -120,10 +120,10 @@ func New(cfg Config) (*Server, error) {
 	s.peers = peer.NewPool(env, api.DialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))
 	s.keys = pkindex.NewSet(env, s.segments, func(segs []segment.Segment, cause error) { s.sealed.QuarantineCorrupt(segs, cause) })
 	s.writes = writelog.NewStore(env, blockstore.NewReader(cfg.DeepStore, cfg.Keys))
-	s.feeds = feed.New(env, s.peers, cfg.Keys, cfg.DiscoveryInterval)
+	s.feeds = feed.New(env, s.peers, cfg.Keys)
 	s.consumers = consume.New(env, s.segments, s.peers, s.keys, s.writes, s.feeds, consume.Config{
-		OpenSource: s.cfg.OpenSource, LeaveStream: cfg.LeaveStream, Scheduler: scheduler,
-		DiscoveryInterval: cfg.DiscoveryInterval, StuckAfter: cfg.StuckAfter,
+		Config:      streams.Config{OpenSource: s.cfg.OpenSource, Scheduler: scheduler, DiscoveryInterval: cfg.DiscoveryInterval, StuckAfter: cfg.StuckAfter},
+		LeaveStream: cfg.LeaveStream,
 	})
 	s.sealed = lifecycle.New(env, s.segments, s.peers, s.keys, s.consumers, s.cache, lifecycle.Config{
 		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes,

@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/segment/upsert"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -27,7 +26,7 @@ type appender struct {
 	table  *schema.Table // the definition as of the segment's schema version
 	seg    *pb.Segment
 	live   *mutable.Segment
-	reader streams.Reader // stream reader, opened by the Consumer or replayer; a failed append may close it
+	reader *streams.Reader // set by the Consumer or replayer, which must reopen it after a failed append
 	dec    ingest.Decoder
 	merger *upsert.Merger     // merges upserts with the key's previous row; nil if rows are appended unchanged
 	keys   *pkindex.Partition // the partition's primary-key index; must be set if merger is
@@ -49,8 +48,8 @@ type appender struct {
 	proposals []proposal
 
 	// The rows and the errors of the latest batch.
-	out     ingest.Decoded
-	rowErrs []segment.RowError
+	out        ingest.Decoded
+	rejections writelog.RejectedRecords
 }
 
 // newAppender returns an appender that continues after the rows that live already has.
@@ -73,11 +72,7 @@ func (a *appender) position() ingest.Position {
 // rest is queued as separate batches, so the segment can end between them.
 func (a *appender) appendPrefix(b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	start := time.Now()
-	for a.dec.Decode(b.Records, &a.out); a.out.TooLarge; a.dec.Decode(b.Records, &a.out) {
-		var rest *ingest.RawBatch
-		b, rest = b.Split()
-		a.reader.Unread(rest)
-	}
+	b = a.reader.Decode(a.dec, b, &a.out)
 	return b, a.append(b, start)
 }
 
@@ -85,7 +80,6 @@ func (a *appender) appendPrefix(b *ingest.RawBatch) (*ingest.RawBatch, error) {
 func (a *appender) append(b *ingest.RawBatch, start time.Time) error {
 	m := a.env.Metrics
 	if err := a.mergeRows(); err != nil {
-		a.reader.Close()
 		return fmt.Errorf("segment %s: %w", a.seg.Name, err)
 	}
 	decoded := time.Now()
@@ -97,13 +91,15 @@ func (a *appender) append(b *ingest.RawBatch, start time.Time) error {
 	if err := a.appendRows(); err != nil {
 		// No row was appended. If the segment is full, the next segment rereads the batch.
 		a.full = errors.Is(err, mutable.ErrFull)
-		a.reader.Close()
 		return fmt.Errorf("segment %s: %w", a.seg.Name, err)
 	}
 	a.markProposals(b)
+	a.rejections = a.reader.Rejections(a.table, b, a.out.Rejected...)
+	rejected := a.blockRejections()
+	rejected.Add(a.rejections)
 	commit := mutable.Commit{
-		NextOffset: string(b.Next), Records: uint64(len(b.Records)), Rejected: uint64(len(a.out.Rejected) + a.blockRejections().Count),
-		Mark: b.Mark, Errors: a.rowErrors(b), Marks: marks, MaxArrivalMicros: newestArrival(b),
+		NextOffset: string(b.Next), Records: uint64(len(b.Records)), Rejected: uint64(rejected.Count),
+		Mark: b.Mark, Errors: rejected.List, Marks: marks, MaxArrivalMicros: streams.NewestArrival(b),
 	}
 	if err := a.live.Commit(commit); err != nil {
 		return err
@@ -126,13 +122,6 @@ func (a *appender) appendRows() error {
 	return a.live.Append(&a.out.Rows)
 }
 
-func newestArrival(b *ingest.RawBatch) int64 {
-	if len(b.Records) == 0 {
-		return 0
-	}
-	return b.Records[len(b.Records)-1].Timestamp
-}
-
 // blockRejections returns the rejected records listed in the last decoded write block. Only blocks
 // from transactional stream ingestion list any.
 func (a *appender) blockRejections() writelog.RejectedRecords {
@@ -140,18 +129,6 @@ func (a *appender) blockRejections() writelog.RejectedRecords {
 		return d.Rejected
 	}
 	return writelog.RejectedRecords{}
-}
-
-// rowErrors describes the rejected records of a batch. The result is valid until the next call.
-func (a *appender) rowErrors(b *ingest.RawBatch) []segment.RowError {
-	a.rowErrs = append(a.rowErrs[:0], a.blockRejections().List...)
-	if len(a.out.Rejected) == 0 {
-		return a.rowErrs
-	}
-	for _, r := range a.out.Rejected[:min(len(a.out.Rejected), mutable.MaxErrors)] {
-		a.rowErrs = append(a.rowErrs, a.reader.RowError(a.table, b, r))
-	}
-	return a.rowErrs
 }
 
 // meterBatch records an appended batch as usage of the table.

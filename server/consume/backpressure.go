@@ -5,47 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
-
-// rateLimit returns this partition's share of the table's limit, in records per second.
-func (c *Consumer) rateLimit() float64 {
-	limit := c.streamConfig().RowsPerSecond
-	if limit <= 0 {
-		return 0
-	}
-	t := c.env.View.State().Tables[c.rt.Def().ID]
-	if t == nil {
-		return limit
-	}
-	return limit / float64(max(len(t.Partitions), 1))
-}
-
-// waitForRateLimit pauses a consumer that is over its rate limit, and reports whether it did. The
-// pause is short, so that the consumer stays responsive.
-func (c *Consumer) waitForRateLimit(ctx context.Context) bool {
-	wait := time.Until(c.limiter.Next)
-	if wait <= 0 || c.streamConfig().RowsPerSecond <= 0 {
-		return false
-	}
-	c.pause(ctx, min(wait, 100*time.Millisecond))
-	return true
-}
-
-// withCPUSlot calls f to process b. A partition with a backlog first acquires a slot from the CPU
-// scheduler, which it shares with long queries. Other partitions never wait.
-func (c *Consumer) withCPUSlot(b *ingest.RawBatch, f func() error) error {
-	if !streams.IsBacklog(b) {
-		c.backlogged = false
-		return f()
-	}
-	if !c.backlogged {
-		c.backlogged = true
-		c.rt.BacklogCPU.Reset()
-	}
-	return c.rt.WithCPUSlot(f)
-}
 
 var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; " +
 	"it resumes when segments have been written to disk")
@@ -58,10 +19,10 @@ func (c *Consumer) waitForMemory(ctx context.Context) bool {
 	if !m.OverHardLimit() || c.records == 0 && m.Pending.Load() == 0 {
 		return false
 	}
-	c.reporter.setState(streams.ConsumerRetrying, errMemory)
+	c.progress.SetState(streams.ConsumerRetrying, errMemory)
 	c.env.Metrics.MemoryWaits.Inc()
 	c.env.RequestReconcile()
-	c.pause(ctx, 50*time.Millisecond)
+	c.reader.Sleep(ctx, 50*time.Millisecond)
 	return true
 }
 

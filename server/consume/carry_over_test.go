@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 var oneColumn = &schema.Table{Name: "t", Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int32}}}}
@@ -22,7 +23,7 @@ func consumerAt(t *testing.T, from int) *Consumer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Consumer{reporter: &progressReporter{}, appender: appender{live: live, seg: seg, next: ingest.Offset(seg.StartOffset)}}
+	return &Consumer{progress: &streams.Progress{}, appender: appender{live: live, seg: seg, next: ingest.Offset(seg.StartOffset)}}
 }
 
 // read appends records [from, to), each with its number as its value.

@@ -18,7 +18,7 @@ import (
 // safe to call from any goroutine.
 func (c *Consumer) NotifyEnded(seg *pb.Segment) {
 	if old := c.endedSeg.Swap(seg); old == nil || old.Status != seg.Status {
-		c.wake()
+		c.reader.Wake()
 	}
 }
 
@@ -62,7 +62,7 @@ func (c *Consumer) sealAt(end, next *pb.Segment, reason string) {
 	c.clearStopped()
 	c.passWatermark(end)
 	view, err := c.truncate(end)
-	c.reporter.setState(streams.ConsumerEnded, nil)
+	c.progress.SetState(streams.ConsumerEnded, nil)
 	c.env.Log.Info("segment ended", "table", c.table.Name, "partition", end.Partition, "segment", end.Name, "reason", reason,
 		"rows", end.Rows, "start", end.StartOffsetText, "end", end.EndOffsetText)
 	if next == nil {
@@ -90,7 +90,7 @@ func (c *Consumer) abandon(end *pb.Segment, why error) {
 	c.live.Seal()
 	c.clearStopped()
 	c.passWatermark(end)
-	c.reporter.setState(streams.ConsumerEnded, nil)
+	c.progress.SetState(streams.ConsumerEnded, nil)
 	c.svc.segments.Remove(end.Name)
 	c.rollOver(c.svc.successor(end), nil)
 }

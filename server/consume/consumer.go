@@ -2,7 +2,6 @@ package consume
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -35,15 +34,12 @@ type Consumer struct {
 	cancel  context.CancelFunc
 	done    chan struct{}
 	journal journalState
-	// endedSeg is the segment in the cluster state, once it has an end offset there. interrupt
-	// cancels the current fetch or pause.
-	endedSeg  atomic.Pointer[pb.Segment]
-	interrupt atomic.Pointer[context.CancelFunc]
+	// endedSeg is the segment in the cluster state, once it has an end offset there.
+	endedSeg atomic.Pointer[pb.Segment]
 
 	// The fields below are owned by the consumer's goroutine.
 	completion completion
-	src        *tableStream // the table's shared stream connection; nil until the consumer first connects
-	limiter    streams.RateLimiter
+	src        ingest.Source // the table's shared stream connection; nil until the consumer first connects
 	lateRows   boundaryCheck
 	// refillTo is the sequence number after the last SQL write that was committed when the consumer
 	// started. A new replica is not ready until it gets there; see beginRefill.
@@ -53,8 +49,6 @@ type Consumer struct {
 	watermark         *watermark
 	pendingSkip       *offsetSkip // offsets to skip before the next segment, or nil
 	stopped           bool        // consumption has stopped because the stream lacks the next offset
-	wasIdle           bool        // the latest fetch returned no batch
-	backlogged        bool        // the latest batch was far from the end of the stream
 	stops             stopReporter
 	failedResume      int64 // timestamp of an operator's resume request that could not be applied
 	firstRecordMicros int64 // stream timestamp of the first record, µs, 0 until there is one
@@ -65,19 +59,14 @@ type Consumer struct {
 	// to rt.Fields.
 	unmatched int
 
-	// fetchedAt is a lower bound on when the stream returned the last batch, which may have been
-	// buffered since.
-	fetchedAt time.Time
-
 	// switchTimer delays the switch when the source reports the ID of a previously consumed stream,
 	// which may be stale metadata; see streams.SwitchDelay.
 	switchTimer streams.SwitchTimer
 
 	forced    atomic.Bool // seal early to free memory
 	reconnect atomic.Bool // the stream may have been replaced, so reconnect
-	stuck     atomic.Bool // reopening the stream did not help
 
-	reporter *progressReporter
+	progress *streams.Progress
 }
 
 // StartConsumer starts consuming a segment that is assigned to this server. It does nothing while
@@ -130,9 +119,9 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 		appender: newAppender(s.env, table, seg, live, dec), completion: completion{catchUpTime: s.CatchUpTime},
 		svc: s, rt: rt, h: s.segments.NewHandle(t, seg, segstore.StateConsuming),
 		cancel: cancel, done: make(chan struct{}),
-		reporter: newProgressReporter(rt, seg), stops: stopReporter{env: s.env, tableName: table.Name, seg: seg},
+		progress: rt.stream.Track(seg.Partition, seg.Name, seg.StartOffsetText), stops: stopReporter{env: s.env, tableName: table.Name, seg: seg},
 	}
-	c.beforePublish = c.persistWatermark
+	c.reader, c.beforePublish = rt.stream.NewReader(seg.Partition), c.persistWatermark
 	c.keys = s.keys.Attach(c.h, t.Def)
 	c.keys.RewindTo(seg.FirstSeq + uint64(live.Rows()))
 	c.h.SetConsuming(live, j)
@@ -147,6 +136,7 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	}
 	if !s.addConsumer(c) {
 		cancel()
+		c.progress.Untrack()
 		c.h.Drop()
 		j.Close()
 		return nil
@@ -171,7 +161,7 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 // closes or another replica ends the segment. The rows that were published stay queryable.
 func (c *Consumer) halt(ctx context.Context, err error) {
 	c.reader.Close()
-	c.reporter.setState(streams.ConsumerStuck, err)
+	c.progress.SetState(streams.ConsumerStuck, err)
 	c.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
 	c.env.Log.Error("consumption stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
 	for ctx.Err() == nil {
@@ -185,14 +175,11 @@ func (c *Consumer) halt(ctx context.Context, err error) {
 
 // finish releases the consumer's resources and unregisters it.
 func (c *Consumer) finish() {
-	c.reader.Close()
-	c.releaseStream()
+	c.reader.Release()
 	c.closeJournal()
 	c.clearStopped()
 	c.svc.removeConsumer(c)
-	if !c.svc.consumes(c.table.ID, c.seg.Partition) {
-		c.env.Metrics.DeletePartition(c.table.Name, c.seg.Partition)
-	}
+	c.progress.Untrack()
 }
 
 // SegmentConfig returns the table definition, mutable segment config and decoder for a consuming
@@ -214,214 +201,25 @@ func SegmentConfig(t *clusterview.Table, seg *pb.Segment) (*schema.Table, mutabl
 	}, dec, err
 }
 
-// wake interrupts the current fetch or pause.
-func (c *Consumer) wake() {
-	if cancel := c.interrupt.Load(); cancel != nil {
-		(*cancel)()
-	}
-}
-
 // TableID returns the ID of the consumer's table.
 func (c *Consumer) TableID() uint32 { return c.table.ID }
 
 // Name returns the name of the consumer's segment.
 func (c *Consumer) Name() string { return c.seg.Name }
 
-// run consumes until the segment ends or ctx is canceled. It retries stream errors with backoff.
+// Describe returns the consumer's current report and updates its gauges.
+func (c *Consumer) Describe() *pb.ConsumerReport {
+	return c.progress.Report(func(r *pb.ConsumerReport) {
+		r.Rows, r.MemoryBytes = uint64(c.live.Rows()), uint64(c.live.Bytes())
+		r.ReadWatermark = uint64(c.journal.file.Watermark())
+		r.MinTime, r.HasTime = c.live.Oldest()
+	})
+}
+
+// run consumes until the segment ends or ctx is canceled.
 func (c *Consumer) run(ctx context.Context) {
 	c.env.Log.Info("consuming", "table", c.table.Name, "partition", c.seg.Partition, "segment", c.seg.Name, "offset", c.seg.StartOffsetText)
-	var wait retry.Backoff
-	for ctx.Err() == nil {
-		before := c.next
-		done, err := c.consume(ctx)
-		switch {
-		case done || ctx.Err() != nil:
-			return
-		case err == nil || errors.Is(err, errStopped):
-			continue
-		}
-		if c.next != before {
-			wait.Reset()
-		}
-		c.reader.Close()
-		if errors.Is(err, instance.ErrNoTable) { // the table was dropped, and reconcile is about to stop this consumer
-			c.pause(ctx, wait.Next())
-			continue
-		}
-		if errors.Is(err, ingest.ErrUnknownPartition) {
-			c.clearUnknownWatermark()
-			c.reporter.setState(streams.ConsumerNoPartition, err)
-			c.pause(ctx, wait.Next())
-			continue
-		}
-		c.reporter.setState(streams.ConsumerRetrying, err)
-		c.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
-		c.env.Log.Warn("consumption interrupted", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
-		c.pause(ctx, wait.Next())
-	}
-}
-
-// pause sleeps for d, or until the consumer is woken or learns the segment's end.
-func (c *Consumer) pause(ctx context.Context, d time.Duration) {
-	pctx, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
-	c.interrupt.Store(&cancel)
-	if c.endedSeg.Load() == nil || c.completion.catchingUp() {
-		<-pctx.Done()
-	}
-}
-
-func (c *Consumer) releaseStream() {
-	if c.src != nil {
-		c.rt.release(c.src)
-	}
-}
-
-// consume reads from the current offset until the segment ends (done), an error occurs, or the
-// stream must be reopened (false, nil).
-func (c *Consumer) consume(ctx context.Context) (done bool, err error) {
-	c.keys.TryAdvance(c.live) // index the restored rows even if no record arrives
-	if c.completeIfEnded() {
-		return true, nil
-	}
-	if !c.completion.catchingUp() && c.pausedAndEmpty() {
-		c.waitPaused(ctx)
-		return false, nil
-	}
-	if err := c.connect(ctx); err != nil {
-		return c.fetchFailed(ctx, err)
-	}
-	for ctx.Err() == nil {
-		if c.completeIfEnded() {
-			return true, nil
-		}
-		c.adoptBlocks()
-		if c.reconnect.Swap(false) || !c.rt.isCurrent(c.src) {
-			c.reader.Close()
-			return false, nil
-		}
-		if !c.completion.catchingUp() {
-			if c.completion.hasResponse() && c.awaitEndResponse(ctx, instance.ProposeTimeout) {
-				return true, nil
-			}
-			if reason := c.flushReason(); reason != "" && c.endAtThreshold(ctx, reason) {
-				return true, nil
-			}
-			if to := c.skipTo(); to != "" {
-				return c.skip(ctx, to)
-			}
-			if c.paused() {
-				c.waitPaused(ctx)
-				return false, nil
-			}
-			if c.waitIfOutdated(ctx) || c.waitForMemory(ctx) || c.waitForRateLimit(ctx) || c.waitForKeyIndex(ctx) {
-				continue
-			}
-		}
-		batch, err := c.fetch(ctx)
-		switch {
-		case err != nil:
-			return c.fetchFailed(ctx, err)
-		case batch == nil:
-			c.keys.TryAdvance(c.live) // retry, because the primary-key index may have been locked earlier
-			continue
-		}
-		if err := c.processBatch(batch); err != nil {
-			return false, err
-		}
-		c.markHealthy(ctx)
-	}
-	return false, ctx.Err()
-}
-
-func (c *Consumer) connect(ctx context.Context) error {
-	src, err := c.rt.open(ctx)
-	if err != nil {
-		return err
-	}
-	if c.src != src {
-		c.reader.Close()
-	}
-	c.releaseStream()
-	c.src = src
-	if err := c.boundWatermark(ctx); err != nil {
-		return err
-	}
-	return c.reader.Open(ctx, c.src, c.seg.Partition, c.position())
-}
-
-func (c *Consumer) fetchFailed(ctx context.Context, err error) (done bool, _ error) {
-	var out *ingest.OutOfRangeError
-	var other *ingest.ReplacedError
-	if !c.completion.catchingUp() && errors.As(err, &out) && c.completeIfDurable() {
-		return true, nil
-	}
-	switch {
-	case errors.Is(err, ingest.ErrEndOfPartition):
-		return c.endPartition(ctx)
-	case c.completion.catchingUp() && (errors.As(err, &out) || errors.As(err, &other)):
-		c.abandon(c.completion.goal, err)
-		return true, nil
-	case errors.As(err, &out):
-		return c.handleOutOfRange(ctx, out)
-	case errors.As(err, &other):
-		return c.switchStream(ctx, other)
-	case c.h.Refilling.Load() && c.copyJournalFromPeer(ctx):
-		// The block could not be fetched, but another replica had the rows in its journal.
-		return true, nil
-	}
-	return false, err
-}
-
-// fetch waits for the next batch. It returns nil, nil if it is interrupted, the poll times out, or
-// the flush deadline passes.
-func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
-	wait := time.Second
-	if schema.IsWritePartition(c.seg.Partition) {
-		// A commit wakes the reader immediately, so a longer timeout adds no latency.
-		wait *= instance.PollMultiplier(c.env.View.State())
-	}
-	if c.wasIdle {
-		wait = alignedWait(time.Now(), wait)
-	}
-	if c.records > 0 && !c.completion.catchingUp() {
-		wait = min(wait, max(time.Until(c.flushDeadline()), 10*time.Millisecond))
-	}
-	fctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	c.interrupt.Store(&cancel)
-	if !c.completion.catchingUp() && (c.endedSeg.Load() != nil || c.completion.hasResponse() || c.outdated()) {
-		return nil, nil
-	}
-	start := time.Now()
-	heard, tracked := c.reader.LastResponse()
-	b, idle, err := c.reader.Fetch(fctx)
-	c.wasIdle = idle
-	if idle && ctx.Err() == nil {
-		c.reporter.recordIdleFetch(heard, tracked, c.markCaughtUp)
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	if c.fetchedAt = heard; heard.IsZero() {
-		c.fetchedAt = start
-	}
-	c.env.Metrics.Steps.WithLabelValues(metrics.StepFetch).Observe(time.Since(start).Seconds())
-	if c.completion.catchingUp() {
-		return truncateBatch(b, ingest.Offset(c.completion.goal.EndOffset)), nil
-	}
-	if seg := c.endReachedInState(); seg != nil {
-		c.NotifyEnded(seg)
-		return nil, nil
-	}
-	if c.outdated() {
-		// Keep the batch. This segment still needs it if another replica picks an end offset after
-		// these records.
-		c.reader.Unread(b)
-		return nil, nil
-	}
-	return b, nil
+	c.reader.Run(ctx, segmentSink{c}, c.progress)
 }
 
 // outdated reports whether the table's schema has changed since a stream segment was opened. Such a
@@ -436,7 +234,7 @@ func (c *Consumer) waitIfOutdated(ctx context.Context) bool {
 	if !c.outdated() {
 		return false
 	}
-	c.pause(ctx, 100*time.Millisecond)
+	c.reader.Sleep(ctx, 100*time.Millisecond)
 	return true
 }
 
@@ -458,27 +256,3 @@ func (c *Consumer) endReachedInState() *pb.Segment {
 // streamConfig returns the current stream config. Thresholds can change while a segment is
 // consuming.
 func (c *Consumer) streamConfig() *schema.StreamConfig { return streamOf(c.rt.Def()) }
-
-// processBatch decodes a batch, publishes its rows together with its offset, and updates the
-// report.
-func (c *Consumer) processBatch(b *ingest.RawBatch) error {
-	if err := c.withCPUSlot(b, func() (err error) { b, err = c.appendPrefix(b); return err }); err != nil {
-		return err
-	}
-	if c.firstRecordMicros == 0 && len(b.Records) > 0 {
-		c.firstRecordMicros = min(b.Records[0].Timestamp, time.Now().UnixMicro())
-		c.journal.first.Store(c.firstRecordMicros)
-	}
-	c.limiter.Add(time.Now(), len(b.Records), c.rateLimit())
-	c.keys.TryAdvance(c.live)
-	c.h.Account(c.live.Bytes())
-	c.checkWatermark(b)
-	if c.refilled() {
-		c.endRefill()
-	}
-	c.svc.segments.NotifyRows()
-	c.observeBatch(b, newestArrival(b))
-	c.unmatched = c.rt.Fields.Observe(c.table.Schema, &c.out, c.unmatched, time.Now())
-	c.rt.AddUnknownColumns(c.table.Schema, &c.out)
-	return nil
-}

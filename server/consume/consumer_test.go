@@ -24,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/segstore"
 	"github.com/alluviumdb/alluvium/server/servertest"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // startReplica starts a consumer on server id and waits until it has read its stream of n records.
@@ -47,12 +48,12 @@ func startReplica(t *testing.T, id, addr string, n int) *Consumer {
 	set, pool := segstore.NewSet(), peer.NewPool(env, api.DialOptions("", api.WithDialer(memnet.Dial)))
 	t.Cleanup(pool.Close)
 	set.Memory.Limit.Store(1 << 30)
-	s := New(env, set, pool, pkindex.NewSet(env, set, nil), nil, feed.New(env, pool, nil, time.Hour), Config{
+	s := New(env, set, pool, pkindex.NewSet(env, set, nil), nil, feed.New(env, pool, nil), Config{Config: streams.Config{
 		DiscoveryInterval: time.Hour, StuckAfter: time.Hour,
 		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
 			return stream, nil, nil
 		},
-	})
+	}})
 	table := env.View.State().Tables[seg.TableId]
 	s.EnsureTable(table)
 	s.StartConsumer(table, seg)

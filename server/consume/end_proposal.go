@@ -59,7 +59,7 @@ func (c *Consumer) sendEnd(ctx context.Context, reason string, partitionDone boo
 	}, func(err error) {
 		a.err = err
 		close(a.done)
-		c.wake()
+		c.reader.Wake()
 	})
 }
 
@@ -112,15 +112,15 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 		c.env.Health.Set("controller", err.Error())
 	}
 	if refused || c.exceedsThreshold(maxThresholdMultiple) {
-		c.reporter.setState(streams.ConsumerRetrying, fmt.Errorf("waiting for the controller: %w", err))
-		c.pause(ctx, time.Second)
+		c.progress.SetState(streams.ConsumerRetrying, fmt.Errorf("waiting for the controller: %w", err))
+		c.reader.Sleep(ctx, time.Second)
 	}
 }
 
 // defersToReplicas reports whether this replica is lagging and should, for now, let another replica
 // end a segment that is due because of its age or a schema change.
 func (c *Consumer) defersToReplicas() bool {
-	return c.completion.shouldDeferProposal(len(c.seg.Replicas) > 1 && (c.backlogged || c.h.Cold.Load()), time.Now())
+	return c.completion.shouldDeferProposal(len(c.seg.Replicas) > 1 && (c.reader.Backlogged() || c.h.Cold.Load()), time.Now())
 }
 
 // startNext starts the partition's next segment with the carried-over rows, without waiting for the
@@ -141,17 +141,17 @@ func (c *Consumer) startNext(next *pb.Segment, carried *carryOver) {
 }
 
 // endPartition ends the last segment of a closed partition, retrying until it succeeds.
-func (c *Consumer) endPartition(ctx context.Context) (done bool, err error) {
-	c.rt.requestDiscovery() // discover the child partitions
+func (c *Consumer) endPartition(ctx context.Context) error {
+	c.rt.stream.RequestDiscovery() // discover the child partitions
 	for ctx.Err() == nil {
 		if c.completeIfEnded() || !c.completion.catchingUp() && c.end(ctx, "shard_end", true) {
-			return true, nil
+			return streams.ErrDone
 		}
 		if !c.completion.catchingUp() {
-			c.pause(ctx, time.Second)
+			c.reader.Sleep(ctx, time.Second)
 		} else if err := c.advanceTo(ingest.Offset(c.completion.goal.EndOffset)); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return false, nil
+	return nil
 }

@@ -20,7 +20,7 @@ func (s *Service) Freshness(segs []segment.Segment) int64 {
 		if c == nil {
 			continue
 		}
-		ms := c.reporter.newestMicros() / 1000
+		ms := c.progress.NewestMicros() / 1000
 		if ms > 0 && (oldest == 0 || ms < oldest) {
 			oldest = ms
 		}
@@ -52,7 +52,7 @@ func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 		return false
 	}
 	c := s.Consumer(seg.Name)
-	return c == nil || !c.h.Refilling.Load() && !c.reporter.failing()
+	return c == nil || !c.h.Refilling.Load() && !c.progress.Failing()
 }
 
 // AtEnd reports whether a partition's consumer was at the end of the stream after the given time. A
@@ -62,7 +62,7 @@ func (s *Service) AtEnd(table, partition uint32, after time.Time) bool {
 		if c.table.ID != table || c.seg.Partition != partition {
 			continue
 		}
-		end, halted := c.reporter.atEnd(after)
+		end, halted := c.progress.AtEnd(after)
 		if halted {
 			seg := s.env.View.State().Segment(table, c.Name())
 			end = end || seg != nil && !s.env.ServedByPeer(seg)

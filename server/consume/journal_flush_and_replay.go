@@ -62,15 +62,15 @@ func (c *Consumer) restoreNote(res journal.Restored) {
 		return // the journal has no saved consumer state
 	}
 	c.firstRecordMicros = n.First
-	c.reporter.restoreOffset(n.Offset)
+	c.progress.SetOffset(n.Offset)
 	c.journal.first.Store(n.First)
 }
 
 // note returns the encoded journalNote.
 func (c *Consumer) note() string {
-	// Read the offset before the first record's timestamp (journal.first). processBatch writes them
+	// Read the offset before the first record's timestamp (journal.first). Append writes them
 	// in the opposite order, so a note never has a batch's offset without the timestamp.
-	offset, _, _ := c.reporter.progress()
+	offset := c.progress.Offset()
 	n := journalNote{First: c.journal.first.Load(), Offset: offset}
 	raw, err := json.Marshal(n)
 	if err != nil {

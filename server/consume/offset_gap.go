@@ -18,15 +18,11 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// errStopped means that a stopped partition has waited and should retry.
-var errStopped = errors.New("ingestion stopped because of a gap in the stream's offsets")
-
 // handleOutOfRange handles an offset that the stream does not have. Depending on the table's
 // policy, the partition stops, or records the gap and skips it once no server can have the rows. An
 // offset past the end of a truncated stream always stops it, because rewinding would duplicate rows.
 // An operator can resume a stopped partition.
-func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
-	c.reader.Close()
+func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeError) error {
 	if schema.IsWritePartition(c.seg.Partition) {
 		return c.handleLostWrites(ctx, out)
 	}
@@ -35,28 +31,28 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 		s, err := c.resolveResume(ctx, request, out)
 		if err != nil {
 			c.failedResume = request.TimeMicros
-			c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w; %w", request.From, err, c.gapError(out)))
-			return false, errStopped
+			c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w; %w", request.From, err, c.reader.GapError(out)))
+			return nil
 		}
 		return c.resumeAfterGap(ctx, s)
 	}
 	if out.Earliest > out.Wanted {
 		if c.copyJournalFromPeer(ctx) {
-			return true, nil
+			return streams.ErrDone
 		}
 		if err := c.confirmGap(ctx); err != nil {
-			return false, err
+			return err
 		}
 	}
 	if out.Earliest <= out.Wanted || def.Config.OnGap != schema.GapResume {
-		c.stop(ctx, def, c.gapError(out))
-		return false, errStopped
+		c.stop(ctx, def, c.reader.GapError(out))
+		return nil
 	}
 	if id := c.serverWithExpiredRows(ctx); id != "" {
 		c.stop(ctx, def, fmt.Errorf("records from offset %s have expired from the stream, but server %s may still have their rows; "+
 			"ingestion resumes when that server returns or is removed from the cluster; "+
 			"use POST /tables/%s/resumeConsumption to resume now without the rows", c.src.FormatOffset(out.Wanted), id, c.table.Name))
-		return false, errStopped
+		return nil
 	}
 	return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: out.Reason})
 }
@@ -98,30 +94,11 @@ func (c *Consumer) serverWithExpiredRows(ctx context.Context) string {
 }
 
 // resumeAfterGap ends the segment and starts the next one after a gap.
-func (c *Consumer) resumeAfterGap(ctx context.Context, s *offsetSkip) (done bool, err error) {
+func (c *Consumer) resumeAfterGap(ctx context.Context, s *offsetSkip) error {
 	c.env.Log.Error("resuming ingestion after an offset gap", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(s.from), "to", c.src.FormatOffset(s.to), "missing", s.missing)
 	c.clearStopped()
 	return c.endWithSkip(ctx, s, "gap")
-}
-
-// gapError describes a gap and how to resume.
-func (c *Consumer) gapError(out *ingest.OutOfRangeError) error {
-	call := "POST /tables/" + c.table.Name + "/resumeConsumption?consumeFrom="
-	if out.Earliest <= out.Wanted {
-		return fmt.Errorf("offset %s is beyond the end of the stream (%s) because the stream was truncated: "+
-			"use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream",
-			c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Latest), call, call)
-	}
-	if out.Reason != "" {
-		return fmt.Errorf("%s; use %ssmallest to resume after the gap", out.Reason, call)
-	}
-	missing := "an unknown number"
-	if out.Missing >= 0 {
-		missing = fmt.Sprint(out.Missing)
-	}
-	return fmt.Errorf(`records expired from the stream before they were consumed: requested offset %s, but the earliest is %s (%s missing); use %ssmallest to resume there, or set "alluvium.on.gap": "resume" in the table's streamConfigs to resume automatically`,
-		c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Earliest), missing, call)
 }
 
 // resumeRequest returns the operator's pending resume request for this segment. It returns nil if
@@ -185,14 +162,14 @@ func (c *Consumer) stop(ctx context.Context, def *schema.Table, why error) {
 	c.clearWatermark() // the loss is being reported, so stop hiding the remaining rows
 	c.endRefill()
 	c.markCaughtUp()
-	c.reporter.setState(streams.ConsumerStoppedGap, why)
+	c.progress.SetState(streams.ConsumerStoppedGap, why)
 	c.env.Health.Set(c.gapKey(), "stopped: "+why.Error())
 	c.stops.reportStopped(ctx, why)
 	for end := time.Now().Add(streams.GapRecheck); time.Now().Before(end) && ctx.Err() == nil; {
 		if c.endedSeg.Load() != nil || c.rt.Def() != def || c.resumeRequest() != nil || c.commitRequested() {
 			return
 		}
-		c.pause(ctx, 250*time.Millisecond)
+		c.reader.Sleep(ctx, 250*time.Millisecond)
 	}
 }
 
@@ -218,27 +195,27 @@ func (c *Consumer) gapKey() string {
 
 // handleLostWrites handles committed rows whose blocks are missing. It skips them if an operator
 // requested that, or copies them from a replica's journal. Otherwise the partition stops.
-func (c *Consumer) handleLostWrites(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
+func (c *Consumer) handleLostWrites(ctx context.Context, out *ingest.OutOfRangeError) error {
 	if c.resumeRequest() != nil {
 		return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing,
 			reason: "rows written with SQL were lost from the deep store and skipped at an operator's request"})
 	}
 	if c.copyJournalFromPeer(ctx) {
-		return true, nil
+		return streams.ErrDone
 	}
 	// The leader deletes blocks once their segment is uploaded or dropped, and this server's view may
 	// not show that yet. Missing blocks therefore prove a loss only if the latest state still needs them.
 	st, current := c.env.LatestState(ctx)
 	switch seg := st.Segment(c.seg.TableId, c.seg.Name); {
 	case !current:
-		return false, errors.New("could not locate committed rows because this server's cluster state is out of date")
+		return errors.New("could not locate committed rows because this server's cluster state is out of date")
 	case seg == nil:
-		return false, instance.ErrNoTable
+		return instance.ErrNoTable
 	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
 		c.NotifyEnded(seg)
-		return false, nil
+		return nil
 	}
 	c.stop(ctx, c.rt.Def(), fmt.Errorf("%d committed rows, starting at row %s, cannot be read: %s; %s",
 		out.Missing, c.src.FormatOffset(out.Wanted), cmp.Or(out.Reason, "their blocks no longer exist"), abandonHint(c.table, c.seg)))
-	return false, errStopped
+	return nil
 }

@@ -20,11 +20,11 @@ func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest)
 	}
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
-	src, done, err := rt.openForOffsets(ctx)
+	src, err := rt.external().Acquire(ctx)
 	if err != nil {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "could not open the stream: %v", err)
 	}
-	defer done()
+	defer src.Release()
 	res := &pb.StreamOffsetsResponse{}
 	for _, spec := range r.Specs {
 		o := &pb.PartitionOffsets{Partition: spec.Partition}
@@ -34,19 +34,6 @@ func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest)
 		res.Partitions = append(res.Partitions, o)
 	}
 	return res, nil
-}
-
-// openForOffsets returns a connection to the table's external stream and a function that releases
-// it. If the table also accepts SQL writes, package feed reads the stream and does not share its
-// connection, so a new one is opened.
-func (rt *tableRuntime) openForOffsets(ctx context.Context) (ingest.Source, func(), error) {
-	def := rt.Def()
-	if def.Source() != schema.SourceStreamAndSQL {
-		src, err := rt.open(ctx)
-		return src, func() { rt.release(src) }, err
-	}
-	src, _, err := rt.OpenStream(ctx, def, nil)
-	return src, func() { src.Close() }, err
 }
 
 // locate resolves the position requested by spec and stores it in o, with the partition's bounds.

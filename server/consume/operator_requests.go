@@ -79,8 +79,8 @@ func (c *Consumer) waitPaused(ctx context.Context) {
 	c.clearStopped()
 	c.clearUnknownWatermark()
 	c.markCaughtUp()
-	c.reporter.setState(streams.ConsumerPaused, c.pauseError())
-	c.pause(ctx, pausedPollInterval)
+	c.progress.SetState(streams.ConsumerPaused, c.pauseError())
+	c.reader.Sleep(ctx, pausedPollInterval)
 }
 
 // pauseError returns the reason for a pause that requires a decision by an operator, or nil.
@@ -92,7 +92,7 @@ func (c *Consumer) pauseError() error {
 }
 
 // skip ends the segment so that the next one starts at offset to.
-func (c *Consumer) skip(ctx context.Context, to ingest.Offset) (done bool, err error) {
+func (c *Consumer) skip(ctx context.Context, to ingest.Offset) error {
 	c.reader.Close()
 	s := &offsetSkip{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}
 	c.env.Log.Info("skipping records", "table", c.table.Name, "partition", c.seg.Partition,

@@ -23,9 +23,9 @@ func (c *Consumer) waitForKeyIndex(ctx context.Context) bool {
 	if c.merger == nil || c.keys.Index().Next() >= c.seg.FirstSeq {
 		return false
 	}
-	c.reporter.setState(streams.ConsumerCatchingUp, pkindex.ErrBehind)
+	c.progress.SetState(streams.ConsumerCatchingUp, pkindex.ErrBehind)
 	c.env.RequestReconcile()
-	c.pause(ctx, 50*time.Millisecond)
+	c.reader.Sleep(ctx, 50*time.Millisecond)
 	return true
 }
 

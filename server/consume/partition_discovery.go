@@ -1,7 +1,6 @@
 package consume
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -62,49 +61,31 @@ func (rt *tableRuntime) lastDiscovery(table *clusterview.Table, stream string) i
 	return max(latest/1000, rt.discoveredAt.UnixMilli())
 }
 
-// discover proposes partitions that the cluster does not know yet. The initial partitions start at
-// the configured position. Later ones start at their first record, so nothing written between two
-// polls is lost.
-func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
-	now := time.Now()
-	parts, err := src.Partitions(ctx)
-	if err != nil {
-		return err
-	}
+// register proposes the partitions that the cluster does not know yet.
+func (rt *tableRuntime) register(l streams.Listing) error {
 	def := rt.Def()
 	table := rt.env.View.State().Tables[def.ID]
 	if table == nil {
 		return nil
 	}
-	start, err := streams.ParseStart(streamOf(def))
-	if err != nil {
-		return err
-	}
-	if len(table.Partitions) > 0 {
-		start = ingest.Start{Kind: ingest.StartEarliest}
-	}
-	rt.svc.reconnectReplaced(def.ID, parts)
+	rt.svc.reconnectReplaced(def.ID, l.Partitions)
 	var fresh []*pb.Partition
-	for _, p := range append(parts, missedPartitions(table, parts)...) {
+	for _, p := range append(l.Partitions, missedPartitions(table, l.Partitions)...) {
 		if isRegistered(table.Partitions[p.ID], p) {
 			continue
 		}
-		at := streams.PartitionStart(p, start)
-		if at.Kind == ingest.StartEarliest {
-			at.Timestamp = rt.lastDiscovery(table, p.Stream)
-		}
-		off, err := src.Resolve(ctx, p.ID, at)
+		off, err := l.ResolveStart(rt.Ctx, streamOf(def), p, len(table.Partitions) == 0, rt.lastDiscovery(table, p.Stream))
 		if err != nil {
-			return fmt.Errorf("could not find the start of partition %s: %w", p.Name, err)
+			return err
 		}
 		fresh = append(fresh, &pb.Partition{TableId: def.ID, Id: p.ID, Name: p.Name, Parents: p.Parents,
-			StartOffset: []byte(off), StartOffsetText: src.FormatOffset(off), Stream: p.Stream})
+			StartOffset: []byte(off), StartOffsetText: l.Source.FormatOffset(off), Stream: p.Stream})
 	}
-	rt.discoveredAt = now
+	rt.discoveredAt = l.Time
 	if len(fresh) == 0 {
 		return nil
 	}
-	_, err = rt.env.Controller.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
+	_, err := rt.env.Controller.ProposePartitions(rt.Ctx, &pb.ProposePartitionsRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: rt.env.Instance.Id, TableId: def.ID,
 		Partitions: fresh, TimeMicros: time.Now().UnixMicro(),
 	})

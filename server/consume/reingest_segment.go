@@ -96,17 +96,16 @@ func (r *replayer) readToEnd(ctx context.Context, rt *tableRuntime) error {
 	if err := r.checkReplayable(); err != nil {
 		return err
 	}
-	src, err := rt.open(ctx)
-	if err != nil {
+	r.reader = rt.stream.NewReader(r.seg.Partition)
+	defer r.reader.Release()
+	if _, err := r.reader.Connect(ctx); err != nil {
 		return err
 	}
-	defer rt.release(src)
-	if err := r.reader.Open(ctx, src, r.seg.Partition, r.position()); err != nil {
+	if err := r.reader.Open(ctx, r.position()); err != nil {
 		return r.replayError(err)
 	}
-	defer r.reader.Close()
 	for r.next < end {
-		b, err := r.fetch(ctx, src)
+		b, err := r.fetch(ctx)
 		if errors.Is(err, ingest.ErrEndOfPartition) {
 			return nil // the end offset is past the last record of a closed partition
 		}
@@ -124,13 +123,13 @@ func (r *replayer) readToEnd(ctx context.Context, rt *tableRuntime) error {
 const replayFetchTimeout = 30 * time.Second
 
 // fetch waits for the next batch, at most for replayFetchTimeout.
-func (r *replayer) fetch(ctx context.Context, src ingest.Source) (*ingest.RawBatch, error) {
+func (r *replayer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	fctx, cancel := context.WithTimeout(ctx, replayFetchTimeout)
 	defer cancel()
-	b, _, err := r.reader.Fetch(fctx)
+	b, err := r.reader.Fetch(fctx)
 	if err != nil && fctx.Err() != nil && ctx.Err() == nil {
 		return nil, fmt.Errorf("timed out after %v waiting for the stream record at offset %s; the segment ends at offset %s",
-			replayFetchTimeout, src.FormatOffset(r.next), r.seg.EndOffsetText)
+			replayFetchTimeout, r.reader.FormatOffset(r.next), r.seg.EndOffsetText)
 	}
 	return b, err
 }

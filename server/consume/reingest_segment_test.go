@@ -5,17 +5,16 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // blockedReader never returns records.
 type blockedReader struct{ ingest.Reader }
-
-func (blockedReader) LastResponse() (time.Time, bool) { return time.Time{}, false }
 
 func (blockedReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	<-ctx.Done()
@@ -33,16 +32,21 @@ func (blockedSource) Open(context.Context, uint32, ingest.Position) (ingest.Read
 func TestReplayFetchTimesOut(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		c := &replayer{appender{next: "17", seg: &pb.Segment{EndOffsetText: "20"}}}
-		if err := c.reader.Open(t.Context(), blockedSource{}, 0, c.position()); err != nil {
+		connect := func(context.Context, *schema.Table, ingest.Events) (ingest.Source, error) {
+			return blockedSource{}, nil
+		}
+		c.reader = streams.NewTable(t.Context(), nil, nil, streams.Config{}).NewStream("stream", connect).NewReader(0)
+		_, err := c.reader.Connect(t.Context())
+		if err = errors.Join(err, c.reader.Open(t.Context(), c.position())); err != nil {
 			t.Fatal(err)
 		}
-		_, err := c.fetch(t.Context(), blockedSource{})
+		_, err = c.fetch(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "17") || !strings.Contains(err.Error(), "20") {
 			t.Errorf("error %v", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := c.fetch(ctx, blockedSource{}); !errors.Is(err, context.Canceled) {
+		if _, err := c.fetch(ctx); !errors.Is(err, context.Canceled) {
 			t.Errorf("error %v", err)
 		}
 	})

@@ -9,10 +9,6 @@
 //   - The journal is the on-disk copy of a consuming segment.
 //   - A sequence mark maps a stream offset to a row sequence number.
 //   - The watermark is the highest position of a partition that queries may have seen.
-//
-// Lock order: tableRuntime.mu comes first, because a source may deliver events while it is being
-// opened. tableRuntime.healthMu, Service.mu and progressReporter.mu may follow it, and are never held
-// together.
 package consume
 
 import (
@@ -25,7 +21,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/feed"
@@ -44,12 +39,8 @@ func needsConsumers(t *clusterview.Table) bool {
 
 // Config configures consumption. The fields are described in server.Config.
 type Config struct {
-	OpenSource        streams.OpenSource
-	LeaveStream       func(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error
-	DiscoveryInterval time.Duration
-	StuckAfter        time.Duration
-	// Scheduler shares the CPUs between consumers that are catching up and long-running queries.
-	Scheduler *resource.CPUScheduler
+	streams.Config
+	LeaveStream func(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error
 }
 
 // Service runs the consumers of a server and the stream connections of their tables. It is safe
@@ -89,31 +80,22 @@ func (s *Service) EnsureTable(t *clusterview.Table) {
 		return
 	}
 	if old := s.runtime(t.Def.ID); old != nil {
-		if old.update(t.Def) {
-			s.interrupt(t.Def.ID)
-		}
+		old.update(t.Def)
 		return
 	}
 	ctx, cancel := context.WithCancel(s.env.Ctx)
-	shared := streams.NewTable(ctx, s.env, t.Def, s.cfg.OpenSource, s.cfg.Scheduler)
-	rt := &tableRuntime{Table: shared, env: s.env, svc: s, cancel: cancel, changed: make(chan struct{}, 1)}
-	rt.feed = s.feeds.NewFeed(shared, streamEvents{rt}, s.appendedWrites)
-	rt.retention.Store(-1)
+	rt := &tableRuntime{Table: streams.NewTable(ctx, s.env, t.Def, s.cfg.Config), env: s.env, svc: s, cancel: cancel}
+	fed, kind := t.Def.Source() == schema.SourceStreamAndSQL, "stream"
+	if fed {
+		kind = "writes"
+	}
+	rt.stream, rt.feed = rt.NewStream(kind, rt.connect), s.feeds.NewFeed(rt.Table, s.appendedWrites)
 	s.mu.Lock()
 	s.tables[t.Def.ID] = rt
 	s.mu.Unlock()
-	safego.Daemon(&s.env.WG, rt.run)
-	if t.Def.Source() == schema.SourceStreamAndSQL {
+	safego.Daemon(&s.env.WG, func() { rt.stream.Poll(func() bool { return true }, rt.register) })
+	if fed {
 		safego.Daemon(&s.env.WG, rt.feed.Run)
-	}
-}
-
-// interrupt wakes a table's consumers, so that they notice a change immediately.
-func (s *Service) interrupt(tableID uint32) {
-	for _, c := range s.All() {
-		if c.table.ID == tableID {
-			c.wake()
-		}
 	}
 }
 
@@ -146,7 +128,7 @@ func (s *Service) Close() {
 }
 
 // removeRuntimes unregisters and returns the matching runtimes. Stop them without holding mu:
-// closing a source may wait for event callbacks that list the consumers.
+// closing a source may block.
 func (s *Service) removeRuntimes(which func(id uint32) bool) (out []*tableRuntime) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -249,7 +231,7 @@ func (s *Service) CancelConsumers() {
 // ReopenStream makes a table's consumers reconnect.
 func (s *Service) ReopenStream(table uint32) {
 	if rt := s.runtime(table); rt != nil {
-		rt.reopen()
+		rt.stream.Disconnect()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // offsetSkip is a range of offsets skipped between two segments. The Raft log records it as a gap.
@@ -30,30 +31,29 @@ func (s *offsetSkip) gap(c *Consumer, timeMicros int64) *pb.Gap {
 
 // endWithSkip ends the segment at the current offset, retrying as needed, so that the next segment
 // starts after the skipped range.
-func (c *Consumer) endWithSkip(ctx context.Context, s *offsetSkip, reason string) (done bool, err error) {
+func (c *Consumer) endWithSkip(ctx context.Context, s *offsetSkip, reason string) error {
 	c.pendingSkip = s
 	c.clearWatermark() // the skipped rows will never be read
 	for ctx.Err() == nil {
 		if c.completeIfEnded() || c.end(ctx, reason, false) {
-			return true, nil
+			return streams.ErrDone
 		}
 		if c.completion.catchingUp() {
 			c.pendingSkip = nil
-			return false, nil // the controller accepted another replica's later end offset, so keep reading
+			return nil // the controller accepted another replica's later end offset, so keep reading
 		}
-		c.pause(ctx, time.Second)
+		c.reader.Sleep(ctx, time.Second)
 	}
-	return false, ctx.Err()
+	return ctx.Err()
 }
 
 // switchStream ends the segment because its stream was replaced. The next segment reads a new
 // stream from its start, and a previously consumed stream from where it left off.
-func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) (done bool, err error) {
-	c.reader.Close()
+func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) error {
 	start := e.Start
 	if last := c.lastSegmentOf(e.Is); last != nil {
 		if !c.switchTimer.Confirm(e.Is) {
-			return false, fmt.Errorf("%w; the table has consumed this stream before, and will resume from its previous position if the change persists", e)
+			return fmt.Errorf("%w; the table has consumed this stream before, and will resume from its previous position if the change persists", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}
@@ -64,7 +64,7 @@ func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) (d
 
 // switchReason describes the switch, including the unread records of the old stream if known.
 func (c *Consumer) switchReason(e *ingest.ReplacedError) string {
-	if behind := c.reporter.lagRecords(); behind > 0 {
+	if behind := c.progress.LagRecords(); behind > 0 {
 		return fmt.Sprintf("%v; at least %d records of the old stream were not consumed", e, behind)
 	}
 	return e.Error()
@@ -97,7 +97,7 @@ func (s *Service) reconnectReplaced(tableID uint32, parts []ingest.Partition) {
 		}
 		if is := streams[c.seg.Partition]; is != "" && is != c.seg.Stream {
 			c.reconnect.Store(true)
-			c.wake()
+			c.reader.Wake()
 		}
 	}
 }

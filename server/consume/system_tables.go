@@ -44,7 +44,7 @@ func (s *Service) ConsumerRows() *column.Batch {
 	b := instance.NewRows(schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text, schema.Text,
 		schema.Int64, schema.Int64, schema.Int64, schema.Text, schema.Int64, schema.Int64)
 	for _, rt := range s.runtimes() {
-		if why, since := rt.startError(s.env.View.State()); why != "" {
+		if why, since := rt.external().LastError(); why != "" && rt.awaitsPartitions() {
 			instance.AppendRow(b, rt.Def().Name, int64(-1), "", streams.ConsumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
 		}
 	}
@@ -61,9 +61,6 @@ func (s *Service) ConsumerRows() *column.Batch {
 			r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.LastResponseMicros)
 	}
 	for _, rt := range s.runtimes() {
-		if why, since := rt.feed.StartError(); why != "" {
-			instance.AppendRow(b, rt.Def().Name, int64(-1), "", streams.ConsumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
-		}
 		segment := "" // with several buckets, a stream partition's rows go to all their segments
 		if rt.Def().Buckets() == 1 {
 			segment = tables[rt.Def().ID].Bucket(0).Segment().GetName()
@@ -74,4 +71,13 @@ func (s *Service) ConsumerRows() *column.Batch {
 		}
 	}
 	return b
+}
+
+// awaitsPartitions reports whether this server should read the table's stream, but knows none of its partitions.
+func (rt *tableRuntime) awaitsPartitions() bool {
+	if rt.Def().Source() == schema.SourceStreamAndSQL {
+		return rt.feed.AwaitsPartitions()
+	}
+	t := rt.env.View.State().Tables[rt.Def().ID]
+	return t != nil && len(t.Partitions) == 0
 }

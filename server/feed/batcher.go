@@ -144,7 +144,7 @@ func (b *batcher) add(p *feedPart) error {
 // flush arranges for r.flushed to be set once the stopped reader's last rows are committed. Records
 // that are still waiting for a commit marker are discarded, and the server that takes over the
 // partition rereads them.
-func (b *batcher) flush(r *partitionReader) {
+func (b *batcher) flush(r *blockSink) {
 	key := b.batchKey(r.part.ID)
 	if b.limits.Marker != "" {
 		delete(b.open, key)

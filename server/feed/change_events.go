@@ -61,21 +61,21 @@ func (t *versionTracker) add(key string, validFrom int64, deletes bool) (startsC
 	return startsCommit
 }
 
-// splitChanges splits the rows decoded from b.Records[first:] wherever a change event must start a
+// splitChanges splits the rows decoded from b wherever a change event must start a
 // new commit, as a TRUNCATE does. It stores the final group of rows in last, and returns the
 // earlier groups.
-func (r *partitionReader) splitChanges(last *feedPart, b *ingest.RawBatch, first int, rows *column.Batch) (leading []*feedPart) {
+func (r *blockSink) splitChanges(last *feedPart, b *ingest.RawBatch, rows *column.Batch) (leading []*feedPart) {
 	if rows.N == 0 {
 		return nil
 	}
-	table, rules, out := r.f.table, r.f.rules, &r.dec.out
+	table, rules, out := r.f.table, r.f.rules, &r.out
 	keys, row, ordered := rowblock.KeyColumns(table, rows), -1, r.f.hasOnePartition()
 	rowError := func(record int, reason string) segment.RowError {
-		return r.reader.RowError(table, b, ingest.Rejected{Record: first + record, Reason: reason})
+		return r.reader.Rejections(table, b, ingest.Rejected{Record: record, Reason: reason}).List[0]
 	}
 	startCommit := func(record int) {
 		if record > 0 {
-			at := r.position(b.Offset(first+record), r.at.Mark)
+			at := r.position(b.Offset(record), r.at.Mark)
 			leading = append(leading, &feedPart{from: last.from, to: at, rows: last.rows, n: last.n, changeEvents: last.changeEvents})
 			last.from, last.rows, last.n = at, nil, 0
 		}

@@ -9,9 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/peer"
-	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // isFeeder reports whether this server should read the table's stream, and whether the table is
@@ -46,21 +44,6 @@ func feedOrder(seg *pb.Segment) []string {
 	serves := func(id string) bool { return slices.Contains(seg.Serving, id) }
 	first := slices.DeleteFunc(slices.Clone(seg.Replicas), func(id string) bool { return !serves(id) })
 	return append(first, slices.DeleteFunc(slices.Clone(seg.Replicas), serves)...)
-}
-
-// recheckStream periodically tests whether an unreachable stream has recovered.
-func (fd *Feed) recheckStream(def *schema.Table) {
-	if !fd.status.recheckDue(fd.svc.RecheckInterval) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(fd.Ctx, streams.CheckTimeout)
-	defer cancel()
-	src, _, err := fd.OpenStream(ctx, def, nil)
-	if err == nil {
-		defer src.Close()
-		err = streams.CheckSource(ctx, src, def.Config.Stream)
-	}
-	fd.status.recordContact(err)
 }
 
 // PeerCanFeed reports whether another server is reachable and has not lost contact with the table's

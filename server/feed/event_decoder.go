@@ -27,13 +27,12 @@ type eventRules struct {
 // noField is the path of a column that must not take its value from the record.
 const noField = "__no_field"
 
-func newEventRules(t *schema.Table) (*eventRules, error) {
+func newEventRules(t *schema.Table) *eventRules {
 	x, full := t.Config.Temporal, t.Schema
 	if x == nil {
 		r := &eventRules{table: t, schema: full, to: -1, op: -1}
 		r.opt = decode.Options{Runs: true, TimeColumn: t.Config.TimeColumn, MaxRecordBytes: t.Config.MaxRecordSize, FillDefault: t.FillsDefault}
-		_, err := r.decoder()
-		return r, err
+		return r
 	}
 	own := *full
 	own.Fields = slices.Clone(full.Fields)
@@ -78,15 +77,13 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 		}
 		return t.FillsDefault(&full.Fields[full.Index(f.Name)])
 	}}
-	_, err := r.decoder()
-	return r, err
+	return r
 }
 
-func (r *eventRules) decoder() (*eventDecoder, error) {
-	dec, err := transform.NewValidatingDecoder(r.table.Config, r.schema, r.opt, func(d ingest.Decoder) ingest.Decoder {
+func (r *eventRules) decoder() (ingest.Decoder, error) {
+	return transform.NewValidatingDecoder(r.table.Config, r.schema, r.opt, func(d ingest.Decoder) ingest.Decoder {
 		return &eventValidator{rules: r, dec: d}
 	})
-	return &eventDecoder{dec: dec}, err
 }
 
 // validate returns why row i is invalid, or "".
@@ -142,21 +139,6 @@ func allBefore[T int32 | int64](a, b []T) bool {
 		}
 	}
 	return true
-}
-
-// eventDecoder decodes and validates records.
-type eventDecoder struct {
-	dec ingest.Decoder
-	out ingest.Decoded
-}
-
-// decode returns the rows, which are valid until the next call, and the rejected records. If the
-// input is too large, decode returns nothing and sets d.out.TooLarge.
-func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n int, rejected []ingest.Rejected) {
-	if d.dec.Decode(records, &d.out); d.out.TooLarge {
-		return nil, 0, nil
-	}
-	return d.out.Runs, d.out.Rows.N, d.out.Rejected
 }
 
 // eventValidator rejects the records that have an invalid row.

@@ -27,7 +27,7 @@ const (
 	// backoffResetAfter is how long a session must run for the retry backoff to be reset.
 	backoffResetAfter = 5 * time.Second
 	// failoverAfter is how long a stream may be unresponsive before another server takes over.
-	// recheckInterval is how often the first server then retries the stream.
+	// recheckInterval is how long the first server then leaves silent partitions to the other one.
 	failoverAfter   = 15 * time.Second
 	recheckInterval = time.Minute
 )
@@ -39,6 +39,9 @@ var errSessionObsolete = errors.New("ingestion must restart because the table's 
 // when the table's context is canceled.
 func (fd *Feed) Run() {
 	safego.Daemon(&fd.env.WG, fd.runStatusLoop)
+	// The server that reports a paused table needs the stream to measure the lag.
+	needed := func() bool { return fd.session.Load() != nil || len(fd.Stream.Tracked()) > 0 }
+	safego.Daemon(&fd.env.WG, func() { fd.Stream.Poll(needed, fd.discovered) })
 	var wait retry.Backoff
 	for fd.Ctx.Err() == nil {
 		// Wait briefly for replicas to be assigned, which takes milliseconds for a new table.
@@ -46,8 +49,7 @@ func (fd *Feed) Run() {
 		def := fd.Def()
 		feeds, paused := fd.isFeeder()
 		if !feeds || paused {
-			fd.status.setInactive(fd, paused && feeds)
-			fd.recheckStream(def)
+			fd.setInactive(paused && feeds)
 			retry.Sleep(fd.Ctx, fd.svc.ElectionInterval)
 			continue
 		}
@@ -61,7 +63,7 @@ func (fd *Feed) Run() {
 		if time.Since(begun) > backoffResetAfter {
 			wait.Reset()
 		}
-		fd.status.recordError(err)
+		fd.reportError(err)
 		fd.env.Log.Warn("transactional stream ingestion interrupted", "table", def.Name, "err", err)
 		retry.Sleep(fd.Ctx, wait.Next())
 	}
@@ -85,15 +87,15 @@ type feeder struct {
 	feed     *Feed
 	table    *schema.Table
 	rules    *eventRules
-	src      ingest.Source
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	parts    chan *feedPart
 	batches  chan *microBatch
-	listings chan map[uint32]ingest.Partition // carries the stream's partition list from discover to runReaders
-	stopped  chan *partitionReader            // notifies the batching goroutine (gather) that a reader will send no more rows
+	listings chan map[uint32]ingest.Partition // carries the stream's partition list from discovered to runReaders
+	stopped  chan *blockSink                  // notifies the batching goroutine (gather) that a reader will send no more rows
 	id       string                           // prefix of the IDs of the row blocks that this ingestion session writes
 	resets   uint32                           // how often the table's offsets had been reset when the session started
+	unlisted map[uint32]time.Time             // see addExpired
 
 	blockCount     atomic.Uint64 // number of blocks created
 	partitionCount atomic.Int32  // number of partitions being read, across all servers
@@ -105,27 +107,17 @@ func (f *feeder) state() *clusterview.Table { return f.feed.state() }
 // runSession runs one feeder session with the given table definition.
 func (fd *Feed) runSession(def *schema.Table) error {
 	s := fd.svc
-	rules, err := newEventRules(def)
-	if err != nil {
-		return err
-	}
-	src, warnings, err := fd.OpenStream(fd.Ctx, def, fd.events)
-	if err != nil {
-		fd.status.recordContact(err)
-		return err
-	}
-	defer src.Close()
-	for _, w := range warnings {
-		s.env.Log.Info("stream configuration warning", "table", def.Name, "warning", w)
-	}
 	ctx, cancel := context.WithCancelCause(fd.Ctx)
 	f := &feeder{
-		env: s.env, svc: s, feed: fd, table: def, rules: rules, src: src, ctx: ctx, cancel: cancel, id: newFeedID(), resets: fd.offsetResets(),
-		parts: make(chan *feedPart), batches: make(chan *microBatch), listings: make(chan map[uint32]ingest.Partition), stopped: make(chan *partitionReader),
+		env: s.env, svc: s, feed: fd, table: def, rules: newEventRules(def), ctx: ctx, cancel: cancel, id: newFeedID(), resets: fd.offsetResets(),
+		parts: make(chan *feedPart), batches: make(chan *microBatch), listings: make(chan map[uint32]ingest.Partition), stopped: make(chan *blockSink),
 	}
 	s.env.Log.Info("transactional stream ingestion started", "table", def.Name)
+	fd.session.Store(f)
+	defer fd.session.Store(nil)
+	fd.Stream.RequestDiscovery()
 	var tasks sync.WaitGroup
-	for _, run := range []func() error{f.watch, f.discover, f.runReaders, f.gather, f.runCommits} {
+	for _, run := range []func() error{f.watch, f.runReaders, f.gather, f.runCommits} {
 		safego.Go(&tasks, run, f.abortOn)
 	}
 	tasks.Wait()

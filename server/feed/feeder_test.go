@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/segment"
@@ -19,7 +18,7 @@ func TestNothingFollowsLostPart(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	at := &pb.StreamPosition{OffsetText: "1"}
-	r := &partitionReader{ctx: ctx, f: &feeder{parts: make(chan *feedPart)}, at: at}
+	r := &blockSink{ctx: ctx, progress: new(streams.Progress), f: &feeder{parts: make(chan *feedPart)}, at: at}
 	if err := r.send(&feedPart{from: at, to: &pb.StreamPosition{OffsetText: "2"}}); !errors.Is(err, context.Canceled) || r.at != at {
 		t.Errorf("error %v, at %v", err, r.at)
 	}
@@ -30,19 +29,9 @@ func TestRejectedRecordsAreBounded(t *testing.T) {
 	var s feedStatus
 	batch := writelog.RejectedRecords{Count: 700, List: make([]segment.RowError, 700)}
 	for range 5 {
-		s.setRejected(s.pendingRejected(batch))
+		s.recordCommit(s.pendingRejected(batch))
 	}
 	if s.rejected.Count != 3500 || len(s.rejected.List) != mutable.MaxErrors {
 		t.Errorf("%d refused, %d kept", s.rejected.Count, len(s.rejected.List))
-	}
-}
-
-// Backpressure and rate limits must not look like an unresponsive stream.
-func TestBusyReaderIsNotSilent(t *testing.T) {
-	for _, busy := range []bool{false, true} {
-		s := feedStatus{parts: map[uint32]*partitionStatus{0: {busy: busy, report: pb.ConsumerReport{State: streams.ConsumerCatchingUp}}}}
-		if s.unreachable(time.Minute) == busy {
-			t.Errorf("busy and unreachable are both %t", busy)
-		}
 	}
 }

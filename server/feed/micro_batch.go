@@ -43,7 +43,7 @@ type microBatch struct {
 	periodic bool
 	// stopped lists the partition readers that have exited. Once this micro-batch commits, none of
 	// their rows remain uncommitted.
-	stopped []*partitionReader
+	stopped []*blockSink
 }
 
 func (mb *microBatch) add(p *feedPart) {
@@ -134,9 +134,11 @@ func (f *feeder) commit(mb *microBatch) error {
 	if len(list) > 0 {
 		rejected = writelog.RejectedRecords{}
 	}
-	f.feed.status.setRejected(rejected)
+	f.feed.status.recordCommit(rejected)
 	f.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(begun).Seconds())
-	f.feed.status.recordCommit(f, mb)
+	for _, p := range mb.all {
+		p.report()
+	}
 	return nil
 }
 

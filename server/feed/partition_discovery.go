@@ -3,7 +3,6 @@ package feed
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"strconv"
 	"time"
 
@@ -11,43 +10,34 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// discover lists the stream's partitions periodically, and whenever any feeder has registered or
-// finished one. Running readers continue if the listing fails.
-func (f *feeder) discover() error {
-	var unlisted map[uint32]time.Time
-	for started := false; ; started = true {
-		progress := f.partitionEvents()
-		parts, err := f.listPartitions()
-		switch {
-		case f.ctx.Err() != nil:
-			return nil
-		case err != nil && !started:
-			return err
-		case err != nil:
-			f.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
-			f.env.Log.Warn("cannot read new stream partitions yet", "table", f.table.Name, "err", err)
-		default:
-			unlisted = f.addExpired(parts, unlisted)
-			select {
-			case f.listings <- parts:
-			case <-f.ctx.Done():
-			}
-		}
-		f.feed.status.setRetention(f.src.RetentionMillis(f.ctx))
-		for listed := time.Now(); ; {
-			if !retry.Sleep(f.ctx, min(f.svc.ElectionInterval, f.svc.discoveryInterval)) {
-				return nil
-			}
-			if time.Since(listed) >= f.svc.discoveryInterval || f.partitionEvents() != progress {
-				break
-			}
-		}
+// discovered registers the stream's new partitions and passes the listing to the running session, if any.
+func (fd *Feed) discovered(l streams.Listing) error {
+	f := fd.session.Load()
+	if f == nil {
+		return nil
 	}
+	before := f.partitionEvents()
+	err := f.register(l)
+	if errors.Is(err, api.ErrConflict) { // another feeder has registered the partitions first
+		fd.awaitState(f.ctx, func() bool { return f.partitionEvents() != before })
+		err = f.register(l)
+	}
+	if err != nil && f.ctx.Err() == nil {
+		return err
+	}
+	parts := make(map[uint32]ingest.Partition, len(l.Partitions))
+	for _, p := range l.Partitions {
+		parts[p.ID] = p
+	}
+	f.unlisted = f.addExpired(parts, f.unlisted)
+	select {
+	case f.listings <- parts:
+	case <-f.ctx.Done():
+	}
+	return nil
 }
 
 // partitionEvents returns a counter that increases whenever a stream partition is registered or
@@ -59,28 +49,6 @@ func (f *feeder) partitionEvents() (n int) {
 		}
 	}
 	return n
-}
-
-// listPartitions returns the stream's partitions by ID, once all of them are registered.
-func (f *feeder) listPartitions() (map[uint32]ingest.Partition, error) {
-	parts, err := f.src.Partitions(f.ctx)
-	if f.ctx.Err() == nil {
-		f.feed.status.recordContact(err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("could not list stream partitions: %w", err)
-	}
-	before := f.partitionEvents()
-	// Another feeder may have registered the partitions first.
-	if err = f.register(parts); errors.Is(err, api.ErrConflict) {
-		f.feed.awaitState(f.ctx, func() bool { return f.partitionEvents() != before })
-		err = f.register(parts)
-	}
-	byID := make(map[uint32]ingest.Partition, len(parts))
-	for _, p := range parts {
-		byID[p.ID] = p
-	}
-	return byID, err
 }
 
 // addExpired adds to parts the partitions that the stream stopped listing before they were fully
@@ -96,7 +64,7 @@ func (f *feeder) addExpired(parts map[uint32]ingest.Partition, before map[uint32
 		if _, listed := parts[id]; listed || at.Done || len(parts) == 0 {
 			continue
 		}
-		if unlisted[id] = cmp.Or(before[id], time.Now()); time.Since(unlisted[id]) >= f.svc.discoveryInterval {
+		if unlisted[id] = cmp.Or(before[id], time.Now()); time.Since(unlisted[id]) >= f.feed.DiscoveryInterval {
 			parts[id] = ingest.Partition{ID: id, Name: strconv.Itoa(int(id)), Stream: at.Stream, Closed: true}
 		}
 	}
@@ -123,30 +91,22 @@ func committedPositions(t *clusterview.Table) map[uint32]*pb.StreamPosition {
 	return out
 }
 
-// register commits the start offsets of new partitions, so that all feeders agree on them. The
-// initial partitions start at the configured position, and later ones at their first record.
-func (f *feeder) register(parts []ingest.Partition) error {
-	start, err := streams.ParseStart(f.table.Config.Stream)
-	if err != nil {
-		return err
-	}
+// register commits the start offsets of new partitions, so that all feeders agree on them.
+func (f *feeder) register(l streams.Listing) error {
 	positions := committedPositions(f.state())
-	if len(positions) > 0 {
-		start = ingest.Start{Kind: ingest.StartEarliest}
-	}
 	w := &pb.TableWrites{TableId: f.table.ID}
-	for _, p := range parts {
+	for _, p := range l.Partitions {
 		if positions[p.ID] != nil {
 			continue
 		}
-		off, err := f.src.Resolve(f.ctx, p.ID, streams.PartitionStart(p, start))
+		off, err := l.ResolveStart(f.ctx, f.table.Config.Stream, p, len(positions) == 0, 0)
 		if err != nil {
-			return fmt.Errorf("could not find the start of partition %s: %w", p.Name, err)
+			return err
 		}
 		w.OffsetRanges = append(w.OffsetRanges, &pb.OffsetRange{To: &pb.StreamPosition{
 			Partition:  p.ID,
 			Offset:     []byte(off),
-			OffsetText: f.src.FormatOffset(off),
+			OffsetText: l.Source.FormatOffset(off),
 			Stream:     p.Stream,
 		}})
 	}

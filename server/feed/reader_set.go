@@ -16,14 +16,15 @@ import (
 type readerSet struct {
 	f       *feeder
 	listed  map[uint32]ingest.Partition // the stream's partitions by ID; nil until they have been listed
-	readers map[uint32]*partitionReader
+	readers map[uint32]*blockSink
 	started time.Time // start time of the session
+	events  int       // the last result of feeder.partitionEvents
 	running sync.WaitGroup
 }
 
 // runReaders starts and stops readers as partitions and leases change.
 func (f *feeder) runReaders() error {
-	s := readerSet{f: f, started: time.Now(), readers: map[uint32]*partitionReader{}}
+	s := readerSet{f: f, started: time.Now(), readers: map[uint32]*blockSink{}}
 	defer s.running.Wait()
 	var recheck <-chan time.Time
 	for {
@@ -69,6 +70,10 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 		return 0, errSessionObsolete
 	}
 	s.removeFinished(false)
+	if n := f.partitionEvents(); n != s.events { // some feeder has registered or finished a partition
+		s.events = n
+		fd.Stream.RequestDiscovery()
+	}
 	health := pb.FeederHealth_FEEDER_HEALTHY
 	if fd.impaired() {
 		// End the whole session so that a healthy peer takes over. Releasing the partitions one by
@@ -102,7 +107,7 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 			return 0, err
 		}
 	}
-	fd.status.retain(fd, func(id uint32) bool { return s.readers[id] != nil || positions[id].GetDone() })
+	fd.retainReports(func(id uint32) bool { return s.readers[id] != nil || positions[id].GetDone() })
 	fd.announce()
 	if behind {
 		return pollInterval, nil
@@ -122,14 +127,15 @@ func (s *readerSet) start(p ingest.Partition, at *pb.StreamPosition) error {
 	if at == nil { // the table was dropped
 		return errSessionObsolete
 	}
-	r, err := s.f.newPartitionReader(p, at)
+	r, err := s.f.newBlockSink(p, at)
 	if err != nil {
 		return err
 	}
 	r.ctx, r.stop = context.WithCancel(s.f.ctx)
 	s.readers[p.ID] = r
 	safego.Go(&s.running, func() error {
-		r.run()
+		defer r.reader.Release()
+		r.reader.Run(r.ctx, r, r.progress)
 		select {
 		case s.f.stopped <- r:
 		case <-s.f.ctx.Done():

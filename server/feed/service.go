@@ -11,6 +11,8 @@
 // Each commit lists its offset ranges, and the Raft log accepts it only if they start where the
 // previous commit ended. A feeder whose commit is rejected restarts from the committed offsets.
 //
+// Package streams reads the partitions. Each one's sink (blockSink) decodes records for the next commit.
+//
 // feedStatus.mu and leaseTable.mu are never held together or during I/O.
 package feed
 
@@ -23,7 +25,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -51,19 +52,18 @@ type Service struct {
 	// Sessions is the number of running sessions, which a draining server waits for.
 	Sessions atomic.Int32
 
-	env               *instance.Env
-	peers             *peer.Pool
-	uploader          *blockstore.Uploader
-	discoveryInterval time.Duration
+	env      *instance.Env
+	peers    *peer.Pool
+	uploader *blockstore.Uploader
 }
 
-// New returns a service whose feeders list partitions every discoveryInterval. keys is nil if the
-// cluster does not encrypt. The caller must close the service.
-func New(env *instance.Env, pool *peer.Pool, keys *keyring.Ring, discoveryInterval time.Duration) *Service {
+// New returns a service without feeds. keys is nil if the cluster does not encrypt. The caller must close
+// the service.
+func New(env *instance.Env, pool *peer.Pool, keys *keyring.Ring) *Service {
 	return &Service{
 		MaxBufferedBytes: maxBufferedBytes, MaxUnappendedRows: maxUnappendedRows,
 		ElectionInterval: electionInterval, FailoverAfter: failoverAfter, RecheckInterval: recheckInterval,
-		env: env, peers: pool, discoveryInterval: discoveryInterval,
+		env: env, peers: pool,
 		uploader: blockstore.NewUploader(env.Ctx, blockstore.UploaderConfig{
 			Store: func(context.Context) (objstore.Store, error) { return env.DeepStore, nil }, Keys: keys,
 			Propose: func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
@@ -94,19 +94,24 @@ func (s *Service) client(server string) (pb.ServerClient, error) {
 // ingestion sessions (see feeder) and is safe for concurrent use.
 type Feed struct {
 	*streams.Table
+	Stream *streams.Stream // the table's stream; the owner of the Feed must close it
+
 	env       *instance.Env
 	svc       *Service
-	events    ingest.Events
+	session   atomic.Pointer[feeder] // nil while this server does not read the stream
 	appended  func(table uint32) map[schema.Bucket]uint64
 	status    feedStatus
 	leases    *leaseTable
 	announced atomic.Uint64 // version of the status that the peers were last sent
 }
 
-// NewFeed returns a feed that is idle until Run. events receives the notifications of its source.
-// appended provides backpressure: it returns how far the local consumers have read their buckets.
-func (s *Service) NewFeed(t *streams.Table, events ingest.Events, appended func(table uint32) map[schema.Bucket]uint64) *Feed {
-	return &Feed{Table: t, env: s.env, svc: s, events: events, appended: appended, leases: newLeaseTable(t.Def().ID, s.env.Instance.Id, s.ElectionInterval)}
+// NewFeed returns a feed that is idle until Run. appended provides backpressure: it returns how far the
+// local consumers have read their buckets.
+func (s *Service) NewFeed(t *streams.Table, appended func(table uint32) map[schema.Bucket]uint64) *Feed {
+	return &Feed{
+		Table: t, Stream: t.NewStream("stream", t.OpenStream), env: s.env, svc: s, appended: appended,
+		leases: newLeaseTable(t.Def().ID, s.env.Instance.Id, s.ElectionInterval),
+	}
 }
 
 // state returns the table in this server's view, or nil if it was dropped.
@@ -115,7 +120,7 @@ func (fd *Feed) state() *clusterview.Table { return fd.env.View.State().Tables[f
 // impaired reports whether reading or committing has failed for long enough to fail over.
 func (fd *Feed) impaired() bool {
 	timeout := fd.svc.FailoverAfter
-	return fd.status.unreachable(timeout) || fd.status.cannotCommit(timeout) || fd.env.View.Stale() > timeout
+	return fd.unreachable() || fd.status.cannotCommit(timeout) || fd.env.View.Stale() > timeout
 }
 
 // Unavailable reports whether another server should be elected instead of this one.
@@ -128,6 +133,7 @@ func (fd *Feed) PendingErrors() []segment.RowError {
 	return fd.status.pendingRejected(writelog.RejectedRecords{}).List
 }
 
-// StartError returns the error that has prevented reading from starting, and the time of the first
-// failure in Unix µs. It returns "" once any partition is being read.
-func (fd *Feed) StartError() (why string, since int64) { return fd.status.startError() }
+// AwaitsPartitions reports whether this server should read the stream but has not started on any partition.
+func (fd *Feed) AwaitsPartitions() bool {
+	return fd.session.Load() != nil && len(fd.Stream.Tracked()) == 0
+}

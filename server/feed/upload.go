@@ -33,7 +33,7 @@ func (f *feeder) retryUpload(step func() error) error {
 			return context.Cause(f.ctx)
 		}
 		f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
-		f.feed.status.recordError(fmt.Errorf("could not upload rows to the deep store: %w", err))
+		f.feed.reportError(fmt.Errorf("could not upload rows to the deep store: %w", err))
 		retry.Sleep(f.ctx, wait.Next())
 	}
 }

@@ -3,73 +3,332 @@ package streams
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
-// Reader reads one stream partition for a consumer, a replay or a feeder. The zero value is closed,
-// and a closed Reader can be opened again. It is not safe for concurrent use.
-type Reader struct {
-	src       ingest.Source
-	partition uint32
-	conn      ingest.Reader      // nil if closed
-	unread    []*ingest.RawBatch // batches pushed back by Unread; the last is returned first
+// Sink is the destination of a partition's records. Reader.Run calls its methods from one goroutine.
+// They return ErrDone once the sink needs no more records. After any other error, the reader reports
+// it, backs off and starts again.
+type Sink interface {
+	// Start calls Reader.Connect and returns the position of the next record, at which the reader opens
+	// the partition. If ready is false, the reader asks again.
+	Start(ctx context.Context) (at ingest.Position, ready bool, err error)
+	// Prepare is called before each fetch, and returns how long the fetch may wait. If that is zero,
+	// the reader asks again.
+	Prepare(ctx context.Context) (timeout time.Duration, err error)
+	// Append takes a batch, and returns the number of records that it has not given back with Unread.
+	Append(ctx context.Context, b *ingest.RawBatch) (records int, err error)
+	// CaughtUp is called when a healthy stream has no more records. It must not block.
+	CaughtUp()
+	// Recover handles an error of the stream, such as a gap or the end of the partition. If it returns
+	// nil, the reader starts again at once.
+	Recover(ctx context.Context, err error) error
+	// RateLimit returns the partition's share of the table's limit in records per second, or 0.
+	RateLimit() float64
+	// Interrupted reports whether the sink has work that must not wait for a fetch or a sleep. Whatever
+	// makes it true must call Reader.Wake afterwards.
+	Interrupted() bool
 }
 
-// Open starts reading a partition at the given position. It does nothing if r is already open.
-func (r *Reader) Open(ctx context.Context, src ingest.Source, partition uint32, at ingest.Position) error {
-	if r.conn != nil {
-		return nil
+// ErrDone is returned by a Sink that needs no more records.
+var ErrDone = errors.New("the sink needs no more records")
+
+// Reader reads one stream partition. Run feeds a sink, and a replay calls Open and Fetch itself. A
+// closed Reader can be opened again. Only Wake is safe for concurrent use.
+type Reader struct {
+	stream    *Stream
+	partition uint32
+	src       *Conn              // nil until the first Connect
+	open      ingest.Reader      // nil if closed
+	unread    []*ingest.RawBatch // batches pushed back by Unread; the last is returned first
+
+	sink      Sink
+	progress  *Progress
+	backoff   retry.Backoff
+	limiter   RateLimiter
+	interrupt atomic.Pointer[context.CancelFunc] // cancels the current fetch or sleep
+	// fetchedAt is a lower bound on when the stream returned the last batch, which may have been
+	// buffered since.
+	fetchedAt  time.Time
+	wasIdle    bool // the latest fetch returned no batch
+	backlogged bool // the latest batch was far from the end of the stream
+}
+
+// NewReader returns a closed reader of a partition. The caller must release it.
+func (s *Stream) NewReader(partition uint32) *Reader { return &Reader{stream: s, partition: partition} }
+
+// Run passes the partition's records to sink until the sink is done or ctx is canceled. It reports
+// errors and silence in progress. The sink reports the records, once it has made them visible.
+func (r *Reader) Run(ctx context.Context, sink Sink, progress *Progress) {
+	r.sink, r.progress = sink, progress
+	progress.reader.Store(r)
+	for ctx.Err() == nil {
+		err := r.step(ctx)
+		if errors.Is(err, ErrDone) || ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			r.Close()
+			r.report(err)
+			r.Sleep(ctx, r.backoff.Next())
+		}
 	}
-	conn, err := src.Open(ctx, partition, at)
-	if err != nil {
+}
+
+// step opens the partition if necessary, and passes at most one batch to the sink.
+func (r *Reader) step(ctx context.Context) error {
+	if r.open == nil || !r.src.isCurrent() {
+		r.Close()
+		at, ready, err := r.sink.Start(ctx)
+		if ready {
+			err = r.Open(ctx, at)
+		}
+		if r.open == nil {
+			return r.recover(ctx, err)
+		}
+	}
+	timeout, err := r.sink.Prepare(ctx)
+	if err != nil || timeout == 0 || r.throttle(ctx) {
 		return err
 	}
-	r.src, r.partition, r.conn = src, partition, conn
-	return nil
-}
-
-// Close stops reading and discards the unread batches. It leaves the source open.
-func (r *Reader) Close() {
-	if r.conn != nil {
-		r.conn.Close()
+	b, err := r.poll(ctx, timeout)
+	if b == nil {
+		return r.recover(ctx, err)
 	}
-	r.conn, r.unread = nil, nil
+	records, err := r.sink.Append(ctx, b)
+	if err == nil {
+		r.backoff.Reset()
+		r.limiter.Add(time.Now(), records, r.sink.RateLimit())
+	}
+	return err
 }
 
-// Fetch waits for the next batch. If it fails only because ctx ended first, idle is true and the
-// caller may fetch again.
-func (r *Reader) Fetch(ctx context.Context) (b *ingest.RawBatch, idle bool, err error) {
+// recover lets the sink handle err if it is an error of the stream.
+func (r *Reader) recover(ctx context.Context, err error) error {
+	if err == nil || errors.Is(err, ErrDone) || ctx.Err() != nil {
+		return err
+	}
+	r.Close()
+	return r.sink.Recover(ctx, err)
+}
+
+func (r *Reader) report(err error) {
+	if errors.Is(err, instance.ErrNoTable) { // the table was dropped, so the reader is about to be stopped
+		return
+	}
+	if r.progress.SetState(failureState(err), err); failureState(err) == ConsumerRetrying {
+		env := r.stream.env
+		env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
+		env.Log.Warn("consumption interrupted", "table", r.stream.table.Def().Name, "partition", r.partition, "err", err)
+	}
+}
+
+// throttle sleeps if the reader is over its rate limit, and reports whether it did. The sleep is short,
+// so that the sink stays responsive.
+func (r *Reader) throttle(ctx context.Context) bool {
+	wait := time.Until(r.limiter.Next)
+	if wait <= 0 || r.sink.RateLimit() <= 0 {
+		return false
+	}
+	r.progress.SetWaiting(true)
+	defer r.progress.SetWaiting(false)
+	r.Sleep(ctx, min(wait, 100*time.Millisecond))
+	return true
+}
+
+// poll waits for the next batch. It returns nil, nil if it is woken or times out.
+func (r *Reader) poll(ctx context.Context, timeout time.Duration) (*ingest.RawBatch, error) {
+	ctx, cancel := r.interruptible(ctx, timeout)
+	defer cancel()
+	if r.sink.Interrupted() {
+		return nil, nil
+	}
+	start := time.Now()
+	heard, tracked := r.open.LastResponse()
+	if !tracked {
+		heard = start
+	}
+	b, err := r.Fetch(ctx)
+	if r.wasIdle = err != nil && errors.Is(err, ctx.Err()); r.wasIdle {
+		r.progress.recordIdleFetch(heard, tracked, r.sink.CaughtUp)
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if r.fetchedAt = heard; heard.IsZero() {
+		r.fetchedAt = start
+	}
+	r.stream.env.Metrics.Steps.WithLabelValues(metrics.StepFetch).Observe(time.Since(start).Seconds())
+	return b, nil
+}
+
+// PollTimeout returns the timeout for a fetch that should return about once per period.
+func (r *Reader) PollTimeout(period time.Duration) time.Duration {
+	if r.wasIdle {
+		return alignedWait(time.Now(), period)
+	}
+	return period
+}
+
+func (r *Reader) interruptible(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	r.interrupt.Store(&cancel)
+	return ctx, cancel
+}
+
+// Sleep waits for d, or until the reader is woken. Only the sink of a running reader may call it.
+func (r *Reader) Sleep(ctx context.Context, d time.Duration) {
+	ctx, cancel := r.interruptible(ctx, d)
+	defer cancel()
+	if !r.sink.Interrupted() {
+		<-ctx.Done()
+	}
+}
+
+// Wake interrupts the current fetch or sleep.
+func (r *Reader) Wake() {
+	if cancel := r.interrupt.Load(); cancel != nil {
+		(*cancel)()
+	}
+}
+
+// Connect returns the stream's current connection, which stays valid until the next Connect or Release.
+func (r *Reader) Connect(ctx context.Context) (ingest.Source, error) {
+	src, err := r.stream.Acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.Release()
+	r.src = src
+	return src, nil
+}
+
+// Open starts reading at the given position. The reader must have connected.
+func (r *Reader) Open(ctx context.Context, at ingest.Position) error {
+	open, err := r.src.Open(ctx, r.partition, at)
+	if err == nil {
+		r.open = open
+	}
+	return err
+}
+
+// Close stops reading and discards the unread batches. It keeps the connection.
+func (r *Reader) Close() {
+	if r.open != nil {
+		r.open.Close()
+	}
+	r.open, r.unread = nil, nil
+}
+
+// Release closes the reader and gives up its connection.
+func (r *Reader) Release() {
+	if r.Close(); r.src != nil {
+		r.src.Release()
+	}
+	r.src = nil
+}
+
+// Fetch waits for the next batch. If it fails with the error of ctx, the caller may fetch again.
+func (r *Reader) Fetch(ctx context.Context) (b *ingest.RawBatch, err error) {
 	if n := len(r.unread); n > 0 {
 		b, r.unread = r.unread[n-1], r.unread[:n-1]
-		return b, false, nil
+		return b, nil
 	}
-	b, err = r.conn.Fetch(ctx)
-	return b, err != nil && errors.Is(err, ctx.Err()), err
+	return r.open.Fetch(ctx)
 }
 
 // Unread makes b the result of the next Fetch. It must be the last batch or a suffix of it.
 func (r *Reader) Unread(b *ingest.RawBatch) { r.unread = append(r.unread, b) }
 
-// LastResponse returns when the stream last responded, which is zero if it never has. If the source
-// does not track responses, it returns the current time and false.
-func (r *Reader) LastResponse() (at time.Time, tracked bool) {
-	if at, tracked = r.conn.LastResponse(); tracked {
-		return at, true
+// FormatOffset returns the readable form of an offset. The reader must have connected.
+func (r *Reader) FormatOffset(o ingest.Offset) string { return r.src.FormatOffset(o) }
+
+// Decode decodes as much of b as dec can decode at once, and returns that part. The rest is returned by
+// the next fetches.
+func (r *Reader) Decode(dec ingest.Decoder, b *ingest.RawBatch, out *ingest.Decoded) *ingest.RawBatch {
+	for dec.Decode(b.Records, out); out.TooLarge; dec.Decode(b.Records, out) {
+		var rest *ingest.RawBatch
+		b, rest = b.SplitAt(len(b.Records) / 2)
+		r.Unread(rest)
 	}
-	return time.Now(), false
+	return b
 }
 
-// RowError describes a record of b that table t has rejected.
-func (r *Reader) RowError(t *schema.Table, b *ingest.RawBatch, rejected ingest.Rejected) segment.RowError {
-	rec := &b.Records[rejected.Record]
-	return segment.RowError{
-		Partition: r.partition, Offset: r.src.FormatOffset(b.Offset(rejected.Record)), Time: rec.Timestamp,
-		Reason: b.Reason(rejected), Sample: sampleOf(t, rec),
+// WithCPUSlot calls f to process b. A partition with a backlog first acquires a slot from the CPU
+// scheduler, which it shares with long queries. Other partitions never wait.
+func (r *Reader) WithCPUSlot(b *ingest.RawBatch, f func() error) error {
+	usage, was := &r.stream.table.BacklogCPU, r.backlogged
+	if r.backlogged = IsBacklog(b); !r.backlogged {
+		return f()
 	}
+	if !was {
+		usage.Reset()
+	}
+	w := resource.Worker{Usage: usage}
+	w.Begin()
+	defer w.Leave()
+	defer w.End()
+	return f()
+}
+
+// Backlogged reports whether the batch last passed to WithCPUSlot was far from the end of the stream.
+func (r *Reader) Backlogged() bool { return r.backlogged }
+
+// Rejections describes the records of b that table t has rejected.
+func (r *Reader) Rejections(t *schema.Table, b *ingest.RawBatch, rejected ...ingest.Rejected) writelog.RejectedRecords {
+	out := writelog.RejectedRecords{Count: len(rejected)}
+	for _, x := range rejected[:min(len(rejected), mutable.MaxErrors)] {
+		rec := &b.Records[x.Record]
+		out.List = append(out.List, segment.RowError{
+			Partition: r.partition, Offset: r.FormatOffset(b.Offset(x.Record)), Time: rec.Timestamp, Reason: b.Reason(x), Sample: sampleOf(t, rec),
+		})
+	}
+	return out
+}
+
+// Summarize describes the last fetched batch, or a prefix of it, for Progress.Record.
+func (r *Reader) Summarize(b *ingest.RawBatch, rows int, rejected writelog.RejectedRecords) BatchSummary {
+	s := BatchSummary{
+		Offset: r.FormatOffset(b.Next), Records: len(b.Records), Rows: rows, Rejected: rejected,
+		lag: b.Lag, lagMillis: b.LagMillis, backlog: IsBacklog(b), arrival: NewestArrival(b), fetchedAt: r.fetchedAt,
+	}
+	if b.HighWatermark != "" {
+		s.end = r.FormatOffset(b.HighWatermark)
+	}
+	return s
+}
+
+// GapError describes a gap and how to resume.
+func (r *Reader) GapError(out *ingest.OutOfRangeError) error {
+	call := "POST /tables/" + r.stream.table.Def().Name + "/resumeConsumption?consumeFrom="
+	if out.Earliest <= out.Wanted {
+		return fmt.Errorf("offset %s is beyond the end of the stream (%s) because the stream was truncated: "+
+			"use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream",
+			r.FormatOffset(out.Wanted), r.FormatOffset(out.Latest), call, call)
+	}
+	if out.Reason != "" {
+		return fmt.Errorf("%s; use %ssmallest to resume after the gap", out.Reason, call)
+	}
+	missing := "an unknown number"
+	if out.Missing >= 0 {
+		missing = fmt.Sprint(out.Missing)
+	}
+	return fmt.Errorf(`records expired from the stream before they were consumed: requested offset %s, but the earliest is %s (%s missing); `+
+		`use %ssmallest to resume there, or set "alluvium.on.gap": "resume" in the table's streamConfigs to resume automatically`,
+		r.FormatOffset(out.Wanted), r.FormatOffset(out.Earliest), missing, call)
 }
 
 // SwitchTimer measures how long a source has been reporting a different stream ID, as happens when

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/servertest"
 	"github.com/alluviumdb/alluvium/server/streams"
@@ -21,21 +22,29 @@ func TestReader(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var r streams.Reader
-		defer r.Close()
-		fetch := func() (*ingest.RawBatch, bool, error) {
-			if err := r.Open(t.Context(), stream, 0, ingest.Position{Offset: start}); err != nil {
+		table := streams.NewTable(t.Context(), nil, nil, streams.Config{})
+		r := table.NewStream("stream", func(context.Context, *schema.Table, ingest.Events) (ingest.Source, error) { return stream, nil }).NewReader(0)
+		defer r.Release()
+		open := func() {
+			if _, err := r.Connect(t.Context()); err != nil {
 				t.Fatal(err)
 			}
+			if err := r.Open(t.Context(), ingest.Position{Offset: start}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		fetch := func() (b *ingest.RawBatch, idle bool, err error) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			return r.Fetch(ctx)
+			b, err = r.Fetch(ctx)
+			return b, errors.Is(err, context.DeadlineExceeded), err
 		}
+		open()
 		b, _, err := fetch()
 		if err != nil || len(b.Records) != 2 {
 			t.Fatalf("got %v, %v; want two records", b, err)
 		}
-		first, second := b.Split()
+		first, second := b.SplitAt(1)
 		r.Unread(second)
 		r.Unread(first)
 		for i, want := range []*ingest.RawBatch{first, second, nil} {
@@ -45,7 +54,7 @@ func TestReader(t *testing.T) {
 		}
 
 		r.Unread(second)
-		r.Close()
+		open()
 		if b, _, err := fetch(); err != nil || len(b.Records) != 2 {
 			t.Errorf("after reopening: got %v, %v; want two records", b, err)
 		}

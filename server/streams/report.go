@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"errors"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -39,25 +40,33 @@ func sampleOf(t *schema.Table, rec *ingest.Record) string {
 // IsBacklog reports whether a batch is far from the end of its partition.
 func IsBacklog(b *ingest.RawBatch) bool { return b.Lag > 10_000 || b.Lag < 0 && b.LagMillis > 10_000 }
 
-// Latest returns the later of two times.
-func Latest(a, b time.Time) time.Time {
+// NewestArrival returns the stream timestamp of a batch's last record in µs, or 0 if it has none.
+func NewestArrival(b *ingest.RawBatch) int64 {
+	if len(b.Records) == 0 {
+		return 0
+	}
+	return b.Records[len(b.Records)-1].Timestamp
+}
+
+// failureState returns the state of a reader whose last attempt failed with err.
+func failureState(err error) string {
+	if errors.Is(err, ingest.ErrUnknownPartition) {
+		return ConsumerNoPartition
+	}
+	return ConsumerRetrying
+}
+
+// latest returns the later of two times.
+func latest(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b
 	}
 	return a
 }
 
-// SilenceTimeout is how long a stream may be unresponsive before its lag counts as unknown. Healthy
+// silenceTimeout is how long a stream may be unresponsive before its lag counts as unknown. Healthy
 // streams respond within seconds, even when idle.
-const SilenceTimeout = 15 * time.Second
-
-// AssumeCaughtUp sets the lag of a consumer that has not fetched a batch yet to zero. Such a
-// consumer reaches the CONSUMING state only after the stream has responded without records.
-func AssumeCaughtUp(r *pb.ConsumerReport) {
-	if r.State == ConsumerConsuming && r.LagRecords < 0 && r.LagMillis < 0 {
-		r.LagRecords, r.LagMillis = 0, 0
-	}
-}
+const silenceTimeout = 15 * time.Second
 
 // LossHorizon estimates the milliseconds until unread records expire, or returns -1 if unknown. The
 // estimate is the retention (ms) minus the lag and the age of the lag measurement.

@@ -1,6 +1,7 @@
-// Package streams provides the stream-reading code that packages consume and feed share:
-// connections, the partition reader, start positions, rate limits, lag measurement, and the
-// reported consumer states.
+// Package streams reads the streams of tables. A Stream holds the connection and discovers partitions. A
+// Reader fetches the records of one partition, retries, applies the rate limit, and hands the records to
+// a Sink: a consuming segment (package consume) or committed blocks (package feed). A Progress reports
+// how far the sink has come.
 package streams
 
 import (
@@ -16,26 +17,34 @@ import (
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
+// Config configures the reading of streams. The fields are described in server.Config.
+type Config struct {
+	OpenSource        OpenSource
+	DiscoveryInterval time.Duration
+	StuckAfter        time.Duration
+	// Scheduler shares the CPUs between readers that are catching up and long-running queries.
+	Scheduler *resource.CPUScheduler
+}
+
 // Table is the ingestion state that a table's consumers and its feeder share. It is safe for
 // concurrent use.
 type Table struct {
+	Config
 	// Ctx is canceled when the table is dropped or the server closes.
 	Ctx context.Context
 	// BacklogCPU is the CPU time that the table has spent catching up on its stream. The CPU scheduler
 	// uses it to prioritize work.
 	BacklogCPU resource.CPUUsage
 	Fields     FieldUsage
-	Lag        LagProbe
 
 	env        *instance.Env
-	connect    OpenSource
 	definition atomic.Pointer[schema.Table]
 }
 
 // NewTable returns the state of a table that is ingested until ctx is canceled.
-func NewTable(ctx context.Context, env *instance.Env, def *schema.Table, open OpenSource, scheduler *resource.CPUScheduler) *Table {
-	t := &Table{Ctx: ctx, env: env, connect: open}
-	t.BacklogCPU.Scheduler, t.BacklogCPU.Done, t.BacklogCPU.Backlog = scheduler, ctx.Done(), true
+func NewTable(ctx context.Context, env *instance.Env, def *schema.Table, cfg Config) *Table {
+	t := &Table{Config: cfg, Ctx: ctx, env: env}
+	t.BacklogCPU.Scheduler, t.BacklogCPU.Done, t.BacklogCPU.Backlog = cfg.Scheduler, ctx.Done(), true
 	t.definition.Store(def)
 	return t
 }
@@ -45,16 +54,6 @@ func (t *Table) Def() *schema.Table { return t.definition.Load() }
 
 // SetDef replaces the definition of the table.
 func (t *Table) SetDef(def *schema.Table) { t.definition.Store(def) }
-
-// WithCPUSlot calls f while holding a slot from the CPU scheduler. It is used to process batches
-// while a partition is catching up.
-func (t *Table) WithCPUSlot(f func() error) error {
-	w := resource.Worker{Usage: &t.BacklogCPU}
-	w.Begin()
-	defer w.Leave()
-	defer w.End()
-	return f()
-}
 
 // OpenSource opens the stream of a table.
 type OpenSource func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error)
@@ -70,13 +69,17 @@ const GapRecheck = 10 * time.Second
 // OpenStream opens a new connection to the external stream in def. An S3 source records the files
 // that it has listed in a ledger, which its offsets refer to. A table's branches share that ledger,
 // because they start from the table's offsets.
-func (t *Table) OpenStream(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, []string, error) {
+func (t *Table) OpenStream(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, error) {
 	if def.Config.Stream.Kind == "s3" {
 		table := t.env.View.State().Tables[def.ID]
 		if table == nil {
-			return nil, nil, instance.ErrNoTable
+			return nil, instance.ErrNoTable
 		}
 		ctx = bucket.WithLedger(ctx, t.env.DeepStore, clusterstate.LedgerPrefix+table.Lineage()+"/")
 	}
-	return t.connect(ctx, def.Config.Stream, ev)
+	src, warnings, err := t.OpenSource(ctx, def.Config.Stream, ev)
+	for _, w := range warnings {
+		t.env.Log.Info("stream configuration warning", "table", def.Name, "warning", w)
+	}
+	return src, err
 }

@@ -1,4 +1,4 @@
-package consume
+package streams
 
 import (
 	"sync"
@@ -9,22 +9,20 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // Eight partitions with a backlog share two CPU slots, and a caught-up partition does not wait for
 // them.
 func TestBacklogsShareCPUSlots(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		rt := &tableRuntime{Table: &streams.Table{BacklogCPU: resource.CPUUsage{Scheduler: resource.NewCPUScheduler(2), Backlog: true}}}
+		s := &Stream{table: &Table{BacklogCPU: resource.CPUUsage{Scheduler: resource.NewCPUScheduler(2), Backlog: true}}}
 		start := time.Now()
 		batch := func() error {
 			time.Sleep(time.Second)
 			return nil
 		}
 		read := func(lag int64, want time.Duration) {
-			c := &Consumer{rt: rt}
-			if err := c.withCPUSlot(&ingest.RawBatch{Lag: lag}, batch); err != nil || want > 0 && time.Since(start) != want {
+			if err := s.NewReader(0).WithCPUSlot(&ingest.RawBatch{Lag: lag}, batch); err != nil || want > 0 && time.Since(start) != want {
 				t.Errorf("%d records behind: done after %v, %v", lag, time.Since(start), err)
 			}
 		}

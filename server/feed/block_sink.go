@@ -1,0 +1,275 @@
+package feed
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// blockSink decodes the records of one stream partition and passes the rows to the batcher.
+type blockSink struct {
+	f           *feeder
+	ctx         context.Context
+	stop        context.CancelFunc
+	part        ingest.Partition
+	at          *pb.StreamPosition // stream position after the last records sent to the batcher
+	dec         ingest.Decoder
+	out         ingest.Decoded
+	marker      *markerDetector
+	reader      *streams.Reader
+	progress    *streams.Progress
+	switchTimer streams.SwitchTimer
+	flushed     atomic.Bool // the reader has stopped, and its parts are committed or discarded
+	versions    versionTracker
+	// unmatched counts the record fields without a matching column that have already been reported
+	// to FieldUsage.
+	unmatched int
+}
+
+// feedPart holds the rows decoded from consecutive records of one partition.
+type feedPart struct {
+	from, to *pb.StreamPosition
+	rows     *column.Batch // the rows, if the records are change events; split by bucket just before the commit
+	buckets  []bucketRows  // the rows by hash bucket, if the records are not change events
+	n        int           // row count
+	rejected writelog.RejectedRecords
+	gaps     []*pb.Gap
+	ends     bool // a commit marker follows the records
+	message  string
+	changeEvents
+	progress *streams.Progress
+	summary  *streams.BatchSummary // nil if the part only moves the position
+}
+
+// report records in the partition's progress that the part has been committed.
+func (p *feedPart) report() {
+	if p.summary != nil {
+		p.summary.Rejected = p.rejected
+		p.progress.Record(p.summary)
+	}
+	if p.progress.SetOffset(p.to.OffsetText); p.to.Done {
+		p.progress.SetState(streams.ConsumerEnded, nil)
+	}
+}
+
+// size returns the memory used by the rows, in bytes.
+func (p *feedPart) size() (n int64) {
+	if p.rows != nil {
+		n += column.MemoryBytes(p.rows.Cols)
+	}
+	for _, x := range p.buckets {
+		n += x.rows.MemoryBytes()
+		for _, b := range x.blocks {
+			n += int64(len(b.data))
+		}
+	}
+	return n
+}
+
+func (f *feeder) newBlockSink(p ingest.Partition, at *pb.StreamPosition) (r *blockSink, err error) {
+	r = &blockSink{f: f, part: p, at: at, reader: f.feed.Stream.NewReader(p.ID), progress: f.feed.progressOf(at)}
+	r.progress.SetState(streams.ConsumerCatchingUp, nil)
+	r.progress.SetWaiting(false) // the time between sessions is no silence of the stream
+	if r.dec, err = f.rules.decoder(); err != nil {
+		return nil, err
+	}
+	r.marker, err = newMarkerDetector(f.table.Config.Stream.Commits.Marker)
+	return r, err
+}
+
+// Start implements streams.Sink.
+func (r *blockSink) Start(ctx context.Context) (at ingest.Position, ready bool, err error) {
+	_, err = r.reader.Connect(ctx)
+	return ingest.Position{Stream: r.at.Stream, Offset: ingest.Offset(r.at.Offset), Mark: r.at.Mark}, err == nil, err
+}
+
+// Prepare implements streams.Sink.
+func (r *blockSink) Prepare(context.Context) (time.Duration, error) {
+	return r.reader.PollTimeout(r.f.svc.ElectionInterval), nil
+}
+
+// CaughtUp implements streams.Sink.
+func (r *blockSink) CaughtUp() {}
+
+// Interrupted implements streams.Sink.
+func (r *blockSink) Interrupted() bool { return false }
+
+// RateLimit implements streams.Sink.
+func (r *blockSink) RateLimit() float64 {
+	return r.f.table.Config.Stream.RowsPerSecond / float64(max(r.f.partitionCount.Load(), 1))
+}
+
+// position returns the commit position for an offset in the current stream.
+func (r *blockSink) position(at ingest.Offset, mark string) *pb.StreamPosition {
+	return &pb.StreamPosition{
+		Partition:  r.part.ID,
+		Offset:     []byte(at),
+		OffsetText: r.reader.FormatOffset(at),
+		Stream:     r.at.Stream,
+		Mark:       mark,
+		Moves:      r.at.Moves,
+	}
+}
+
+// decodeBytes limits the input that is decoded at once, because unnesting arrays can multiply its
+// size.
+const decodeBytes = 2 << 20
+
+// Append implements streams.Sink.
+func (r *blockSink) Append(_ context.Context, b *ingest.RawBatch) (records int, err error) {
+	r.switchTimer.Reset()
+	p := &feedPart{from: r.at}
+	var leading []*feedPart // change events that must be committed before the rows in p; see splitChanges
+	if b, p.message, p.ends = r.nextPiece(b); !p.ends {
+		err = r.reader.WithCPUSlot(b, func() (err error) {
+			begun, t := time.Now(), r.f.table
+			b = r.reader.Decode(r.dec, b, &r.out)
+			p.rejected = r.reader.Rejections(t, b, r.out.Rejected...)
+			r.unmatched = r.f.feed.Fields.Observe(t.Schema, &r.out, r.unmatched, begun)
+			if r.f.capturesChanges() {
+				leading = r.splitChanges(p, b, flatten(r.out.Runs, r.out.Rows.N))
+			} else {
+				err = p.setRows(t, r.out.Runs, r.out.Rows.N)
+			}
+			r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
+			// Record only the decoding time as usage. The rows are counted after the commit, when a
+			// consumer appends them to its segment.
+			r.f.env.Meter.Add(t, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()})
+			return err
+		})
+	}
+	if err != nil {
+		return 0, fmt.Errorf("partition %s at offset %s: %w", r.part.Name, r.at.OffsetText, err)
+	}
+	rows := p.n
+	for _, part := range leading {
+		if err := r.send(part); err != nil {
+			return 0, err
+		}
+		rows += part.n
+	}
+	summary := r.reader.Summarize(b, rows, p.rejected)
+	p.to, p.summary = r.position(b.Next, cmp.Or(b.Mark, r.at.Mark)), &summary
+	return len(b.Records), r.send(p)
+}
+
+// nextPiece returns the commit marker with which b begins, or else the records before the first marker,
+// up to about decodeBytes. The next fetch returns the rest of b.
+func (r *blockSink) nextPiece(b *ingest.RawBatch) (piece *ingest.RawBatch, message string, isMarker bool) {
+	n := 0
+	for size := 0; n < len(b.Records) && size < decodeBytes && !isMarker; n++ {
+		text, ok := r.marker.match(&b.Records[n])
+		if ok && n > 0 {
+			break
+		}
+		message, isMarker, size = text, ok, size+len(b.Records[n].Value)
+	}
+	if n < len(b.Records) {
+		var rest *ingest.RawBatch
+		b, rest = b.SplitAt(n)
+		r.reader.Unread(rest)
+	}
+	return b, message, isMarker
+}
+
+// send passes decoded rows to the batcher. It fails once the reader is stopped. The reader must
+// then exit, because the next part would cover the offsets of the unsent part without containing
+// its rows.
+func (r *blockSink) send(p *feedPart) error {
+	if p.to.LastRowBucket = r.at.LastRowBucket; p.rows != nil {
+		key := rowblock.KeyColumns(r.f.table, p.rows).Slice(p.n-1, p.n)
+		p.to.LastRowBucket = uint32(rowblock.BucketsOf(key, r.f.table.Buckets())[0])
+	}
+	p.progress = r.progress
+	r.progress.SetWaiting(true)
+	defer r.progress.SetWaiting(false)
+	select {
+	case r.f.parts <- p:
+		r.at = p.to
+		return nil
+	case <-r.ctx.Done():
+		return r.ctx.Err()
+	}
+}
+
+// Recover implements streams.Sink. It commits the end of a partition, and a gap if the stream was recreated
+// or the table skips expired records.
+func (r *blockSink) Recover(ctx context.Context, err error) error {
+	var out *ingest.OutOfRangeError
+	var other *ingest.ReplacedError
+	switch {
+	case errors.Is(err, ingest.ErrEndOfPartition):
+		done := r.position(ingest.Offset(r.at.Offset), r.at.Mark)
+		done.Done = true
+		return cmp.Or(r.send(&feedPart{from: r.at, to: done}), streams.ErrDone)
+	case errors.As(err, &other) && r.switchTimer.Confirm(other.Is): // stale Kafka brokers may still report a deleted topic
+		return r.skipTo(other.Start, other.Is, &pb.Gap{Missing: -1, Reason: "the stream was recreated"})
+	case !errors.As(err, &out):
+		return err
+	case out.Earliest > out.Wanted && r.f.table.Config.OnGap == schema.GapResume:
+		return r.skipTo(out.Earliest, r.at.Stream, &pb.Gap{Missing: out.Missing, Reason: out.Reason})
+	}
+	r.progress.SetState(streams.ConsumerStoppedGap, r.reader.GapError(out))
+	r.reader.Sleep(ctx, streams.GapRecheck)
+	return nil
+}
+
+// skipTo continues at another position and records the gap.
+func (r *blockSink) skipTo(to ingest.Offset, stream string, g *pb.Gap) error {
+	next := r.position(to, "")
+	next.Stream = stream
+	g.FromOffset, g.FromText, g.ToOffset, g.ToText = r.at.Offset, r.at.OffsetText, next.Offset, next.OffsetText
+	r.f.env.Log.Error("resuming ingestion after an offset gap", "table", r.f.table.Name, "partition", r.part.ID,
+		"from", g.FromText, "to", g.ToText, "missing", g.Missing)
+	return r.send(&feedPart{from: r.at, to: next, gaps: []*pb.Gap{g}})
+}
+
+// markerDetector recognizes the records that end a commit.
+type markerDetector struct {
+	quoted []byte // the marker key in JSON quotes
+	dec    ingest.Decoder
+	out    ingest.Decoded
+}
+
+// newMarkerDetector returns a detector of records that have the given JSON key, or nil if key is
+// empty.
+func newMarkerDetector(key string) (*markerDetector, error) {
+	if key == "" {
+		return nil, nil
+	}
+	s := &schema.Schema{Name: "marker", Fields: []schema.Field{{Name: key, Type: schema.JSON}}}
+	dec, err := decode.NewJSON(s, decode.Options{})
+	return &markerDetector{quoted: []byte(`"` + key + `"`), dec: dec}, err
+}
+
+// match reports whether a record is a marker, and returns its commit message.
+func (m *markerDetector) match(r *ingest.Record) (message string, ok bool) {
+	if m == nil || !bytes.Contains(r.Value, m.quoted) {
+		return "", false
+	}
+	m.dec.Decode([]ingest.Record{*r}, &m.out)
+	if m.out.Rows.N != 1 || m.out.Rows.Cols[0].IsNull(0) {
+		return "", false
+	}
+	if text := m.out.Rows.Cols[0].Bytes(0); text[0] == '"' {
+		if err := json.Unmarshal(text, &message); err != nil {
+			return "", false // unreachable: the decoder has validated the JSON
+		}
+	}
+	return message, true
+}

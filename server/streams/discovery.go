@@ -1,0 +1,139 @@
+package streams
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Listing is the result of one partition discovery.
+type Listing struct {
+	Source     ingest.Source
+	Partitions []ingest.Partition
+	Time       time.Time // when the partitions were requested
+}
+
+// Poll lists the stream's partitions periodically and on request, and passes them to register. It also
+// refreshes the retention, and checks for stalls and lag. While needed returns false, it leaves a
+// reachable stream disconnected. It returns when the table's context is canceled.
+func (s *Stream) Poll(needed func() bool, register func(Listing) error) {
+	var wait retry.Backoff
+	for s.table.Ctx.Err() == nil {
+		pause := alignedWait(time.Now(), s.table.DiscoveryInterval)
+		if !needed() && s.UnreachableSince().IsZero() {
+			s.Disconnect()
+			s.env.Health.Remove(s.healthKey())
+		} else if err := safego.Call(func() error { return s.poll(register) }); err != nil {
+			s.env.Log.Warn("could not list stream partitions", "table", s.table.Def().Name, "err", err)
+			s.setHealth(err)
+			pause = min(pause, wait.Next())
+		} else {
+			// A successful partition listing does not prove that records can be fetched, so report
+			// the stream as healthy only if no fetch has failed recently.
+			if s.sinceFetchError() >= min(s.table.DiscoveryInterval, errorWindow) {
+				s.setHealth(nil)
+			}
+			wait.Reset()
+		}
+		select {
+		case <-time.After(pause):
+		case <-s.changed:
+		case <-s.table.Ctx.Done():
+		}
+	}
+}
+
+// RequestDiscovery triggers partition discovery without blocking.
+func (s *Stream) RequestDiscovery() {
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Stream) poll(register func(Listing) error) error {
+	ctx, listing := s.table.Ctx, Listing{Time: time.Now()}
+	src, err := s.Acquire(ctx)
+	if err == nil {
+		defer src.Release()
+		listing.Source = src
+		listing.Partitions, err = src.Partitions(ctx)
+	}
+	if s.recordContact(err); err != nil {
+		return err
+	}
+	if err := register(listing); err != nil {
+		return err
+	}
+	if time.Since(s.retentionAt) > time.Minute {
+		s.retentionAt = time.Now()
+		ms, err := src.RetentionMillis(ctx)
+		if err != nil {
+			ms = -1
+		}
+		s.retention.Store(ms)
+	}
+	s.detectStuck(ctx, src)
+	s.probeLag(ctx, src)
+	return nil
+}
+
+// recordContact records whether a listing succeeded.
+func (s *Stream) recordContact(err error) {
+	s.statusMu.Lock()
+	defer s.statusMu.Unlock()
+	switch {
+	case err == nil:
+		s.unlistedSince = time.Time{}
+	case s.unlistedSince.IsZero():
+		s.unlistedSince = time.Now()
+	}
+}
+
+// UnreachableSince returns when partition listings began to fail, or zero if the last one succeeded.
+func (s *Stream) UnreachableSince() time.Time {
+	s.statusMu.Lock()
+	defer s.statusMu.Unlock()
+	return s.unlistedSince
+}
+
+// lagProbeTimeout bounds one round of lag measurements, which delays partition discovery.
+const lagProbeTimeout = 5 * time.Second
+
+// probeLag measures the lag of the partitions that are not being read.
+func (s *Stream) probeLag(ctx context.Context, src ingest.Source) {
+	ctx, cancel := context.WithTimeout(ctx, lagProbeTimeout)
+	defer cancel()
+	offsets := map[uint32]string{}
+	for _, p := range s.Tracked() {
+		// Skip stuck readers. The lag probe would repeat their failing read, and its retries
+		// would overwrite the STUCK state with RETRYING (see FetchRetry).
+		if r := p.describe(nil); !Fetching(r.State) && r.State != ConsumerStuck && !schema.IsWritePartition(r.Partition) {
+			offsets[r.Partition] = r.OffsetText
+		}
+	}
+	s.lag.Measure(ctx, src, offsets, time.Now().Add(3*s.table.DiscoveryInterval+lagProbeTimeout))
+}
+
+// ResolveStart returns the offset at which a table begins to read a new partition. Its initial partitions
+// start at the position that cfg specifies. Later ones start at their first record, so nothing written
+// between two listings is lost. createdAfter is a time in Unix ms before the partition was created, or 0.
+func (l Listing) ResolveStart(ctx context.Context, cfg *schema.StreamConfig, p ingest.Partition, initial bool, createdAfter int64) (ingest.Offset, error) {
+	start, err := ParseStart(cfg)
+	if err != nil {
+		return "", err
+	}
+	if start = PartitionStart(p, start); !initial || start.Kind == ingest.StartEarliest {
+		start = ingest.Start{Kind: ingest.StartEarliest, Timestamp: createdAfter}
+	}
+	offset, err := l.Source.Resolve(ctx, p.ID, start)
+	if err != nil {
+		return "", fmt.Errorf("could not find the start of partition %s: %w", p.Name, err)
+	}
+	return offset, nil
+}

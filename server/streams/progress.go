@@ -1,0 +1,285 @@
+package streams
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// Progress holds the state, offset and lag of a partition for heartbeats, system tables and queries. It
+// is safe for concurrent use.
+type Progress struct {
+	Partition uint32
+	stream    *Stream
+	reader    atomic.Pointer[Reader] // the partition's latest reader, or nil
+	stall     stall                  // owned by Stream.Poll
+	stuck     atomic.Bool            // reopening the stream did not help
+
+	mu        sync.Mutex // guards the fields below
+	table     string     // the table's name in the partition's gauges
+	lastState string     // the state in the last report
+	report    pb.ConsumerReport
+	rate      RateMeter
+	newest    int64     // stream timestamp of the newest visible record, µs
+	asOf      time.Time // when the stream last reported the lag; zero if never
+	// waiting is true while the reader is throttled or blocked by its sink, and so expects no response.
+	// resumedAt is when it started or last stopped waiting.
+	waiting   bool
+	resumedAt time.Time
+}
+
+// Track returns the progress of a partition that is about to be read from the given offset. segment is
+// the consuming segment that receives the rows, or "". The caller must call Untrack.
+func (s *Stream) Track(partition uint32, segment, offset string) *Progress {
+	def := s.table.Def()
+	p := &Progress{
+		Partition: partition, stream: s, table: def.Name, resumedAt: time.Now(),
+		report: pb.ConsumerReport{TableId: def.ID, Segment: segment, State: ConsumerCatchingUp, OffsetText: offset, LagRecords: -1, LagMillis: -1},
+	}
+	s.statusMu.Lock()
+	defer s.statusMu.Unlock()
+	s.tracked = append(s.tracked, p)
+	return p
+}
+
+// Tracked returns the progress of the partitions that this server reads.
+func (s *Stream) Tracked() []*Progress {
+	s.statusMu.Lock()
+	defer s.statusMu.Unlock()
+	return slices.Clone(s.tracked)
+}
+
+// Untrack ends the reports. Unless the partition has another reader, it also removes the partition's
+// gauges, which would keep a lag alert firing.
+func (p *Progress) Untrack() {
+	s := p.stream
+	s.statusMu.Lock()
+	s.tracked = slices.DeleteFunc(s.tracked, func(other *Progress) bool { return other == p })
+	succeeded := slices.ContainsFunc(s.tracked, func(other *Progress) bool { return other.Partition == p.Partition })
+	s.statusMu.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !succeeded {
+		s.env.Metrics.DeletePartition(p.table, p.Partition)
+	}
+}
+
+// BatchSummary is what reports and metrics need to know about a batch; see Reader.Summarize.
+type BatchSummary struct {
+	Offset        string // the offset after the batch
+	Records, Rows int
+	Rejected      writelog.RejectedRecords
+
+	end            string // the end offset of the partition, or "" if unknown
+	lag, lagMillis int64
+	backlog        bool
+	arrival        int64 // stream timestamp of the newest record, µs
+	fetchedAt      time.Time
+}
+
+// Record updates the report and the metrics after the sink has stored a batch.
+func (p *Progress) Record(b *BatchSummary) {
+	env, name, now := p.stream.env, p.stream.table.Def().Name, time.Now()
+	env.Metrics.Records.WithLabelValues(name).Add(float64(b.Records))
+	if x := b.Rejected; x.Count > 0 {
+		env.Metrics.Rejected.WithLabelValues(name, strconv.Itoa(int(p.Partition))).Add(float64(x.Count))
+		env.Log.Warn("records rejected", "table", name, "partition", p.Partition, "count", x.Count, "offset", x.List[0].Offset, "reason", x.List[0].Reason)
+	}
+	if b.arrival > 0 && !b.backlog { // a backlog would distort the freshness metric
+		env.Metrics.Freshness.WithLabelValues(name).Observe(max(now.Sub(time.UnixMicro(b.arrival)).Seconds(), 0))
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := &p.report
+	r.State, r.Error = ConsumerConsuming, ""
+	if b.backlog {
+		r.State = ConsumerCatchingUp
+	}
+	r.OffsetText, r.HighWatermarkText = b.Offset, cmp.Or(b.end, r.HighWatermarkText)
+	r.LagRecords, r.LagMillis = b.lag, b.lagMillis
+	r.Rows += uint64(b.Rows)
+	p.newest, p.asOf = max(p.newest, b.arrival), latest(p.asOf, b.fetchedAt)
+	p.rate.Add(now, int64(b.Rows))
+}
+
+// recordIdleFetch records a fetch that returned no records. heard is when the stream last responded. The
+// caller must obtain it before the fetch, because a later response may carry unprocessed records.
+// The reader returns to CONSUMING if it was catching up, or was retrying and has had no recent
+// error. caughtUp is called, with p.mu held, if the stream is healthy and has no more records.
+func (p *Progress) recordIdleFetch(heard time.Time, tracked bool, caughtUp func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	faulty := p.stream.sinceFetchError() < errorWindow
+	if tracked || !faulty {
+		p.asOf = latest(p.asOf, heard)
+	}
+	if p.asOf.IsZero() {
+		return // the stream has never responded
+	}
+	if !faulty {
+		caughtUp()
+	}
+	responsive := time.Since(p.asOf) < errorWindow
+	if p.report.State == ConsumerCatchingUp || p.report.State == ConsumerRetrying && !faulty ||
+		p.report.State == ConsumerNoPartition && responsive {
+		p.report.State, p.report.Error = ConsumerConsuming, ""
+	}
+}
+
+// SetWaiting records whether the reader is waiting for something other than the stream. That time does
+// not count as silence of the stream.
+func (p *Progress) SetWaiting(waiting bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiting, p.resumedAt = waiting, time.Now()
+}
+
+// silence returns how long the reader has been expecting a response. The caller holds p.mu.
+func (p *Progress) silence(now time.Time) time.Duration {
+	if p.waiting {
+		return 0
+	}
+	return now.Sub(latest(p.asOf, p.resumedAt))
+}
+
+// Silence returns how long the reader has been expecting a response, and whether it should be reading.
+func (p *Progress) Silence() (d time.Duration, reads bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	state := p.report.State
+	return p.silence(time.Now()), state == ConsumerConsuming || state == ConsumerCatchingUp || state == ConsumerRetrying
+}
+
+// adjustForSilence marks the lag in r as unknown if the stream has not responded recently. The
+// caller holds p.mu.
+func (p *Progress) adjustForSilence(r *pb.ConsumerReport, now time.Time) {
+	if p.asOf.IsZero() {
+		r.LagRecords, r.LagMillis = -1, -1
+	} else {
+		r.LastResponseMicros = p.asOf.UnixMicro()
+	}
+	since := p.silence(now)
+	if since < silenceTimeout {
+		return
+	}
+	r.LagRecords, r.LagMillis = -1, -1
+	if r.State == ConsumerConsuming || r.State == ConsumerCatchingUp {
+		r.State, r.Error = ConsumerRetrying, fmt.Sprintf("the stream has not responded for %v", since.Round(time.Second))
+	}
+}
+
+// SetState sets the state, and the error that explains it, which may be nil.
+func (p *Progress) SetState(state string, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.report.State = state
+	p.report.Error = ""
+	if err != nil {
+		p.report.Error = err.Error()
+	}
+}
+
+// Report returns the current report and updates the partition's gauges. It never contacts the stream, so
+// an outage cannot block heartbeats. sample, if not nil, adds the statistics of a consuming segment. It
+// runs with p.mu held, so the row count covers at least the reported offset.
+func (p *Progress) Report(sample func(*pb.ConsumerReport)) *pb.ConsumerReport {
+	r, m, name := p.describe(sample), p.stream.env.Metrics, p.stream.table.Def().Name
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.table != name { // the table was renamed
+		m.DeletePartition(p.table, p.Partition)
+		p.table = name
+	}
+	if m.PublishLag(name, r); sample != nil {
+		m.Memory.WithLabelValues(name, strconv.Itoa(int(p.Partition))).Set(float64(r.MemoryBytes))
+	}
+	return r
+}
+
+func (p *Progress) describe(sample func(*pb.ConsumerReport)) *pb.ConsumerReport {
+	now := time.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := &pb.ConsumerReport{
+		TableId: p.report.TableId, Partition: p.Partition, Segment: p.report.Segment, State: p.report.State,
+		OffsetText: p.report.OffsetText, HighWatermarkText: p.report.HighWatermarkText, LagRecords: p.report.LagRecords,
+		LagMillis: p.report.LagMillis, Error: p.report.Error, FreshnessMillis: -1, LossHorizonMillis: -1,
+		Rows: p.report.Rows, RowsPerSecond: p.rate.PerSecond(now),
+	}
+	if sample != nil {
+		sample(r)
+	}
+	if r.State == ConsumerConsuming && r.LagRecords < 0 && r.LagMillis < 0 {
+		r.LagRecords, r.LagMillis = 0, 0 // no batch yet, but the stream has responded without records
+	}
+	p.adjustForSilence(r, now)
+	if p.stuck.Load() {
+		r.State, r.Error = ConsumerStuck, "the stream has new records, but this server is not receiving them, even after reconnecting"
+	}
+	if p.lastState != r.State {
+		p.lastState, p.report.SinceMicros = r.State, now.UnixMicro()
+	}
+	r.SinceMicros = p.report.SinceMicros
+	if p.newest > 0 {
+		r.FreshnessMillis = max(now.Sub(time.UnixMicro(p.newest)).Milliseconds(), 0)
+	}
+	lagAge := now.Sub(p.asOf)
+	if p.stream.lag.Apply(r, now) {
+		lagAge = 0
+	}
+	r.LossHorizonMillis = LossHorizon(p.stream.retention.Load(), r, lagAge)
+	return r
+}
+
+// Failing reports whether the reader's last attempt to read ended with an error.
+func (p *Progress) Failing() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.report.Error != ""
+}
+
+// Offset returns the offset up to which the sink has stored the partition.
+func (p *Progress) Offset() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.report.OffsetText
+}
+
+// AtEnd reports whether the reader was at the end of the stream after the given time, and whether
+// it is paused or stopped.
+func (p *Progress) AtEnd(after time.Time) (end, halted bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := &p.report
+	end = (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0) && p.asOf.After(after)
+	halted = r.State == ConsumerStoppedGap || r.State == ConsumerPaused
+	return end, halted
+}
+
+// NewestMicros returns the stream timestamp of the newest visible record, or 0.
+func (p *Progress) NewestMicros() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.newest
+}
+
+// LagRecords returns the lag as of the last batch, or -1 if it is unknown.
+func (p *Progress) LagRecords() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.report.LagRecords
+}
+
+// SetOffset sets the offset without a batch, for example after recovery from a journal.
+func (p *Progress) SetOffset(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.report.OffsetText = text
+}

@@ -41,10 +41,11 @@ func TestServerMissesDrop(t *testing.T) {
 	})
 }
 
-// The unsealed rows of a dropped table outlive their server and the collection of block objects.
+// The unsealed rows of a dropped table outlive their server and their leases.
 func TestUndropOnNewServer(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newArchivedCluster(t)
+		c.call("POST", "/cluster/configs", []byte(`{"alluvium.restore.window":"24h"}`))
 		rows := c.write()
 		c.exec("DROP TABLE w")
 		c.replaceServer()

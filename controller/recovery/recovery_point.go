@@ -118,11 +118,10 @@ func (r *recoveryPoint) load() (index uint64, t time.Time, problem string) {
 	return r.index, r.time, r.problem
 }
 
-// IsArchived reports whether a restore would include the log entry at an index. It is true without
-// a deep store, where there is nothing to wait for.
+// IsArchived reports whether a restore would include the log entry at an index.
 func (arc *Archive) IsArchived(index uint64) bool {
 	archived, _, _ := arc.recovery.load()
-	return arc.DeepStore == nil || index <= archived && !arc.Forked()
+	return index <= archived && !arc.Forked()
 }
 
 // Forked reports whether the leader has found another history of this cluster in the deep store.

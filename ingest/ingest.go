@@ -49,8 +49,8 @@ type Position struct {
 // the reader's next Fetch.
 type Record struct {
 	Key []byte
-	// Value is nil for a tombstone, which deletes its key in a compacted topic. A tombstone
-	// produces neither a row nor an error.
+	// Value is nil for a tombstone, which deletes its key in a compacted topic. A Decoder of
+	// package decode turns it into neither a row nor an error.
 	Value []byte
 	// Timestamp is the stream's record timestamp, µs since 1970.
 	Timestamp int64
@@ -59,6 +59,9 @@ type Record struct {
 	RejectReason string
 	// Schema is the registry schema that Value refers to, or nil.
 	Schema *WriterSchema
+	// KeySchema is the registry schema that Key refers to, or nil. It is set only for tombstones and
+	// change events.
+	KeySchema *WriterSchema
 	// Meta is nil unless the stream's config enables metadata.
 	Meta *Metadata
 	// File is set if the record is a row of a file.
@@ -299,7 +302,8 @@ const (
 	ChangeUpdate ChangeOp = iota
 	ChangeInsert
 	ChangeDelete
-	ChangeTruncate // the source table was truncated; decoded as one row without values
+	ChangeTruncate  // the source table was truncated; decoded as one row without values
+	ChangeTombstone // a record without a value, which Debezium sends after a delete event or in its place
 )
 
 // Change holds the metadata of a change data capture (CDC) event.
@@ -307,6 +311,11 @@ type Change struct {
 	Op ChangeOp
 	// Time is the commit time in the source, in µs since 1970, or else the record's timestamp.
 	Time int64
+	// Position is the event's position in the source's log, or "" if the event does not have one. The
+	// positions of one source compare bytewise.
+	Position string
+	// KeyOnly is set for a delete event that has no row, so that only the record's key identifies the row.
+	KeyOnly bool
 	// Unchanged lists the columns whose values the event omits because they did not change.
 	// Their decoded values are meaningless.
 	Unchanged []int

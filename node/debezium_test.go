@@ -2,6 +2,7 @@ package node
 
 import (
 	"bufio"
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -97,14 +99,13 @@ func awaitTextRows(t *testing.T, conn *pgx.Conn, sql string, want ...string) {
 func TestDebeziumChanges(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "notes"), kfake.SeedTopics(2, "split"))
+	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "notes"))
 	c := newBatchCluster(t)
 	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s"}`), nil)
 	c.do("DELETE", "/tables/sales", nil, nil)
 	conn := c.connect()
 	const columns = "id int PRIMARY KEY, at timestamp, body text NOT NULL, __deleted boolean"
-	script(t, conn, streamTableSQL("sales", columns, brokers, "notes", cdcOptions+", time_column = at"),
-		streamTableSQL("split", columns, brokers, "split", cdcOptions))
+	script(t, conn, streamTableSQL("sales", columns, brokers, "notes", cdcOptions+", time_column = at"))
 	// Give delete and truncate events the same date as the rows (2020-01-01), so that all segments
 	// cover one day and can be merged.
 	const source = `"source":{"ts_ms":1577836800000}`
@@ -126,8 +127,8 @@ func TestDebeziumChanges(t *testing.T) {
 		c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", sealed)
 	}
 	f([]string{put("r", 1, 9, "a"), put("r", 2, 9, "b"), put("r", 3, 9, "c")}, "1|9|a", "2|9|b", "3|9|c")
-	f([]string{put("u", 1, 8, omitted), put("u", 9, 9, omitted), remove(3), remove(2)}, "1|8|a")
-	f([]string{put("c", 4, 9, omitted)}, "1|8|a", "4|9|b")
+	f([]string{put("u", 1, 8, omitted), put("u", 9, 9, omitted), remove(3)}, "1|8|a", "2|9|b")
+	f([]string{remove(2), put("c", 4, 9, omitted)}, "1|8|a", "4|9|b")
 	f([]string{truncate, put("c", 1, 1, "new")}, "1|1|new")
 	awaitTextRows(t, conn, "SELECT offset_text, left(reason, 42) FROM system.ingestion_errors", "4|body: the event omits this unchanged value")
 	for hour := 5; hour > 0; hour-- { // enough segments for a merge
@@ -136,10 +137,6 @@ func TestDebeziumChanges(t *testing.T) {
 	c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"sales"}`)
 	c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", 2)
 	awaitTextRows(t, conn, query, "1|1|new")
-
-	produceValues(t, producer, "split", truncate)
-	awaitTextRows(t, conn, "SELECT reason FROM system.ingestion_errors WHERE table_name LIKE 'split%'",
-		"TRUNCATE is not supported for a stream with more than one partition")
 
 	conn.Close(t.Context())
 	c.restart()
@@ -215,7 +212,7 @@ func randomSourceChange(rng *rand.Rand, table string, mayTruncate bool) string {
 }
 
 // relayDebezium runs the connector and copies its events to Kafka. It returns after the first event.
-// Apart from enabling TRUNCATE events, the connector has its default settings.
+// Apart from enabling TRUNCATE events and flattening those of one table, the connector has its default settings.
 func relayDebezium(t *testing.T, producer *kgo.Client) {
 	properties := filepath.Join(t.TempDir(), "connector.properties")
 	if err := os.WriteFile(properties, fmt.Appendf(nil, `name=test
@@ -228,6 +225,13 @@ database.dbname=postgres
 plugin.name=pgoutput
 topic.prefix=shop
 skipped.operations=none
+predicates=flat
+predicates.flat.type=org.apache.kafka.connect.transforms.predicates.TopicNameMatches
+predicates.flat.pattern=shop.public.flat
+transforms=flatten
+transforms.flatten.type=io.debezium.transforms.ExtractNewRecordState
+transforms.flatten.predicate=flat
+transforms.flatten.delete.tombstone.handling.mode=tombstone
 `, *debeziumPort), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -248,7 +252,10 @@ skipped.operations=none
 		defer close(done)
 		for more := started; more; more = lines.Scan() {
 			fields := strings.SplitN(lines.Text(), "\t", 3)
-			r := &kgo.Record{Topic: fields[0], Key: []byte(fields[1])}
+			r := &kgo.Record{Topic: fields[0]}
+			if fields[1] != "" {
+				r.Key = []byte(fields[1])
+			}
 			if fields[2] != "" {
 				r.Value = []byte(fields[2])
 			}
@@ -262,8 +269,8 @@ skipped.operations=none
 	}
 }
 
-// TestDebeziumConnector compares tables with their PostgreSQL sources after random changes. One has
-// the default replica identity and one partition, the other REPLICA IDENTITY FULL and three.
+// TestDebeziumConnector compares tables with their PostgreSQL sources after random changes. The topic
+// of items has one partition, and the others start with three and gain one. The events of flat are flattened.
 // Each source fills an upsert table and a system-versioned table.
 func TestDebeziumConnector(t *testing.T) {
 	if *debeziumJars == "" {
@@ -274,7 +281,7 @@ func TestDebeziumConnector(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer source.Close(t.Context())
-	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "shop.public.items"), kfake.SeedTopics(3, "shop.public.spread"))
+	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "shop.public.items"), kfake.SeedTopics(3, "shop.public.spread", "shop.public.flat"))
 	c := newBatchCluster(t)
 	conn := c.connect()
 	columns, names := "id int PRIMARY KEY", "id"
@@ -284,7 +291,7 @@ func TestDebeziumConnector(t *testing.T) {
 	names = strings.Replace(names, "doc", "doc::jsonb", 1) // a stream table stores jsonb as json
 	rng := rand.New(rand.NewPCG(*debeziumSeed, 0))
 	script(t, source, fmt.Sprintf("SELECT setseed(%f)", rng.Float64()))
-	tables := []string{"items", "spread"}
+	tables := []string{"items", "spread", "flat"}
 	for _, table := range tables {
 		script(t, source, fmt.Sprintf("CREATE TABLE %s (%s)", table, columns))
 		for _, long := range []string{"body", "raw", "doc", "tags", "counts"} {
@@ -294,10 +301,10 @@ func TestDebeziumConnector(t *testing.T) {
 		history := streamTableSQL(table+"_history", columns, brokers, "shop.public."+table, "stream.decoder = debezium")
 		script(t, conn, strings.Replace(history, "WITH", "WITH SYSTEM VERSIONING WITH", 1))
 	}
-	script(t, source, "ALTER TABLE spread REPLICA IDENTITY FULL")
+	script(t, source, "ALTER TABLE flat REPLICA IDENTITY FULL") // a flattened key change does not say which row had the omitted values
 	change := func(n int) {
 		for range n {
-			script(t, source, randomSourceChange(rng, "items", true), randomSourceChange(rng, "spread", false))
+			script(t, source, randomSourceChange(rng, "items", true), randomSourceChange(rng, "spread", true), randomSourceChange(rng, "flat", false))
 		}
 	}
 	compare := func() {
@@ -318,6 +325,13 @@ func TestDebeziumConnector(t *testing.T) {
 	const rounds = 10
 	for round := range rounds {
 		change(*debeziumChanges / rounds)
+		if round == 2 { // add partitions while events are arriving
+			added, err := kadm.NewClient(producer).UpdatePartitions(t.Context(), 4, "shop.public.spread", "shop.public.flat")
+			if err = cmp.Or(err, added.Error()); err != nil {
+				t.Fatal(err)
+			}
+			producer.ForceMetadataRefresh()
+		}
 		if round%3 == 0 { // seal the segments while events are arriving
 			c.do("POST", "/tables/items/forceCommit", nil, nil)
 		}

@@ -287,10 +287,9 @@ func TestOmittedValuesInRemoteBuckets(t *testing.T) {
 			emit("u", id, 1, omitted)
 		}
 		for id := range keys {
-			// Change each primary key with a delete and an insert, and put a commit between the two
-			// events.
+			// Change each primary key with a delete and an insert, more than a commit interval apart.
 			emit("d", id, 0, "")
-			eventually(t, "the delete is committed", func() bool { return f.lag() == 0 })
+			time.Sleep(300 * time.Millisecond)
 			emit("c", id+100, 2, omitted)
 		}
 		awaitResult(t, f.conn, "SELECT count(*), count(*) FILTER (WHERE n = 2 AND body = 'body' || id - 100) FROM fed", fmt.Sprintln(keys, keys))

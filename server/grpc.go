@@ -177,7 +177,7 @@ func (g grpcServer) ReadBucket(r *pb.ReadBucketRequest, out grpc.ServerStreaming
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
-	return api.ToStatus(g.s.feeds.ReadBucket(out.Context(), f.Leaf, schema.Bucket(r.Bucket), r.Commit, sendBatches(out)))
+	return api.ToStatus(g.s.feeds.ReadBucket(out.Context(), f.Leaf, schema.Bucket(r.Bucket), r.Index, sendBatches(out)))
 }
 
 // Exchange implements pb.ServerServer.

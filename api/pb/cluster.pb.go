@@ -2166,9 +2166,6 @@ type Segment struct {
 	VisibleIndex   uint64 `protobuf:"varint,54,opt,name=visible_index,json=visibleIndex,proto3" json:"visible_index,omitempty"`
 	RetiredIndex   uint64 `protobuf:"varint,55,opt,name=retired_index,json=retiredIndex,proto3" json:"retired_index,omitempty"`
 	RetiredWritten uint64 `protobuf:"varint,56,opt,name=retired_written,json=retiredWritten,proto3" json:"retired_written,omitempty"` // total rows written to the table's buckets at retirement
-	// The stream had no other partition when the segment was opened. Some change events are accepted
-	// only then, and a replay must decide as the first reading did.
-	SolePartition bool `protobuf:"varint,87,opt,name=sole_partition,json=solePartition,proto3" json:"sole_partition,omitempty"`
 	// The servers that lost the segment while it was consuming, without handing over their rows. Their
 	// journals may hold records that have since expired from the stream.
 	FormerReplicas []string `protobuf:"bytes,88,rep,name=former_replicas,json=formerReplicas,proto3" json:"former_replicas,omitempty"`
@@ -2559,13 +2556,6 @@ func (x *Segment) GetRetiredWritten() uint64 {
 		return x.RetiredWritten
 	}
 	return 0
-}
-
-func (x *Segment) GetSolePartition() bool {
-	if x != nil {
-		return x.SolePartition
-	}
-	return false
 }
 
 func (x *Segment) GetFormerReplicas() []string {
@@ -4476,11 +4466,10 @@ type StreamPosition struct {
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset        []byte                 `protobuf:"bytes,2,opt,name=offset,proto3" json:"offset,omitempty"` // offset of the next record to ingest
 	OffsetText    string                 `protobuf:"bytes,3,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
-	Stream        string                 `protobuf:"bytes,4,opt,name=stream,proto3" json:"stream,omitempty"`                                       // identity of the stream; see Partition.stream
-	Mark          string                 `protobuf:"bytes,5,opt,name=mark,proto3" json:"mark,omitempty"`                                           // record fingerprint for streams without an identity; see ingest.Position.Mark
-	Done          bool                   `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`                                          // the stream partition is closed and has been fully consumed
-	Moves         uint32                 `protobuf:"varint,7,opt,name=moves,proto3" json:"moves,omitempty"`                                        // number of times that an operator has changed the offset
-	LastRowBucket uint32                 `protobuf:"varint,8,opt,name=last_row_bucket,json=lastRowBucket,proto3" json:"last_row_bucket,omitempty"` // change data capture only: the bucket of the last row before offset
+	Stream        string                 `protobuf:"bytes,4,opt,name=stream,proto3" json:"stream,omitempty"` // identity of the stream; see Partition.stream
+	Mark          string                 `protobuf:"bytes,5,opt,name=mark,proto3" json:"mark,omitempty"`     // record fingerprint for streams without an identity; see ingest.Position.Mark
+	Done          bool                   `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`    // the stream partition is closed and has been fully consumed
+	Moves         uint32                 `protobuf:"varint,7,opt,name=moves,proto3" json:"moves,omitempty"`  // number of times that an operator has changed the offset
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4560,13 +4549,6 @@ func (x *StreamPosition) GetDone() bool {
 func (x *StreamPosition) GetMoves() uint32 {
 	if x != nil {
 		return x.Moves
-	}
-	return 0
-}
-
-func (x *StreamPosition) GetLastRowBucket() uint32 {
-	if x != nil {
-		return x.LastRowBucket
 	}
 	return 0
 }
@@ -17902,7 +17884,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06change\x18\x06 \x01(\tR\x06change\x124\n" +
 	"\x06schema\x18\xa4\x03 \x01(\v2\x1b.alluvium.cluster.v1.SchemaR\x06schema\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\x85\x0e\n" +
+	"configJson\"\xde\r\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -17960,8 +17942,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0edelete_bitmaps\x185 \x03(\v2!.alluvium.cluster.v1.DeleteBitmapR\rdeleteBitmaps\x12#\n" +
 	"\rvisible_index\x186 \x01(\x04R\fvisibleIndex\x12#\n" +
 	"\rretired_index\x187 \x01(\x04R\fretiredIndex\x12'\n" +
-	"\x0fretired_written\x188 \x01(\x04R\x0eretiredWritten\x12%\n" +
-	"\x0esole_partition\x18W \x01(\bR\rsolePartition\x12'\n" +
+	"\x0fretired_written\x188 \x01(\x04R\x0eretiredWritten\x12'\n" +
 	"\x0fformer_replicas\x18X \x03(\tR\x0eformerReplicas\x12\x1f\n" +
 	"\n" +
 	"encryption\x18\x82\x01 \x01(\tR\n" +
@@ -18148,7 +18129,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x10stream_positions\x183 \x03(\v2#.alluvium.cluster.v1.StreamPositionR\x0fstreamPositions\x12\"\n" +
 	"\fpurged_index\x18\xc0\x02 \x01(\x04R\vpurgedIndex\x12 \n" +
 	"\vwiped_index\x18\xc1\x02 \x01(\x04R\n" +
-	"wipedIndex\"\xe5\x01\n" +
+	"wipedIndex\"\xbd\x01\n" +
 	"\x0eStreamPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\fR\x06offset\x12\x1f\n" +
@@ -18157,8 +18138,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06stream\x18\x04 \x01(\tR\x06stream\x12\x12\n" +
 	"\x04mark\x18\x05 \x01(\tR\x04mark\x12\x12\n" +
 	"\x04done\x18\x06 \x01(\bR\x04done\x12\x14\n" +
-	"\x05moves\x18\a \x01(\rR\x05moves\x12&\n" +
-	"\x0flast_row_bucket\x18\b \x01(\rR\rlastRowBucket\"\xa9\x01\n" +
+	"\x05moves\x18\a \x01(\rR\x05moves\"\xa9\x01\n" +
 	"\vOffsetRange\x127\n" +
 	"\x04from\x18\x01 \x01(\v2#.alluvium.cluster.v1.StreamPositionR\x04from\x123\n" +
 	"\x02to\x18\x02 \x01(\v2#.alluvium.cluster.v1.StreamPositionR\x02to\x12,\n" +

@@ -1230,14 +1230,14 @@ func (x *FeederStatusRequest) GetStatus() *FeederStatus {
 	return nil
 }
 
-// ReadBucketRequest runs a fragment over one bucket of a temporal table. The replica chooses the
+// ReadBucketRequest runs a fragment over one bucket of a temporal or upsert table. The replica chooses the
 // segments, because other servers do not know them.
 type ReadBucketRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	Fragment        []byte                 `protobuf:"bytes,2,opt,name=fragment,proto3" json:"fragment,omitempty"`
 	Bucket          uint32                 `protobuf:"varint,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Commit          uint64                 `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"`                       // the replica waits for the rows up to this commit
+	Index           uint64                 `protobuf:"varint,4,opt,name=index,proto3" json:"index,omitempty"`                         // the replica waits for the rows committed up to this log index
 	ClusterId       string                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // the caller's cluster ID
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1294,9 +1294,9 @@ func (x *ReadBucketRequest) GetBucket() uint32 {
 	return 0
 }
 
-func (x *ReadBucketRequest) GetCommit() uint64 {
+func (x *ReadBucketRequest) GetIndex() uint64 {
 	if x != nil {
-		return x.Commit
+		return x.Index
 	}
 	return 0
 }
@@ -1531,12 +1531,12 @@ const file_pb_server_proto_rawDesc = "" +
 	"backlogged\"{\n" +
 	"\x13FeederStatusRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x129\n" +
-	"\x06status\x18\x02 \x01(\v2!.alluvium.cluster.v1.FeederStatusR\x06status\"\xa9\x01\n" +
+	"\x06status\x18\x02 \x01(\v2!.alluvium.cluster.v1.FeederStatusR\x06status\"\xa7\x01\n" +
 	"\x11ReadBucketRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1a\n" +
 	"\bfragment\x18\x02 \x01(\fR\bfragment\x12\x16\n" +
-	"\x06bucket\x18\x03 \x01(\rR\x06bucket\x12\x16\n" +
-	"\x06commit\x18\x04 \x01(\x04R\x06commit\x12\x1d\n" +
+	"\x06bucket\x18\x03 \x01(\rR\x06bucket\x12\x14\n" +
+	"\x05index\x18\x04 \x01(\x04R\x05index\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x05 \x01(\tR\tclusterId\"\xa2\x01\n" +
 	"\rExchangeChunk\x12)\n" +

@@ -61,8 +61,10 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 		case s == nil:
 		case s.Writable && cfg.Upsert == nil:
 			v.fail("tableIndexConfig.streamConfigs: %s requires an upsertConfig; add one to allow SQL writes to this table", keyWritable)
-		case s.Commits != (schema.StreamCommits{}) && (!s.Writable || s.Commits.Op != ""):
+		case s.Commits != (schema.StreamCommits{}) && (cfg.Source() == schema.SourceStream || s.Commits.Op != ""):
 			v.fail("tableIndexConfig.streamConfigs: alluvium.commit.* and alluvium.op apply only to temporal tables (temporalConfig)")
+		case s.Commits.Marker != "" && cfg.ReadsChanges():
+			v.fail("tableIndexConfig.streamConfigs: stream.commit_marker is not supported with the debezium decoder")
 		}
 		return
 	}

@@ -48,11 +48,11 @@ type purgeProgress struct {
 // filtered is true and the table filters out the erased values during ingestion.
 func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, filtered bool) error {
 	filtered = filtered && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
-	if def.MergesRows() && tab.Pause == nil && !filtered {
+	if (def.MergesRows() || def.Config.AppliesChanges()) && tab.Pause == nil && !filtered {
 		feature := "several comparison columns"
 		if def.Config.PartialUpsert() {
 			feature = "partial upserts"
-		} else if def.Config.MergesChanges() {
+		} else if def.Config.AppliesChanges() {
 			feature = "change events that omit unchanged values"
 		}
 		return apierr.Conflict("cannot purge table %q while it is ingesting: it uses %s, which could copy purged values into new rows; "+

@@ -25,19 +25,8 @@ func (t *tx) openSegment(tab *pb.Table, seg *pb.Segment) *pb.Segment {
 	seg.Status = pb.SegmentStatus_SEGMENT_CONSUMING
 	seg.SchemaVersion = tab.SchemaVersion
 	seg.CreatedMicros, seg.VisibleIndex = t.cmd.TimeMicros, t.Index
-	seg.SolePartition = t.isSoleStreamPartition(tab.Id, seg.Partition)
 	t.setSegment(seg)
 	return seg
-}
-
-// isSoleStreamPartition reports whether a partition is the only one of the table's stream.
-func (s *State) isSoleStreamPartition(tableID, partition uint32) bool {
-	for p := range s.TablePartitions(tableID) {
-		if p.Id != partition && isStreamPartition(p.Id) {
-			return false
-		}
-	}
-	return isStreamPartition(partition)
 }
 
 func isStreamPartition(id uint32) bool {

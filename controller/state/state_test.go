@@ -363,18 +363,6 @@ func TestShards(t *testing.T) {
 	}
 }
 
-// Whether a segment's partition was the only one must not change when the stream gets another.
-func TestSolePartitionIsFixedPerSegment(t *testing.T) {
-	m := newMachine(t)
-	id := m.table()
-	first := m.last(id, 0).Name
-	m.must(propose(id, partition(1)))
-	m.must(end(first, "010", 1))
-	if a, b, c := m.st.Segment(first), m.last(id, 0), m.last(id, 1); !a.SolePartition || b.SolePartition || c.SolePartition {
-		t.Errorf("before the new partition: %v; after it: %v, %v", a, b, c)
-	}
-}
-
 func TestLostFileIsReplacedOnce(t *testing.T) {
 	m := newMachine(t)
 	seg := m.last(m.table(), 0).Name

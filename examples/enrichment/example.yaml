@@ -8,7 +8,6 @@ records:
     {"before": {"id": 1, "name": "Ann", "city": "Bonn"}, "after": {"id": 1, "name": "Ann", "city": "Berlin"}, "op": "u", "source": {"ts_ms": 1717200003000}}
     {"before": {"id": 3, "name": "Eve", "city": "Rome"}, "after": null, "op": "d", "source": {"ts_ms": 1717200004000}}
     tombstone {"id": 3}
-    {"before": null, "after": {"id": 1, "name": "Ann", "city": "Bonn"}, "op": "r", "source": {"ts_ms": 1717200002500}}
 - topic: orders
   record: |
     {"id": 10, "customer": 1, "amount": "19.99", "currency": "USD", "at": "2024-06-01T09:00:00Z", "address": 167772170}

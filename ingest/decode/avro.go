@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
@@ -213,12 +214,17 @@ func (d *jsonDecoder) planEnvelope(t *avroschema.Type) *avroEnvelope {
 		return slices.IndexFunc(t.Fields, func(f avroschema.Field) bool { return f.Name == name })
 	}
 	e := &avroEnvelope{fields: t.Fields, before: at("before"), after: at("after"), op: at("op"), source: at("source")}
-	if e.before < 0 || e.after < 0 || e.op < 0 || t.Fields[e.op].Type.Kind != avroschema.String {
+	if e.before < 0 || e.after < 0 || e.op < 0 || !isAvroText(t.Fields[e.op].Type) {
 		return nil
 	}
 	e.rows = [2]avroStep{d.planAvro(t.Fields[e.before].Type, &d.root), d.planAvro(t.Fields[e.after].Type, &d.root)}
 	e.starts = make([][]byte, len(t.Fields))
 	return e
+}
+
+// isAvroText reports whether t is a string, which may be optional.
+func isAvroText(t *avroschema.Type) bool {
+	return t.Kind == avroschema.String || slices.ContainsFunc(t.Options, func(o *avroschema.Type) bool { return o.Kind == avroschema.String })
 }
 
 // change decodes a Debezium event. row is false if the event produces no row.
@@ -231,12 +237,15 @@ func (r *avroRows) change() (row bool, reason string, err error) {
 		}
 	}
 	end := r.in.b
-	r.in.b = e.starts[e.op]
+	if r.in.b = e.starts[e.op]; r.in.resolve(e.fields[e.op].Type).Kind != avroschema.String {
+		return false, "the change event has no operation", nil
+	}
 	op, err := r.in.sized()
 	if err != nil || string(op) == opMessage {
 		return false, "", err
 	}
 	dbz := r.d.changes
+	dbz.source = r.sourceInfo()
 	kind := dbz.begin(op)
 	defer dbz.end()
 	body, at := &e.rows[1], e.after
@@ -244,56 +253,66 @@ func (r *avroRows) change() (row bool, reason string, err error) {
 		body, at = &e.rows[0], e.before
 	}
 	if kind != ingest.ChangeTruncate {
-		if r.in.b = e.starts[at]; r.nextIsNull(body.typ) {
-			return false, "the change event has no row in field " + e.fields[at].Name, nil
+		ahead := AvroReader{b: e.starts[at]}
+		switch r.in.b = ahead.b; ahead.resolve(body.typ).Kind {
+		case avroschema.Null:
+			reason = dbz.noRow(e.fields[at].Name)
+		case avroschema.String:
+			var document []byte
+			if document, err = ahead.sized(); err == nil {
+				reason = dbz.mongoDocument(document)
+			}
+		default:
+			reason, err = r.value(body, 1)
 		}
-		if reason, err = r.value(body, 1); reason != "" || err != nil {
+		if reason != "" || err != nil {
 			return false, reason, err
 		}
 	}
-	millis, known := r.commitTime()
 	r.in.b = end
-	return true, dbz.fillMetadata(op, millis, known), nil
+	return true, dbz.fillMetadata(op), nil
 }
 
-// commitTime returns source.ts_ms of the current change event, which is known to be well-formed.
-func (r *avroRows) commitTime() (millis int64, known bool) {
+// sourceInfo reads the source block of the current change event, which is known to be well-formed.
+func (r *avroRows) sourceInfo() (info sourceInfo) {
 	e := r.envelope
 	if e.source < 0 {
-		return 0, false
+		return info
 	}
 	var in AvroReader
 	in.Reset(e.starts[e.source])
-	resolve := func(t *avroschema.Type) *avroschema.Type {
-		if t.Kind != avroschema.Union {
-			return t
+	for _, f := range in.resolve(e.fields[e.source].Type).Fields {
+		var text []byte
+		var err error
+		switch t := in.resolve(f.Type); t.Kind {
+		case avroschema.String:
+			text, err = in.sized()
+		case avroschema.Int, avroschema.Long:
+			var v int64
+			v, err = in.long()
+			text = strconv.AppendInt(nil, v, 10)
+		default:
+			err = in.Skip(t, 1)
 		}
-		if i, err := in.Branch(t); err == nil {
-			return t.Options[i]
-		}
-		return t
-	}
-	for _, f := range resolve(e.fields[e.source].Type).Fields {
-		t := resolve(f.Type)
-		if f.Name == "ts_ms" && t.Kind == avroschema.Long {
-			millis, err := in.long()
-			return millis, err == nil
-		}
-		if in.Skip(t, 1) != nil {
+		if err != nil {
 			break
 		}
+		if text != nil {
+			info.set(f.Name, text)
+		}
 	}
-	return 0, false
+	return info
 }
 
-// nextIsNull reports whether the next value is null.
-func (r *avroRows) nextIsNull(t *avroschema.Type) bool {
+// resolve returns the type of the next value. If t is a union, it reads the branch.
+func (a *AvroReader) resolve(t *avroschema.Type) *avroschema.Type {
 	if t.Kind != avroschema.Union {
-		return false
+		return t
 	}
-	ahead := AvroReader{b: r.in.b}
-	i, err := ahead.Branch(t)
-	return err == nil && t.Options[i].Kind == avroschema.Null
+	if i, err := a.Branch(t); err == nil {
+		return t.Options[i]
+	}
+	return t
 }
 
 // targetsOf returns the columns that are filled from the given record key.

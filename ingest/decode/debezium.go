@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// debezium decodes Debezium's change events: in Avro, or in JSON with or without an embedded
-// schema. An event becomes the source row after the change, or before it for a delete. A TRUNCATE
+// debezium decodes Debezium's change events: in Avro, or in JSON with an embedded schema, a JSON
+// Schema from a registry, or none. An event becomes the source row after the change, or before it for a delete. A TRUNCATE
 // becomes a row without values. Events that Debezium has flattened are read as they are.
 //
 // The decoder does not apply a change. It describes each event in Decoded.Changes, and fills the
@@ -26,7 +26,8 @@ type debezium struct {
 	changes []ingest.Change // one entry per record of the current batch
 	// schemas caches embedded schemas by their text, which repeats in every event.
 	schemas map[string]*connectType
-	text    *Filler // formats values that are stored inside a JSON array
+	source  sourceInfo // of the current event
+	text    *Filler    // formats values that are stored inside a JSON array
 }
 
 const (
@@ -34,7 +35,8 @@ const (
 	changeKind    = "__op"
 	changeTime    = "__source_ts_ms"
 
-	opMessage = "m" // a logical decoding message, which changes no row
+	opSnapshot = "r"
+	opMessage  = "m" // a logical decoding message, which changes no row
 
 	maxCachedSchemas = 16
 )
@@ -77,7 +79,11 @@ func NewDebezium(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 func (dbz *debezium) Decode(records []ingest.Record, out *ingest.Decoded) {
 	dbz.changes = dbz.changes[:0]
 	for i := range records {
-		dbz.changes = append(dbz.changes, ingest.Change{Time: records[i].Timestamp})
+		change := ingest.Change{Time: records[i].Timestamp}
+		if records[i].Value == nil && records[i].RejectReason == "" {
+			change.Op, change.KeyOnly = ingest.ChangeTombstone, true
+		}
+		dbz.changes = append(dbz.changes, change)
 	}
 	dbz.d.Decode(records, out)
 	out.Changes = dbz.changes
@@ -85,11 +91,20 @@ func (dbz *debezium) Decode(records []ingest.Record, out *ingest.Decoded) {
 
 func (dbz *debezium) current() *ingest.Change { return &dbz.changes[dbz.d.recordIndex] }
 
-// begin starts an event with the given operation code. The caller must call end.
+// begin starts an event with the given operation code. The caller must have filled in dbz.source, and must
+// call end.
 func (dbz *debezium) begin(op []byte) ingest.ChangeOp {
 	change := dbz.current()
+	if string(op) != opSnapshot {
+		// A snapshot's position can be after changes that it does not include, because their transactions
+		// were still open.
+		change.Position = dbz.source.position()
+	}
+	if millis, known := dbz.source.commitMillis(); known {
+		change.Time = millis * 1000
+	}
 	switch string(op) {
-	case "c", "r":
+	case "c", opSnapshot:
 		change.Op = ingest.ChangeInsert
 	case "t":
 		change.Op = ingest.ChangeTruncate
@@ -114,8 +129,19 @@ func (dbz *debezium) setLenient(lenient bool) {
 	}
 }
 
-// fillMetadata fills the columns that describe the event. millis is its commit time, if known.
-func (dbz *debezium) fillMetadata(op []byte, millis int64, known bool) (reason string) {
+// noRow returns the rejection reason for an event that lacks the row in the given field. A table with a
+// key can still apply a delete, by the record's key.
+func (dbz *debezium) noRow(field string) (reason string) {
+	change := dbz.current()
+	change.KeyOnly = change.Op == ingest.ChangeDelete
+	if reason = "the change event has no row in field " + field; dbz.source.isMongoDB() && !change.KeyOnly {
+		reason += "; set capture.mode=change_streams_update_full on the connector"
+	}
+	return reason
+}
+
+// fillMetadata fills the columns that describe the event.
+func (dbz *debezium) fillMetadata(op []byte) (reason string) {
 	change := dbz.current()
 	removes := change.Op == ingest.ChangeDelete || change.Op == ingest.ChangeTruncate
 	if change.Op == ingest.ChangeTruncate && len(dbz.d.levels) > 1 {
@@ -130,8 +156,7 @@ func (dbz *debezium) fillMetadata(op []byte, millis int64, known bool) (reason s
 	}
 	fill(changeDeleted, func(f *Filler) string { return f.Bool(removes) })
 	fill(changeKind, func(f *Filler) string { return f.Cell(op) })
-	if known && -maxMillis < millis && millis < maxMillis {
-		change.Time = millis * 1000
+	if millis, known := dbz.source.commitMillis(); known {
 		fill(changeTime, func(f *Filler) string { return f.Int(millis) })
 	}
 	return reason
@@ -239,9 +264,19 @@ func (e *jsonEvent) isEnvelope() bool {
 func isObject(value []byte) bool { return len(value) > 0 && value[0] == '{' }
 
 // read implements valueReader, for events in JSON.
-func (dbz *debezium) read(b []byte) (reason string) {
+func (dbz *debezium) read(b []byte) string { return dbz.readTyped(b, nil) }
+
+// typedEvents reads events in JSON whose schema is in a registry.
+type typedEvents struct {
+	dbz *debezium
+	typ *connectType
+}
+
+func (r typedEvents) read(b []byte) string { return r.dbz.readTyped(b, r.typ) }
+
+// readTyped reads an event in JSON. typ is its schema, or nil if the event has to bring its own.
+func (dbz *debezium) readTyped(b []byte, typ *connectType) (reason string) {
 	var e jsonEvent
-	var typ *connectType
 	size := len(b)
 	if !e.parse(&dbz.d.Scanner, b) {
 		if reason = dbz.d.read(b); reason == "" && (e.payload != nil || e.isEnvelope()) {
@@ -250,7 +285,8 @@ func (dbz *debezium) read(b []byte) (reason string) {
 		return reason
 	}
 	if !e.unwrapped && string(e.payload) == "null" {
-		return "" // a null payload is a Kafka tombstone, which produces no row
+		dbz.current().Op, dbz.current().KeyOnly = ingest.ChangeTombstone, true // old converters wrap a tombstone
+		return ""
 	}
 	if !e.unwrapped && isObject(e.payload) {
 		if typ, reason = dbz.schemaOf(e.schema); reason != "" {
@@ -281,7 +317,15 @@ func (dbz *debezium) read(b []byte) (reason string) {
 	return reason
 }
 
-func (dbz *debezium) envelope(e *jsonEvent, typ *connectType) string {
+func (dbz *debezium) envelope(e *jsonEvent, typ *connectType) (reason string) {
+	if dbz.source = (sourceInfo{}); isObject(e.source) {
+		dbz.d.Members(e.source, 0, func(key, value []byte) bool {
+			if value[0] != 'n' {
+				dbz.source.set(string(key), bytes.Trim(value, `"`))
+			}
+			return true
+		})
+	}
 	op := e.op[1:2]
 	kind := dbz.begin(op)
 	defer dbz.end()
@@ -289,24 +333,19 @@ func (dbz *debezium) envelope(e *jsonEvent, typ *connectType) string {
 	if kind == ingest.ChangeDelete {
 		name, row = "before", e.before
 	}
-	if kind != ingest.ChangeTruncate {
-		if !isObject(row) {
-			return "the change event has no row in field " + name
-		}
-		if reason := dbz.value(row, typ.field([]byte(name)), &dbz.d.root); reason != "" {
-			return reason
-		}
+	switch {
+	case kind == ingest.ChangeTruncate:
+	case isObject(row):
+		reason = dbz.value(row, typ.field([]byte(name)), &dbz.d.root)
+	case len(row) > 0 && row[0] == '"':
+		reason = dbz.mongoDocument(jsonscan.Unescape(nil, row[1:len(row)-1]))
+	default:
+		reason = dbz.noRow(name)
 	}
-	millis, known := int64(0), false
-	if isObject(e.source) {
-		dbz.d.Members(e.source, 0, func(key, value []byte) bool {
-			if string(key) == "ts_ms" {
-				millis, known = parseInt(value)
-			}
-			return !known
-		})
+	if reason != "" {
+		return reason
 	}
-	return dbz.fillMetadata(op, millis, known)
+	return dbz.fillMetadata(op)
 }
 
 func (dbz *debezium) schemaOf(text []byte) (typ *connectType, reason string) {

@@ -159,3 +159,65 @@ func TestDebeziumTimeWithoutSchema(t *testing.T) {
 	expect(t, decodeAll(d, `{"op":"c","after":{"at":1709294400123}}`, `{"op":"c","after":{"at":1709294400123456}}`), "2024-03-01T12:00:00.123",
 		"#1 at: 1709294400123456 is not a plausible timestamp in milliseconds, and the event has no schema to specify another unit")
 }
+
+func TestDebeziumISOStrings(t *testing.T) {
+	f := func(name string, typ schema.Type, value, want string) {
+		t.Helper()
+		event := fmt.Sprintf(`{"schema":{"fields":[{"field":"v","type":"string","name":"io.debezium.time.%s"}]},"payload":{"v":%q}}`, name, value)
+		expect(t, decodeAll(decoderOf(t, "debezium", Options{}, schema.Field{Name: "v", Type: typ}), event), want)
+	}
+	f("IsoDate", schema.Date, "2024-03-01Z", "2024-03-01")
+	f("IsoDate", schema.Timestamp, "-0043-03-15Z", "-0043-03-15T00:00:00")
+	f("IsoDate", schema.Timestamp, "+5877611-06-21Z", "294247-01-10T04:00:54.775807")
+	f("IsoTime", schema.Time, "12:34:56.789012Z", "45296789012")
+	f("IsoTimestamp", schema.Timestamp, "2024-03-01T12:00:00.123456Z", "2024-03-01T12:00:00.123456")
+	f("IsoTimestamp", schema.Timestamp, "+12000-01-01T00:00:00Z", "12000-01-01T00:00:00")
+}
+
+func TestDebeziumJSONSchema(t *testing.T) {
+	const row = `{"oneOf":[{"type":"null"},{"type":"object","connect.name":"shop.Value","properties":{
+		"day":{"oneOf":[{"type":"integer","connect.type":"int32","connect.name":"io.debezium.time.Date"},{"type":"null"}],"connect.index":0},
+		"at":{"type":"integer","connect.type":"int64","title":"io.debezium.time.MicroTimestamp"},"any":true,
+		"prices":{"type":"array","items":{"type":"string","connect.type":"bytes","connect.name":"org.apache.kafka.connect.data.Decimal",
+			"connect.parameters":{"scale":"2"}}}}}]}`
+	d := decoderOf(t, "debezium", registered, schema.Field{Name: "day", Type: schema.Date}, schema.Field{Name: "at", Type: schema.Timestamp},
+		schema.Field{Name: "prices", Type: schema.Numeric.AsList()})
+	envelope := &ingest.WriterSchema{ID: 1, Format: formatJSON, Text: `{"type":"object","properties":{"after":` + row + `}}`}
+	flattened := &ingest.WriterSchema{ID: 2, Format: formatJSON, Text: row}
+	const value, want = `{"day":19783,"at":1709294400123456,"prices":["BNI="]}`, "2024-03-01,2024-03-01T12:00:00.123456,[12.34]"
+	expect(t, decodeRecords(d, framed(envelope, []byte(`{"op":"c","after":`+value+`}`)), framed(flattened, []byte(value))), want, want)
+}
+
+func TestDebeziumMongoDB(t *testing.T) {
+	const document = `{"_id": {"$oid": "65f1"},"n": {"$numberLong": "12"},"at": {"$date": 1709294400123},
+		"u": {"$binary": "oO68mZwLTvi7bWu5vTgKEQ==","$type": "04"},
+		"doc": {"a": [{"$numberDecimal": "1.50"},{"$date": {"$numberLong": "0"}},{"$binary": {"base64": "AP8=","subType": "00"}}],"b": {"$ref": 1}}}`
+	const want = `65f1,12,2024-03-01T12:00:00.123,a0eebc999c0b4ef8bb6d6bb9bd380a11,{"a":[1.50,"1970-01-01T00:00:00Z","00ff"],"b":{"$ref":1}}`
+	d := decoderOf(t, "debezium", registered, schema.Field{Name: "_id", Type: schema.Text}, schema.Field{Name: "n", Type: schema.Int64},
+		schema.Field{Name: "at", Type: schema.Timestamp}, schema.Field{Name: "u", Type: schema.UUID}, schema.Field{Name: "doc", Type: schema.JSON})
+	w := &ingest.WriterSchema{ID: 1, Format: formatAvro, Text: `{"type":"record","name":"Envelope","fields":[
+		{"name":"before","type":["null","string"]},{"name":"after","type":["null","string"]},{"name":"op","type":["null","string"]}]}`}
+	out := decodeRecords(d, ingest.Record{Value: fmt.Appendf(nil, `{"op":"u","after":%q,"source":{"ord":1}}`, document)},
+		framed(w, avro(0, 1, document, 1, "c")), ingest.Record{Value: []byte(`{"op":"u","after":null,"source":{"ord":2}}`)})
+	expect(t, out, want, want, "#2 the change event has no row in field after; set capture.mode=change_streams_update_full on the connector")
+}
+
+func TestDebeziumPositions(t *testing.T) {
+	d := decoderOf(t, "debezium", Options{}, schema.Field{Name: "id", Type: schema.Int32})
+	ascend := func(sources ...string) {
+		t.Helper()
+		previous := ""
+		for _, source := range sources {
+			position := decodeAll(d, `{"op":"c","after":{"id":1},"source":{`+source+`}}`).Changes[0].Position
+			if position <= previous {
+				t.Errorf("%s: position %q is not after %q", source, position, previous)
+			}
+			previous = position
+		}
+	}
+	ascend(`"sequence":"[null,\"90\"]","lsn":90`, `"sequence":"[\"95\",\"99\"]","lsn":99`, `"sequence":"[\"95\",\"100\"]","lsn":100`,
+		`"sequence":"[\"101\",\"80\"]","lsn":80`)
+	ascend(`"file":"bin.000009","pos":900,"row":0`, `"file":"bin.000009","pos":900,"row":1`, `"file":"bin.000010","pos":4,"row":0`)
+	ascend(`"commit_lsn":"0027:0758:0005","change_lsn":"0027:0758:0003"`, `"commit_lsn":"0027:0ac0:0001","change_lsn":"0027:0700:0001"`)
+	ascend(`"ts_ms":1000,"ord":9`, `"ts_ms":1000,"ord":10`, `"ts_ms":2000,"ord":1`)
+}

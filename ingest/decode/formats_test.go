@@ -144,7 +144,7 @@ func TestDebeziumAvro(t *testing.T) {
 		framed(w, avro(1, 1, 2, 0, "db", 102, "d", 0)),
 		framed(w, avro(0, 0, "db", 103, "t", 0)),
 		framed(w, avro(0, 0, "db", 104, "d", 0)),
-		framed(&ingest.WriterSchema{ID: 2, Format: formatJSON}, []byte(`{"after":{"id":2},"op":"r","source":{"ts_ms":5}}`))),
+		framed(&ingest.WriterSchema{ID: 2, Format: formatJSON, Text: "{}"}, []byte(`{"after":{"id":2},"op":"r","source":{"ts_ms":5}}`))),
 		"1,1970-01-02,false,c,100", "1,1970-01-03,false,u,101", "1,1970-01-03,true,d,102", "NULL,NULL,true,t,103",
 		"2,NULL,false,r,5", "#4 the change event has no row in field before")
 }

@@ -2,11 +2,14 @@ package decode
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"math/big"
+	"slices"
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
@@ -20,6 +23,10 @@ const (
 	connectVariableDecimal = "io.debezium.data.VariableScaleDecimal"
 	connectJSON            = "io.debezium.data.Json"
 	connectZonedTimestamp  = "io.debezium.time.ZonedTimestamp"
+	// With time.precision.mode=isostring, values without a time zone are strings that end in Z.
+	connectISODate      = "io.debezium.time.IsoDate"
+	connectISOTime      = "io.debezium.time.IsoTime"
+	connectISOTimestamp = "io.debezium.time.IsoTimestamp"
 )
 
 // timeKind classifies the temporal logical types that are encoded as integers.
@@ -73,10 +80,56 @@ type connectType struct {
 	logical bool
 }
 
+// jsonSchema is a JSON Schema as the converters of the AWS Glue and Confluent schema registries derive it
+// from a Kafka Connect schema. Glue has the name of a logical type in connect.name, and Confluent in title.
+type jsonSchema struct {
+	Title      string
+	Name       string                      `json:"connect.name"`
+	Type       string                      `json:"connect.type"`
+	Parameters struct{ Scale json.Number } `json:"connect.parameters"`
+	Properties map[string]*jsonSchema
+	Items      *jsonSchema
+	OneOf      []*jsonSchema // an optional value is one of null and its type
+}
+
+// parseJSONSchema returns the Kafka Connect schema that a JSON Schema describes. It ignores the parts that no
+// converter writes, such as boolean subschemas.
+func parseJSONSchema(text string) (*connectType, error) {
+	var s jsonSchema
+	var foreign *json.UnmarshalTypeError
+	if err := json.Unmarshal([]byte(text), &s); err != nil && !errors.As(err, &foreign) {
+		return nil, fmt.Errorf("malformed JSON Schema: %w", err)
+	}
+	t := s.connectType()
+	t.index()
+	return t, nil
+}
+
+// connectType converts s, which may be nil.
+func (s *jsonSchema) connectType() *connectType {
+	if s == nil {
+		return &connectType{}
+	}
+	for _, option := range s.OneOf {
+		if t := option.connectType(); len(s.OneOf) <= 2 && (t.Type != "" || t.Name != "" || t.Fields != nil || t.Items != nil) {
+			return t
+		}
+	}
+	t := &connectType{Type: s.Type, Name: cmp.Or(s.Name, s.Title), Parameters: s.Parameters}
+	if s.Items != nil {
+		t.Items = s.Items.connectType()
+	}
+	for name, property := range s.Properties {
+		field := property.connectType()
+		field.Field, t.Fields = name, append(t.Fields, field)
+	}
+	return t
+}
+
 // index computes byName and logical for t and its nested types.
 func (t *connectType) index() {
 	_, isTime := connectTimes[t.Name]
-	t.logical = isTime || t.Type == "bytes" || t.Name == connectVariableDecimal || t.Name == connectJSON || t.Name == connectZonedTimestamp
+	t.logical = isTime || t.Type == "bytes" || t.Name == connectVariableDecimal || t.Name == connectJSON || t.Name == connectISOTime || isISOInstant(t.Name)
 	if t.Items != nil {
 		t.Items.index()
 		t.logical = t.logical || t.Items.logical
@@ -206,15 +259,34 @@ func fillConnectString(f *Filler, name string, s []byte) string {
 		return f.Untyped(s)
 	case name == connectJSON && f.List() && !f.inList:
 		return f.Document(s)
-	case name != connectZonedTimestamp || f.e.op != opInstant && f.e.op != opDate:
+	case name == connectISOTime && f.e.op == opTime:
+		return f.Text(bytes.TrimSuffix(s, []byte("Z")))
+	case !isISOInstant(name) || f.e.op != opInstant && f.e.op != opDate:
 		return f.Text(s)
 	case string(s) == "infinity" || string(s) == "-infinity":
 		return fillInfinity(f, s[0] != '-')
 	}
-	if micros, ok := parseZonedTimestamp(s); ok {
+	if len(s) > len("+5877611") && (s[0] == '+' || s[0] == '-') {
+		// In ISO 8601, the connector writes an infinity as a year beyond PostgreSQL's range.
+		const maxYear = 5_874_897
+		digits, _, _ := bytes.Cut(s[1:], []byte("-"))
+		if year, ok := parseInt(digits); ok && year > maxYear {
+			return fillInfinity(f, s[0] == '+')
+		}
+	}
+	text := s
+	if name == connectISODate {
+		text = slices.Concat(bytes.TrimSuffix(s, []byte("Z")), []byte("T00:00:00Z"))
+	}
+	if micros, ok := parseZonedTimestamp(text); ok {
 		return f.Instant(micros)
 	}
 	return f.Text(s)
+}
+
+// isISOInstant reports whether a logical type is a date or timestamp in ISO 8601.
+func isISOInstant(name string) bool {
+	return name == connectZonedTimestamp || name == connectISOTimestamp || name == connectISODate
 }
 
 // parseZonedTimestamp parses ISO 8601 as Java writes it: years outside 0 to 9999 have a sign.

@@ -94,7 +94,8 @@ func (d *jsonDecoder) compile(w *ingest.WriterSchema) (valueReader, error) {
 	case w.Format == "":
 		return nil, errors.New("the schema does not exist in the registry")
 	case w.Format == formatJSON && d.changes != nil:
-		return d.changes, nil
+		typ, err := parseJSONSchema(w.Text)
+		return typedEvents{d.changes, typ}, err
 	case w.Format == formatJSON:
 		return d, nil
 	case w.Format == formatAvro:

@@ -21,6 +21,7 @@ import (
 type enrichedSource struct {
 	ingest.Source
 	registry *registry.Client // nil if the stream uses no schema registry
+	changes  bool             // the records are change events
 	topic    string           // topic name for Record.Meta; "" if record metadata is disabled
 }
 
@@ -29,7 +30,7 @@ func openEnriched(ctx context.Context, open opener, cfg *schema.StreamConfig, ev
 	if !cfg.Format.Registry && !cfg.Metadata {
 		return open(ctx, cfg, ev)
 	}
-	s, own := &enrichedSource{}, *cfg
+	s, own := &enrichedSource{changes: cfg.Decoder == "debezium"}, *cfg
 	if cfg.Metadata {
 		s.topic = cfg.Topic
 	}
@@ -130,8 +131,29 @@ func (r *enrichedReader) resolve(fetch context.Context) error {
 		}
 	})()
 	err := r.src.registry.Resolve(ctx, r.records)
+	if err == nil {
+		err = r.resolveKeys(ctx)
+	}
 	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
 		return context.Canceled
+	}
+	return err
+}
+
+// resolveKeys looks up the key schemas of the records that may be identified by nothing but their key.
+func (r *enrichedReader) resolveKeys(ctx context.Context) error {
+	var keys []ingest.Record
+	var owners []*ingest.Record
+	for i := range r.records {
+		if rec := &r.records[i]; rec.Value == nil || r.src.changes {
+			// Without a timestamp, the registry does not wait for an unknown schema to appear. A binary
+			// key can look like a schema header by accident.
+			keys, owners = append(keys, ingest.Record{Value: rec.Key}), append(owners, rec)
+		}
+	}
+	err := r.src.registry.Resolve(ctx, keys)
+	for i, rec := range owners {
+		rec.KeySchema = keys[i].Schema
 	}
 	return err
 }

@@ -67,8 +67,8 @@ const (
 	// SourceStream has one consumer for each stream partition, and rejects SQL writes.
 	SourceStream
 	// SourceStreamAndSQL accepts both stream records and SQL writes. Package server/feed commits
-	// the records in the same way as SQL writes, which puts both in a single order. Temporal and
-	// writable upsert tables use it.
+	// the records in the same way as SQL writes, which puts both in a single order. Temporal tables,
+	// writable upsert tables and upsert tables of change events use it.
 	SourceStreamAndSQL
 )
 
@@ -101,7 +101,7 @@ func (c *TableConfig) Source() Source {
 	switch {
 	case c == nil || c.Stream == nil:
 		return SourceSQL
-	case c.Temporal != nil || c.Stream.Writable:
+	case c.Temporal != nil || c.Stream.Writable || c.AppliesChanges():
 		return SourceStreamAndSQL
 	}
 	return SourceStream
@@ -118,11 +118,11 @@ func (t *Table) Model() Model {
 // Source returns the source of the table's config.
 func (t *Table) Source() Source { return t.Config.Source() }
 
-// MergesRows reports whether a stored row can contain values of its key's previous row. That is the
-// case for partial upserts, multiple comparison columns, and change events that omit values.
+// MergesRows reports whether servers merge each new row with its key's previous row. That is the
+// case for partial upserts and multiple comparison columns.
 func (t *Table) MergesRows() bool {
 	u := t.Config.Upsert
-	return u != nil && (u.Partial || len(u.Comparisons) > 0 || t.Config.MergesChanges()) && t.Model() == ModelUpsert
+	return u != nil && (u.Partial || len(u.Comparisons) > 0) && t.Model() == ModelUpsert
 }
 
 // InsertOverwrites reports whether a write can change or yield to a stored row that it has not read,

@@ -59,17 +59,18 @@ func (c *TableConfig) TombstoneColumn() string {
 // ReadsChanges reports whether the records of the table's stream are change events of a database.
 func (c *TableConfig) ReadsChanges() bool { return c.Stream != nil && c.Stream.Decoder == "debezium" }
 
-// MergesChanges reports whether each change event is merged with the stored row of its key before it
-// is appended. Only such a table can restore a value that an event omits.
-func (c *TableConfig) MergesChanges() bool {
-	return c.ReadsChanges() && c.Source() == SourceStream && c.Model() == ModelUpsert && c.Upsert != nil && len(c.Upsert.Comparisons) == 0
+// AppliesChanges reports whether change events replace and delete the table's rows, instead of being
+// stored one after the other. Package server/feed then puts them in source order and restores the values
+// that they omit.
+func (c *TableConfig) AppliesChanges() bool {
+	return c.ReadsChanges() && (c.Upsert != nil || c.Temporal != nil)
 }
 
 // AppliesTruncate reports whether a TRUNCATE event in the table's CDC stream empties the table. The
 // event is stored as a tombstone with a NULL primary key. That requires a NOT NULL key column, so
 // that no ordinary row can be mistaken for it.
 func (t *Table) AppliesTruncate() bool {
-	return t.Config.MergesChanges() && t.Config.Upsert.Deleted != "" &&
+	return t.Config.ReadsChanges() && t.Config.TombstoneColumn() != "" && len(t.Config.Upsert.Comparisons) == 0 &&
 		slices.ContainsFunc(t.Schema.Fields, func(f Field) bool { return f.NotNull && slices.Contains(t.Schema.PrimaryKey, f.Name) })
 }
 

@@ -17,20 +17,20 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// changeLog is a partition of a table with the columns key, comparison value, body and deleted.
+// changeLog is a partition of a partial upsert table with the columns key, comparison value, body and deleted.
 type changeLog struct {
-	t        *testing.T
-	def      *schema.Table
-	live     *mutable.Segment
-	x        *Index
-	rejected int
+	t    *testing.T
+	def  *schema.Table
+	live *mutable.Segment
+	x    *Index
 }
 
-func newChangeLog(t *testing.T, ttl float64) *changeLog {
+func newChangeLog(t *testing.T) *changeLog {
 	l := &changeLog{t: t, def: &schema.Table{Name: "t", Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{
 		{ID: 1, Name: "k", Type: schema.Int64, NotNull: true}, {ID: 2, Name: "at", Type: schema.Int64},
 		{ID: 3, Name: "body", Type: schema.Text}, {ID: 4, Name: "gone", Type: schema.Bool},
-	}}, Config: &schema.TableConfig{Stream: &schema.StreamConfig{Decoder: "debezium"}, Upsert: &schema.UpsertConfig{Compare: "at", Deleted: "gone", TTL: ttl}}}}
+	}}, Config: &schema.TableConfig{Stream: &schema.StreamConfig{Decoder: "debezium"}}}}
+	l.def.Config.Upsert = &schema.UpsertConfig{Compare: "at", Deleted: "gone", Partial: true, Default: schema.Overwrite}
 	var err error
 	if l.live, err = mutable.New(mutable.Config{Name: "s", Table: l.def}); err != nil {
 		t.Fatal(err)
@@ -42,22 +42,18 @@ func newChangeLog(t *testing.T, ttl float64) *changeLog {
 
 func (l *changeLog) find(uint64) segment.Segment { return l.live.Snapshot() }
 
-// add appends events: an operation and the cells of a row, with ? for an omitted value.
-func (l *changeLog) add(sole bool, events ...string) {
+// add appends events: an operation and the cells of a row.
+func (l *changeLog) add(events ...string) {
 	l.t.Helper()
-	b, changes := column.Batch{N: len(events)}, Changes{Omissions: map[int]Omission{}, SolePartition: sole}
+	b := column.Batch{N: len(events)}
 	for col, f := range l.def.Schema.Fields {
 		b.Cols = append(b.Cols, column.New(f.Type, 0))
-		for row, event := range events {
-			cell := strings.Fields(event)[col+1]
-			if cell == "?" {
-				cell, changes.Omissions[row] = "-", Omission{Columns: []int{col}, Insert: event[0] == 'c'}
-			}
-			b.Cols[col].Append(cellOf(l.t, f.Type, cell))
+		for _, event := range events {
+			b.Cols[col].Append(cellOf(l.t, f.Type, strings.Fields(event)[col+1]))
 		}
 	}
-	b, rejected, err := NewMerger(l.def).MergeChanges(l.x, b, changes)
-	if l.rejected += len(rejected); err == nil {
+	b, err := NewMerger(l.def).Merge(l.x, b)
+	if err == nil {
 		err = l.live.Append(&b)
 	}
 	if err == nil {
@@ -99,67 +95,36 @@ func (l *changeLog) visible(x *Index, end uint64) string {
 	return strings.Join(rows, " ")
 }
 
-// TestMergeChanges checks that the result does not depend on how events are batched.
-func TestMergeChanges(t *testing.T) {
-	ttl := 0.0
-	f := func(sole bool, want string, rejected int, events ...string) {
+// TestDeletesAndTruncates checks that the result does not depend on how events are batched.
+func TestDeletesAndTruncates(t *testing.T) {
+	f := func(want string, events ...string) {
 		t.Helper()
 		for size := 1; size <= len(events); size++ {
-			if size > 8 && size < len(events)-8 {
-				continue
-			}
-			l := newChangeLog(t, ttl)
+			l := newChangeLog(t)
 			for batch := range slices.Chunk(events, size) {
-				l.add(sole, batch...)
+				l.add(batch...)
 			}
-			if got := l.visible(l.x, l.x.Next()); got != want || l.rejected != rejected {
-				t.Errorf("%q in batches of %d: %q with %d rejected, want %q with %d", events, size, got, l.rejected, want, rejected)
+			if got := l.visible(l.x, l.x.Next()); got != want {
+				t.Errorf("%q in batches of %d: %q, want %q", events, size, got, want)
 			}
 		}
 	}
-	f(true, "1a 2-", 0, "c 1 1 a 0", "u 1 2 ? 0", "u 1 3 ? 0", "c 2 1 b 0", "u 2 2 - 0")
-	f(true, "", 2, "u 1 1 ? 0", "u 1 2 ? 0")
-	f(true, "", 1, "c 1 1 a 0", "d 1 ? - 1", "u 1 2 ? 0")
-	f(true, "1b", 0, "c 1 5 a 0", "d 1 ? - 1", "c 1 4 late 0", "c 1 5 b 0", "d 7 ? - 1")
-	// A primary key change arrives as a delete followed by an insert, which inherits omitted values
-	// from the deleted row.
-	f(true, "3a", 0, "c 1 1 a 0", "d 1 ? - 1", "c 2 1 ? 0", "d 2 ? - 1", "c 3 1 ? 0")
-	f(true, "3c", 1, "c 1 1 a 0", "d 1 ? - 1", "c 3 1 c 0", "c 2 1 ? 0")
-	f(false, "", 1, "c 1 1 a 0", "d 1 ? - 1", "c 2 1 ? 0")
-	// A TRUNCATE event (t) deletes all earlier rows. It is rejected if the stream has several
-	// partitions.
-	f(true, "1c", 1, "c 1 9 a 0", "c 2 9 b 0", "t - - - 1", "c 1 1 c 0", "u 2 9 ? 0")
-	f(true, "", 0, "t - - - 1", "c 1 9 a 0", "t - - - 1")
-	f(false, "1a", 1, "c 1 9 a 0", "t - - - 1")
-	// Only stored rows advance the TTL watermark that expires keys. Rejected events must not.
-	ttl = 10
-	repeat := func(n int, event string) []string { return slices.Repeat([]string{event}, n) }
-	insert, rejected, update := repeat(1, "c 1 1 a 0"), repeat(3, "u 3 99 ? 0"), repeat(1, "u 1 2 ? 0")
-	f(true, "2b 1a", 3, slices.Concat(insert, rejected, repeat(watermarkRows-2, "c 2 99 b 0"), update)...)
-	f(true, "1a 2b", 4, slices.Concat(insert, rejected, repeat(watermarkRows-1, "c 2 99 b 0"), update)...)
-	f(true, "1a", 1, slices.Concat(repeat(watermarkRows-1, "t - 99 - 1"), insert, update)...)
+	f("1a", "c 1 5 a 0", "d 1 4 - 1")
+	// A tombstone without a comparison value deletes any row, and gives way to any row.
+	f("", "c 1 5 a 0", "d 1 - - 1", "d 7 - - 1")
+	f("1b", "c 1 5 a 0", "d 1 - - 1", "c 1 4 b 0", "u 1 4 - 0")
+	f("1-", "c 1 5 a 0", "d 1 - - 1", "u 1 6 - 0")
+	// A TRUNCATE event (t) deletes all earlier rows.
+	f("1c 2-", "c 1 9 a 0", "c 2 9 b 0", "t - - - 1", "c 1 1 c 0", "u 2 9 - 0")
+	f("", "t - - - 1", "c 1 9 a 0", "t - - - 1")
 }
 
-// A segment can end between the delete and the insert of a primary key change.
-func TestKeyChangeAcrossSegments(t *testing.T) {
-	l := newChangeLog(t, 0)
-	l.add(true, "c 1 1 a 0", "u 1 2 b 0", "d 1 ? - 1")
-	rule := *RuleOf(l.def)
-	if dropped, err := Replaced(rule, []segment.Segment{l.live.Snapshot()}, nil); err != nil || fmt.Sprint(dropped[0]) != "{0}" {
-		t.Errorf("compaction drops %v (error %v), want it to keep the deleted row", dropped, err)
-	}
-	var saved bytes.Buffer
-	err := l.x.Save(&saved, 3)
-	if err == nil {
-		l.x, err = Restore(&saved, rule, l.find, nil)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.x.Close()
-	l.add(true, "c 2 2 ? 0")
-	if got := l.visible(l.x, l.x.Next()); got != "2b" {
-		t.Errorf("the restored index shows %q", got)
+// Without the tombstone, a newer row in an earlier segment would supersede the last row.
+func TestCompactionKeepsUnconditionalTombstones(t *testing.T) {
+	l := newChangeLog(t)
+	l.add("c 1 7 a 0", "d 1 - - 1", "c 1 2 b 0", "d 1 3 - 1", "c 1 4 c 0")
+	if dropped, err := Replaced(*RuleOf(l.def), []segment.Segment{l.live.Snapshot()}, nil); err != nil || fmt.Sprint(dropped[0]) != "{0,2,3}" {
+		t.Errorf("compaction drops %v (error %v)", dropped, err)
 	}
 }
 
@@ -174,8 +139,8 @@ func TestRuleIDIsStable(t *testing.T) {
 }
 
 func TestTruncateMarker(t *testing.T) {
-	l := newChangeLog(t, 0)
-	l.add(true, "c 1 9 a 0", "c 2 9 b 0", "t - - - 1", "c 1 1 c 0")
+	l := newChangeLog(t)
+	l.add("c 1 9 a 0", "c 2 9 b 0", "t - - - 1", "c 1 1 c 0")
 	if got := l.visible(l.x, 2); got != "1a 2b" {
 		t.Errorf("a snapshot from before the TRUNCATE sees %q", got)
 	}

@@ -46,7 +46,6 @@ const (
 	sectionKnown
 	sectionWatermark
 	sectionLate
-	sectionDelete
 )
 
 const (
@@ -62,11 +61,10 @@ var ErrMoved = errors.New("cannot checkpoint the primary key index: its state at
 // mark is a snapshot, taken at the first row of a segment, of the Index fields that the undo log
 // cannot roll back. It lets Save write a checkpoint for that row after more rows have been indexed.
 type mark struct {
-	row        uint64
-	highest    int64
-	any        bool
-	watermark  watermark
-	lastDelete undoEntry
+	row       uint64
+	highest   int64
+	any       bool
+	watermark watermark
 }
 
 // maxMarks is the number of recent segment boundaries that can be checkpointed.
@@ -76,14 +74,14 @@ func (x *Index) mark(row uint64) {
 	if len(x.marks) == maxMarks {
 		x.marks = slices.Delete(x.marks, 0, 1)
 	}
-	x.marks = append(x.marks, mark{row, x.values.highest, x.values.any, x.watermark.clone(), x.lastDelete})
+	x.marks = append(x.marks, mark{row, x.values.highest, x.values.any, x.watermark.clone()})
 }
 
 // marked returns the snapshot of the index's fields as of row. It returns ErrMoved unless row is
 // x.Next() or a recent segment boundary since which no keys have been evicted.
 func (x *Index) marked(row uint64) (mark, error) {
 	if x.next == row {
-		return mark{row, x.values.highest, x.values.any, x.watermark.clone(), x.lastDelete}, nil
+		return mark{row, x.values.highest, x.values.any, x.watermark.clone()}, nil
 	}
 	i := slices.IndexFunc(x.marks, func(m mark) bool { return m.row == row })
 	if i < 0 || x.evictedAt > row {
@@ -102,9 +100,6 @@ func (x *Index) Save(w io.Writer, end uint64) error {
 	}
 	s.write(sectionHead, head)
 	s.write(sectionWatermark, m.watermark.encode())
-	if m.lastDelete.precedes(end) {
-		s.write(sectionDelete, numbers(nil, m.lastDelete.cause, m.lastDelete.row))
-	}
 	for from, more := uint64(0), true; more && s.err == nil; {
 		var buf []byte
 		if from, more, buf, err = s.keys(x, from); err != nil {
@@ -164,8 +159,8 @@ func (s *saver) head(x *Index) ([]byte, mark, error) {
 func (r *Rule) id() uint64 {
 	text := fmt.Appendf(nil, "{Key:%v First:%t Compare:%d Deleted:%d float:%t ttl:%v deletedTTL:%v}",
 		r.Key, r.First, r.Compare, r.Deleted, r.float, r.ttl, r.deletedTTL)
-	if r.Changes {
-		text = fmt.Appendf(text, " changes, truncates:%t", r.Truncates)
+	if r.Truncates {
+		text = append(text, " truncates"...)
 	}
 	return uint64(crc32c.Sum(text))
 }

@@ -107,8 +107,6 @@ func (rs *restorer) sections() error {
 			err = rs.head(n)
 		case !headed:
 			err = errDamaged
-		case kind == sectionDelete && len(n) == 2:
-			rs.x.lastDelete = undoEntry{cause: n[0], row: n[1]}
 		case kind == sectionBounds && len(n) >= 2:
 			rs.bounds(n)
 		case kind == sectionBlock && len(n) == 2+segment.BlockRows/64:

@@ -33,12 +33,11 @@ func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roa
 		return nil, err
 	}
 	defer x.Close()
-	needed := x.justDeleted()
 	for i, s := range segs {
 		out[i] = roaring.New()
-		err := x.each(s, func(doc uint32, row uint64, key hash) {
-			if needed.kind != noPrior && row == needed.row {
-				return
+		err := x.each(s, func(doc uint32, row uint64, key hash, unconditional bool) {
+			if unconditional && rule.Compare != 0 && row >= x.truncated {
+				return // its successor may be too old to supersede the rows of earlier segments that it hides
 			}
 			if at := x.keys.find(key); row < x.truncated || x.dead.has(row) && at.found && at.row() != row {
 				// The row was truncated or has a newer version. A tombstone that is the latest
@@ -78,7 +77,7 @@ func Purged(rule Rule, segs []segment.Segment, late, gone []*roaring.Bitmap) err
 		if gone[i].IsEmpty() {
 			continue
 		}
-		err := x.each(s, func(doc uint32, row uint64, key hash) {
+		err := x.each(s, func(doc uint32, row uint64, key hash, _ bool) {
 			if !gone[i].Contains(doc) {
 				return
 			}
@@ -91,7 +90,7 @@ func Purged(rule Rule, segs []segment.Segment, late, gone []*roaring.Bitmap) err
 		}
 	}
 	for i, s := range segs {
-		err := x.each(s, func(doc uint32, row uint64, key hash) {
+		err := x.each(s, func(doc uint32, row uint64, key hash, _ bool) {
 			if row < truncated {
 				gone[i].Add(doc)
 			}
@@ -124,9 +123,9 @@ func indexOf(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) (*Index,
 	return x, nil
 }
 
-// each calls f with the document ID, sequence number and primary key hash of every row of seg. It
-// holds x.mu during the calls.
-func (x *Index) each(seg segment.Segment, f func(doc uint32, row uint64, key hash)) error {
+// each calls f with the document ID, sequence number and primary key hash of every row of seg, and with
+// whether the row is an unconditional tombstone. It holds x.mu during the calls.
+func (x *Index) each(seg segment.Segment, f func(doc uint32, row uint64, key hash, unconditional bool)) error {
 	r, err := newReader(seg, &x.rule)
 	if err != nil {
 		return err
@@ -143,7 +142,7 @@ func (x *Index) each(seg segment.Segment, f func(doc uint32, row uint64, key has
 			return err
 		}
 		for i, row := range b.seqs {
-			f(doc+uint32(i), row, b.keys.at(i))
+			f(doc+uint32(i), row, b.keys.at(i), b.isUnconditional(i))
 		}
 	}
 	return nil

@@ -75,9 +75,7 @@ type Index struct {
 	// truncated is the sequence number of the latest row that represents a TRUNCATE event, or 0 if
 	// there was none since the index was created or restored.
 	truncated uint64
-	// lastDelete is the latest row that a change event deleted: see justDeleted.
-	lastDelete undoEntry
-	err        error // set by an indexing failure or Close; later calls return it
+	err       error // set by an indexing failure or Close; later calls return it
 }
 
 // New returns an empty index for a partition that starts at sequence number first. find fetches
@@ -240,7 +238,7 @@ func (x *Index) apply(b *batch, now time.Time) error {
 			old = at.row()
 			if x.rule.Compare != 0 {
 				value := x.values.of(b, i, old)
-				replaces, newer = value >= x.rule.oldest(x.watermark.value, x.dead.has(old)), b.values[i] >= value
+				replaces, newer = value >= x.rule.oldest(x.watermark.value, x.dead.has(old)), b.values[i] >= value || b.isUnconditional(i)
 			}
 		}
 		if replaces && (x.rule.First || !newer) {
@@ -258,9 +256,6 @@ func (x *Index) apply(b *batch, now time.Time) error {
 			// Hide the key's previous row. This case excludes a previous row that is a tombstone,
 			// which was already marked dead when it was indexed.
 			x.dead.kill(old, row, now)
-			if deletes && x.rule.Changes {
-				x.lastDelete = undoEntry{cause: row, row: old}
-			}
 		case there:
 			x.dead.logKeyUpdate(old, row, now)
 		}
@@ -313,4 +308,9 @@ type batch struct {
 
 	first    uint64          // first sequence number of the segment
 	rejected *roaring.Bitmap // rows known to have lost to an earlier row; see IndexRowsExcept
+}
+
+// isUnconditional reports whether row i is a tombstone without a comparison value; see Rule.Deleted.
+func (b *batch) isUnconditional(i int) bool {
+	return len(b.deleted) > 0 && b.deleted[i] && b.values[i] == nullValue
 }

@@ -74,7 +74,7 @@ func (m *model) add(e event) {
 		had = had && !(gone > 0 && m.rows[old].deleted && m.rows[old].value < m.high-int64(gone))
 	}
 	switch {
-	case had && (first || compared && e.value < m.rows[old].value):
+	case had && (first || compared && e.value < m.rows[old].value && !(e.deleted && e.value == nullValue)):
 		e.cause = uint64(at)
 	default:
 		if had && m.rows[old].cause == never {

@@ -1,6 +1,8 @@
 package upsert
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -40,7 +42,9 @@ func (m *Merger) findMultiComparison(x *Index, rows *column.Batch) ([]uint64, er
 		}
 		now, newer := segment.Newer(prior, own)
 		values[i] = now
-		switch r.late, gone[i] = !newer, m.deletes(rows, i); {
+		gone[i] = m.deletes(rows, i)
+		unconditional := gone[i] && !slices.ContainsFunc(own, func(v column.Value) bool { return !v.Null })
+		switch r.late = !newer && !unconditional; {
 		case r.late:
 			m.late, gone[i] = true, dead
 		case dead || gone[i]:

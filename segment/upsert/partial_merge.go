@@ -10,8 +10,7 @@ import (
 )
 
 // Merger merges incoming rows with their previous versions before they are appended. It implements
-// partial upserts, multiple comparison columns and change events with omitted values. It is not
-// safe for concurrent use.
+// partial upserts and multiple comparison columns. It is not safe for concurrent use.
 type Merger struct {
 	fields     []schema.Field
 	strategies []schema.Strategy // merge strategy per field; "" keeps the incoming value
@@ -28,9 +27,6 @@ type Merger struct {
 	// void marks the previous versions that must not be merged because they are purged or about to
 	// be.
 	void []bool
-
-	partial bool
-	changes changeBatch
 }
 
 // erasureFilter identifies the rows of erased data subjects by one column.
@@ -45,11 +41,6 @@ type priorRow struct {
 	row  uint64 // the previous version's sequence number (inSegment) or batch index (inBatch)
 	old  int    // for inSegment, its index among the rows read from segments
 	late bool   // the incoming row is older than the previous version, whose values are kept
-	// omitted lists the columns that the incoming change event left out, which are copied from the
-	// previous version. deletes is true if the incoming row is a delete, whose other columns are
-	// not merged.
-	omitted []int
-	deletes bool
 }
 
 type priorKind uint8
@@ -66,7 +57,7 @@ func NewMerger(t *schema.Table) *Merger {
 		return nil
 	}
 	u := t.Config.Upsert
-	m := &Merger{fields: t.Schema.Fields, strategies: t.MergedBy(), multiComparison: len(u.Comparisons) > 0, partial: u.Partial}
+	m := &Merger{fields: t.Schema.Fields, strategies: t.MergedBy(), multiComparison: len(u.Comparisons) > 0}
 	for i := range m.fields {
 		switch name := m.fields[i].Name; {
 		case u.ComparedBy(name):
@@ -106,7 +97,7 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 	}
 	out := column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
 	for i, how := range m.strategies {
-		if !m.late && !m.changes.omits(i) && (how == "" || how == schema.ForceOverwrite || how == schema.Overwrite && !rows.Cols[i].HasNulls()) {
+		if !m.late && (how == "" || how == schema.ForceOverwrite || how == schema.Overwrite && !rows.Cols[i].HasNulls()) {
 			continue
 		}
 		was, err := m.read(x, old, m.fields[i])
@@ -131,19 +122,19 @@ func (m *Merger) column(i int, how schema.Strategy, fresh, was *column.Vector) *
 		case r.kind == noPrior, r.kind == inSegment && m.void[r.old]:
 			out.Append(x)
 		case r.kind == inBatch:
-			out.Append(r.merged(i, how, out.Value(int(r.row)), x))
+			out.Append(r.merged(how, out.Value(int(r.row)), x))
 		default:
-			out.Append(r.merged(i, how, was.Value(r.old), x))
+			out.Append(r.merged(how, was.Value(r.old), x))
 		}
 	}
 	return out
 }
 
-func (r *priorRow) merged(col int, how schema.Strategy, old, fresh column.Value) column.Value {
+func (r *priorRow) merged(how schema.Strategy, old, fresh column.Value) column.Value {
 	switch {
-	case r.late || slices.Contains(r.omitted, col):
+	case r.late:
 		return old
-	case how == "" || r.deletes:
+	case how == "":
 		return fresh
 	}
 	return segment.MergeValues(how, old, fresh)
@@ -168,37 +159,19 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		if err := x.compare(b); err != nil {
 			return nil, err
 		}
-		if err := m.readDeletedValues(x, b, rows); err != nil {
-			return nil, err
-		}
 	}
 	// latest maps each key to its current version within the batch.
 	latest, watermark := map[hash]int{}, x.watermark.clone()
 	m.before = m.before[:0]
-	// justDeleted is the row version that the preceding event deleted, if any. A primary key change
-	// arrives as a delete and an insert, and the insert copies omitted values from this version.
-	justDeleted, truncated := x.justDeleted(), false
-	// Advance the local copy of the TTL watermark exactly as the index will. The index never sees
-	// rejected rows, so only admitted rows count.
-	admitted := 0
-	admit := func(i int) {
-		if x.rule.expires() {
-			watermark.add(b.seqs[admitted], at(m.values, i))
-		}
-		admitted++
-	}
+	truncated := false
 	for i := range rows.N {
-		if x.rule.expires() {
-			watermark.advance(b.seqs[admitted])
+		if x.rule.expires() { // advance the local copy of the TTL watermark exactly as the index will
+			watermark.add(b.seqs[i], at(m.values, i))
 		}
 		h, deletes := m.keys.at(i), m.deletes(rows, i)
 		if deletes && x.isTruncate(h) {
-			if m.changes.admitTruncate(i) {
-				clear(latest)
-				justDeleted, truncated = priorRow{}, true
-				admit(i)
-			}
-			m.before = append(m.before, priorRow{})
+			clear(latest)
+			truncated, m.before = true, append(m.before, priorRow{})
 			continue
 		}
 		prior, late, value := priorRow{}, false, int64(nullValue)
@@ -211,33 +184,16 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 				value = x.values.of(b, i, r.row())
 			}
 		}
-		omission, gone := m.changes.Omissions[i], m.isTombstone(x, rows, prior)
+		gone := m.isTombstone(x, rows, prior)
 		if x.rule.Compare != 0 {
-			if deletes && omission.Columns != nil && prior.kind != noPrior && !gone && value >= x.rule.oldest(watermark.value, gone) {
-				m.values[i] = value
-			}
 			if value < x.rule.oldest(watermark.value, gone) {
 				prior = priorRow{} // expired by TTL
 			}
-			late = prior.kind != noPrior && m.values[i] < value
+			late = prior.kind != noPrior && m.values[i] < value && !(deletes && m.values[i] == nullValue)
 		}
-		if late || gone {
+		if late || gone || deletes {
 			prior = priorRow{}
 		}
-		if omission.Columns != nil && prior.kind == noPrior && !late && !deletes {
-			if prior = m.keyChangeSource(i, justDeleted); prior.kind == noPrior {
-				m.before = append(m.before, prior) // the row is rejected
-				continue
-			}
-		}
-		admit(i)
-		if justDeleted = (priorRow{}); deletes {
-			justDeleted = prior
-		}
-		if omission.Columns == nil && (deletes || !m.partial) {
-			prior = priorRow{}
-		}
-		prior.omitted, prior.deletes = omission.Columns, deletes
 		if !late {
 			latest[h] = i
 		}

@@ -47,7 +47,7 @@ func (p *partition) visibleRows(x *Index, end uint64) (rows []uint64) {
 			p.t.Fatal(err)
 		}
 		docs := segment.VisibleDocs(seen)
-		err = x.each(s, func(doc uint32, row uint64, _ hash) {
+		err = x.each(s, func(doc uint32, row uint64, _ hash, _ bool) {
 			if row < end && (docs == nil || docs.Contains(doc)) {
 				rows = append(rows, row)
 			}

@@ -16,11 +16,9 @@ type Rule struct {
 	First bool
 	// Compare is the comparison column, or 0 for arrival order. The later row wins a tie.
 	Compare uint32
-	// Deleted is the boolean tombstone column, or 0.
+	// Deleted is the boolean tombstone column, or 0. A tombstone without a comparison value is
+	// unconditional: it supersedes any row of its key, and any later row supersedes it.
 	Deleted uint32
-	// Changes is true if the rows are change data capture (CDC) events. Such events may omit
-	// unchanged values, which Merger.MergeChanges fills in.
-	Changes bool
 	// Truncates makes a deleted row whose key is NULL delete all rows before it.
 	Truncates bool
 
@@ -51,7 +49,7 @@ func RuleOf(t *schema.Table) *Rule {
 		}
 		return t.Schema.Fields[i].Type, t.Schema.Fields[i].ID
 	}
-	r := &Rule{Changes: cfg.MergesChanges(), Truncates: t.AppliesTruncate()}
+	r := &Rule{Truncates: t.AppliesTruncate()}
 	for _, name := range t.Schema.PrimaryKey {
 		_, key := id(name)
 		r.Key = append(r.Key, key)

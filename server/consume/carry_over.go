@@ -40,7 +40,7 @@ func (c *Consumer) carryOver(end mutable.Position, next *pb.Segment) *carryOver 
 	switch {
 	case next == nil || at.NextOffset == end.NextOffset, string(next.StartOffset) != end.NextOffset:
 		return nil
-	case next.SchemaVersion != c.seg.SchemaVersion || next.Generation != c.seg.Generation || c.merger != nil && next.SolePartition != c.seg.SolePartition:
+	case next.SchemaVersion != c.seg.SchemaVersion || next.Generation != c.seg.Generation:
 		return nil
 	case len(at.Errors) == mutable.MaxErrors && at.Rejected > end.Rejected:
 		// Records past end were rejected, but this segment's error list is full and may lack them.

@@ -53,6 +53,7 @@ type Consumer struct {
 	failedResume      int64 // timestamp of an operator's resume request that could not be applied
 	firstRecordMicros int64 // stream timestamp of the first record, µs, 0 until there is one
 
+	checkedEnd    ingest.Offset // see keysAreInPlace
 	commitRequest commitRequest // progress of a forced commit; see hasRowsBeforeRequest
 
 	// unmatched counts the record fields without a matching column that have already been reported

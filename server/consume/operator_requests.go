@@ -25,6 +25,8 @@ const pausedPollInterval = time.Second
 func (c *Consumer) paused() bool {
 	t := c.env.View.State().Tables[c.table.ID]
 	switch {
+	case isRepartitioned(t): // no record can be read without the risk of a duplicate key
+		return true
 	case t == nil || c.watermark != nil && c.watermark.seq != unknownWatermark || c.h.Refilling.Load():
 		return false
 	case schema.IsWritePartition(c.seg.Partition) && c.table.Source().HasStream():
@@ -79,16 +81,13 @@ func (c *Consumer) waitPaused(ctx context.Context) {
 	c.clearStopped()
 	c.clearUnknownWatermark()
 	c.markCaughtUp()
-	c.progress.SetState(streams.ConsumerPaused, c.pauseError())
-	c.reader.Sleep(ctx, pausedPollInterval)
-}
-
-// pauseError returns the reason for a pause that requires a decision by an operator, or nil.
-func (c *Consumer) pauseError() error {
-	if t := c.env.View.State().Tables[c.table.ID]; t != nil && t.Pause().GetCode() == clusterstate.TableRepartitioned {
-		return errors.New(t.Pause().Reason)
+	var why error // set if the pause requires a decision by an operator
+	if t := c.env.View.State().Tables[c.table.ID]; isRepartitioned(t) {
+		c.clearWatermark() // the consumer cannot reach it
+		why = errors.New(t.Pause().Reason)
 	}
-	return nil
+	c.progress.SetState(streams.ConsumerPaused, why)
+	c.reader.Sleep(ctx, pausedPollInterval)
 }
 
 // skip ends the segment so that the next one starts at offset to.

@@ -3,12 +3,9 @@ package consume
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/segment/upsert"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -59,39 +56,7 @@ func (a *appender) mergeRows() error {
 		}
 		a.out.Runs = nil
 	}
-	if a.out.Changes != nil {
-		return a.mergeChanges(x)
-	}
 	rows, err := a.merger.Merge(x, a.out.Rows)
 	a.out.Rows = rows
-	return err
-}
-
-// mergeChanges is mergeRows for change events. It adds the events that cannot be merged to the
-// rejected records of the batch.
-func (a *appender) mergeChanges(x *upsert.Index) error {
-	out := &a.out
-	if out.RecordRows == nil {
-		out.RecordRows = slices.Repeat([]uint32{1}, len(out.Changes))
-	}
-	changes := upsert.Changes{Omissions: map[int]upsert.Omission{}, SolePartition: a.seg.SolePartition}
-	records := make([]int, 0, out.Rows.N) // record index of each row
-	for record, change := range out.Changes {
-		for range out.RecordRows[record] {
-			if len(change.Unchanged) > 0 {
-				changes.Omissions[len(records)] = upsert.Omission{Columns: change.Unchanged, Insert: change.Op == ingest.ChangeInsert}
-			}
-			records = append(records, record)
-		}
-	}
-	rows, rejected, err := a.merger.MergeChanges(x, out.Rows, changes)
-	out.Rows = rows
-	for i, r := range rejected {
-		record := records[r.Row]
-		if out.RecordRows[record]--; i == 0 || records[rejected[i-1].Row] != record {
-			out.Rejected = append(out.Rejected, ingest.Rejected{Record: record, Reason: r.Reason})
-		}
-	}
-	slices.SortFunc(out.Rejected, func(a, b ingest.Rejected) int { return a.Record - b.Record })
 	return err
 }

@@ -92,6 +92,9 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 		// these records.
 		c.reader.Unread(b)
 		return 0, nil
+	} else if ok, err := c.keysAreInPlace(ctx, b); !ok {
+		c.reader.Unread(b)
+		return 0, err
 	}
 	if err := c.reader.WithCPUSlot(b, func() (err error) { b, err = c.appendPrefix(b); return err }); err != nil {
 		return 0, err
@@ -121,7 +124,7 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 }
 
 // CaughtUp implements streams.Sink.
-func (c segmentSink) CaughtUp() { c.markCaughtUp() }
+func (c segmentSink) CaughtUp(time.Time) { c.markCaughtUp() }
 
 // Recover implements streams.Sink.
 func (c segmentSink) Recover(ctx context.Context, err error) error {

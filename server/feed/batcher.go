@@ -117,7 +117,7 @@ func (b *batcher) close(key uint32) {
 }
 
 func (b *batcher) add(p *feedPart) error {
-	key := b.batchKey(p.to.Partition)
+	key := b.batchKey(p.advances[0].to.Partition)
 	if b.open[key] != nil && p.startsCommit {
 		b.close(key)
 	}
@@ -129,10 +129,10 @@ func (b *batcher) add(p *feedPart) error {
 	full := mb.bytes >= b.f.svc.MaxBufferedBytes/int64(len(b.open))
 	switch {
 	case p.ends, b.limits.Rows > 0 && mb.rows >= b.limits.Rows,
-		p.to.Done, // the partition has ended, and its child partitions wait for this commit
+		slices.ContainsFunc(p.advances, func(a *advance) bool { return a.to.Done }), // the partition has ended, and its child partitions wait for this commit
 		// Commit change events instead of spilling them. They may omit unchanged values, which are
 		// filled in only at commit time, so the rows cannot be staged early.
-		full && b.f.capturesChanges():
+		full && b.f.changes != nil:
 		mb.message, mb.periodic = p.message, false
 		b.close(key)
 	case full:

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/streams"
@@ -35,35 +34,46 @@ type blockSink struct {
 	progress    *streams.Progress
 	switchTimer streams.SwitchTimer
 	flushed     atomic.Bool // the reader has stopped, and its parts are committed or discarded
-	versions    versionTracker
+	// lane queues the partition's change events, and is nil for other records. deleted is the last record
+	// if that was a delete event, without its value.
+	lane    *lane
+	deleted *ingest.Record
 	// unmatched counts the record fields without a matching column that have already been reported
 	// to FieldUsage.
 	unmatched int
 }
 
-// feedPart holds the rows decoded from consecutive records of one partition.
+// feedPart holds the rows decoded from consecutive records of one partition, or from consecutive change
+// events of all partitions. It is committed as a whole.
 type feedPart struct {
-	from, to *pb.StreamPosition
+	advances []*advance    // never empty
 	rows     *column.Batch // the rows, if the records are change events; split by bucket just before the commit
 	buckets  []bucketRows  // the rows by hash bucket, if the records are not change events
 	n        int           // row count
 	rejected writelog.RejectedRecords
-	gaps     []*pb.Gap
-	ends     bool // a commit marker follows the records
+	ends     bool // the part is a commit marker
 	message  string
-	changeEvents
-	progress *streams.Progress
-	summary  *streams.BatchSummary // nil if the part only moves the position
+
+	startsCommit bool       // the rows must not share a commit with earlier rows
+	truncates    bool       // the part is a TRUNCATE event; implies startsCommit
+	omissions    []omission // the rows whose change events omit unchanged values, in row order
 }
 
-// report records in the partition's progress that the part has been committed.
-func (p *feedPart) report() {
-	if p.summary != nil {
-		p.summary.Rejected = p.rejected
-		p.progress.Record(p.summary)
+// advance moves the position of a stream partition.
+type advance struct {
+	from, to *pb.StreamPosition
+	gaps     []*pb.Gap
+	progress *streams.Progress
+	summary  *streams.BatchSummary // nil unless a fetched batch ends at the new position
+}
+
+// report records in the partition's progress that the advance has been committed.
+func (a *advance) report() {
+	if a.summary != nil {
+		a.progress.Record(a.summary)
 	}
-	if p.progress.SetOffset(p.to.OffsetText); p.to.Done {
-		p.progress.SetState(streams.ConsumerEnded, nil)
+	if a.progress.SetOffset(a.to.OffsetText); a.to.Done {
+		a.progress.SetState(streams.ConsumerEnded, nil)
 	}
 }
 
@@ -88,6 +98,9 @@ func (f *feeder) newBlockSink(p ingest.Partition, at *pb.StreamPosition) (r *blo
 	if r.dec, err = f.rules.decoder(); err != nil {
 		return nil, err
 	}
+	if f.changes != nil {
+		r.lane = f.changes.open(at, r.progress)
+	}
 	r.marker, err = newMarkerDetector(f.table.Config.Stream.Commits.Marker)
 	return r, err
 }
@@ -100,11 +113,18 @@ func (r *blockSink) Start(ctx context.Context) (at ingest.Position, ready bool, 
 
 // Prepare implements streams.Sink.
 func (r *blockSink) Prepare(context.Context) (time.Duration, error) {
+	if r.lane != nil { // the sequencer waits for idle partitions to confirm that they have no records
+		return r.reader.PollTimeout(r.f.svc.ElectionInterval / 4), nil
+	}
 	return r.reader.PollTimeout(r.f.svc.ElectionInterval), nil
 }
 
 // CaughtUp implements streams.Sink.
-func (r *blockSink) CaughtUp() {}
+func (r *blockSink) CaughtUp(asOf time.Time) {
+	if r.lane != nil {
+		r.f.changes.push(r.lane, asOf)
+	}
+}
 
 // Interrupted implements streams.Sink.
 func (r *blockSink) Interrupted() bool { return false }
@@ -116,14 +136,12 @@ func (r *blockSink) RateLimit() float64 {
 
 // position returns the commit position for an offset in the current stream.
 func (r *blockSink) position(at ingest.Offset, mark string) *pb.StreamPosition {
-	return &pb.StreamPosition{
-		Partition:  r.part.ID,
-		Offset:     []byte(at),
-		OffsetText: r.reader.FormatOffset(at),
-		Stream:     r.at.Stream,
-		Mark:       mark,
-		Moves:      r.at.Moves,
-	}
+	return movedPosition(r.at, at, r.reader.FormatOffset(at), mark)
+}
+
+// movedPosition returns another position in the partition and stream of from.
+func movedPosition(from *pb.StreamPosition, to ingest.Offset, text, mark string) *pb.StreamPosition {
+	return &pb.StreamPosition{Partition: from.Partition, Offset: []byte(to), OffsetText: text, Stream: from.Stream, Mark: mark, Moves: from.Moves}
 }
 
 // decodeBytes limits the input that is decoded at once, because unnesting arrays can multiply its
@@ -133,19 +151,20 @@ const decodeBytes = 2 << 20
 // Append implements streams.Sink.
 func (r *blockSink) Append(_ context.Context, b *ingest.RawBatch) (records int, err error) {
 	r.switchTimer.Reset()
-	p := &feedPart{from: r.at}
-	var leading []*feedPart // change events that must be committed before the rows in p; see splitChanges
+	p := &feedPart{}
+	var events []changeEvent
 	if b, p.message, p.ends = r.nextPiece(b); !p.ends {
 		err = r.reader.WithCPUSlot(b, func() (err error) {
 			begun, t := time.Now(), r.f.table
 			b = r.reader.Decode(r.dec, b, &r.out)
-			p.rejected = r.reader.Rejections(t, b, r.out.Rejected...)
 			r.unmatched = r.f.feed.Fields.Observe(t.Schema, &r.out, r.unmatched, begun)
-			if r.f.capturesChanges() {
-				leading = r.splitChanges(p, b, flatten(r.out.Runs, r.out.Rows.N))
+			if r.lane != nil {
+				p.rows, p.n = flatten(r.out.Runs, r.out.Rows.N), r.out.Rows.N
+				events = r.changeEvents(b, p.rows)
 			} else {
 				err = p.setRows(t, r.out.Runs, r.out.Rows.N)
 			}
+			p.rejected = r.reader.Rejections(t, b, r.out.Rejected...)
 			r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
 			// Record only the decoding time as usage. The rows are counted after the commit, when a
 			// consumer appends them to its segment.
@@ -156,16 +175,8 @@ func (r *blockSink) Append(_ context.Context, b *ingest.RawBatch) (records int, 
 	if err != nil {
 		return 0, fmt.Errorf("partition %s at offset %s: %w", r.part.Name, r.at.OffsetText, err)
 	}
-	rows := p.n
-	for _, part := range leading {
-		if err := r.send(part); err != nil {
-			return 0, err
-		}
-		rows += part.n
-	}
-	summary := r.reader.Summarize(b, rows, p.rejected)
-	p.to, p.summary = r.position(b.Next, cmp.Or(b.Mark, r.at.Mark)), &summary
-	return len(b.Records), r.send(p)
+	summary := r.reader.Summarize(b, p.n, p.rejected)
+	return len(b.Records), r.send(p, &advance{to: r.position(b.Next, cmp.Or(b.Mark, r.at.Mark)), summary: &summary}, events...)
 }
 
 // nextPiece returns the commit marker with which b begins, or else the records before the first marker,
@@ -187,23 +198,31 @@ func (r *blockSink) nextPiece(b *ingest.RawBatch) (piece *ingest.RawBatch, messa
 	return b, message, isMarker
 }
 
-// send passes decoded rows to the batcher. It fails once the reader is stopped. The reader must
-// then exit, because the next part would cover the offsets of the unsent part without containing
-// its rows.
-func (r *blockSink) send(p *feedPart) error {
-	if p.to.LastRowBucket = r.at.LastRowBucket; p.rows != nil {
-		key := rowblock.KeyColumns(r.f.table, p.rows).Slice(p.n-1, p.n)
-		p.to.LastRowBucket = uint32(rowblock.BucketsOf(key, r.f.table.Buckets())[0])
-	}
-	p.progress = r.progress
+// send passes a part that ends with advance a to the batcher. If the records are change events, it passes
+// those to the sequencer instead. It fails once the reader is stopped. The reader must then exit, because
+// the next part would cover the offsets of the unsent part without containing its rows.
+func (r *blockSink) send(p *feedPart, a *advance, events ...changeEvent) (err error) {
+	a.from, a.progress, p.advances = r.at, r.progress, []*advance{a}
 	r.progress.SetWaiting(true)
 	defer r.progress.SetWaiting(false)
+	if r.lane != nil {
+		err = r.f.changes.enqueue(r.ctx, r.lane, append(events, changeEvent{end: a, bytes: p.size() + int64(len(events))*eventBytes}))
+	} else {
+		err = r.f.addPart(r.ctx, p)
+	}
+	if err == nil {
+		r.at = a.to
+	}
+	return err
+}
+
+// addPart passes a part to the batcher.
+func (f *feeder) addPart(ctx context.Context, p *feedPart) error {
 	select {
-	case r.f.parts <- p:
-		r.at = p.to
+	case f.parts <- p:
 		return nil
-	case <-r.ctx.Done():
-		return r.ctx.Err()
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 
@@ -216,7 +235,10 @@ func (r *blockSink) Recover(ctx context.Context, err error) error {
 	case errors.Is(err, ingest.ErrEndOfPartition):
 		done := r.position(ingest.Offset(r.at.Offset), r.at.Mark)
 		done.Done = true
-		return cmp.Or(r.send(&feedPart{from: r.at, to: done}), streams.ErrDone)
+		return cmp.Or(r.send(&feedPart{}, &advance{to: done}), streams.ErrDone)
+	case errors.Is(err, ingest.ErrUnknownPartition):
+		r.CaughtUp(time.Now())
+		return err
 	case errors.As(err, &other) && r.switchTimer.Confirm(other.Is): // stale Kafka brokers may still report a deleted topic
 		return r.skipTo(other.Start, other.Is, &pb.Gap{Missing: -1, Reason: "the stream was recreated"})
 	case !errors.As(err, &out):
@@ -236,7 +258,7 @@ func (r *blockSink) skipTo(to ingest.Offset, stream string, g *pb.Gap) error {
 	g.FromOffset, g.FromText, g.ToOffset, g.ToText = r.at.Offset, r.at.OffsetText, next.Offset, next.OffsetText
 	r.f.env.Log.Error("resuming ingestion after an offset gap", "table", r.f.table.Name, "partition", r.part.ID,
 		"from", g.FromText, "to", g.ToText, "missing", g.Missing)
-	return r.send(&feedPart{from: r.at, to: next, gaps: []*pb.Gap{g}})
+	return r.send(&feedPart{}, &advance{to: next, gaps: []*pb.Gap{g}})
 }
 
 // markerDetector recognizes the records that end a commit.

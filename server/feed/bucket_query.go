@@ -24,9 +24,9 @@ import (
 const remoteQueryTimeout = 30 * time.Second
 
 // query runs a leaf plan on a replica of a bucket, once that replica has all rows up to the given
-// commit. emit takes ownership of each batch. If a replica fails, the query is retried on another
+// log index. emit takes ownership of each batch. If a replica fails, the query is retried on another
 // one, so emit may receive rows twice.
-func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emit func(*column.Batch) error) error {
+func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, index uint64, emit func(*column.Batch) error) error {
 	seg := f.state().Bucket(bucket).Segment()
 	if len(seg.GetReplicas()) == 0 {
 		return fmt.Errorf("bucket %d has no replicas", bucket)
@@ -42,9 +42,9 @@ func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emi
 	var err error
 	for _, id := range replicas {
 		if id == f.env.Instance.Id {
-			err = f.svc.ReadBucket(f.ctx, leaf, bucket, commit, emit)
+			err = f.svc.ReadBucket(f.ctx, leaf, bucket, index, emit)
 		} else {
-			err = f.queryPeer(id, leaf, bucket, commit, emit)
+			err = f.queryPeer(id, leaf, bucket, index, emit)
 		}
 		if err == nil {
 			return nil
@@ -54,7 +54,7 @@ func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emi
 	return fmt.Errorf("could not look up the current values of columns that the CDC events omit: %w", err)
 }
 
-func (f *feeder) queryPeer(server string, leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emit func(*column.Batch) error) error {
+func (f *feeder) queryPeer(server string, leaf *plan.Leaf, bucket schema.Bucket, index uint64, emit func(*column.Batch) error) error {
 	client, err := f.svc.client(server)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (f *feeder) queryPeer(server string, leaf *plan.Leaf, bucket schema.Bucket,
 	defer cancel()
 	chunks, err := client.ReadBucket(ctx, &pb.ReadBucketRequest{
 		ProtocolVersion: api.ProtocolVersion, ClusterId: f.env.View.State().ClusterID,
-		Fragment: fragment, Bucket: uint32(bucket), Commit: commit,
+		Fragment: fragment, Bucket: uint32(bucket), Index: index,
 	})
 	for err == nil {
 		var chunk *pb.QueryChunk
@@ -84,10 +84,10 @@ func (f *feeder) queryPeer(server string, leaf *plan.Leaf, bucket schema.Bucket,
 	return fmt.Errorf("server %s: %w", server, api.Plain(err))
 }
 
-// ReadBucket runs a leaf over this server's replica of a temporal table's bucket, once the replica
-// has the rows up to a commit. emit owns its batch.
-func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Bucket, commit uint64, emit func(*column.Batch) error) error {
-	st, err := s.env.View.WaitFor(ctx, func(st *clusterview.State) bool { return st.Head() >= commit })
+// ReadBucket runs a leaf over this server's replica of a bucket, once the replica
+// has the rows up to a log index. emit owns its batch.
+func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Bucket, index uint64, emit func(*column.Batch) error) error {
+	st, err := s.env.View.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
 	if err != nil {
 		return err
 	}

@@ -1,45 +1,125 @@
 package feed
 
 import (
+	"bytes"
+	"slices"
+	"time"
+
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
-// With change data capture into a temporal table, an insert or update event becomes a PUT, a delete
-// event a DELETE, and a TRUNCATE event a rollback to the empty table. Each event has one row at most.
+// In a temporal table, an insert or update event becomes a PUT, a delete event a DELETE, and a TRUNCATE
+// event a rollback to the empty table. In an upsert table, each of them becomes a row: a delete event a
+// tombstone, and a TRUNCATE event a marker in every bucket (see package upsert).
 
-// changeEvents holds the additional state of a feedPart whose records are change data capture
-// events. Such a part always holds unencoded rows.
-type changeEvents struct {
-	startsCommit bool       // the rows must not share a commit with earlier rows
-	truncates    bool       // a TRUNCATE precedes the rows; implies startsCommit
-	omissions    []omission // the rows whose events omit unchanged values, in row order
+// changeEvent is a decoded record of a change stream, or the end of a fetched batch.
+type changeEvent struct {
+	ingest.Change
+	lane    *lane
+	order   eventOrder
+	arrived time.Time // when this server read the record
+	next    ingest.Offset
+	format  func(ingest.Offset) string
+
+	// The event's rows are [first, first+n) of rows. An event without rows only moves the position.
+	rows     *column.Batch
+	first, n int
+	// rejected describes the record if the decoder has rejected it. If the event has rows, it applies only
+	// if the event turns out to be unusable, and is prepared now because the record is not retained.
+	rejected writelog.RejectedRecords
+
+	// end is set instead of the fields above at the end of a batch, whose events take the given bytes.
+	end   *advance
+	bytes int64
 }
 
-// omission describes a row whose event lacks the values that did not change.
-type omission struct {
-	row     int
-	columns []int
-	// keyChange is true if the event is the second half of a primary key change, which arrives as a
-	// delete of the old key followed by an insert.
-	keyChange bool
-	rejection segment.RowError // error to report if there is no earlier row to copy the omitted values from
+// eventBytes is roughly the size of a changeEvent.
+const eventBytes = 256
+
+// changeEvents returns an event for each record of b, which has been decoded to rows.
+func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []changeEvent {
+	out, now, format := &r.out, time.Now(), r.reader.OffsetFormat()
+	reject := func(record int, reason string) writelog.RejectedRecords {
+		return r.reader.Rejections(r.f.table, b, ingest.Rejected{Record: record, Reason: reason})
+	}
+	events, redundant, first := make([]changeEvent, len(b.Records), len(b.Records)+1), make([]bool, len(b.Records)), 0
+	for i := range events {
+		e, rec := &events[i], &b.Records[i]
+		*e = changeEvent{Change: out.Changes[i], lane: r.lane, arrived: now, format: format, rows: rows, first: first, n: 1}
+		e.order = eventOrder{e.Position, time.UnixMicro(rec.Timestamp), e.Op == ingest.ChangeDelete || e.Op == ingest.ChangeTombstone}
+		if e.next = b.Next; i+1 < len(events) {
+			e.next = b.Offset(i + 1)
+		}
+		if out.RecordRows != nil {
+			e.n = int(out.RecordRows[i])
+		}
+		first += e.n
+		// Debezium follows a delete event with a tombstone, only so that Kafka can compact the key away.
+		if redundant[i] = e.Op == ingest.ChangeTombstone && r.deleted != nil && bytes.Equal(r.deleted.Key, rec.Key); redundant[i] {
+			e.n = 0
+		}
+		if r.deleted = nil; e.Op == ingest.ChangeDelete {
+			r.deleted = &ingest.Record{Key: bytes.Clone(rec.Key)}
+		}
+		switch {
+		case e.n == 0:
+		case e.Op == ingest.ChangeTruncate:
+			e.rejected = reject(i, "the TRUNCATE event arrived after later changes had been applied")
+		case len(e.Unchanged) > 0:
+			e.rejected = reject(i, r.f.table.Schema.Fields[e.Unchanged[0]].Name+
+				": the event omits this unchanged value, and the table has no previous version of the row; set REPLICA IDENTITY FULL on the source table")
+		}
+	}
+	out.Rejected = slices.DeleteFunc(out.Rejected, func(x ingest.Rejected) bool { return redundant[x.Record] })
+	for _, x := range out.Rejected {
+		events[x.Record].rejected = reject(x.Record, x.Reason)
+	}
+	return events
 }
 
-func (f *feeder) capturesChanges() bool {
-	return f.table.Temporal() != nil && f.table.Config.ReadsChanges()
+// key returns the encoded primary key of the event's first row.
+func (e *changeEvent) key(t *schema.Table) string {
+	return encodeKey(rowblock.KeyColumns(t, e.rows), e.first)
 }
 
-// maxTrackedKeys bounds the memory of a versionTracker.
+// eventOrder is what decides the order of change events.
+type eventOrder struct {
+	position string    // see ingest.Change.Position
+	sent     time.Time // the record's timestamp, which is when the connector sent it
+	deletes  bool
+}
+
+// before reports whether an event belongs before another one.
+//
+// Positions in the source's log decide, as long as the connector has sent the events at about the same
+// time. Positions go back when the connector resends events after a crash or fails over to another
+// database, and what it sends then is newer than everything that it has sent before.
+func (e eventOrder) before(o eventOrder) bool {
+	switch {
+	case e.sent.Sub(o.sent).Abs() <= reorderWindow && e.position != "" && o.position != "" && e.position != o.position:
+		return e.position < o.position
+	case !e.sent.Equal(o.sent):
+		return e.sent.Before(o.sent)
+	}
+	return e.deletes && !o.deletes // the two halves of a key change have the same position
+}
+
+// wasOvertakenBy reports whether an event belongs before one that has already been applied. Timestamps
+// alone are no proof of that, because a clock can go back.
+func (e eventOrder) wasOvertakenBy(applied eventOrder) bool {
+	return e.position != "" && e.position < applied.position && e.before(applied)
+}
+
+// maxTrackedKeys bounds the memory of the maps by key of a sequencer and its versionTracker.
 const maxTrackedKeys = 1 << 16
 
-// versionTracker decides where to split a stream of change events into commits. If a row version
-// were replaced within the commit that created it, it would never be visible and would be missing
+// versionTracker decides where to split the change events of a temporal table into commits. If a row
+// version were replaced within the commit that created it, it would never be visible and would be missing
 // from the history.
 type versionTracker struct {
 	// validFrom maps each encoded primary key to the valid-time start of its latest event. It is
@@ -49,86 +129,22 @@ type versionTracker struct {
 
 // add records a change event and reports whether the event must start a new commit. A second event
 // for the same primary key can share the commit if its valid time is later, because the earlier row
-// version then stays visible for its own period. If the second event is a delete, it always starts
-// a new commit, because restoreOmitted looks up the deleted row as of the previous commit.
-func (t *versionTracker) add(key string, validFrom int64, deletes bool) (startsCommit bool) {
+// version then stays visible for its own period.
+func (t *versionTracker) add(rules *eventRules, e *changeEvent) (startsCommit bool) {
+	if !rules.table.Model().KeepsHistory() {
+		return false
+	}
+	key, validFrom := e.key(rules.table), int64(0)
+	if rules.from >= 0 {
+		validFrom = e.rows.Cols[rules.from].Value(e.first).I
+	}
 	previous, seen := t.validFrom[key]
-	startsCommit = seen && (deletes || validFrom <= previous) || len(t.validFrom) == maxTrackedKeys
+	startsCommit = seen && validFrom <= previous || len(t.validFrom) == maxTrackedKeys
 	if startsCommit || t.validFrom == nil {
 		t.validFrom = map[string]int64{}
 	}
 	t.validFrom[key] = validFrom
 	return startsCommit
-}
-
-// splitChanges splits the rows decoded from b wherever a change event must start a
-// new commit, as a TRUNCATE does. It stores the final group of rows in last, and returns the
-// earlier groups.
-func (r *blockSink) splitChanges(last *feedPart, b *ingest.RawBatch, rows *column.Batch) (leading []*feedPart) {
-	if rows.N == 0 {
-		return nil
-	}
-	table, rules, out := r.f.table, r.f.rules, &r.out
-	keys, row, ordered := rowblock.KeyColumns(table, rows), -1, r.f.hasOnePartition()
-	rowError := func(record int, reason string) segment.RowError {
-		return r.reader.Rejections(table, b, ingest.Rejected{Record: record, Reason: reason}).List[0]
-	}
-	startCommit := func(record int) {
-		if record > 0 {
-			at := r.position(b.Offset(record), r.at.Mark)
-			leading = append(leading, &feedPart{from: last.from, to: at, rows: last.rows, n: last.n, changeEvents: last.changeEvents})
-			last.from, last.rows, last.n = at, nil, 0
-		}
-		last.changeEvents = changeEvents{startsCommit: true}
-	}
-	for record, change := range out.Changes {
-		if out.RecordRows != nil && out.RecordRows[record] == 0 {
-			continue
-		}
-		row++
-		if reason := needsTotalOrder(change); reason != "" && !ordered {
-			last.rejected.Add(rejectOne(rowError(record, reason)))
-			continue
-		}
-		if change.Op == ingest.ChangeTruncate {
-			startCommit(record)
-			last.truncates, r.versions = true, versionTracker{}
-			continue
-		}
-		validFrom, deletes := int64(0), change.Op == ingest.ChangeDelete
-		if rules.from >= 0 {
-			validFrom = rows.Cols[rules.from].Value(row).I
-		}
-		if r.versions.add(encodeKey(keys, row), validFrom, deletes) {
-			startCommit(record)
-		}
-		if deletes {
-			rows.Cols[rules.op].Int32s[row] = schema.OpDelete
-		} else if len(change.Unchanged) > 0 {
-			reason := table.Schema.Fields[change.Unchanged[0]].Name +
-				": the event omits this unchanged value, and the table has no previous version of the row" + replicaIdentityHint
-			last.omissions = append(last.omissions, omission{last.n, change.Unchanged, change.Op == ingest.ChangeInsert, rowError(record, reason)})
-		}
-		last.appendRow(rows, row)
-	}
-	return leading
-}
-
-const replicaIdentityHint = "; set REPLICA IDENTITY FULL on the source table"
-
-// needsTotalOrder returns why an event cannot be applied to a stream with several partitions, or "".
-func needsTotalOrder(c ingest.Change) string {
-	switch {
-	case c.Op == ingest.ChangeTruncate:
-		return "TRUNCATE is not supported for a stream with more than one partition"
-	case c.Op == ingest.ChangeInsert && len(c.Unchanged) > 0:
-		return "an event that changes the primary key must include all column values when the stream has more than one partition" + replicaIdentityHint
-	}
-	return ""
-}
-
-func (f *feeder) hasOnePartition() bool {
-	return len(streamPositions(f.state())) == 1
 }
 
 func (p *feedPart) appendRow(rows *column.Batch, row int) {
@@ -140,10 +156,6 @@ func (p *feedPart) appendRow(rows *column.Batch, row int) {
 	}
 	p.rows.N++
 	p.n++
-}
-
-func rejectOne(e segment.RowError) writelog.RejectedRecords {
-	return writelog.RejectedRecords{Count: 1, List: []segment.RowError{e}}
 }
 
 func encodeKey(keys *column.Batch, row int) string {

@@ -86,6 +86,15 @@ func (r *eventRules) decoder() (ingest.Decoder, error) {
 	})
 }
 
+// deletes reports whether a row deletes its key.
+func (r *eventRules) deletes(rows *column.Batch, row int) bool {
+	if r.op >= 0 {
+		return rows.Cols[r.op].Int32s[row] == schema.OpDelete
+	}
+	col := r.schema.Index(r.table.Config.TombstoneColumn())
+	return col >= 0 && !rows.Cols[col].IsNull(row) && rows.Cols[col].Bools[row]
+}
+
 // validate returns why row i is invalid, or "".
 func (r *eventRules) validate(rows []column.Encoded, i int) string {
 	name := func(col int) string { return r.schema.Fields[col].Name }

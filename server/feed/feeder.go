@@ -80,13 +80,14 @@ func (fd *Feed) awaitState(ctx context.Context, holds func() bool) {
 // feeder is one ingestion session. It reads the stream from the committed offsets until an error
 // occurs or the table's settings change. It is a pipeline: one reader per leased partition decodes
 // records, gather groups the rows into micro-batches, and runCommits commits each micro-batch while
-// the next is being gathered.
+// the next is being gathered. Change events pass through a sequencer before they are gathered.
 type feeder struct {
 	env      *instance.Env
 	svc      *Service
 	feed     *Feed
 	table    *schema.Table
 	rules    *eventRules
+	changes  *sequencer // nil unless the records are change events
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	parts    chan *feedPart
@@ -112,11 +113,17 @@ func (fd *Feed) runSession(def *schema.Table) error {
 		env: s.env, svc: s, feed: fd, table: def, rules: newEventRules(def), ctx: ctx, cancel: cancel, id: newFeedID(), resets: fd.offsetResets(),
 		parts: make(chan *feedPart), batches: make(chan *microBatch), listings: make(chan map[uint32]ingest.Partition), stopped: make(chan *blockSink),
 	}
+	if def.Config.AppliesChanges() {
+		f.changes = newSequencer(f)
+	}
 	s.env.Log.Info("transactional stream ingestion started", "table", def.Name)
 	fd.session.Store(f)
 	defer fd.session.Store(nil)
 	fd.Stream.RequestDiscovery()
 	var tasks sync.WaitGroup
+	if f.changes != nil {
+		safego.Go(&tasks, f.changes.run, f.abortOn)
+	}
 	for _, run := range []func() error{f.watch, f.runReaders, f.gather, f.runCommits} {
 		safego.Go(&tasks, run, f.abortOn)
 	}

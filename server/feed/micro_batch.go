@@ -3,6 +3,7 @@ package feed
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,13 +55,13 @@ func (mb *microBatch) add(p *feedPart) {
 	mb.rows += p.n
 	mb.bytes += p.size()
 	mb.rejected.Add(p.rejected)
-	for _, r := range mb.ranges {
-		if r.To.Partition == p.to.Partition {
-			r.To, r.Gaps = p.to, append(r.Gaps, p.gaps...)
-			return
+	for _, a := range p.advances {
+		if i := slices.IndexFunc(mb.ranges, func(r *pb.OffsetRange) bool { return r.To.Partition == a.to.Partition }); i >= 0 {
+			mb.ranges[i].To, mb.ranges[i].Gaps = a.to, append(mb.ranges[i].Gaps, a.gaps...)
+		} else {
+			mb.ranges = append(mb.ranges, &pb.OffsetRange{From: a.from, To: a.to, Gaps: a.gaps})
 		}
 	}
-	mb.ranges = append(mb.ranges, &pb.OffsetRange{From: p.from, To: p.to, Gaps: p.gaps})
 }
 
 // truncates reports whether the commit empties the table before it adds its rows.
@@ -116,7 +117,7 @@ func (f *feeder) commit(mb *microBatch) error {
 	if err := f.retryUpload(func() error { return f.svc.uploader.Await(f.ctx, w.Blocks) }); err != nil {
 		return err
 	}
-	if mb.truncates() {
+	if mb.truncates() && f.table.Model().KeepsHistory() {
 		w.Truncate, w.Rollback = true, clusterstate.RollbackToEmpty
 	}
 	proposal := &pb.CommitWrites{Tables: []*pb.TableWrites{w}, Info: info}
@@ -137,7 +138,9 @@ func (f *feeder) commit(mb *microBatch) error {
 	f.feed.status.recordCommit(rejected)
 	f.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(begun).Seconds())
 	for _, p := range mb.all {
-		p.report()
+		for _, a := range p.advances {
+			a.report()
+		}
 	}
 	return nil
 }

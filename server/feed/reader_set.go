@@ -97,6 +97,9 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 		return pollInterval, nil
 	}
 	acquired, surplus, behind := fd.leases.decide(st.Index)
+	if len(surplus) > 0 && f.changes != nil { // two servers were elected, and a sequencer needs all partitions
+		return 0, errSessionObsolete
+	}
 	for _, id := range surplus {
 		s.readers[id].stop()
 	}

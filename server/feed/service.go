@@ -1,11 +1,11 @@
-// Package feed ingests the stream of a table that SQL also writes to: a temporal table or a
-// writable upsert table. Such a table needs a single order over the rows of each key, whatever
-// their source. A feeder, which is a server that reads the stream, therefore commits micro-batches
+// Package feed ingests the stream of a table that SQL also writes to: a temporal table, a
+// writable upsert table, or an upsert table of change events. Such a table needs a single order over
+// the rows of each key, whatever their source and stream partition. A feeder, which is a server that reads the stream, therefore commits micro-batches
 // of records to the table's buckets (hash partitions by key), just as a broker commits SQL writes.
 // Package consume then appends the committed rows to segments.
 //
-// A table with one bucket elects one feeder. Otherwise, every server that holds a bucket is a
-// feeder and leases a share of the stream's partitions.
+// A table with one bucket or with change events elects one feeder. Otherwise, every server that holds
+// a bucket is a feeder and leases a share of the stream's partitions.
 //
 // Elections and leases are best effort, and it is safe for two feeders to read the same partition.
 // Each commit lists its offset ranges, and the Raft log accepts it only if they start where the

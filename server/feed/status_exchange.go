@@ -18,8 +18,10 @@ const pollInterval = 10 * time.Millisecond
 
 // sharesStream reports whether the stream's partitions are divided among several servers. A table
 // with one bucket uses a single server, because that bucket's replicas have to append every row
-// anyway.
-func (fd *Feed) sharesStream() bool { return fd.Def().Buckets() > 1 }
+// anyway. So does a table of change events, which a sequencer must put in one order.
+func (fd *Feed) sharesStream() bool {
+	return fd.Def().Buckets() > 1 && !fd.Def().Config.AppliesChanges()
+}
 
 // bucketHolders returns the replicas of all buckets.
 func (fd *Feed) bucketHolders() (out []string) {
@@ -63,7 +65,7 @@ func (fd *Feed) announce() {
 
 // broadcast exchanges statuses with all peers. It does not wait for those that were unreachable.
 func (fd *Feed) broadcast(own *pb.FeederStatus) {
-	if !fd.sharesStream() {
+	if fd.Def().Buckets() == 1 {
 		return
 	}
 	var awaited sync.WaitGroup

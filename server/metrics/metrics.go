@@ -13,6 +13,7 @@ import (
 // Metrics holds the Prometheus collectors that a server's components share.
 type Metrics struct {
 	Records, Rows, Rejected, Retries *prometheus.CounterVec   // ingestion totals by table; Rejected also by partition
+	Tombstones                       *prometheus.CounterVec   // stream records without a value, by table
 	LateRows                         *prometheus.CounterVec   // rows at or before a hybrid table's time boundary, by table
 	Steps                            *prometheus.HistogramVec // duration of each processing step, such as StepBuild
 	StepErrors                       *prometheus.CounterVec   // failures of each processing step
@@ -80,7 +81,7 @@ func (m *Metrics) DeletePartition(table string, partition uint32) {
 func (m *Metrics) DeleteTable(table string) {
 	labels := prometheus.Labels{"table": table}
 	for _, v := range []interface{ DeletePartialMatch(prometheus.Labels) int }{
-		m.Records, m.Rows, m.LateRows, m.Rejected, m.Retries, m.Freshness, m.lag, m.lagSeconds, m.lossHorizon, m.Memory,
+		m.Records, m.Rows, m.Tombstones, m.LateRows, m.Rejected, m.Retries, m.Freshness, m.lag, m.lagSeconds, m.lossHorizon, m.Memory,
 	} {
 		v.DeletePartialMatch(labels)
 	}
@@ -98,6 +99,8 @@ func New(reg prometheus.Registerer) *Metrics {
 		Records:  counter("records_consumed_total", "Total number of stream records consumed.", "table"),
 		Rows:     counter("rows_ingested_total", "Total number of ingested rows made visible to queries.", "table"),
 		Rejected: counter("records_rejected_total", "Total number of stream records rejected.", "table", "partition"),
+		Tombstones: counter("tombstones_total",
+			"Total number of stream records without a value. They delete keys from upsert and temporal tables, and other tables skip them.", "table"),
 		LateRows: counter("late_rows_total",
 			"Total number of rows that arrived late in a hybrid table. A row is late if its timestamp is at or before the table's time boundary.", "table"),
 		Retries: counter("fetch_retries_total", "Total number of stream fetches retried after an error.", "table"),
@@ -156,7 +159,7 @@ func New(reg prometheus.Registerer) *Metrics {
 	}
 	m.QueryTime, m.QueriesOK = m.Steps.WithLabelValues(StepQuery), m.Queries.WithLabelValues("ok")
 	if reg != nil {
-		reg.MustRegister(m.Records, m.Rows, m.LateRows, m.Rejected, m.Retries, m.Steps, m.StepErrors, m.Freshness, m.lag, m.lagSeconds,
+		reg.MustRegister(m.Records, m.Rows, m.Tombstones, m.LateRows, m.Rejected, m.Retries, m.Steps, m.StepErrors, m.Freshness, m.lag, m.lagSeconds,
 			m.lossHorizon, m.Memory, m.Sealed, m.Queries, m.Quarantined, m.ScrubBytes, m.ScrubDamaged,
 			m.ScrubRepaired, m.DiskBytes, m.PendingUploads, m.MemoryHeld, m.KeysHeld, m.MemoryWaits, m.Restarts)
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -27,17 +28,11 @@ type Stream struct {
 }
 
 type partition struct {
-	records []record
+	records []ingest.Record
 	first   int // offset of the oldest record held
 	closed  bool
 	parents []uint32
 	hidden  bool // omitted from Partitions, like an expired shard
-}
-
-// record is a value with its append time in Unix microseconds.
-type record struct {
-	value []byte
-	at    int64
 }
 
 var _ ingest.Source = (*Stream)(nil)
@@ -88,14 +83,20 @@ func (s *Stream) Add(part uint32, records ...string) {
 	s.update(func() {
 		now := time.Now().UnixMicro()
 		for _, r := range records {
-			s.parts[part].records = append(s.parts[part].records, record{[]byte(r), now})
+			s.parts[part].records = append(s.parts[part].records, ingest.Record{Value: []byte(r), Timestamp: now})
 		}
 	})
 }
 
+// AddRecord appends a record that can have a key, and its own timestamp.
+func (s *Stream) AddRecord(part uint32, r ingest.Record) {
+	r.Timestamp = cmp.Or(r.Timestamp, time.Now().UnixMicro())
+	s.update(func() { s.parts[part].records = append(s.parts[part].records, r) })
+}
+
 // Replace changes a record that is in the stream already.
 func (s *Stream) Replace(part uint32, i int, value string) {
-	s.update(func() { s.parts[part].records[i].value = []byte(value) })
+	s.update(func() { s.parts[part].records[i].Value = []byte(value) })
 }
 
 // RandomizeBatches makes each fetch return between 1 and most records, so that replicas see
@@ -284,9 +285,7 @@ func (r *reader) batch(p *partition, to int) *ingest.RawBatch {
 		Next: offset(to), HighWatermark: offset(len(p.records)), Lag: int64(len(p.records) - to),
 		Offset: func(i int) ingest.Offset { return offset(from + i) },
 	}
-	for _, v := range p.records[from:to] {
-		b.Records = append(b.Records, ingest.Record{Value: v.value, Timestamp: v.at})
-	}
+	b.Records = slices.Clone(p.records[from:to])
 	r.next = to
 	return b
 }

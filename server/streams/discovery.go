@@ -83,6 +83,38 @@ func (s *Stream) poll(register func(Listing) error) error {
 	return nil
 }
 
+// minListingInterval limits the rate of the requests that PartitionsAsOf makes.
+const minListingInterval = 20 * time.Millisecond
+
+// PartitionsAsOf returns the stream's partitions from a listing that began at or after the given time, which
+// must not be in the future. Concurrent callers share listings. The caller must not modify the result.
+func (s *Stream) PartitionsAsOf(ctx context.Context, at time.Time) ([]ingest.Partition, error) {
+	var l Listing
+	select {
+	case l = <-s.listing:
+		defer func() { s.listing <- l }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if l.Time.After(at) {
+		return l.Partitions, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, CheckTimeout)
+	defer cancel()
+	retry.Sleep(ctx, time.Until(l.Time.Add(minListingInterval)))
+	src, err := s.Acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer src.Release()
+	begun := time.Now()
+	parts, err := src.Partitions(ctx)
+	if err == nil {
+		l = Listing{Partitions: parts, Time: begun}
+	}
+	return parts, err
+}
+
 // recordContact records whether a listing succeeded.
 func (s *Stream) recordContact(err error) {
 	s.statusMu.Lock()

@@ -80,18 +80,35 @@ type BatchSummary struct {
 	end            string // the end offset of the partition, or "" if unknown
 	lag, lagMillis int64
 	backlog        bool
+	tombstones     int
 	arrival        int64 // stream timestamp of the newest record, µs
 	fetchedAt      time.Time
+}
+
+// CaughtUpAt returns a time at which the partition had no records after the batch, or zero.
+func (b *BatchSummary) CaughtUpAt() time.Time {
+	if b.lag == 0 || b.lag < 0 && b.lagMillis == 0 {
+		return b.fetchedAt
+	}
+	return time.Time{}
+}
+
+// RecordRejected counts and logs rejected records.
+func (p *Progress) RecordRejected(x writelog.RejectedRecords) {
+	if env, name := p.stream.env, p.stream.table.Def().Name; x.Count > 0 {
+		env.Metrics.Rejected.WithLabelValues(name, strconv.Itoa(int(p.Partition))).Add(float64(x.Count))
+		env.Log.Warn("records rejected", "table", name, "partition", p.Partition, "count", x.Count, "offset", x.List[0].Offset, "reason", x.List[0].Reason)
+	}
 }
 
 // Record updates the report and the metrics after the sink has stored a batch.
 func (p *Progress) Record(b *BatchSummary) {
 	env, name, now := p.stream.env, p.stream.table.Def().Name, time.Now()
 	env.Metrics.Records.WithLabelValues(name).Add(float64(b.Records))
-	if x := b.Rejected; x.Count > 0 {
-		env.Metrics.Rejected.WithLabelValues(name, strconv.Itoa(int(p.Partition))).Add(float64(x.Count))
-		env.Log.Warn("records rejected", "table", name, "partition", p.Partition, "count", x.Count, "offset", x.List[0].Offset, "reason", x.List[0].Reason)
+	if b.tombstones > 0 {
+		env.Metrics.Tombstones.WithLabelValues(name).Add(float64(b.tombstones))
 	}
+	p.RecordRejected(b.Rejected)
 	if b.arrival > 0 && !b.backlog { // a backlog would distort the freshness metric
 		env.Metrics.Freshness.WithLabelValues(name).Observe(max(now.Sub(time.UnixMicro(b.arrival)).Seconds(), 0))
 	}
@@ -113,7 +130,7 @@ func (p *Progress) Record(b *BatchSummary) {
 // caller must obtain it before the fetch, because a later response may carry unprocessed records.
 // The reader returns to CONSUMING if it was catching up, or was retrying and has had no recent
 // error. caughtUp is called, with p.mu held, if the stream is healthy and has no more records.
-func (p *Progress) recordIdleFetch(heard time.Time, tracked bool, caughtUp func()) {
+func (p *Progress) recordIdleFetch(heard time.Time, tracked bool, caughtUp func(asOf time.Time)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	faulty := p.stream.sinceFetchError() < errorWindow
@@ -124,7 +141,7 @@ func (p *Progress) recordIdleFetch(heard time.Time, tracked bool, caughtUp func(
 		return // the stream has never responded
 	}
 	if !faulty {
-		caughtUp()
+		caughtUp(p.asOf)
 	}
 	responsive := time.Since(p.asOf) < errorWindow
 	if p.report.State == ConsumerCatchingUp || p.report.State == ConsumerRetrying && !faulty ||

@@ -30,8 +30,8 @@ type Sink interface {
 	Prepare(ctx context.Context) (timeout time.Duration, err error)
 	// Append takes a batch, and returns the number of records that it has not given back with Unread.
 	Append(ctx context.Context, b *ingest.RawBatch) (records int, err error)
-	// CaughtUp is called when a healthy stream has no more records. It must not block.
-	CaughtUp()
+	// CaughtUp is called when a healthy stream had no more records at the given time. It must not block.
+	CaughtUp(asOf time.Time)
 	// Recover handles an error of the stream, such as a gap or the end of the partition. If it returns
 	// nil, the reader starts again at once.
 	Recover(ctx context.Context, err error) error
@@ -155,6 +155,9 @@ func (r *Reader) poll(ctx context.Context, timeout time.Duration) (*ingest.RawBa
 	if r.sink.Interrupted() {
 		return nil, nil
 	}
+	if len(r.unread) > 0 { // fetchedAt still applies
+		return r.Fetch(ctx)
+	}
 	start := time.Now()
 	heard, tracked := r.open.LastResponse()
 	if !tracked {
@@ -256,6 +259,9 @@ func (r *Reader) Unread(b *ingest.RawBatch) { r.unread = append(r.unread, b) }
 // FormatOffset returns the readable form of an offset. The reader must have connected.
 func (r *Reader) FormatOffset(o ingest.Offset) string { return r.src.FormatOffset(o) }
 
+// OffsetFormat is like FormatOffset, but returns a function that other goroutines can call later.
+func (r *Reader) OffsetFormat() func(ingest.Offset) string { return r.src.FormatOffset }
+
 // Decode decodes as much of b as dec can decode at once, and returns that part. The rest is returned by
 // the next fetches.
 func (r *Reader) Decode(dec ingest.Decoder, b *ingest.RawBatch, out *ingest.Decoded) *ingest.RawBatch {
@@ -304,6 +310,11 @@ func (r *Reader) Summarize(b *ingest.RawBatch, rows int, rejected writelog.Rejec
 	s := BatchSummary{
 		Offset: r.FormatOffset(b.Next), Records: len(b.Records), Rows: rows, Rejected: rejected,
 		lag: b.Lag, lagMillis: b.LagMillis, backlog: IsBacklog(b), arrival: NewestArrival(b), fetchedAt: r.fetchedAt,
+	}
+	for i := range b.Records {
+		if r := &b.Records[i]; r.Value == nil && r.RejectReason == "" {
+			s.tombstones++
+		}
 	}
 	if b.HighWatermark != "" {
 		s.end = r.FormatOffset(b.HighWatermark)

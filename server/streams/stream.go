@@ -30,6 +30,8 @@ type Stream struct {
 	retentionAt    time.Time    // when the retention was fetched; owned by Poll
 	lastFetchError atomic.Int64 // time of the last failed fetch, in Unix ms
 	lag            LagProbe
+	// listing holds the latest result of PartitionsAsOf. A caller takes it out while it lists.
+	listing chan Listing
 
 	mu     sync.Mutex // guards the fields below
 	conn   *Conn
@@ -49,7 +51,8 @@ type Connect func(ctx context.Context, def *schema.Table, ev ingest.Events) (ing
 // NewStream returns a stream that connects on first use. Its entry in the server's health status is
 // kind followed by the table's name. The caller must close the stream.
 func (t *Table) NewStream(kind string, connect Connect) *Stream {
-	s := &Stream{table: t, env: t.env, kind: kind, connect: connect, changed: make(chan struct{}, 1)}
+	s := &Stream{table: t, env: t.env, kind: kind, connect: connect, changed: make(chan struct{}, 1), listing: make(chan Listing, 1)}
+	s.listing <- Listing{}
 	s.retention.Store(-1)
 	return s
 }

@@ -16,22 +16,21 @@ import (
 // on its other values must not drop it, or the deleted row would stay visible.
 //
 // An event can also omit unchanged values. The pipeline determines which table columns are
-// affected, and the upsert merger later restores their values.
+// affected, and package feed later restores their values.
 //
-// Temporal tables work the same way, except that package feed applies the markers and restores the
-// values.
+// Temporal tables work the same way, except that package feed applies the markers.
 type changeRules struct {
 	key     []int // columns of the primary key, or of the key and the valid-time start
 	deleted int   // the delete column, or -1
-	compare int   // the comparison column if it comes from the source row, else -1
+	compare []int // the comparison columns that come from the source row
 
 	time       int            // index of the time column if it can hold the source's commit time, else -1
 	commitTime *decode.Filler // converts the source database's commit time to the time column's type
 
-	temporal        bool
-	upsert, partial bool
-	merges          bool // column values that an event omits are copied from the stored row
-	truncates       bool // TRUNCATE empties the table
+	temporal  bool
+	appended  []int // columns whose values a partial upsert appends to the stored ones
+	merges    bool  // column values that an event omits are copied from the stored row
+	truncates bool  // TRUNCATE empties the table
 	// ignoresDeletes is true if an upsert table has no column in which to record that a row was
 	// deleted.
 	ignoresDeletes bool
@@ -44,13 +43,13 @@ type changeRules struct {
 
 func (c *compiler) changeRules() *changeRules {
 	cfg, s, p := c.cfg, c.schema, c.p
-	r := &changeRules{deleted: -1, compare: -1, time: -1, merges: cfg.MergesChanges(),
+	r := &changeRules{deleted: -1, time: -1, merges: cfg.AppliesChanges(),
 		truncates: (&schema.Table{Config: cfg, Schema: s}).AppliesTruncate()}
 	for _, name := range s.PrimaryKey {
 		r.key = append(r.key, s.Index(name))
 	}
 	if t := cfg.Temporal; t != nil {
-		r.temporal, r.merges, r.truncates, r.key = true, true, true, nil
+		r.temporal, r.truncates, r.key = true, true, nil
 		for col := range s.Fields {
 			if name := s.Fields[col].Name; t.InKey(name) || name == t.ValidFrom {
 				r.key = append(r.key, col)
@@ -61,10 +60,15 @@ func (c *compiler) changeRules() *changeRules {
 		return col >= 0 && !slices.Contains(r.key, col) && !p.columns[col].usesMetadata()
 	}
 	if u := cfg.Upsert; u != nil {
-		r.upsert, r.partial, r.deleted = true, u.Partial, s.Index(u.Deleted)
+		r.deleted = s.Index(u.Deleted)
 		r.ignoresDeletes = r.deleted < 0 && !slices.ContainsFunc(p.read.Fields, func(f schema.Field) bool { return decode.DescribesOperation(&f) })
-		if col := s.Index(u.Compare); fromRow(col) {
-			r.compare = col
+		for col, how := range (&schema.Table{Config: cfg, Schema: s}).MergedBy() {
+			if u.ComparedBy(s.Fields[col].Name) && fromRow(col) {
+				r.compare = append(r.compare, col)
+			}
+			if how == schema.Append {
+				r.appended = append(r.appended, col)
+			}
 		}
 	}
 	if col := s.Index(cfg.TimeColumn); fromRow(col) && s.Fields[col].Format.Kind != schema.FormatSimpleDate {
@@ -134,7 +138,7 @@ func (r *changeRules) begin(p *pipeline, changes []ingest.Change) {
 	for _, record := range p.origin {
 		switch op := changes[record].Op; {
 		case op == ingest.ChangeTruncate && !r.truncates:
-			p.reject(record, "cannot apply a TRUNCATE event: this requires a stream-only upsert table with a deleted_by column and a NOT NULL key")
+			p.reject(record, "cannot apply a TRUNCATE event: this requires an upsert table with deleted_by, a NOT NULL key and at most one comparison column")
 		case op == ingest.ChangeDelete && r.ignoresDeletes:
 			p.reject(record, "delete events require the table option deleted_by, which names a boolean column")
 		}
@@ -144,12 +148,8 @@ func (r *changeRules) begin(p *pipeline, changes []ingest.Change) {
 		switch {
 		case i > 0 && p.origin[i-1] == record:
 		case r.isMarker(record):
-			// A delete event lacks the upsert comparison column. Mark the column as unchanged, so
-			// that it is copied from the row being deleted.
-			if c.Unchanged = nil; c.Op == ingest.ChangeDelete && r.compare >= 0 {
-				c.Unchanged = []int{r.compare}
-			}
-		case len(c.Unchanged) > 0 && (r.upsert || r.temporal):
+			c.Unchanged = nil
+		case len(c.Unchanged) > 0 && r.merges:
 			var reason string
 			if c.Unchanged, reason = r.unchangedColumns(p, c.Unchanged); reason != "" {
 				p.reject(record, reason)
@@ -173,11 +173,9 @@ func (r *changeRules) unchangedColumns(p *pipeline, read []int) (columns []int, 
 		case a == available:
 		case a == unknown:
 			return nil, c.name + ": the column is computed from an unchanged value that is missing from the change event" + hint
-		case slices.Contains(r.key, col), !r.merges && !r.partial:
-			// The value is part of the primary key or cannot be restored from the stored row. A
-			// partial upsert needs no restoring, because it keeps the stored value for a NULL.
+		case slices.Contains(r.key, col):
 			return nil, c.name + ": the event omits this unchanged value" + hint
-		default:
+		case !slices.Contains(r.appended, col): // appending the restored value would repeat it
 			columns = append(columns, col)
 		}
 	}
@@ -213,7 +211,8 @@ func (r *changeRules) setCommitTimes(p *pipeline) {
 }
 
 // finishMarkers sets the delete column to true in rows that represent delete or TRUNCATE events.
-// For a TRUNCATE it also sets the key to NULL, which distinguishes it from a delete.
+// For a TRUNCATE it also sets the key to NULL, which distinguishes it from a delete. The comparison value
+// becomes NULL, which makes the delete unconditional, because the event has at best the old value.
 func (r *changeRules) finishMarkers(p *pipeline) {
 	if r.deleted < 0 {
 		return
@@ -222,6 +221,10 @@ func (r *changeRules) finishMarkers(p *pipeline) {
 	override(deleted, func(row int) (column.Value, bool) {
 		return column.BoolValue(true), r.isMarker(p.origin[row]) && !isTrue(deleted.vec, row)
 	})
+	for _, col := range r.compare {
+		v := p.columns[col].value
+		override(v, func(row int) (column.Value, bool) { return column.NullValue(v.typ), r.isMarker(p.origin[row]) })
+	}
 	for _, col := range r.key {
 		key := p.columns[col].value
 		override(key, func(row int) (column.Value, bool) {

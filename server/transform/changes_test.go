@@ -35,6 +35,9 @@ func TestDeleteEvents(t *testing.T) {
 		`{"op":"c","after":{"id":1,"at":"","n":1}}`, "refused: at: cannot convert",
 		truncateEvent, "NULL|1970-01-01 00:00:02|NULL|NULL|t")
 
+	tab.Config.Upsert.Compare = "n"
+	expect(t, tab, `{"op":"d","before":{"id":1,"n":5},"source":{"ts_ms":1000}}`, "1|1970-01-01 00:00:01|NULL|0|t")
+
 	const deleteEvent = `{"op":"d","before":{"id":1}}`
 	expect(t, changeTable(t, "id:INT! gone:BOOLEAN", filter("__op = 'd'"), &schema.UpsertConfig{Deleted: "gone"}), deleteEvent, "")
 	expect(t, changeTable(t, "id:INT!", "", &schema.UpsertConfig{}), deleteEvent, "refused: delete events require",
@@ -53,9 +56,6 @@ func TestOmittedValues(t *testing.T) {
 	}
 	expect(t, changeTable(t, "id:INT! x:INT", transforms("x", "length(body) + n"), upsert), omittedBody, "refused: x: the column is computed from")
 	expect(t, changeTable(t, "id:INT!", filter("body = 'x'"), upsert), omittedBody, "refused: cannot evaluate the filter")
-	tab = changeTable(t, "id:INT! body:STRING", "", upsert)
-	tab.Config.Stream.Writable = true
-	expect(t, tab, omittedBody, "refused: body: the event omits")
 }
 
 func TestProtobufDuration(t *testing.T) {

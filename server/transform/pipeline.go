@@ -154,9 +154,14 @@ func (v *value) next() *column.Vector {
 	return to
 }
 
-// take makes vec the value's current vector. It normalizes the null bitmap, which segments require
-// to be either empty or full-length.
+// take makes vec the value's current vector.
 func (v *value) take(vec *column.Vector) {
+	normalizeNulls(vec)
+	v.vec = vec
+}
+
+// normalizeNulls makes a null bitmap either empty or full-length, as segments require.
+func normalizeNulls(vec *column.Vector) {
 	for part := vec; part != nil && part.Kind() != schema.KindInvalid; part = part.Elems {
 		if !part.HasNulls() {
 			part.Nulls = part.Nulls[:0]
@@ -166,7 +171,6 @@ func (v *value) take(vec *column.Vector) {
 			part.Nulls = append(part.Nulls, 0)
 		}
 	}
-	v.vec = vec
 }
 
 // repeat repeats row i times[i] times.

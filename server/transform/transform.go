@@ -117,6 +117,9 @@ func NewValidatingDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.
 		opt.Format, opt.MaxRecordBytes = schema.RecordFormat{}, 0
 	}
 	d, err := newRecordDecoder(cfg, s, opt)
+	if err == nil && appliesTombstones(cfg) {
+		d, err = newTombstoneDecoder(d, cfg, s, opt)
+	}
 	if err != nil {
 		return nil, err
 	}

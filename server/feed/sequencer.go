@@ -1,0 +1,385 @@
+package feed
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/streams"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+const (
+	// reorderWindow is how long a change event waits for earlier events in other partitions. A producer
+	// sends to each partition separately, so a later event can reach the stream first.
+	reorderWindow = 500 * time.Millisecond
+	// maxClockSkew is how far a connector's clock may be behind. An event with an older timestamp is part of
+	// a backlog, and all earlier events have long reached the stream.
+	maxClockSkew = time.Minute
+)
+
+// sequencer merges the change events of all stream partitions into the order in which the source made the
+// changes. The table then behaves as if the stream had one partition: a TRUNCATE removes exactly the earlier
+// rows, a key change finds the old row, and a key that moves to an added partition keeps its order.
+//
+// Events of one partition are never reordered. The first event of all queues is released once every
+// partition with an empty queue is known to have had no record reorderWindow after that event arrived. An
+// event that is late nevertheless, as after a producer's retry, is dropped if it has been superseded.
+//
+// INVARIANT: a commit covers a prefix of the merged order, so a new session continues from the committed
+// offsets and needs no other state.
+type sequencer struct {
+	f       *feeder
+	changed chan struct{} // signals run that a lane has changed
+
+	mu      sync.Mutex // guards lanes and the fields of each lane that its reader uses
+	lanes   map[uint32]*lane
+	ordered []*lane // the lanes that have had a reader, in a fixed order to break ties
+
+	// The fields below are owned by run.
+	lastEnd time.Time // when a partition last ended, or the session began
+	// held is a delete event and the events without rows that follow it. They wait for the next event,
+	// which may be the second half of a key change.
+	held []*changeEvent
+	// The order of the latest event, of the latest TRUNCATE, and of the latest event of recent keys.
+	newest, lastTruncate eventOrder
+	recent               map[string]eventOrder
+	versions             versionTracker
+	part                 *feedPart              // the events that the batcher has not received yet
+	moved                map[*lane]*changeEvent // each lane's last event in part, unless an advance covers it
+}
+
+// lane is the queue of one stream partition.
+type lane struct {
+	queue     []changeEvent
+	bytes     int64     // memory used by queue
+	drainedAt time.Time // when the partition had no records other than those that were queued
+	closed    bool      // the end of the partition is queued
+	ended     bool      // the batcher has received the end of the partition
+
+	at       *pb.StreamPosition // position after the lane's last advance; owned by sequencer.run
+	progress *streams.Progress
+}
+
+func newSequencer(f *feeder) *sequencer {
+	return &sequencer{
+		f: f, changed: make(chan struct{}, 1), lanes: map[uint32]*lane{}, lastEnd: time.Now(), part: &feedPart{}, moved: map[*lane]*changeEvent{},
+	}
+}
+
+// open returns the lane of a partition that is about to be read from the given position.
+func (s *sequencer) open(at *pb.StreamPosition, progress *streams.Progress) *lane {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := &lane{at: at, progress: progress}
+	s.lanes[at.Partition], s.ordered = l, append(slices.DeleteFunc(s.ordered, func(l *lane) bool { return l.ended }), l)
+	return l
+}
+
+// enqueue adds the events of a batch, of which the last is its end. It then blocks while the lane is full.
+// At the end of a partition it blocks until the batcher has all events, which the caller's exit implies.
+func (s *sequencer) enqueue(ctx context.Context, l *lane, events []changeEvent) error {
+	var drainedAt time.Time
+	last := &events[len(events)-1]
+	if last.lane = l; last.end.summary != nil {
+		drainedAt = last.end.summary.CaughtUpAt()
+	}
+	s.push(l, drainedAt, events...)
+	for {
+		s.mu.Lock()
+		blocked := l.bytes > s.f.svc.MaxBufferedBytes/int64(len(s.lanes)) || l.closed && !l.ended
+		s.mu.Unlock()
+		if !blocked || !retry.Sleep(ctx, pollInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// push appends events to a lane, whose partition had no other records at drainedAt.
+func (s *sequencer) push(l *lane, drainedAt time.Time, events ...changeEvent) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if drainedAt.After(l.drainedAt) {
+		l.drainedAt = drainedAt
+	}
+	if n := len(events); n > 0 {
+		l.queue, l.bytes, l.closed = append(l.queue, events...), l.bytes+events[n-1].bytes, events[n-1].end.to.Done
+	}
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
+}
+
+// run passes the events to the batcher until the session ends.
+func (s *sequencer) run() error {
+	for s.f.ctx.Err() == nil {
+		progressed, err := s.step()
+		if err == nil && (!progressed || s.part.n >= minBlockRows) {
+			err = s.flush()
+		}
+		if err != nil {
+			return err
+		}
+		if !progressed {
+			select {
+			case <-s.changed:
+			case <-s.f.ctx.Done():
+			}
+		}
+	}
+	return nil
+}
+
+// step releases the first event if its turn has come. It returns false if it must wait for the readers.
+func (s *sequencer) step() (progressed bool, err error) {
+	e := s.first()
+	switch {
+	case e == nil && len(s.held) == 0:
+		return false, nil
+	case e == nil:
+		if ok, err := s.isSettled(s.held[0]); !ok || s.first() != nil {
+			return ok, err
+		}
+		return true, s.releaseHeld(nil)
+	case e.n > 0:
+		// An earlier event may arrive between the first look at the lanes and the check.
+		if ok, err := s.isSettled(e); !ok || s.first() != e {
+			return ok, err
+		}
+	}
+	s.mu.Lock()
+	l := e.lane
+	if l.queue, l.bytes = l.queue[1:], l.bytes-e.bytes; len(l.queue) == 0 {
+		l.queue = nil // free the rows of an idle partition
+	}
+	s.mu.Unlock()
+	return true, s.release(e)
+}
+
+// first returns the first event of all lanes, or nil. Events without rows need no order and come first.
+func (s *sequencer) first() (first *changeEvent) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.ordered {
+		if len(l.queue) == 0 {
+			continue
+		}
+		e := &l.queue[0]
+		if e.n == 0 {
+			return e
+		}
+		if first == nil || e.order.before(first.order) {
+			first = e
+		}
+	}
+	return first
+}
+
+// isSettled reports whether every partition either has a queued event or cannot have one that belongs
+// before e or directly after it.
+func (s *sequencer) isSettled(e *changeEvent) (bool, error) {
+	existed := e.arrived // by then, the partitions of all earlier events existed
+	if sent := e.order.sent.Add(maxClockSkew); sent.Before(existed) {
+		existed = sent
+	}
+	listed := s.lastEnd
+	if s.f.table.Config.Stream.Kind == "kafka" && existed.After(listed) { // other streams gain partitions only by ending one
+		listed = existed
+	}
+	parts, err := s.f.feed.Stream.PartitionsAsOf(s.f.ctx, listed)
+	if err != nil {
+		return false, fmt.Errorf("could not list stream partitions: %w", err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	isOpen := func(id uint32) bool {
+		if l := s.lanes[id]; l != nil {
+			return !l.ended
+		}
+		return slices.ContainsFunc(parts, func(p ingest.Partition) bool { return p.ID == id })
+	}
+	for _, p := range parts {
+		if s.lanes[p.ID] == nil {
+			if at := committedPositions(s.f.state())[p.ID]; at != nil && fullyCommitted(p, at) {
+				s.lanes[p.ID] = &lane{closed: true, ended: true}
+			}
+		}
+	}
+	for _, p := range parts {
+		switch l := s.lanes[p.ID]; {
+		case l == nil && slices.ContainsFunc(p.Parents, isOpen): // its events follow those of its parents
+		case l == nil:
+			s.f.feed.Stream.RequestDiscovery()
+			return false, nil
+		case len(l.queue) == 0 && !l.closed && l.drainedAt.Before(existed.Add(reorderWindow)):
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// release adds the next event of the merged order to the part, or holds it back.
+func (s *sequencer) release(e *changeEvent) error {
+	switch {
+	case e.n == 0:
+	case e.Op == ingest.ChangeTruncate && e.order.wasOvertakenBy(s.newest):
+		e.n = 0
+		e.lane.progress.RecordRejected(e.rejected)
+	case s.isStale(e):
+		e.n, e.rejected = 0, writelog.RejectedRecords{}
+	}
+	switch {
+	case e.n == 0 && len(s.held) > 0:
+		s.held = append(s.held, e)
+		return nil
+	case e.n == 0:
+		s.add(e, false)
+		return nil
+	}
+	s.newest = e.order
+	if s.completesKeyChange(e) {
+		return s.releaseHeld(e)
+	}
+	if err := s.releaseHeld(nil); err != nil {
+		return err
+	}
+	switch {
+	case e.Op == ingest.ChangeDelete:
+		s.held = append(s.held, e)
+		return nil
+	case e.Op == ingest.ChangeTruncate:
+		return s.truncate(e)
+	}
+	err := s.startCommitIf(s.versions.add(s.f.rules, e))
+	s.add(e, false)
+	return err
+}
+
+// isStale reports whether e comes too late to have an effect, because a later TRUNCATE or a later event of
+// its key has been applied. Otherwise it records e as the latest event of its key.
+func (s *sequencer) isStale(e *changeEvent) bool {
+	if e.order.wasOvertakenBy(s.lastTruncate) {
+		return true
+	}
+	if e.Position == "" || e.Op == ingest.ChangeTruncate || e.n > 1 {
+		return false
+	}
+	key := e.key(s.f.table)
+	if e.order.wasOvertakenBy(s.recent[key]) {
+		return true
+	}
+	if s.recent == nil || len(s.recent) == maxTrackedKeys {
+		s.recent = map[string]eventOrder{}
+	}
+	s.recent[key] = e.order
+	return false
+}
+
+// completesKeyChange reports whether e needs values of the row that the held event deletes. The source
+// sends a change of the primary key as a delete and an insert with the same position.
+func (s *sequencer) completesKeyChange(e *changeEvent) bool {
+	if len(s.held) == 0 || e.Op != ingest.ChangeInsert || len(e.Unchanged) == 0 {
+		return false
+	}
+	return e.Position != "" && e.Position == s.held[0].Position || s.f.partitionCount.Load() == 1
+}
+
+// releaseHeld adds the held events to the part. insert, if not nil, is the second half of their key change,
+// and follows them in the same part.
+func (s *sequencer) releaseHeld(insert *changeEvent) error {
+	if len(s.held) == 0 {
+		return nil
+	}
+	held, starts := s.held, s.versions.add(s.f.rules, s.held[0])
+	if s.held = nil; insert != nil {
+		if held = append(held, insert); s.versions.add(s.f.rules, insert) {
+			starts = true
+			s.versions.add(s.f.rules, held[0])
+		}
+	}
+	if err := s.startCommitIf(starts); err != nil {
+		return err
+	}
+	for _, e := range held {
+		s.add(e, e == insert)
+	}
+	return nil
+}
+
+// truncate passes a TRUNCATE event to the batcher as a part of its own.
+func (s *sequencer) truncate(e *changeEvent) error {
+	if err := s.startCommitIf(true); err != nil {
+		return err
+	}
+	s.lastTruncate, s.versions, s.part.truncates, s.moved[e.lane] = e.order, versionTracker{}, true, e
+	if t := s.f.table; !t.Model().KeepsHistory() {
+		marker := bucketRows{rows: rowblock.RunsOf(e.rows.Where(func(row int) bool { return row == e.first }))}
+		s.part.buckets, s.part.n = slices.Repeat([]bucketRows{marker}, int(t.Buckets())), 1
+	}
+	return s.flush()
+}
+
+func (s *sequencer) startCommitIf(starts bool) error {
+	if !starts {
+		return nil
+	}
+	err := s.flush()
+	s.part.startsCommit = true
+	return err
+}
+
+// add appends an event to the part. keyChange is true if it is the second half of a key change.
+func (s *sequencer) add(e *changeEvent, keyChange bool) {
+	p, l := s.part, e.lane
+	if a := e.end; a != nil {
+		a.from, l.at, p.advances = l.at, a.to, append(p.advances, a)
+		delete(s.moved, l)
+		return
+	}
+	if s.moved[l] = e; e.n == 0 {
+		p.rejected.Add(e.rejected)
+	}
+	for row := e.first; row < e.first+e.n; row++ {
+		if op := s.f.rules.op; op >= 0 && e.order.deletes {
+			e.rows.Cols[op].Int32s[row] = schema.OpDelete
+		}
+		if len(e.Unchanged) > 0 && !e.order.deletes {
+			p.omissions = append(p.omissions, omission{row: p.n, event: e, keyChange: keyChange})
+		}
+		p.appendRow(e.rows, row)
+	}
+}
+
+// flush passes the part to the batcher, unless it is empty.
+func (s *sequencer) flush() error {
+	p := s.part
+	for l, e := range s.moved {
+		to := movedPosition(l.at, e.next, e.format(e.next), l.at.Mark)
+		p.advances, l.at = append(p.advances, &advance{from: l.at, to: to, progress: l.progress}), to
+	}
+	if clear(s.moved); len(p.advances) == 0 {
+		return nil
+	}
+	var ended []uint32
+	for _, a := range p.advances {
+		if a.to.Done {
+			ended = append(ended, a.to.Partition)
+		}
+	}
+	s.part = &feedPart{}
+	err := s.f.addPart(s.f.ctx, p)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, id := range ended {
+		s.lanes[id].ended, s.lastEnd = true, time.Now()
+	}
+	return err
+}

@@ -133,7 +133,16 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 		if reason, err = r.in.Fill(t, to.beginValue(), depth); err != nil {
 			return "", err
 		}
-		if reason = to.rejection(reason); reason != "" {
+		if root := r.d.root.at; reason != "" && r.d.beginMisfit(to) {
+			r.in.b = at
+			if root.unknown, err = r.in.AppendJSON(root.unknown, t, depth); err != nil {
+				return "", err
+			}
+			reason = r.in.TakeInvalid()
+		} else {
+			reason = to.rejection(reason)
+		}
+		if reason != "" {
 			return reason, nil
 		}
 	}
@@ -184,7 +193,10 @@ func (r *avroRows) atPlaceholder(t *avroschema.Type) bool {
 // document converts an Avro value to JSON and passes it to the JSON decoder. It is used for maps
 // whose keys are columns, and for unnested arrays.
 func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
-	if r.in.text, err = r.in.AppendJSON(r.in.text[:0], s.typ, depth); err != nil {
+	r.d.originals.reset(r.in.b)
+	r.in.originals = &r.d.originals
+	r.in.text, err = r.in.AppendJSON(r.in.text[:0], s.typ, depth)
+	if r.in.originals = nil; err != nil {
 		return "", err
 	}
 	if reason := r.in.TakeInvalid(); reason != "" {

@@ -66,6 +66,7 @@ type Consumer struct {
 
 	forced    atomic.Bool // seal early to free memory
 	reconnect atomic.Bool // the stream may have been replaced, so reconnect
+	sawGap    atomic.Bool // the stream has answered that the next records have expired
 
 	progress *streams.Progress
 }
@@ -123,6 +124,9 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 		progress: rt.stream.Track(seg.Partition, seg.Name, seg.StartOffsetText), stops: stopReporter{env: s.env, tableName: table.Name, seg: seg},
 	}
 	c.reader, c.beforePublish = rt.stream.NewReader(seg.Partition), c.persistWatermark
+	if !schema.IsWritePartition(seg.Partition) {
+		c.reader.Tracker = rt.Track(seg.Partition, time.UnixMicro(seg.CreatedMicros))
+	}
 	c.keys = s.keys.Attach(c.h, t.Def)
 	c.keys.RewindTo(seg.FirstSeq + uint64(live.Rows()))
 	c.h.SetConsuming(live, j)

@@ -93,6 +93,7 @@ func (p *feedPart) size() (n int64) {
 
 func (f *feeder) newBlockSink(p ingest.Partition, at *pb.StreamPosition) (r *blockSink, err error) {
 	r = &blockSink{f: f, part: p, at: at, reader: f.feed.Stream.NewReader(p.ID), progress: f.feed.progressOf(at)}
+	r.reader.Tracker = f.feed.Track(p.ID, time.Time{})
 	r.progress.SetState(streams.ConsumerCatchingUp, nil)
 	r.progress.SetWaiting(false) // the time between sessions is no silence of the stream
 	if r.dec, err = f.rules.decoder(); err != nil {

@@ -1,6 +1,8 @@
 package feed
 
 import (
+	"cmp"
+	"fmt"
 	"sync"
 	"time"
 
@@ -15,7 +17,8 @@ type feedStatus struct {
 	mu sync.Mutex // guards the fields below
 	// rejected holds the rejected records that have not been persisted yet. They are stored with
 	// the next committed block of rows.
-	rejected writelog.RejectedRecords
+	rejected  writelog.RejectedRecords
+	lastError error // why the rows have not been committed; nil after a commit
 	// yieldedAt is when this server stopped reading because all of its partitions were silent.
 	yieldedAt time.Time
 	// The first and the last failed attempt to commit since the last successful one.
@@ -40,6 +43,28 @@ func (fd *Feed) retainReports(keep func(partition uint32) bool) {
 			p.Untrack()
 		}
 	}
+}
+
+// stuckCommitTime is how long one commit may take before the feeder reports that it is not ingesting.
+const stuckCommitTime = 5 * time.Second
+
+// heldUp returns how long the commit in progress has taken, or 0.
+func (fd *Feed) heldUp() time.Duration {
+	if since := fd.committingSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
+}
+
+// stuckCommit returns an error if the commit in progress has taken longer than stuckCommitTime.
+func (fd *Feed) stuckCommit() error {
+	stuck := fd.heldUp()
+	if stuck <= stuckCommitTime {
+		return nil
+	}
+	fd.status.mu.Lock()
+	defer fd.status.mu.Unlock()
+	return cmp.Or(fd.status.lastError, fmt.Errorf("no commit has completed for %v", stuck.Round(time.Second)))
 }
 
 // recordCommitFailure records a failed attempt to stage or commit rows. The attempt continues a
@@ -105,9 +130,13 @@ func (fd *Feed) setInactive(paused bool) {
 
 // reportError reports an error that keeps the records of all partitions from being committed.
 func (fd *Feed) reportError(err error) {
+	fd.status.mu.Lock()
+	fd.status.lastError = err
+	fd.status.mu.Unlock()
 	for _, p := range fd.Stream.Tracked() {
 		if _, reads := p.Silence(); reads {
 			p.SetState(streams.ConsumerRetrying, err)
+			p.ForgetLag()
 		}
 	}
 }
@@ -117,7 +146,7 @@ func (fd *Feed) reportError(err error) {
 func (s *feedStatus) recordCommit(rejected writelog.RejectedRecords) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lastFailure, s.rejected = time.Time{}, rejected
+	s.lastFailure, s.lastError, s.rejected = time.Time{}, nil, rejected
 }
 
 // pendingRejected returns the rejected records that have not been persisted yet, with the records

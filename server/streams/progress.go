@@ -183,7 +183,7 @@ func (p *Progress) adjustForSilence(r *pb.ConsumerReport, now time.Time) {
 		r.LastResponseMicros = p.asOf.UnixMicro()
 	}
 	since := p.silence(now)
-	if since < silenceTimeout {
+	if since < SilenceTimeout {
 		return
 	}
 	r.LagRecords, r.LagMillis = -1, -1
@@ -237,6 +237,11 @@ func (p *Progress) describe(sample func(*pb.ConsumerReport)) *pb.ConsumerReport 
 		r.LagRecords, r.LagMillis = 0, 0 // no batch yet, but the stream has responded without records
 	}
 	p.adjustForSilence(r, now)
+	if sinkError := p.stream.SinkError; sinkError != nil && r.State != ConsumerEnded {
+		if err := sinkError(); err != nil { // the lag dates from the last batch, and the lag probe measures the current one
+			r.State, r.Error, r.LagRecords, r.LagMillis = ConsumerRetrying, err.Error(), -1, -1
+		}
+	}
 	if p.stuck.Load() {
 		r.State, r.Error = ConsumerStuck, "the stream has new records, but this server is not receiving them, even after reconnecting"
 	}
@@ -292,6 +297,13 @@ func (p *Progress) LagRecords() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.report.LagRecords
+}
+
+// ForgetLag marks the lag as unknown until the next batch.
+func (p *Progress) ForgetLag() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.report.LagRecords, p.report.LagMillis = -1, -1
 }
 
 // SetOffset sets the offset without a batch, for example after recovery from a journal.

@@ -48,6 +48,10 @@ var ErrDone = errors.New("the sink needs no more records")
 // Reader reads one stream partition. Run feeds a sink, and a replay calls Open and Fetch itself. A
 // closed Reader can be opened again. Only Wake is safe for concurrent use.
 type Reader struct {
+	// Tracker, if not nil, follows the reader's progress. Set it while the reader is closed. A batch
+	// counts as processed when Fetch next turns to the stream.
+	Tracker *StalenessTracker
+
 	stream    *Stream
 	partition uint32
 	src       *Conn              // nil until the first Connect
@@ -164,7 +168,7 @@ func (r *Reader) poll(ctx context.Context, timeout time.Duration) (*ingest.RawBa
 		heard = start
 	}
 	b, err := r.Fetch(ctx)
-	if r.wasIdle = err != nil && errors.Is(err, ctx.Err()); r.wasIdle {
+	if r.wasIdle = isIdle(ctx, err); r.wasIdle {
 		r.progress.recordIdleFetch(heard, tracked, r.sink.CaughtUp)
 		return nil, nil
 	}
@@ -222,16 +226,22 @@ func (r *Reader) Connect(ctx context.Context) (ingest.Source, error) {
 // Open starts reading at the given position. The reader must have connected.
 func (r *Reader) Open(ctx context.Context, at ingest.Position) error {
 	open, err := r.src.Open(ctx, r.partition, at)
-	if err == nil {
-		r.open = open
+	if err != nil {
+		return err
 	}
-	return err
+	if r.open = open; r.Tracker != nil {
+		r.Tracker.opened(at.Offset)
+	}
+	return nil
 }
 
 // Close stops reading and discards the unread batches. It keeps the connection.
 func (r *Reader) Close() {
 	if r.open != nil {
 		r.open.Close()
+		if r.Tracker != nil {
+			r.Tracker.closed()
+		}
 	}
 	r.open, r.unread = nil, nil
 }
@@ -250,8 +260,15 @@ func (r *Reader) Fetch(ctx context.Context) (b *ingest.RawBatch, err error) {
 		b, r.unread = r.unread[n-1], r.unread[:n-1]
 		return b, nil
 	}
+	if r.Tracker != nil {
+		r.Tracker.beginFetch(r.open)
+		defer func() { r.Tracker.endFetch(b, isIdle(ctx, err)) }()
+	}
 	return r.open.Fetch(ctx)
 }
+
+// isIdle reports whether a fetch has failed only because ctx ended first.
+func isIdle(ctx context.Context, err error) bool { return err != nil && errors.Is(err, ctx.Err()) }
 
 // Unread makes b the result of the next Fetch. It must be the last batch or a suffix of it.
 func (r *Reader) Unread(b *ingest.RawBatch) { r.unread = append(r.unread, b) }

@@ -64,9 +64,9 @@ func latest(a, b time.Time) time.Time {
 	return a
 }
 
-// silenceTimeout is how long a stream may be unresponsive before its lag counts as unknown. Healthy
+// SilenceTimeout is how long a stream may be unresponsive before its lag counts as unknown. Healthy
 // streams respond within seconds, even when idle.
-const silenceTimeout = 15 * time.Second
+const SilenceTimeout = 15 * time.Second
 
 // LossHorizon estimates the milliseconds until unread records expire, or returns -1 if unknown. The
 // estimate is the retention (ms) minus the lag and the age of the lag measurement.

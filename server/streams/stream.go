@@ -19,6 +19,10 @@ import (
 // Lock order: mu comes first, because a source may deliver events while it is being opened. statusMu
 // and Progress.mu may follow it, and are never held together.
 type Stream struct {
+	// SinkError, if not nil, returns what has been keeping the sinks from storing records, or nil. It must
+	// be set before the first reader starts, and is called with Progress.mu held.
+	SinkError func() error
+
 	table   *Table
 	env     *instance.Env
 	kind    string // prefix of the stream's entry in the server's health status
@@ -176,6 +180,9 @@ type streamEvents struct{ s *Stream }
 // FetchRetry implements ingest.Events.
 func (e streamEvents) FetchRetry(partition uint32, attempt int, err error) {
 	s, name := e.s, e.s.table.Def().Name
+	if tracker := s.table.Tracker(partition); tracker != nil {
+		tracker.FetchFailed()
+	}
 	for _, p := range s.Tracked() {
 		if p.Partition == partition {
 			p.SetState(failureState(err), err)

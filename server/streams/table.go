@@ -6,6 +6,7 @@ package streams
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +40,7 @@ type Table struct {
 
 	env        *instance.Env
 	definition atomic.Pointer[schema.Table]
+	trackers   sync.Map // *StalenessTracker by partition ID
 }
 
 // NewTable returns the state of a table that is ingested until ctx is canceled.

@@ -84,17 +84,14 @@ func newTombstoneDecoder(dec ingest.Decoder, cfg *schema.TableConfig, s *schema.
 func newKeyDecoder(cfg schema.TableConfig, s schema.Schema, key []int, opt decode.Options) (ingest.Decoder, error) {
 	s.Fields = slices.Clone(s.Fields)
 	for i := range s.Fields {
-		f := &s.Fields[i]
-		if f.NotNull, f.HasDefault = slices.Contains(key, i), false; f.Identity != schema.GeneratedStored {
-			f.Computed = ""
-		}
+		s.Fields[i].NotNull = slices.Contains(key, i)
 	}
 	stream := *cfg.Stream
 	if !cfg.ReadsChanges() {
 		stream.Decoder = "json"
 	}
 	cfg.Stream, cfg.Ingestion.Filter = &stream, ""
-	opt.TimeColumn, opt.FillDefault, opt.Runs, opt.Unknown = "", nil, false, nil
+	opt.TimeColumn, opt.FillDefault, opt.DefaultsOmitted, opt.Runs, opt.Unknown = "", nil, nil, false, nil
 	return newRecordDecoder(&cfg, &s, opt)
 }
 

@@ -23,7 +23,7 @@ func (s *Service) Freshness(segs []segment.Segment) int64 {
 		if c == nil {
 			continue
 		}
-		ms := c.reporter.newestMicros() / 1000
+		ms := c.progress.NewestMicros() / 1000
 		if ms > 0 && (oldest == 0 || ms < oldest) {
 			oldest = ms
 		}
@@ -90,7 +90,7 @@ func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 		return false
 	}
 	c := s.Consumer(seg.Name)
-	return c == nil || !c.h.Refilling.Load() && !c.reporter.failing()
+	return c == nil || !c.h.Refilling.Load() && !c.progress.Failing()
 }
 
 // AtEnd reports whether a partition's consumer was at the end of the stream after the given time. A
@@ -100,7 +100,7 @@ func (s *Service) AtEnd(table, partition uint32, after time.Time) bool {
 		if c.table.ID != table || c.seg.Partition != partition {
 			continue
 		}
-		end, halted := c.reporter.atEnd(after)
+		end, halted := c.progress.AtEnd(after)
 		if halted {
 			seg := s.env.View.State().Segment(table, c.Name())
 			end = end || seg != nil && !s.env.ServedByPeer(seg)
@@ -114,6 +114,7 @@ func (s *Service) AtEnd(table, partition uint32, after time.Time) bool {
 // It is false for SQL writes, and while the consumer waits for rows that only another server has.
 func (s *Service) StreamUnreachable(table, partition uint32) bool {
 	return !schema.IsWritePartition(partition) && slices.ContainsFunc(s.consumersOf(table), func(c *Consumer) bool {
-		return c.seg.Partition == partition && !c.sawGap.Load() && c.reporter.silence() >= streams.SilenceTimeout
+		silence, _ := c.progress.Silence()
+		return c.seg.Partition == partition && !c.sawGap.Load() && silence >= streams.SilenceTimeout
 	})
 }

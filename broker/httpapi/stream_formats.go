@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/columnar"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -106,13 +107,38 @@ func (f *rowFormat) writer(w io.Writer, ctx *fn.Context, cols []plan.OutCol) (ro
 	}
 	if f.mediaType == "application/vnd.apache.parquet" {
 		p, err := columnar.NewParquet(w, named, groupRows)
-		return columnarWriter{p}, err
+		return columnarWriter{&rowGroups{ParquetWriter: p, memory: ctx.Memory}}, err
 	}
 	return columnarWriter{columnar.NewArrow(w, named)}, nil
 }
 
-// groupRows is the number of rows per Parquet row group.
-const groupRows = 1 << 17
+// groupRows and groupBytes limit a Parquet row group, which is buffered until it is complete.
+const groupRows, groupBytes = 1 << 17, 32 << 20
+
+// rowGroups ends the row groups of a Parquet file by their uncompressed size, and charges the
+// statement for the largest one.
+type rowGroups struct {
+	*columnar.ParquetWriter
+	memory   *resource.Account
+	charge   *resource.Charge
+	buffered int64 // at least the bytes of the current row group
+}
+
+func (g *rowGroups) Add(cols []*column.Vector, rows int) (err error) {
+	for _, v := range cols {
+		g.buffered += int64(fn.TextBytes(v, 0, rows))
+	}
+	if more := g.buffered - g.charge.Total(); more > 0 {
+		if g.charge, err = g.memory.Charge(g.charge, resource.Growth{Added: more}); err != nil {
+			return err
+		}
+	}
+	if g.buffered < groupBytes && !g.memory.UnderPressure(g.buffered) {
+		return g.ParquetWriter.Add(cols, rows)
+	}
+	g.buffered = 0
+	return g.Group(cols, rows)
+}
 
 // columnarWriter is an Arrow stream or a Parquet file.
 type columnarWriter struct {

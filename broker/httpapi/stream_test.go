@@ -72,6 +72,19 @@ func TestColumnarStreams(t *testing.T) {
 	}
 }
 
+func TestParquetRowGroupsAreLimitedInBytes(t *testing.T) {
+	query := map[string]any{"sql": "SELECT repeat('a', 100000) FROM generate_series(1, 400)"}
+	body := accept(t, newHandler(t, testengine.New(t), nil), "application/vnd.apache.parquet", query).Body
+	p, err := file.NewParquetReader(bytes.NewReader(body.Bytes()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	if p.NumRows() != 400 || p.NumRowGroups() != 2 {
+		t.Errorf("%d rows in %d row groups, want 400 in 2", p.NumRows(), p.NumRowGroups())
+	}
+}
+
 // An early error sets the HTTP status, and an error after the first rows aborts the response.
 func TestStreamErrors(t *testing.T) {
 	h := newHandler(t, testengine.New(t), nil)

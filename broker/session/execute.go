@@ -84,7 +84,8 @@ func (s *Session) matchArrayDimensions(ctx context.Context, p **stmt.Prepared, p
 	return err
 }
 
-func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params []column.Value) error {
+func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params []column.Value) (err error) {
+	defer sqlerr.RecoverAbort(&err) // defaults and constraints are evaluated outside package rel
 	aud, err := s.audit.Begin(&r.exec, p, params)
 	if aud != nil {
 		r.auditor = aud

@@ -89,7 +89,8 @@ func (v *Vector) gatherBytes(values *Vector, ids []uint32) {
 	for _, id := range ids {
 		size += int(at[id+1] - at[id])
 	}
-	v.Data, v.Offsets = slices.Grow(v.Data, size), slices.Grow(v.Offsets, len(ids))
+	v.Inherit(values)
+	v.Grow(len(ids), size)
 	for _, id := range ids {
 		v.Data = append(v.Data, values.Data[at[id]:at[id+1]]...)
 		v.Offsets = append(v.Offsets, uint32(len(v.Data)))

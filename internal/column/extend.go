@@ -12,6 +12,8 @@ func (v *Vector) Extend(src *Vector) {
 		return
 	}
 	first := v.N
+	v.Inherit(src)
+	v.Grow(src.N, src.DataBytes())
 	switch kind {
 	case schema.KindBool:
 		v.Bools = append(v.Bools, src.Bools[:src.N]...)

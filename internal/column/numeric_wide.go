@@ -187,6 +187,8 @@ func (v *Vector) AdoptWide(src *Vector, row int) {
 			need += int(d.Coef.Lo)
 		}
 	}
+	v.Inherit(src)
+	v.Grow(0, min(need, len(src.Data)))
 	at := int64(len(v.Data))
 	if need >= len(src.Data) {
 		v.Data = append(v.Data, src.Data...)

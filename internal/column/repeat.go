@@ -21,9 +21,11 @@ func (v *Vector) ExtendEach(src *Vector, times []uint32) {
 	case schema.KindFloat64:
 		v.Float64s = appendEach(v.Float64s, src.Float64s, times, total)
 	case schema.KindBytes:
-		v.Offsets = slices.Grow(v.Offsets, total)
+		v.Inherit(src)
+		v.Grow(total, 0)
 		for i, n := range times {
 			b := src.Bytes(i)
+			v.Grow(0, int(n)*len(b))
 			for range n {
 				v.Data = append(v.Data, b...)
 				v.Offsets = append(v.Offsets, uint32(len(v.Data)))

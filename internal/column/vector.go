@@ -1,5 +1,5 @@
 // Package column provides typed vectors with null bitmaps, which ingestion produces, segments store
-// and queries process. It imports only internal/schema.
+// and queries process.
 //
 // A Vector has one storage kind. Loops switch on the kind once per block and then run over a typed
 // slice, so individual values are never boxed in interfaces.
@@ -41,6 +41,8 @@ type Vector struct {
 
 	// KindList: list i is elements Offsets[i]..Offsets[i+1] of Elems.
 	Elems *Vector
+
+	mem allocator
 }
 
 // New returns an empty vector of type t with capacity for capacity rows.
@@ -87,6 +89,8 @@ func (v *Vector) Reset(t schema.Type) {
 		if v.Elems == nil {
 			v.Elems = &Vector{}
 		}
+		v.Elems.SetAccount(v.mem.account)
+		v.Elems.mem.lasting = v.mem.lasting
 		v.Elems.Reset(t.Elem())
 	}
 }
@@ -139,6 +143,18 @@ func MemoryBytes(cols []*Vector) (n int64) {
 		n += v.MemoryBytes()
 	}
 	return n
+}
+
+// DataBytes returns the total length of the rows of a KindBytes vector, and 0 for other kinds. It
+// counts a constant once per row.
+func (v *Vector) DataBytes() int {
+	switch {
+	case len(v.Offsets) < 2 || v.Kind() != schema.KindBytes:
+		return 0
+	case v.Const:
+		return v.N * len(v.Bytes(0))
+	}
+	return int(v.Offsets[v.N] - v.Offsets[0])
 }
 
 // HasNulls reports whether any row is NULL.
@@ -196,6 +212,9 @@ func (v *Vector) AppendNull() {
 
 // AppendBytes appends a row to a KindBytes vector.
 func (v *Vector) AppendBytes(b []byte) {
+	if len(b) > cap(v.Data)-len(v.Data) || len(v.Offsets) == cap(v.Offsets) {
+		v.Grow(1, len(b))
+	}
 	v.Data = append(v.Data, b...)
 	v.Offsets = append(v.Offsets, uint32(len(v.Data)))
 	v.N++
@@ -203,6 +222,9 @@ func (v *Vector) AppendBytes(b []byte) {
 
 // AppendString appends a row to a KindBytes vector.
 func (v *Vector) AppendString(s string) {
+	if len(s) > cap(v.Data)-len(v.Data) || len(v.Offsets) == cap(v.Offsets) {
+		v.Grow(1, len(s))
+	}
 	v.Data = append(v.Data, s...)
 	v.Offsets = append(v.Offsets, uint32(len(v.Data)))
 	v.N++
@@ -210,6 +232,9 @@ func (v *Vector) AppendString(s string) {
 
 // Append appends a value, which must be of the vector's kind or NULL.
 func (v *Vector) Append(x Value) {
+	if v.mem.account != nil {
+		v.Grow(1, len(x.B))
+	}
 	if x.Null {
 		v.AppendNull()
 		return
@@ -242,18 +267,22 @@ func (v *Vector) Append(x Value) {
 }
 
 // AppendFrom appends row i of src, which has the same kind.
-func (v *Vector) AppendFrom(src *Vector, i int) { v.Append(src.Value(i)) }
+func (v *Vector) AppendFrom(src *Vector, i int) {
+	v.Inherit(src)
+	v.Append(src.Value(i))
+}
 
 // AppendAll appends the rows of src, which has the same kind.
 func (v *Vector) AppendAll(src *Vector) {
 	// Fast path for embeddings.
 	if src.Kind() == schema.KindFloat32 && v.Kind() == schema.KindFloat32 && !src.Const && !src.HasNulls() && len(v.Nulls) == 0 {
+		v.Grow(src.N, 0)
 		v.Float32s = append(v.Float32s, src.Float32s[:src.N]...)
 		v.N += src.N
 		return
 	}
 	for i := range src.N {
-		v.AppendFrom(src, i)
+		v.Append(src.Value(i))
 	}
 }
 
@@ -314,6 +343,7 @@ func (v *Vector) Flatten() *Vector {
 		return out
 	}
 	out := New(v.Type, v.N)
+	out.Inherit(v)
 	if v.Wide() && !x.Null {
 		out.Resize(v.N)
 		for i := range out.Decimals {
@@ -322,6 +352,7 @@ func (v *Vector) Flatten() *Vector {
 		out.AdoptWide(v, 0)
 		return out
 	}
+	out.Grow(0, v.N*len(x.B))
 	for range v.N {
 		out.Append(x)
 	}

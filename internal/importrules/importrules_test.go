@@ -62,7 +62,7 @@ var rules = []rule{
 	{"security/identity/identitytest", []string{"security/certs"}},
 	{"security/identity", []string{"security/auth", "security/certs"}},
 	{"security/access", []string{"api/pb", "security/auth"}},
-	{"internal/column", []string{"internal/schema"}},
+	{"internal/column", []string{"internal/schema", "internal/resource", "internal/sqlerr"}},
 	{"internal/json/jsonb", []string{"internal/schema", "internal/column", "internal/json/jsontext"}},
 	{"internal/rowblock", []string{"internal/schema", "internal/column"}},
 	{"internal/awsconf", nil},

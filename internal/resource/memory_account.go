@@ -9,8 +9,9 @@ import (
 // Account tracks the memory of one statement in this process. It is safe for concurrent use. The
 // zero value and nil impose no limit.
 //
-// Operators call Reserve before a large allocation. If it fails, an operator that can spill or drop
-// cached data does so, releases the memory and retries. Others return the error (SQLSTATE 53200).
+// The allocator of vectors calls Charge before it allocates. Operators call Reserve for the state
+// that they keep. If Reserve fails, an operator that can spill or drop cached data does so, releases
+// the memory and retries. Others return the error (SQLSTATE 53200).
 type Account struct {
 	pool  *Pool
 	limit int64 // 0: limited only by the pool
@@ -21,6 +22,7 @@ type Account struct {
 	done    <-chan struct{} // closed when the statement ends
 	ended   atomic.Bool
 	closing atomic.Bool
+	charges chargeList
 }
 
 // NewAccount returns an account without a pool. A limit of 0 means unlimited.
@@ -29,12 +31,21 @@ func NewAccount(limit int64) *Account { return &Account{limit: limit} }
 // Reserve reserves n bytes, or none if it fails. It may block while the pool reclaims memory. A
 // negative n releases memory.
 func (a *Account) Reserve(n int64) error {
-	if a == nil || n <= 0 {
+	if a == nil {
+		return nil
+	}
+	a.endProvisionalCharges()
+	if n <= 0 {
 		a.Release(-n)
 		return nil
 	}
+	return a.take(n)
+}
+
+// take adds n bytes to the account and its pool, or none if it fails.
+func (a *Account) take(n int64) error {
 	now := a.used.Add(n)
-	if a.limit > 0 && now > a.limit {
+	if a.limit > 0 && now > a.limit && a.exceedsLimit() {
 		a.used.Add(-n)
 		return overLimit(now, a.limit)
 	}
@@ -64,6 +75,9 @@ func (a *Account) Used() int64 {
 	return a.used.Load()
 }
 
+// reserved returns the bytes that are held, without charges.
+func (a *Account) reserved() int64 { return a.used.Load() - a.charges.bytes.Load() }
+
 // Peak returns the highest number of bytes that were reserved at one time.
 func (a *Account) Peak() int64 {
 	if a == nil {
@@ -86,16 +100,17 @@ const smallShare = 16 << 20
 
 // UnderPressure reports whether n more bytes would take the account past half of its limit or of
 // the pool, or the pool past three quarters. Operators start to spill then, while they still have
-// the memory to do so.
+// the memory to do so. Charges are ignored, so that spilling does not depend on the timing of the
+// garbage collector.
 func (a *Account) UnderPressure(n int64) bool {
 	if a == nil {
 		return false
 	}
-	now := a.used.Load() + n
+	now := a.reserved() + n
 	if a.limit > 0 && now > a.limit/2 {
 		return true
 	}
-	return a.pool != nil && now > smallShare && (now > a.pool.size/2 || a.pool.used.Load()+n > a.pool.size/4*3)
+	return a.pool != nil && now > smallShare && (now > a.pool.size/2 || a.pool.used.Load()-a.pool.charged.Load()+n > a.pool.size/4*3)
 }
 
 // Close releases all remaining memory. The account must not be used afterwards.
@@ -104,7 +119,18 @@ func (a *Account) Close() {
 		return
 	}
 	a.pool.leave(a)
-	a.Release(a.used.Load())
+	a.charges.mu.Lock()
+	defer a.charges.mu.Unlock()
+	a.releaseAll()
+}
+
+// releaseAll empties the account. The caller holds a.charges.mu.
+func (a *Account) releaseAll() {
+	a.charges.entries = nil
+	if charged := a.charges.bytes.Swap(0); a.pool != nil {
+		a.pool.charged.Add(-charged)
+	}
+	a.pool.release(a.used.Swap(0))
 }
 
 func overLimit(need, limit int64) error {
@@ -123,11 +149,6 @@ func (r *Reservation) Held() int64 { return r.held }
 
 // Set resizes the reservation to n bytes. On failure it is unchanged.
 func (r *Reservation) Set(n int64) error {
-	if n <= r.held {
-		r.Account.Release(r.held - n)
-		r.held = n
-		return nil
-	}
 	if err := r.Account.Reserve(n - r.held); err != nil {
 		return err
 	}

@@ -2,8 +2,8 @@
 // and accounting (Budget, Pool, Account), admission control (AdmissionQueue, Rule), quotas (Quota),
 // CPU scheduling (CPUScheduler) and spill files (Spill). It does not depend on plans or segments.
 //
-// Lock order: the mutexes of this package are never nested. QuotaLimiter calls its Now and Brokers
-// functions with its mutex held.
+// Lock order: an Account's list of charges precedes its Pool, and no other mutexes are nested.
+// QuotaLimiter calls its Now and Brokers functions with its mutex held.
 package resource
 
 import (

@@ -1,6 +1,9 @@
 package resource
 
 import (
+	"maps"
+	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +19,8 @@ import (
 type Pool struct {
 	size int64
 	used atomic.Int64
+	// charged is the part of used that is due to charges, some of which may be garbage.
+	charged atomic.Int64
 
 	mu       sync.Mutex
 	accounts map[*Account]struct{}
@@ -75,7 +80,13 @@ func (p *Pool) reserve(a *Account, n int64) error {
 
 // reclaim cancels the largest statement and waits for its memory. It fails if a is the largest.
 func (p *Pool) reclaim(a *Account, n int64) error {
-	if a.Used() > p.size { // a.Used() already includes n
+	if n > p.size || a.reserved() > p.size { // the account already includes n
+		return p.overPool(a.Used())
+	}
+	if p.charged.Load() > 0 {
+		p.collectGarbage(n)
+	}
+	if a.Used() > p.size {
 		return p.overPool(a.Used())
 	}
 	p.waiting.Add(1)
@@ -101,6 +112,23 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 		case <-deadline.C:
 			return p.overPool(a.Used() + n)
 		}
+	}
+}
+
+// collectGarbage ends unreachable charges. It forces a garbage collection if n more bytes do not fit
+// otherwise.
+func (p *Pool) collectGarbage(n int64) {
+	p.mu.Lock()
+	accounts := slices.Collect(maps.Keys(p.accounts))
+	p.mu.Unlock()
+	sweep := func() {
+		for _, a := range accounts {
+			a.endUnreachableCharges()
+		}
+	}
+	if sweep(); p.used.Load()+n > p.size {
+		runtime.GC()
+		sweep()
 	}
 }
 

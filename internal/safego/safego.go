@@ -24,7 +24,9 @@ func Call(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = sqlerr.Panic(p)
-			slog.Error("recovered from a panic", "err", err, "cause", sqlerr.Cause(err))
+			if cause := sqlerr.Cause(err); cause != "" { // sqlerr.Abort is an ordinary error
+				slog.Error("recovered from a panic", "err", err, "cause", cause)
+			}
 		}
 	}()
 	return f()

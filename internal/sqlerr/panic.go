@@ -18,7 +18,11 @@ func (p *panicError) Error() string { return p.what }
 
 // Panic converts a recovered panic to an internal error. Call it from the deferred function, so
 // that it captures the stack. The message reveals only an ID, under which the caller logs Cause.
+// For a panic of Abort, it returns the error that Abort was given.
 func Panic(recovered any) *Error {
+	if a, ok := recovered.(abort); ok {
+		return a.err
+	}
 	raw := make([]byte, 6)
 	rand.Read(raw) // crypto/rand.Read never fails
 	return &Error{
@@ -35,4 +39,28 @@ func Cause(err error) string {
 		return ""
 	}
 	return p.what + "\n" + string(p.stack)
+}
+
+// abort is the value with which Abort panics.
+type abort struct{ err *Error }
+
+// Abort ends the current statement with err by panicking. It is only for the allocator of vectors,
+// whose callers are inner loops that return no errors. Panic and RecoverAbort return the error.
+func Abort(err error) {
+	var e *Error
+	if !errors.As(err, &e) {
+		e = New(InternalError, "%w", err)
+	}
+	panic(abort{e})
+}
+
+// RecoverAbort stores the error of an Abort in *err. Other panics continue. It must be deferred.
+func RecoverAbort(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case abort:
+		*err = p.err
+	default:
+		panic(p)
+	}
 }

@@ -2,7 +2,6 @@ package eval
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -19,7 +18,6 @@ type call struct {
 	vecs []*column.Vector
 	out  column.Vector
 	sel  column.Bitmap
-	held resource.Reservation // memory charged for the output vector, if it is large
 }
 
 func compileCall(e *plan.Call, h scope) (node, error) {
@@ -104,7 +102,10 @@ func (x *call) apply(fr *frame, n int) error {
 	} else if !x.fn.NullCall {
 		sel = liveRows(fr, x.vecs, &x.sel)
 	}
-	x.releaseResult()
+	if x.repeatsWideConstant(n) {
+		return fn.ErrWide
+	}
+	x.out.ChargeTo(fr.ctx.Account())
 	among := sel
 	if x.fn.Volatility == fn.Volatile {
 		// Given a selection bitmap, evalSelected retries a failed call with only the selected rows.
@@ -121,7 +122,7 @@ func (x *call) apply(fr *frame, n int) error {
 	if err != nil {
 		return err
 	}
-	if err := x.chargeResult(fr.ctx); err != nil {
+	if err := x.out.Settle(); err != nil {
 		return err
 	}
 	x.out.Type = x.typ
@@ -187,6 +188,7 @@ func (x *cast) eval(fr *frame) (*column.Vector, error) {
 		return nullConst(x.typ, fr.n), nil
 	}
 	x.vec[0] = v
+	x.out.ChargeTo(fr.ctx.Account())
 	if v.Const {
 		one, err := castfn.CastValue(fr.ctx, v.Value(0), x.typ)
 		if err != nil {
@@ -205,7 +207,7 @@ func (x *cast) eval(fr *frame) (*column.Vector, error) {
 	}
 	x.out.Type = x.typ
 	strictNulls(x.vec[:], &x.out, fr.n)
-	return &x.out, nil
+	return &x.out, x.out.Settle()
 }
 
 // nullConst returns n NULLs of a type.

@@ -88,6 +88,7 @@ func (x *caseWhen) scaled(fr *frame) (*column.Vector, error) {
 			return nil, err
 		}
 	}
+	x.out.ChargeTo(fr.ctx.Account())
 	x.assemble(t, fr.n)
 	return &x.out, nil
 }
@@ -224,16 +225,16 @@ func (x *caseWhen) appendRows(n int) {
 // pickBytes builds the output of a CASE with a string type, copying each row from the result that
 // x.branch selects.
 func (x *caseWhen) pickBytes(n int) {
-	offsets, data := slices.Grow(x.out.Offsets, n)[:n+1], x.out.Data
+	x.out.Grow(n, 0)
 	x.null.SetAll(n)
 	for i, b := range x.branch {
+		var value []byte
 		if b != 0 && !x.results[b-1].IsNull(i) {
-			data = append(data, x.results[b-1].Bytes(i)...)
+			value = x.results[b-1].Bytes(i)
 			x.null.Clear(i)
 		}
-		offsets[i+1] = uint32(len(data))
+		x.out.AppendBytes(value)
 	}
-	x.out.N, x.out.Offsets, x.out.Data = n, offsets, data
 	if x.null.Any() {
 		x.out.Nulls = append(x.out.Nulls[:0], x.null...)
 	}
@@ -256,6 +257,7 @@ func (x *array) eval(fr *frame) (*column.Vector, error) {
 		}
 		x.vecs = append(x.vecs, v)
 	}
+	x.out.ChargeTo(fr.ctx.Account())
 	x.out.Reset(x.typ)
 	for i := range fr.n {
 		for _, v := range x.vecs {

@@ -45,6 +45,7 @@ func (x *catch) eval(fr *frame) (*column.Vector, error) {
 	for _, c := range x.cols {
 		in.Cols[c] = fr.in.Cols[c]
 	}
+	x.out.ChargeTo(fr.ctx.Account())
 	x.out.Reset(x.typ)
 	return &x.out, x.bisect(&frame{ctx: fr.ctx, in: in, n: fr.n, sel: fr.sel})
 }

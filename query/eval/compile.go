@@ -100,6 +100,7 @@ func newConstant(x column.Value) *constant { return &constant{v: column.NewConst
 
 func (x *constant) eval(fr *frame) (*column.Vector, error) {
 	x.v.N = fr.n
+	x.v.SetAccount(fr.ctx.Account())
 	return x.v, nil
 }
 
@@ -165,7 +166,7 @@ func (x *folded) compute(fr *frame) (*column.Vector, error) {
 	if err != nil {
 		return nil, err
 	}
-	x.ctx, x.constant = fr.ctx, newConstant(v.Value(0))
+	x.ctx, x.constant = fr.ctx, &constant{v: fr.ctx.NewConst(v.Value(0), 1)}
 	return nil, nil
 }
 
@@ -187,7 +188,7 @@ func (x *outer) eval(fr *frame) (*column.Vector, error) {
 	if err != nil {
 		return nil, err
 	}
-	return column.NewConst(v, fr.n), nil
+	return fr.ctx.NewConst(v, fr.n), nil
 }
 
 type subquery struct {

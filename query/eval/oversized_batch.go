@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -14,21 +13,18 @@ import (
 type batchSlicer struct {
 	rows int // number of rows to evaluate at a time; 0 means the whole batch
 	out  column.Vector
-	held resource.Reservation
 }
 
 // evalInSlices evaluates a batch in slices and concatenates the results. The slice size shrinks on
 // fn.ErrWide and doubles on success.
 func (p *Program) evalInSlices(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	s := &p.wide
+	s.out.ChargeTo(ctx.Account())
 	s.out.Reset(p.typ)
 	err := s.each(in, sel, func(part *column.Batch, sel column.Bitmap, _ int) error {
 		p.fr = frame{ctx: ctx, in: part, n: part.N, sel: sel}
 		v, err := p.root.eval(&p.fr)
 		if err != nil {
-			return err
-		}
-		if err := s.reserve(ctx, v, part.N); err != nil {
 			return err
 		}
 		kernel.Concat(&s.out, v)
@@ -73,19 +69,6 @@ func (s *batchSlicer) each(in *column.Batch, sel column.Bitmap, f func(part *col
 	return nil
 }
 
-// reserve charges memory for a copy of n rows of v.
-func (s *batchSlicer) reserve(ctx *fn.Context, v *column.Vector, n int) error {
-	s.held.Account = ctx.Memory
-	size := v.MemoryBytes()
-	if v.Const {
-		size *= int64(n)
-	}
-	if have := s.out.MemoryBytes(); have+size > s.held.Held() {
-		return s.held.Set(2 * (have + size))
-	}
-	return nil
-}
-
 // rowsOf returns rows from..to of a batch, which share its memory.
 func rowsOf(in *column.Batch, from, to int) *column.Batch {
 	out := &column.Batch{N: to - from, Cols: make([]*column.Vector, len(in.Cols))}
@@ -109,25 +92,8 @@ func bitsOf(sel column.Bitmap, from, to int) column.Bitmap {
 	return out
 }
 
-// largeResult is the size in bytes at which a function result is charged to the statement.
-const largeResult = 1 << 20
-
-// chargeResult charges the function's output vector to the statement's memory account if the vector
-// is large.
-func (x *call) chargeResult(ctx *fn.Context) error {
-	n := x.out.MemoryBytes()
-	if n < largeResult && x.held.Held() == 0 {
-		return nil
-	}
-	x.held.Account = ctx.Memory
-	return x.held.Set(n)
-}
-
-// releaseResult drops the previous output vector, and releases its memory reservation, if the
-// vector was large enough to have one.
-func (x *call) releaseResult() {
-	if x.held.Held() > 0 {
-		x.out = column.Vector{}
-		_ = x.held.Set(0) // releasing cannot fail
-	}
+// repeatsWideConstant reports whether the result may contain a copy of a constant argument for each
+// of n rows, and these copies would be too large for one batch.
+func (x *call) repeatsWideConstant(n int) bool {
+	return n > 1 && kernel.IsVariable(x.typ) && n*fn.ConstantBytes(x.vecs) > fn.WideBytes
 }

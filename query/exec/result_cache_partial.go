@@ -40,6 +40,9 @@ func newPartialResult(leaf *plan.Leaf, table uint32, batches []*column.Batch) *p
 			kernel.Concat(v, b.Cols[i])
 		}
 	}
+	for _, v := range all {
+		v.Detach()
+	}
 	p.meta.NumDocs = p.rows
 	for i := range leaf.GroupBy {
 		p.keys = append(p.keys, newKeyColumn(all[i], partColumn(leaf, i)))

@@ -62,6 +62,10 @@ func (c *Call) CancelCheck() func() error {
 // RowFunc computes row i. Unless it fails, it must append exactly one value to c.Out.
 type RowFunc func(c *Call, i int) error
 
+// settleRows is the number of rows after which Rowwise charges for what a function has appended to
+// Out.Data directly. Without GrowOutput, a row is small.
+const settleRows = 256
+
 // Rowwise adapts a row function to Func.Eval. It skips rows that are not selected or that pass NULL
 // to a strict function, evaluates constant arguments once, and reserves memory for large arguments.
 func Rowwise(fn *Func, f RowFunc) EvalFunc {
@@ -91,6 +95,11 @@ func Rowwise(fn *Func, f RowFunc) EvalFunc {
 				return err
 			}
 			c.Release()
+			if i%settleRows == settleRows-1 {
+				if err := out.Settle(); err != nil {
+					return err
+				}
+			}
 		}
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/pgtime"
@@ -30,6 +31,22 @@ type Context struct {
 	// UncheckedJSONB skips jsonb.Check when text is converted to jsonb. Ingestion transforms set
 	// it, because they check only the values that they store.
 	UncheckedJSONB bool
+}
+
+// Account returns ctx.Memory, or nil if ctx is nil.
+func (ctx *Context) Account() *resource.Account {
+	if ctx == nil {
+		return nil
+	}
+	return ctx.Memory
+}
+
+// NewConst is like column.NewConst, and charges the copy of x to the statement. ctx may be nil.
+func (ctx *Context) NewConst(x column.Value, n int) *column.Vector {
+	v := column.NewCharged(ctx.Account(), x.Type, 1)
+	v.Append(x)
+	v.N, v.Const = n, true
+	return v
 }
 
 // TextStyles returns ctx.Styles, or the defaults if ctx is nil.

@@ -226,7 +226,17 @@ func ParsedBytes(b []byte) int {
 func ResultBytes(v *column.Vector) int {
 	n := len(v.Data)
 	if v.Elems != nil {
-		n += 8*v.Elems.N + len(v.Elems.Data)
+		n += 8*v.Elems.N + ResultBytes(v.Elems)
+	}
+	return n
+}
+
+// ConstantBytes returns the ResultBytes of one row of the constant vectors among cols.
+func ConstantBytes(cols []*column.Vector) (n int) {
+	for _, v := range cols {
+		if v.Const {
+			n += ResultBytes(v)
+		}
 	}
 	return n
 }

@@ -12,6 +12,7 @@ import (
 // used both to decode dictionary IDs and to apply a selection.
 func Gather(src *column.Vector, pos []uint32, dst *column.Vector) {
 	dst.Reset(src.Type)
+	dst.Inherit(src)
 	if src.Const {
 		dst.Append(src.Value(0))
 		dst.N, dst.Const = len(pos), true
@@ -86,6 +87,8 @@ func words64[T int64 | float64](v []T) []uint64 {
 // AppendRows appends the rows of src at the positions pos to dst. Both vectors must have the same
 // type.
 func AppendRows(dst, src *column.Vector, pos []uint32) {
+	dst.Inherit(src)
+	dst.Grow(len(pos), 0)
 	if src.Const || src.Wide() {
 		for _, p := range pos {
 			dst.AppendFrom(src, int(p))
@@ -111,7 +114,11 @@ func AppendRows(dst, src *column.Vector, pos []uint32) {
 		appendLists(dst, src, pos)
 	default:
 		for _, p := range pos {
-			dst.Data = append(dst.Data, src.Data[src.Offsets[p]:src.Offsets[p+1]]...)
+			b := src.Data[src.Offsets[p]:src.Offsets[p+1]]
+			if len(b) > cap(dst.Data)-len(dst.Data) {
+				dst.Grow(0, len(b))
+			}
+			dst.Data = append(dst.Data, b...)
 			dst.Offsets = append(dst.Offsets, uint32(len(dst.Data)))
 		}
 	}
@@ -169,7 +176,8 @@ func gatherBytes(src *column.Vector, pos []uint32, dst *column.Vector) {
 		}
 		ends[i] = uint32(size)
 	}
-	dst.Data = slices.Grow(dst.Data, size)[:size]
+	dst.Grow(0, size)
+	dst.Data = dst.Data[:size]
 	in, out, at := src.Data, dst.Data, 0
 	for i, p := range pos {
 		if p == NoRow {
@@ -197,6 +205,8 @@ func gatherNulls(nulls column.Bitmap, pos []uint32, dst *column.Vector) {
 
 // Concat appends all rows of src to dst, which has the same kind.
 func Concat(dst, src *column.Vector) {
+	dst.Inherit(src)
+	dst.Grow(src.N, src.DataBytes())
 	if src.Const {
 		for i := range src.N {
 			dst.AppendFrom(src, i)
@@ -299,6 +309,7 @@ const NoRow = ^uint32(0)
 // for unmatched rows.
 func GatherOuter(src *column.Vector, pos []uint32, dst *column.Vector) {
 	dst.Reset(src.Type)
+	dst.Inherit(src)
 	switch {
 	case src.Const:
 		gatherEach(src, pos, dst)

@@ -284,6 +284,7 @@ func appendRow(kind schema.Kind, dst, src *column.Vector, i int) {
 	case kind == schema.KindInt64:
 		dst.Int64s = append(dst.Int64s, src.Int64s[i])
 	case kind == schema.KindBytes:
+		dst.Inherit(src)
 		dst.AppendBytes(src.Data[src.Offsets[i]:src.Offsets[i+1]])
 		return
 	case kind == schema.KindDecimal && !src.Decimals[i].IsWide():

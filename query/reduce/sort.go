@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -75,9 +74,8 @@ func Concat(batches []*column.Batch) *column.Batch {
 	}
 	for k, v := range batches[0].Cols {
 		dst := column.New(v.Type, rows)
-		if v.Kind() == schema.KindBytes {
-			dst.Data = make([]byte, 0, textBytes(batches, k))
-		}
+		dst.Inherit(v)
+		dst.Grow(0, textBytes(batches, k))
 		out.Cols = append(out.Cols, dst)
 	}
 	for _, b := range batches {
@@ -93,11 +91,7 @@ func Concat(batches []*column.Batch) *column.Batch {
 func textBytes(batches []*column.Batch, k int) int {
 	n := 0
 	for _, b := range batches {
-		if v := b.Cols[k]; v.Const {
-			n += b.N * len(v.Data)
-		} else {
-			n += int(v.Offsets[b.N] - v.Offsets[0])
-		}
+		n += b.Cols[k].DataBytes()
 	}
 	return n
 }

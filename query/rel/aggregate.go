@@ -5,6 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
@@ -207,7 +208,7 @@ func inputWidth(inputs []aggInput, rows int) int64 {
 	for _, in := range inputs {
 		for _, v := range in.vecs {
 			if v.Const {
-				n += int64(len(v.Data)) * int64(rows)
+				n += int64(fn.ResultBytes(v)) * int64(rows)
 			} else {
 				n += int64(len(v.Data))
 			}

@@ -12,6 +12,15 @@ import (
 // batchRows is the target batch size.
 const batchRows = 4096
 
+// isFull reports whether an operator that builds b row by row should return it.
+func isFull(b *column.Batch) bool {
+	bytes := 0
+	for _, v := range b.Cols {
+		bytes += fn.ResultBytes(v)
+	}
+	return b.N >= batchRows || b.N > 0 && bytes >= fn.WideBytes
+}
+
 // typesOf returns the types of a node's output columns.
 func typesOf(cols []plan.OutCol) []schema.Type {
 	out := make([]schema.Type, len(cols))
@@ -28,6 +37,26 @@ func vectorTypes(cols []*column.Vector) []schema.Type {
 		out[i] = v.Type
 	}
 	return out
+}
+
+// newOutput returns an empty batch whose vectors charge their memory to the statement.
+func (rt *queryRuntime) newOutput(types []schema.Type) *column.Batch {
+	b := &column.Batch{Cols: make([]*column.Vector, len(types))}
+	for i, t := range types {
+		b.Cols[i] = column.NewCharged(rt.Ctx.Memory, t, 0)
+	}
+	return b
+}
+
+// newState returns an empty batch for rows whose memory the operator reserves.
+func (rt *queryRuntime) newState(types []schema.Type) *column.Batch {
+	b := &column.Batch{Cols: make([]*column.Vector, len(types))}
+	for i, t := range types {
+		b.Cols[i] = &column.Vector{}
+		b.Cols[i].SetAccount(rt.Ctx.Memory)
+		b.Cols[i].Reset(t)
+	}
+	return b
 }
 
 // evalAll computes expressions over a batch.

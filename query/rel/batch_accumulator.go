@@ -40,11 +40,7 @@ func (ba *batchAccumulator) Add(b *column.Batch, owned bool) error {
 		return nil
 	}
 	if k := len(ba.Parts); !ba.tail || ba.Parts[k-1].N+b.N > tailRows {
-		part := &column.Batch{}
-		for _, t := range ba.types {
-			part.Cols = append(part.Cols, column.New(t, 0))
-		}
-		ba.Parts, ba.tail = append(ba.Parts, part), true
+		ba.Parts, ba.tail = append(ba.Parts, ba.rt.newState(ba.types)), true
 	}
 	last := ba.Parts[len(ba.Parts)-1]
 	for i, v := range b.Cols {
@@ -59,29 +55,22 @@ func (ba *batchAccumulator) Batch() (*column.Batch, error) {
 	if len(ba.Parts) == 1 {
 		return ba.Parts[0], nil
 	}
-	all := &column.Batch{N: ba.Rows, Cols: make([]*column.Vector, len(ba.types))}
-	for k, t := range ba.types {
-		var bytes, texts int64
+	all := ba.rt.newState(ba.types)
+	all.N = ba.Rows
+	for k, dst := range all.Cols {
+		bytes, texts := int64(0), 0
 		for _, part := range ba.Parts {
-			v := part.Cols[k]
-			bytes += vectorBytes(v)
-			if !v.Const && v.Kind() == schema.KindBytes {
-				texts += int64(v.Offsets[v.N] - v.Offsets[0])
-			}
+			bytes, texts = bytes+vectorBytes(part.Cols[k]), texts+part.Cols[k].DataBytes()
 		}
 		if err := ba.rt.Mem.Check(bytes); err != nil {
 			return nil, err
 		}
-		dst := column.New(t, ba.Rows)
-		if texts > 0 {
-			dst.Data = make([]byte, 0, texts)
-		}
+		dst.Grow(ba.Rows, texts)
 		for _, part := range ba.Parts {
 			ba.rt.pacer.Yield()
 			kernel.Concat(dst, part.Cols[k])
 			part.Cols[k] = nil // let the garbage collector free the copied column
 		}
-		all.Cols[k] = dst
 	}
 	ba.Parts, ba.tail = append(ba.Parts[:0], all), false
 	return all, nil

@@ -52,12 +52,12 @@ func batchBytes(b *column.Batch) int64 {
 	return n
 }
 
-// vectorBytes estimates the memory of a vector.
+// vectorBytes estimates the memory of a copy of a vector, in which a constant is expanded.
 func vectorBytes(v *column.Vector) int64 {
 	n := int64(len(v.Nulls))*8 + 64
-	rows := int64(v.N)
+	rows, copies := int64(v.N), int64(1)
 	if v.Const {
-		rows = 1
+		copies = rows
 	}
 	switch v.Kind() {
 	case schema.KindBool:
@@ -67,18 +67,15 @@ func vectorBytes(v *column.Vector) int64 {
 	case schema.KindInt64, schema.KindFloat64:
 		n += 8 * rows
 	case schema.KindDecimal:
-		n += 24*rows + int64(len(v.Data))
+		n += 24*rows + copies*int64(len(v.Data))
 	case schema.KindInterval:
 		n += 16 * rows
 	case schema.KindBytes:
-		n += 4 * rows
-		if len(v.Offsets) > 0 {
-			n += int64(v.Offsets[len(v.Offsets)-1] - v.Offsets[0])
-		}
+		n += 4*rows + int64(v.DataBytes())
 	case schema.KindList:
 		n += 4 * rows
-		if v.Elems != nil {
-			n += vectorBytes(v.Elems)
+		if v.Elems != nil && v.Elems.N > 0 {
+			n += copies * vectorBytes(v.Elems)
 		}
 	}
 	return n

@@ -15,11 +15,7 @@ type buffer struct {
 
 // newBuffer returns an empty buffer whose memory is charged to rt.
 func newBuffer(rt *queryRuntime, types []schema.Type) *buffer {
-	b := &buffer{rt: rt, Batch: &column.Batch{}}
-	for _, t := range types {
-		b.Batch.Cols = append(b.Batch.Cols, column.New(t, 0))
-	}
-	return b
+	return &buffer{rt: rt, Batch: rt.newState(types)}
 }
 
 // Add appends a copy of the rows of src.
@@ -33,7 +29,6 @@ func (b *buffer) Add(src *column.Batch) error {
 		return err
 	}
 	for i, v := range src.Cols {
-		growLargeArrays(b.Batch.Cols[i], v)
 		kernel.Concat(b.Batch.Cols[i], v)
 	}
 	b.Batch.N += src.N
@@ -53,11 +48,7 @@ func (b *buffer) Growth(src *column.Batch) int64 {
 func (b *buffer) Drop() {
 	b.rt.Mem.Release(b.Held)
 	b.Held = 0
-	cols := make([]*column.Vector, len(b.Batch.Cols))
-	for i, v := range b.Batch.Cols {
-		cols[i] = column.New(v.Type, 0)
-	}
-	b.Batch = &column.Batch{Cols: cols}
+	b.Batch = b.rt.newState(vectorTypes(b.Batch.Cols))
 }
 
 // Free empties the buffer and retains its vectors for reuse.

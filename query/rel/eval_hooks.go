@@ -40,11 +40,11 @@ func (h *hooks) Subquery(_ *fn.Context, sq *plan.Subquery, arg *column.Vector, i
 			return nil, err
 		}
 		if arg == nil {
-			return column.NewConst(r.value, in.N), nil
+			return h.q.Ctx.NewConst(r.value, in.N), nil
 		}
 		return s.quantifyAll(r, arg, in.N, sel)
 	}
-	out := column.New(sq.Typ, in.N)
+	out := column.NewCharged(h.q.Ctx.Memory, sq.Typ, in.N)
 	for i := range in.N {
 		if sel != nil && !sel.Get(i) {
 			out.AppendNull()

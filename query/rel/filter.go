@@ -61,5 +61,8 @@ func (f *filter) apply(b *column.Batch) (*column.Batch, error) {
 	if len(f.pos) == b.N {
 		return b, nil
 	}
+	if f.g.out.Cols == nil {
+		f.g.out = *f.rt.newOutput(vectorTypes(b.Cols))
+	}
 	return f.g.Take(b, f.pos), nil
 }

@@ -62,6 +62,7 @@ func (g *gapFill) Next() (*column.Batch, error) {
 
 func (g *gapFill) run() error {
 	g.rows.Free()
+	g.out = batchScan{}
 	if err := drain(g.rt, g.input, g.rows.Add); err != nil {
 		return err
 	}
@@ -88,8 +89,11 @@ func (g *gapFill) run() error {
 			return err
 		}
 	}
-	g.out = batchScan{Batch: f.batch(g.types, g.node)}
-	return nil
+	if err := g.rows.Replace(f.batch(g.types, g.node)); err != nil {
+		return err
+	}
+	g.out.Batch, err = g.rows.Batch()
+	return err
 }
 
 // filler builds the output of gapFill.

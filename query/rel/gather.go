@@ -84,6 +84,7 @@ func (g *gather) Push(emit func(*column.Batch) error) error {
 		if err := g.q.Check(); err != nil {
 			return err
 		}
+		b.SetAccount(g.q.Ctx.Memory)
 		return emit(b)
 	})
 }
@@ -129,9 +130,14 @@ func (b *builder) receive(n *plan.Redistribute) (operator, error) {
 	return &receive{b.q, b.q.env.Ports[n.Port]}, nil
 }
 
-func (r *receive) Open() error                  { return nil }
-func (r *receive) Next() (*column.Batch, error) { return r.from.Next() }
-func (r *receive) Close()                       { r.from.Close() }
+func (r *receive) Open() error { return nil }
+func (r *receive) Close()      { r.from.Close() }
+
+func (r *receive) Next() (*column.Batch, error) {
+	b, err := r.from.Next()
+	b.SetAccount(r.q.Ctx.Memory)
+	return b, err
+}
 
 // Push implements pusher.
 func (r *receive) Push(emit func(*column.Batch) error) error {
@@ -139,7 +145,7 @@ func (r *receive) Push(emit func(*column.Batch) error) error {
 		if err := r.q.Check(); err != nil {
 			return err
 		}
-		b, err := r.from.Next()
+		b, err := r.Next()
 		if err != nil || b == nil {
 			return err
 		}

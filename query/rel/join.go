@@ -352,8 +352,8 @@ func (j *joiner) step() (*column.Batch, error) {
 // applyResidual keeps the pairs for which the condition is true.
 func (j *joiner) applyResidual() error {
 	j.pair.N = len(j.lpos)
-	for len(j.pair.Cols) < len(j.leftTypes)+len(j.rightTypes) {
-		j.pair.Cols = append(j.pair.Cols, &column.Vector{})
+	if j.pair.Cols == nil {
+		j.pair.Cols = j.newColumns()
 	}
 	for _, i := range j.read {
 		if k := i - len(j.leftTypes); k >= 0 {
@@ -405,13 +405,20 @@ func (j *joiner) pairs() *column.Batch {
 }
 
 func (j *joiner) allocOutput() {
-	n := len(j.leftTypes) + len(j.rightTypes)
-	for len(j.cols) < n {
-		j.cols = append(j.cols, &column.Vector{})
+	if j.cols == nil {
+		j.cols = j.newColumns()
+		j.out.Cols = make([]*column.Vector, len(j.cols))
 	}
-	if len(j.out.Cols) != n {
-		j.out.Cols = make([]*column.Vector, n)
+}
+
+// newColumns returns an empty vector for each column of a joined row.
+func (j *joiner) newColumns() []*column.Vector {
+	cols := make([]*column.Vector, len(j.leftTypes)+len(j.rightTypes))
+	for i := range cols {
+		cols[i] = &column.Vector{}
+		cols[i].ChargeTo(j.rt.Ctx.Memory)
 	}
+	return cols
 }
 
 // everyRow reports whether pos is 0, 1, …, n-1.

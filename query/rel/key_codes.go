@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -97,7 +98,7 @@ func (c *keyCodes) retype(types []schema.Type, b *column.Batch) (changed []schem
 
 // decode replaces the codes in an output batch, which may be nil, by strings. A column that the
 // operator has replaced by NULL stays NULL. The result is valid until the next call.
-func (c *keyCodes) decode(b *column.Batch) *column.Batch {
+func (c *keyCodes) decode(b *column.Batch, memory *resource.Account) *column.Batch {
 	if c == nil || b == nil {
 		return b
 	}
@@ -108,6 +109,7 @@ func (c *keyCodes) decode(b *column.Batch) *column.Batch {
 		case b.N == 0 || v.Const && v.IsNull(0):
 			c.out.Cols[k] = column.NewConst(column.NullValue(c.input[k].Type), b.N)
 		default:
+			c.decoded[n].ChargeTo(memory)
 			c.gather(c.request.Dicts[n], v.Flatten(), &c.decoded[n])
 			c.decoded[n].Type, c.out.Cols[k] = c.input[k].Type, &c.decoded[n]
 		}

@@ -79,11 +79,8 @@ func (l *lateral) Close() {
 }
 
 func (l *lateral) Next() (*column.Batch, error) {
-	out := &column.Batch{}
-	for _, t := range l.outTypes() {
-		out.Cols = append(out.Cols, column.New(t, 0))
-	}
-	for out.N < batchRows {
+	out := l.rt.newOutput(l.outTypes())
+	for !isFull(out) {
 		if l.batch == nil || l.row >= l.batch.N {
 			if l.batch != nil && out.N > 0 {
 				// Return pending output before advancing to the next left batch.

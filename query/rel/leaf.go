@@ -88,6 +88,7 @@ func (l *leaf) Push(emit func(*column.Batch) error) error {
 		if err := l.q.Check(); err != nil {
 			return err
 		}
+		b.SetAccount(l.q.Ctx.Memory)
 		return emit(b)
 	})
 }
@@ -102,6 +103,7 @@ func (l *leaf) pushGroups(pushdown *plan.GroupPushdown, emit func(b *column.Batc
 		if err := l.q.Check(); err != nil {
 			return err
 		}
+		b.SetAccount(l.q.Ctx.Memory)
 		return emit(b, finished)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -13,6 +14,7 @@ type project struct {
 	rt    *queryRuntime
 	progs []*eval.Program
 	out   column.Batch
+	next  int // the first row of out that has not been returned
 }
 
 func (b *builder) project(n *plan.Project) (operator, error) {
@@ -34,17 +36,30 @@ func (b *builder) project(n *plan.Project) (operator, error) {
 	return &project{rt: b.Runtime(), sources: sourcesOf(input, n.Exprs), progs: progs}, err
 }
 
-func (p *project) Open() error { return p.input.Open() }
-func (p *project) Close()      { p.input.Close() }
+func (p *project) Open() error {
+	p.out, p.next = column.Batch{}, 0
+	return p.input.Open()
+}
 
+func (p *project) Close() { p.input.Close() }
+
+// Next returns fewer rows than its input has if they contain wide constants, which a consumer may
+// copy for each row.
 func (p *project) Next() (*column.Batch, error) {
-	b, err := p.input.Next()
-	if err != nil || b == nil {
-		return nil, err
+	if p.next == p.out.N {
+		b, err := p.input.Next()
+		if err != nil || b == nil {
+			return nil, err
+		}
+		cols, err := evalAll(p.rt.Ctx, p.progs, b)
+		if err != nil {
+			return nil, err
+		}
+		p.out, p.next = column.Batch{N: b.N, Cols: cols}, 0
 	}
-	p.out.Cols, err = evalAll(p.rt.Ctx, p.progs, b)
-	p.out.N = b.N
-	return &p.out, err
+	from, most := p.next, 1+fn.WideBytes/(1+fn.ConstantBytes(p.out.Cols))
+	p.next = min(from+most, p.out.N)
+	return p.out.Slice(from, p.next), nil
 }
 
 // projectSet is a projection with set-returning functions. The functions of one input row advance
@@ -97,11 +112,8 @@ func (p *projectSet) Open() error {
 func (p *projectSet) Close() { p.input.Close() }
 
 func (p *projectSet) Next() (*column.Batch, error) {
-	out := &column.Batch{}
-	for _, t := range p.types {
-		out.Cols = append(out.Cols, column.New(t, 0))
-	}
-	for out.N < batchRows {
+	out := p.rt.newOutput(p.types)
+	for !isFull(out) {
 		if p.batch == nil || p.row >= p.batch.N {
 			if out.N > 0 && p.batch != nil {
 				p.batch = nil
@@ -152,7 +164,8 @@ func (p *projectSet) advance() (bool, error) {
 // expand appends the output for the current input row.
 func (p *projectSet) expand(out *column.Batch) error {
 	sets := make([]*column.Batch, len(p.cols))
-	n := 0
+	n, held := 0, int64(0)
+	defer func() { p.rt.Mem.Release(held) }()
 	for i := range p.cols {
 		c := &p.cols[i]
 		if c.call == nil {
@@ -166,7 +179,11 @@ func (p *projectSet) expand(out *column.Batch) error {
 		if err != nil {
 			return err
 		}
-		sets[i] = rows
+		size := batchBytes(rows)
+		sets[i], held = rows, held+size
+		if err := p.rt.Mem.Reserve(size); err != nil {
+			return err
+		}
 		n = max(n, rows.N)
 	}
 	for k := range n {

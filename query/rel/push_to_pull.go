@@ -27,6 +27,7 @@ func (r *remote) start(ctx *fn.Context, f func(ctx *fn.Context, emit func(*colum
 	r.batches, r.stop = batches, stop
 	safego.Go(&r.wg, func() error {
 		return f(&own, func(b *column.Batch) error {
+			b.SetAccount(ctx.Memory)
 			select {
 			case batches <- b:
 				return nil

@@ -121,5 +121,7 @@ func (r *rowReader) next() (*column.Batch, error) {
 		return nil, err
 	}
 	r.at += n
-	return batchcodec.Decode(data)
+	b, err := batchcodec.Decode(data)
+	b.SetAccount(r.f.rt.Ctx.Memory)
+	return b, err
 }

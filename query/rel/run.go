@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -57,7 +58,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	b := builder{q: q}
 	op, err := b.Build(root)
 	if err == nil {
-		err = op.Open()
+		err = open(op)
 	}
 	if err != nil {
 		if op != nil {
@@ -72,6 +73,11 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	return &rows{q: q, op: op, cols: root.Columns()}, nil
 }
 
+func open(op operator) (err error) {
+	defer sqlerr.RecoverAbort(&err)
+	return op.Open()
+}
+
 // rows is the result of a plan.
 type rows struct {
 	q    *query
@@ -82,14 +88,17 @@ type rows struct {
 
 func (r *rows) Columns() []plan.OutCol { return r.cols }
 
-func (r *rows) Next() (*column.Batch, error) {
+// Next implements Rows. The batches belong to no statement, so that an abort cannot interrupt a
+// consumer such as a transaction while it copies them.
+func (r *rows) Next() (_ *column.Batch, err error) {
+	defer sqlerr.RecoverAbort(&err)
 	for !r.done {
 		if err := r.q.Check(); err != nil {
 			return nil, err
 		}
 		b, err := r.op.Next()
 		if err != nil || b != nil && b.N > 0 {
-			return b, err
+			return b.Detached(), err
 		}
 		r.done = b == nil
 	}

@@ -111,7 +111,7 @@ func (s *sorter) release() {
 
 func (s *sorter) Next() (*column.Batch, error) {
 	b, err := s.nextRows()
-	return s.codes.decode(b), err
+	return s.codes.decode(b, s.rt.Ctx.Memory), err
 }
 
 func (s *sorter) nextRows() (*column.Batch, error) {

@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"cmp"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -9,12 +11,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// maxMemo limits the memoized results of a correlated subquery.
-const maxMemo = 20_000
+// maxMemoBytes limits the memoized results of a correlated subquery.
+const maxMemoBytes = 16 << 20
 
 // subquery is the execution state of a subquery expression. An uncorrelated subquery is computed
-// once and cached. A correlated one runs per outer row and, if memoizes is set, caches up to
-// maxMemo results by the outer values that it reads.
+// once and cached. A correlated one runs per outer row and, if memoizes is set, caches its
+// results by the outer values that it reads.
 type subquery struct {
 	q    *query
 	node *plan.Subquery
@@ -33,6 +35,7 @@ type subquery struct {
 	doneAt uint64
 
 	memo map[string]*subResult
+	held int64 // bytes reserved for memo
 	key  []byte
 	out  column.Vector
 
@@ -46,9 +49,23 @@ type outerKey struct{ depth, index int }
 // subResult is a subquery result: value for scalar, EXISTS and ARRAY, or col for ANY and ALL.
 type subResult struct {
 	value   column.Value
+	own     *column.Vector // holds the memory of a scalar value
 	col     *column.Vector
 	keys    *join.Table // hash table over col, for = ANY and <> ALL
 	hasNull bool
+}
+
+// bytes estimates the memory of a memoized result.
+func (r *subResult) bytes() int64 {
+	const overhead = 768 // the struct, its vector and its entry in the map
+	n := overhead + int64(len(r.value.B))
+	if list := cmp.Or(r.col, r.value.List); list != nil {
+		n += list.MemoryBytes()
+	}
+	if r.keys != nil {
+		n += r.keys.Bytes()
+	}
+	return n
 }
 
 func newSubquery(h *hooks, sq *plan.Subquery) (*subquery, error) {
@@ -106,11 +123,21 @@ func (s *subquery) forRow(in *column.Batch, i int) (*subResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(s.memo) >= maxMemo {
-		clear(s.memo)
+	return r, s.memoize(key, r)
+}
+
+// memoize caches a result. It empties the cache first if the cache is full or memory is short.
+func (s *subquery) memoize(key string, r *subResult) error {
+	size := int64(len(key)) + r.bytes()
+	if s.held+size > maxMemoBytes || s.q.Mem.UnderPressure(size) {
+		s.q.Mem.Release(s.held)
+		s.memo, s.held = map[string]*subResult{}, 0
+		if size > maxMemoBytes || s.q.Mem.UnderPressure(size) {
+			return s.q.Mem.Reserve(0) // returns the freed memory to the statement's account
+		}
 	}
-	s.memo[key] = r
-	return r, nil
+	s.memo[key], s.held = r, s.held+size
+	return s.q.Mem.Reserve(size)
 }
 
 // appendMemoKey appends row i of v to a cache key. Values that are equal but that a subquery can tell
@@ -145,25 +172,19 @@ func (s *subquery) runScalar(in *column.Batch, i int) (*subResult, error) {
 		if n += b.N; n > 1 {
 			return false, sqlerr.New(sqlerr.CardinalityViolation, "more than one row returned by a subquery used as an expression")
 		}
-		r.value = copyValue(b.Cols[0].Value(0))
+		r.own = s.q.Ctx.NewConst(b.Cols[0].Value(0), 1)
+		r.value = r.own.Value(0)
 		return true, nil
 	})
 	return r, err
 }
 
-// copyValue detaches a value from the batch that it was read from.
-func copyValue(v column.Value) column.Value {
-	own := column.New(v.Type, 1)
-	own.Append(v)
-	return own.Value(0)
-}
-
 // runList runs an ARRAY, ANY or ALL subquery for row i of in, and collects its output column.
 func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
-	r := &subResult{col: column.New(s.node.Plan.Columns()[0].Type, 0)}
+	r := &subResult{col: column.NewCharged(s.q.Ctx.Memory, s.node.Plan.Columns()[0].Type, 0)}
 	err := s.plan.run(in, i, func(b *column.Batch) (bool, error) {
 		kernel.Concat(r.col, b.Cols[0])
-		return true, s.q.Mem.Reserve(0)
+		return true, nil
 	})
 	if err != nil {
 		return nil, err
@@ -173,13 +194,18 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 		return r, nil
 	}
 	r.hasNull = r.col.HasNulls()
-	if s.equality() {
-		r.keys = join.Build(&column.Batch{N: r.col.N, Cols: []*column.Vector{r.col}}, []int{0})
+	if !s.equality() {
+		return r, nil
 	}
+	reserve := s.q.Mem.Reserve
 	if len(s.refs) > 0 {
-		return r, nil // correlated results are short-lived, so no memory is reserved
+		reserve = s.q.Mem.Check // a correlated result is short-lived unless it is memoized
 	}
-	return r, s.q.Mem.Reserve(vectorBytes(r.col) + join.MaxBuildBytes(r.col.N))
+	if err := reserve(join.MaxBuildBytes(r.col.N)); err != nil {
+		return nil, err
+	}
+	r.keys = join.Build(&column.Batch{N: r.col.N, Cols: []*column.Vector{r.col}}, []int{0})
+	return r, nil
 }
 
 // equality reports whether this is an = ANY or <> ALL that a hash lookup can evaluate.
@@ -227,7 +253,7 @@ func (s *subquery) quantify(r *subResult, x column.Value) (column.Value, error) 
 		return s.lookUp(r, x, all), nil
 	}
 	var res column.Vector
-	args := []*column.Vector{column.NewConst(x, r.col.N), r.col}
+	args := []*column.Vector{s.q.Ctx.NewConst(x, r.col.N), r.col}
 	if err := s.node.Op.Eval(s.q.Ctx, args, r.col.N, nil, &res); err != nil {
 		return null, err
 	}

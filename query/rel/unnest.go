@@ -64,9 +64,7 @@ func (j *unnestJoin) Build(b operatorBuilder) (_ operator, err error) {
 	if op.left, err = b.Build(j.left); err != nil {
 		return nil, err
 	}
-	for _, t := range typesOf(j.Scan.Out) {
-		op.right = append(op.right, column.New(t, 0))
-	}
+	op.right, op.repeated.out = op.rt.newOutput(typesOf(j.Scan.Out)).Cols, *op.rt.newOutput(typesOf(j.left.Columns()))
 	op.args, err = b.CompileAll(j.args)
 	return op, err
 }

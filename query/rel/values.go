@@ -39,10 +39,8 @@ func (v *values) Next() (*column.Batch, error) {
 		return nil, nil
 	}
 	v.done = true
-	out := &column.Batch{N: len(v.rows)}
-	for _, t := range v.types {
-		out.Cols = append(out.Cols, column.New(t, len(v.rows)))
-	}
+	out := v.rt.newOutput(v.types)
+	out.N = len(v.rows)
 	one := &column.Batch{N: 1}
 	for _, r := range v.rows {
 		for i, p := range r {

@@ -176,7 +176,7 @@ func (w *windows) free() {
 
 func (w *windows) Next() (*column.Batch, error) {
 	b, err := w.nextRows()
-	return w.codes.decode(b), err
+	return w.codes.decode(b, w.rt.Ctx.Memory), err
 }
 
 func (w *windows) nextRows() (*column.Batch, error) {
@@ -361,7 +361,7 @@ func (c *windowCall) compute(w *windows, in *column.Batch, rows *window.Rows) (*
 	if err != nil || in.N == 0 {
 		return column.New(c.node.Typ, 0), err
 	}
-	call := window.Call{Func: c.node.Func, IgnoreNulls: c.node.IgnoreNulls, Type: c.node.Typ, Frame: frame}
+	call := window.Call{Func: c.node.Func, IgnoreNulls: c.node.IgnoreNulls, Type: c.node.Typ, Frame: frame, Memory: rt.Ctx.Memory}
 	if c.node.Agg != nil {
 		call.Func, call.Agg = "", c.node.Agg.Spec
 	}

@@ -280,7 +280,7 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 			ranks = w.ranks
 			v = ranks.evaluate(c.node.Func, peers, samePeers)
 		case streamedRunning:
-			v, err = c.running(peers)
+			v, err = c.running(w.rt.Ctx.Memory, peers)
 		default:
 			err = c.fold(from, to)
 		}

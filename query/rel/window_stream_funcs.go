@@ -2,6 +2,7 @@ package rel
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -38,9 +39,9 @@ func (r *streamedRanks) evaluate(function string, peers []uint32, samePeers bool
 
 // running computes a running aggregate. Each row's result covers the partition up to that row in
 // ROWS mode, and up to the row's last peer otherwise.
-func (c *streamedCall) running(peers []uint32) (*column.Vector, error) {
+func (c *streamedCall) running(memory *resource.Account, peers []uint32) (*column.Vector, error) {
 	from, to := peers[0], peers[len(peers)-1]
-	out := column.New(c.node.Typ, int(to-from))
+	out := column.NewCharged(memory, c.node.Typ, int(to-from))
 	for i := 1; from < to; i++ {
 		next := from + 1
 		if c.node.Frame.Mode != window.RowsMode {

@@ -48,11 +48,7 @@ func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, 
 	if err != nil {
 		return nil, err
 	}
-	if count > 0 {
-		if err := w.rt.Mem.Check(vectorBytes(results) / int64(count) * int64(in.N)); err != nil {
-			return nil, err
-		}
-	}
+	results.SetAccount(w.rt.Ctx.Memory)
 	out := &column.Vector{}
 	kernel.Gather(results, ids, out)
 	return out, w.hold(out)

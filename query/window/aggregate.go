@@ -128,7 +128,7 @@ func (r *run) finish(states []*column.Vector, n int) (*column.Vector, error) {
 	if err := acc.Merge(upTo(n), n, states); err != nil {
 		return nil, err
 	}
-	out := column.New(r.Type, n)
+	out := r.emptyResult(n)
 	return out, acc.Final(0, n, out)
 }
 
@@ -240,7 +240,7 @@ func extremes(r *run, f *frames, args []*column.Vector) (*column.Vector, error) 
 	if err := acc.Update(upTo(f.n), f.n, []*column.Vector{out}); err != nil {
 		return nil, err
 	}
-	out = column.New(r.Type, f.n)
+	out = r.emptyResult(f.n)
 	return out, acc.Final(0, f.n, out)
 }
 

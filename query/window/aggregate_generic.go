@@ -25,7 +25,7 @@ func genericAggregate(r *run, f *frames, args []*column.Vector) (*column.Vector,
 			grows = s.lo[i] == s.lo[i-1] || s.lo[i] >= s.hi[i-1]
 		}
 	}
-	fa := frameAggregator{run: r, f: f, args: args, out: column.New(r.Type, f.n)}
+	fa := frameAggregator{run: r, f: f, args: args, out: r.emptyResult(f.n)}
 	switch {
 	case total <= f.n*shortFrame, r.Agg.OrderSensitive() && !grows:
 		return fa.out, fa.all()

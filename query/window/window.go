@@ -39,6 +39,8 @@ type Call struct {
 	IgnoreNulls bool
 	Frame       Frame
 	Type        schema.Type // result type
+	// Memory is the account of the statement, or nil.
+	Memory *resource.Account
 }
 
 // Limits provides cancellation and memory checks. It must be safe for concurrent use.
@@ -73,11 +75,19 @@ func (c *Call) Compute(rows *Rows, limits Limits) (*column.Vector, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := column.New(c.Type, rows.N)
+	out := c.emptyResult(rows.N)
 	for _, p := range parts {
 		kernel.Concat(out, p)
 	}
 	return out, nil
+}
+
+// emptyResult returns an empty vector for n results. The caller of Compute reserves its memory.
+func (c *Call) emptyResult(n int) *column.Vector {
+	v := column.New(c.Type, n)
+	v.SetAccount(c.Memory)
+	v.Reset(c.Type) // passes the account on to array elements
+	return v
 }
 
 // section evaluates the call for rows [from, to), which must consist of whole partitions. rows
@@ -89,7 +99,9 @@ func (c *Call) section(rows *Rows, from, to int, limits Limits) (*column.Vector,
 	s := *c
 	s.Args = make([]*column.Vector, len(c.Args))
 	for i, v := range c.Args {
-		s.Args[i] = v.Slice(from, to).Flatten()
+		part := v.Slice(from, to)
+		part.SetAccount(c.Memory)
+		s.Args[i] = part.Flatten()
 	}
 	s.Filter = sliceBits(c.Filter, from, to)
 	s.Frame.Range = c.Frame.Range.slice(from, to)

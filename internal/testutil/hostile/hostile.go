@@ -13,7 +13,6 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"runtime/debug"
-	"runtime/metrics"
 	"sync"
 	"testing"
 	"time"
@@ -99,9 +98,9 @@ func (r *Round) Check(entry string, input fmt.Stringer, maxBytes uint64, run fun
 	ctx := newWatchedContext(r.t.Context(), r.seed != 0)
 	defer ctx.cancel()
 
-	before := allocatedBytes()
+	before := testutil.AllocatedBytes()
 	crash, err := catchPanic(ctx, run)
-	allocated := allocatedBytes() - before
+	allocated := uint64(testutil.AllocatedBytes() - before)
 	gap := ctx.finish()
 
 	var finding string
@@ -137,12 +136,6 @@ func catchPanic(ctx context.Context, run func(context.Context) error) (crash str
 		}
 	}()
 	return "", run(ctx)
-}
-
-func allocatedBytes() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
 }
 
 // watchedContext measures the CPU time between the checks of a context, and cancels the context

@@ -105,6 +105,7 @@ func (t *groupTable) nonEmpty(groups []uint32) column.Bitmap {
 func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
 	kr := t.keys[k]
 	dst := column.New(kr.k.Type, len(rows))
+	dst.SetAccount(kr.r.Ctx.Account())
 	switch {
 	case kr.k.kind <= keyLazy:
 		codes := make([]uint32, len(rows))

@@ -100,8 +100,13 @@ func (r *ColumnReader) Read(ctx *fn.Context, c *Chunk) (*column.Vector, error) {
 	if r.vecGen == c.gen {
 		return r.vec, nil
 	}
+	r.buf.ChargeTo(ctx.Account())
 	v, err := r.readUncached(ctx, c)
 	if err != nil {
+		return nil, err
+	}
+	v.SetAccount(ctx.Account())
+	if err := r.buf.Settle(); err != nil { // segments decode into the buffer directly
 		return nil, err
 	}
 	r.vec, r.vecGen = v, c.gen

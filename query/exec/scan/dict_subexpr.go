@@ -164,6 +164,7 @@ func (r *Reader) prepareSplit(x *exprReader, c *Chunk) (*eval.Program, *column.B
 		}
 	}
 	for i, p := range x.ep.parts {
+		x.split.bufs[i].ChargeTo(r.Ctx.Account())
 		kernel.Gather(p.vals, r.ColumnIDs(p.Col, c), &x.split.bufs[i])
 		in.Cols[s.firstPart+i] = &x.split.bufs[i]
 	}

@@ -203,6 +203,7 @@ func (seg *Segment) EvalDict(ctx *fn.Context, e plan.Expr, col, first int, grow 
 	vals := seg.Cols[col].Values
 	in := column.Batch{Cols: make([]*column.Vector, len(seg.Cols))}
 	out := column.New(e.Type(), vals.N-first+1)
+	defer out.Detach() // global dictionaries, which are cached, copy from the result
 	step := func(_ int, v *column.Vector) error {
 		if err := pool.Canceled(ctx); err != nil {
 			return err

@@ -249,8 +249,10 @@ func (l *lookup) take(r *Reader, x *exprReader, vals *column.Vector, c *Chunk) *
 	if x.ep.Mode == ModeConst {
 		l.konst = *vals
 		l.konst.N = c.N
+		l.konst.SetAccount(r.Ctx.Account())
 		return &l.konst
 	}
+	l.buf.ChargeTo(r.Ctx.Account())
 	kernel.Gather(vals, r.Cols[x.ep.Col].readNullIDs(c), &l.buf)
 	return &l.buf
 }

@@ -1,0 +1,66 @@
+package resource
+
+import (
+	"runtime"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+const chargeSize = 4 * garbageAllowance
+
+func mustCharge(t *testing.T, a *Account, g Growth) *Charge {
+	t.Helper()
+	c, err := a.Charge(nil, g)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestChargeLastsWhileReachable(t *testing.T) {
+	f := func(a *Account) {
+		t.Helper()
+		defer a.Close()
+		held := mustCharge(t, a, Growth{Added: chargeSize})
+		if _, err := a.Charge(nil, Growth{Added: chargeSize}); sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("a second charge: %v", err)
+		}
+		if err := a.Reserve(chargeSize); sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("a reservation: %v", err)
+		}
+		if a.UnderPressure(0) || a.Used() != chargeSize {
+			t.Errorf("under pressure: %v, %d bytes used", a.UnderPressure(0), a.Used())
+		}
+		runtime.KeepAlive(held)
+		mustCharge(t, a, Growth{Added: chargeSize})
+		if err := a.Reserve(chargeSize); err != nil {
+			t.Errorf("a reservation beside garbage: %v", err)
+		}
+	}
+	f(NewAccount(chargeSize))
+	p := NewPool(chargeSize)
+	f(p.Open(nil, 0, func(err error) { t.Errorf("canceled: %v", err) }))
+	if p.Used() != 0 || p.charged.Load() != 0 {
+		t.Errorf("the pool keeps %d bytes, %d of them charged", p.Used(), p.charged.Load())
+	}
+}
+
+func TestReserveEndsProvisionalCharges(t *testing.T) {
+	a := NewAccount(0)
+	lasting, provisional := mustCharge(t, a, Growth{Added: 1, Copied: 1000}), mustCharge(t, a, Growth{Added: 10, Provisional: true})
+	if err := a.Reserve(100); err != nil || a.Used() != 101 || a.Peak() != 1001 {
+		t.Errorf("%d bytes used, peak %d, %v", a.Used(), a.Peak(), err)
+	}
+	runtime.KeepAlive(lasting)
+	runtime.KeepAlive(provisional)
+}
+
+func TestClosedAccountChargesNothing(t *testing.T) {
+	p := NewPool(100)
+	a := p.Open(nil, 0, func(error) {})
+	a.Close()
+	if _, err := a.Charge(nil, Growth{Added: 1000}); err != nil || p.Used() != 0 {
+		t.Errorf("%d bytes used, %v", p.Used(), err)
+	}
+}

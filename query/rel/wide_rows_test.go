@@ -1,0 +1,156 @@
+package rel
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+var allWideQueries = flag.Bool("wide-all", false, "run every query of TestWideValueInManyRows instead of a sample")
+
+// wideValues take about 40 kB each, which is too little for a function to reserve memory.
+var wideValues = []string{"repeat('a', 40000)", "array_fill(7::int8, array[5000])", "array[repeat('a', 40000)]", "to_jsonb(repeat('a', 40000))"}
+
+// wideSources are relations w with one row and a column v. It is a constant in the first, and comes
+// from a function, an aggregate and a spool in the others.
+var wideSources = []string{
+	"with w as (select $value as v)",
+	"with w as (select case when j = 1 then $value end as v from generate_series(1, 1) j offset 0)",
+	"with w as (select any_value(case when j = 1 then $value end) as v from generate_series(1, 1) j)",
+	"with w as materialized (select $value as v)",
+}
+
+// wideOperators each put the value into 8,000 rows ($rows), which takes 320 MB.
+var wideOperators = []string{
+	"select (select v from w), i from $rows",
+	"select (select v from w where i > 0) from $rows",
+	"select (select case when j > 0 then v end from w, generate_series(i, i + 1) j order by j limit 1) from $rows",
+	"select array(select v::text from w, $rows)",
+	"select case when i > 0 then (select v from w) end from $rows",
+	"select coalesce(case when i < 0 then (select v from w) end, (select v from w)) from $rows",
+	"select array[(select v::text from w), i::text] from $rows",
+	"select (select v::text from w) || i from $rows",
+	"select v, generate_series(1, 8000) from w",
+	"select v, i from w, $rows",
+	"select v, i from $rows, w where v::text > i::text",
+	"select v, i from $rows left join w on i > 0",
+	"select v, i from $rows join w on i * 0 = length(v::text) * 0",
+	"select v, i from $rows asof join (select v, length(v::text) * 0 as t from w offset 0) x on i >= t",
+	"select v, i from w, generate_series(1, least(8000, length(v::text))) i",
+	"select v, i from w left join lateral (select i from $rows where v is not null offset 0) x on true",
+	"select v, i from $rows, lateral (select v from w where i > 0 offset 0) x",
+	"select (select v from w), i from $rows order by -i",
+	"select (select v from w), i from $rows order by -i limit 5000",
+	"select distinct (select v from w), i from $rows",
+	"select (select v from w), i, count(*) from $rows group by 1, 2",
+	"select (select v from w), i, count(*) from $rows group by rollup (1, 2)",
+	"select any_value((select v from w)) from $rows group by i",
+	"select array_agg((select v::text from w) order by -i) from $rows",
+	"select count(distinct (select v::text from w) || i) from $rows",
+	"select (select v from w), i from $rows except select (select v from w), 0",
+	"select (select v from w), i from $rows intersect select (select v from w), i from $rows",
+	", c as materialized (select (select v from w), i from $rows) select * from c union all select * from c",
+	"select first_value(case when i = 1 then (select v from w) end) over (order by i) from $rows",
+	"select last_value((select v from w)) over (order by i) from $rows",
+	"select lag(null, 9000, (select v::text from w)) over (order by i) from $rows",
+	"select any_value(case when i = 1 then (select v from w) end) over () from $rows",
+	"select max(case when i = 1 then (select v::text from w) end) over (order by i) from $rows",
+	"select string_agg(case when i = 1 then (select v::text from w) end, '') over (order by i) from $rows",
+	"select array_agg(i) over (order by i) from $rows",
+	"select (select v from w), rank() over (partition by i % 7 order by i) from $rows",
+	"select time_bucket_gapfill(1, j, 0, 8000), v, count(*) from w, generate_series(1, 1) j group by 1, 2",
+	"select time_bucket_gapfill(1, j, 0, 8000), locf(any_value(v)) from w, generate_series(1, 1) j group by 1",
+}
+
+const (
+	wideLimit = 4 << 20
+	// A query may hold its limit, a batch of function results and some charged garbage.
+	maxWideLive = wideLimit + 28<<20
+	// A query that streams is measured and stopped once it has allocated wideObserved. It must not
+	// get to maxWideAllocated before it notices.
+	wideObserved     = maxWideLive + 8<<20
+	maxWideAllocated = 3 * wideObserved
+)
+
+// TestWideValueInManyRows makes each operator repeat a wide value, and compares the memory that the
+// query really uses with its limit.
+func TestWideValueInManyRows(t *testing.T) {
+	if testutil.RaceEnabled {
+		t.Skip("the race detector changes how much is allocated")
+	}
+	combinations := len(wideValues) * len(wideSources)
+	for i, operator := range wideOperators {
+		for k := range combinations {
+			// By default, each operator gets one combination, and neighbors get different ones.
+			if !*allWideQueries && k != 5*i%combinations {
+				continue
+			}
+			value, source := wideValues[k%len(wideValues)], wideSources[k/len(wideValues)]
+			text := strings.NewReplacer("$value", value, "$rows", "generate_series(1, 8000) i").Replace(source + " " + operator)
+			if err := runWithinLimit(text, newSpill(t, 1<<30)); err != nil {
+				t.Errorf("%s: %v", text, err)
+			}
+		}
+	}
+}
+
+func runWithinLimit(text string, spill *resource.Spill) error {
+	ctx := limited(wideLimit)
+	root, err := bind(ctx, text)
+	if err != nil {
+		return err
+	}
+	watch := &heapWatch{Context: ctx.Context, live: testutil.LiveBytes(), allocated: testutil.AllocatedBytes()}
+	ctx.Context = watch
+	rows, err := Run(ctx, root, Env{Spill: spill, Stop: func() {}})
+	if err == nil {
+		for more := true; more; {
+			b, failure := rows.Next()
+			more, err = b != nil && failure == nil, failure
+		}
+		watch.Err()
+		rows.Close()
+	}
+	switch code, allocated := sqlerr.Code(err), testutil.AllocatedBytes()-watch.allocated; {
+	case err != nil && code != sqlerr.OutOfMemory && code != sqlerr.QueryCanceled:
+		return err
+	case allocated > maxWideAllocated:
+		return fmt.Errorf("allocated %s (error: %w)", resource.Bytes(allocated), err)
+	case watch.held > maxWideLive:
+		return fmt.Errorf("held %s (error: %w)", resource.Bytes(watch.held), err)
+	}
+	return nil
+}
+
+// heapWatch is a context that measures the heap when a query that has allocated wideObserved checks
+// for cancellation. From then on it is canceled.
+type heapWatch struct {
+	context.Context
+	live, allocated int64 // at the start of the query
+
+	once sync.Once
+	held int64
+}
+
+func (w *heapWatch) Err() error {
+	if testutil.AllocatedBytes()-w.allocated < wideObserved {
+		return nil
+	}
+	w.once.Do(func() { w.held = testutil.LiveBytes() - w.live })
+	return context.Canceled
+}
+
+// Charges for vectors that are garbage must not add up to the limit.
+func TestGarbageIsNotCharged(t *testing.T) {
+	const text = "select count(*), min(length(v)) from (select repeat('a', 100000) as v, generate_series(1, 5) from generate_series(1, 100)) x"
+	if got := result(limited(16<<20), text, Env{}); got != "500 100000" {
+		t.Errorf("got %s", got)
+	}
+}

@@ -22,7 +22,6 @@ import (
 // encoding of 64-bit kinds.
 type distinct struct {
 	spec  *Spec
-	inner Spec
 	pairs groupWords
 	n     []uint32 // number of distinct values in each group
 	// fresh is true during UpdateFresh if the incoming values can be appended without checking for
@@ -43,8 +42,7 @@ type distinct struct {
 const maxListedWords = 1 << 20
 
 func newDistinct(s *Spec) *distinct {
-	a := &distinct{spec: s, inner: *s}
-	a.inner.Distinct = false
+	a := &distinct{spec: s}
 	if !a.fitsInWord() {
 		a.intern = kernel.NewKeyTable()
 		for _, t := range s.Args {
@@ -393,7 +391,7 @@ func (a *distinct) Final(from, to int, dst *column.Vector) error {
 	}
 	words, starts := a.members(from, to)
 	vals := a.values(words)
-	acc := a.inner.New()
+	acc := a.spec.WithoutDistinct().New()
 	acc.Grow(to - from)
 	groups := make([]uint32, len(words))
 	for g := range to - from {

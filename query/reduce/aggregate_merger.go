@@ -29,10 +29,15 @@ type Merger struct {
 // NewMerger returns a merger of rows with the given number of leading group
 // columns and their types.
 func NewMerger(groups int, groupTypes []schema.Type, aggs []plan.AggCall) *Merger {
+	return NewMergerWith(groups, groupTypes, aggs, (*agg.Spec).New)
+}
+
+// NewMergerWith is like NewMerger, but gets its accumulators from newAccumulator.
+func NewMergerWith(groups int, groupTypes []schema.Type, aggs []plan.AggCall, newAccumulator func(*agg.Spec) accum.Accumulator) *Merger {
 	m := &Merger{types: groupTypes[:groups], table: kernel.NewRowTable(groupTypes[:groups])}
 	for i := range aggs {
 		m.specs = append(m.specs, aggs[i].Spec)
-		m.accs = append(m.accs, aggs[i].Spec.New())
+		m.accs = append(m.accs, newAccumulator(aggs[i].Spec))
 	}
 	if groups == 0 {
 		m.n = 1

@@ -35,16 +35,16 @@ func newGrouping(a *aggregate, set []int) *grouping {
 		spec := c.spec
 		var kept *buffer
 		if c.order != nil {
-			if spec.Distinct {
-				// An aggregate with ORDER BY is deduplicated when its buffered rows are replayed,
-				// so the accumulator does not need DISTINCT.
-				once := *spec
-				once.Distinct = false
-				spec = &once
-			}
+			// An aggregate with ORDER BY is deduplicated when its buffered rows are replayed, so
+			// the accumulator does not need DISTINCT.
+			spec = spec.WithoutDistinct()
 			kept = newBuffer(a.rt, append([]schema.Type{schema.Int64}, c.types...))
 		}
-		g.accs = append(g.accs, spec.New())
+		if a.partial {
+			g.accs = append(g.accs, spec.New())
+		} else {
+			g.accs = append(g.accs, a.rt.newAccumulator(spec, false))
+		}
 		g.orderedInput = append(g.orderedInput, kept)
 	}
 	if len(set) == 0 {

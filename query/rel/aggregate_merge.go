@@ -1,8 +1,13 @@
 package rel
 
 import (
+	"cmp"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
@@ -29,11 +34,16 @@ type mergeAgg struct {
 	level int
 	parts *spillPartitions
 	rest  *mergeAgg
+
+	// builder builds another input if the sets of DISTINCT aggregates do not fit in memory, and
+	// hasValues is then true. See valuesInsteadOfSets. builder is nil in a nested operator.
+	builder   *builder
+	hasValues bool
 }
 
 func (b *builder) mergeAgg(n *plan.MergeAgg) (operator, error) {
 	input, err := b.Build(n.Input)
-	return &mergeAgg{rt: b.Runtime(), input: input, node: n, types: typesOf(n.Input.Columns())}, err
+	return &mergeAgg{rt: b.Runtime(), input: input, node: n, types: typesOf(n.Input.Columns()), builder: b}, err
 }
 
 func (m *mergeAgg) Open() error {
@@ -65,7 +75,11 @@ func (m *mergeAgg) drop() {
 
 func (m *mergeAgg) Next() (*column.Batch, error) {
 	if !m.ready {
-		if err := m.run(); err != nil {
+		err := m.run()
+		if sqlerr.Code(err) == sqlerr.OutOfMemory {
+			err = m.retryWithValues(err)
+		}
+		if err != nil {
 			return nil, nameOperator(err, "aggregation")
 		}
 		m.ready = true
@@ -89,11 +103,33 @@ func (m *mergeAgg) Next() (*column.Batch, error) {
 			return nil, nil
 		}
 		m.drop()
-		m.rest = &mergeAgg{rt: m.rt, input: in, node: m.node, types: m.types, level: m.level + 1}
+		m.rest = &mergeAgg{rt: m.rt, input: in, node: m.node, types: m.types, level: m.level + 1, hasValues: m.hasValues}
 		if err := m.rest.Open(); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// retryWithValues starts over with an input that needs less memory. It returns cause if there is none.
+func (m *mergeAgg) retryWithValues(cause error) error {
+	if m.builder == nil || m.hasValues || !m.rt.CanSpill() {
+		return cause
+	}
+	n := valuesInsteadOfSets(m.node)
+	if n == nil {
+		return cause
+	}
+	input, err := m.builder.Build(n)
+	if err != nil {
+		return err
+	}
+	m.Close()
+	m.input, m.types, m.hasValues = input, typesOf(n.Columns()), true
+	// Reserve returns the freed memory to the pool, which servers in this process share.
+	if err := cmp.Or(m.rt.Mem.Reserve(0), m.Open()); err != nil {
+		return err
+	}
+	return m.run()
 }
 
 // run consumes the input, merging partial groups and buffering finalized ones.
@@ -155,7 +191,7 @@ type partialMerger struct {
 func (m *mergeAgg) merger() partialMerger {
 	n := m.node
 	if n.GroupingSets == nil {
-		x := reduce.NewMerger(n.Groups, m.types, n.Aggs)
+		x := reduce.NewMergerWith(n.Groups, m.types, n.Aggs, func(s *agg.Spec) accum.Accumulator { return m.rt.newAccumulator(s, m.hasValues) })
 		p := partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes, finish: x.Finish}
 		if n.Groups > 0 {
 			p.find = x.Find

@@ -77,6 +77,8 @@ var spillQueries = []string{
 	"select g, h from generate_series(1, 30000) g full join generate_series(10000, 70000) h on g = h",
 	"select g from generate_series(1, 30000) g where exists (select 1 from generate_series(10000, 70000) h where h = g)",
 	"select g from generate_series(1, 30000) g where not exists (select 1 from generate_series(10000, 70000) h where h = g)",
+	"select g % 2, count(distinct 'x' || g % 50000), sum(distinct nullif(g, 7)), count(*) from generate_series(1, 60000) g group by rollup (1)",
+	"select count(distinct g * 1000003::int8 % 140000000), avg(distinct g) filter (where g % 2 = 0) from generate_series(1, 150000) g",
 }
 
 func TestSpillingPreservesResults(t *testing.T) {

@@ -1,0 +1,66 @@
+package session_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// Each statement makes a leaf repeat a value of 40 kB in 8,000 rows.
+func TestLeavesChargeRepeatedValues(t *testing.T) {
+	c, wide := testengine.New(t), strings.Repeat("a", 40_000)
+	c.Put(t, "wide", []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "v", Type: schema.Text}}, []string{"0", wide})
+	s := openSession(t, c.Engine(session.Config{}), session.Options{})
+	mustAsk(t, s, "SET memory_limit = '4MB'")
+	for _, sql := range []string{
+		"SELECT v, n FROM numbers JOIN wide ON n / 8000 = k ORDER BY -n",
+		"SELECT v || n FROM numbers JOIN wide ON n / 8000 = k ORDER BY 1",
+		"SELECT v, n, count(*) FROM numbers JOIN wide ON n / 8000 = k GROUP BY v, n",
+		"SELECT n, max(v) FROM numbers JOIN wide ON n / 8000 = k GROUP BY n",
+		"SELECT CASE WHEN n < 8000 THEN repeat('a', 40000) END, n FROM numbers ORDER BY -n LIMIT 9000",
+		"SELECT CASE WHEN n < 8000 THEN repeat('a', 40000) END, n, count(*) FROM numbers GROUP BY 1, 2",
+		"SELECT n, max(repeat('a', 40000)) FROM numbers GROUP BY n",
+		"SELECT array_agg(repeat('a', 40000)) FROM numbers",
+	} {
+		before := testutil.AllocatedBytes()
+		_, err := ask(s, sql)
+		if allocated := testutil.AllocatedBytes() - before; sqlerr.Code(err) != sqlerr.OutOfMemory || allocated > 100<<20 && !testutil.RaceEnabled {
+			t.Errorf("%s: allocated %s, error %v", sql, resource.Bytes(allocated), err)
+		}
+	}
+}
+
+func TestDistinctAggregatesOfTablesSpill(t *testing.T) {
+	c, rows := testengine.New(t), make([][]string, 150_000)
+	for i := range rows {
+		rows[i] = []string{fmt.Sprint(i % 140_000 * 1_000_003), fmt.Sprint(i % 2)}
+	}
+	rows[0][0] = testengine.Null
+	c.Put(t, "ids", []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "odd", Type: schema.Int64}}, rows...)
+	spill, err := resource.OpenSpill(vfs.OS, t.TempDir(), 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := openSession(t, c.Engine(session.Config{Spill: spill}), session.Options{})
+	mustAsk(t, s, "SET result_cache = off")
+	for _, sql := range []string{
+		"SELECT count(DISTINCT id + 1) FROM ids",
+		"SELECT avg(id), sum(DISTINCT id + 1), count(*), count(DISTINCT id + 1) FILTER (WHERE odd = 1) FROM ids",
+		"SELECT odd, count(DISTINCT id::text), min(id) FROM ids GROUP BY odd ORDER BY odd",
+	} {
+		mustAsk(t, s, "SET memory_limit = '1GB'")
+		want, files := mustAsk(t, s, sql), spill.Files()
+		mustAsk(t, s, "SET memory_limit = '3MB'")
+		if got := mustAsk(t, s, sql); got != want || spill.Files() == files {
+			t.Errorf("%s: got %s, want %s; %d spill files", sql, got, want, spill.Files()-files)
+		}
+	}
+}

@@ -2184,8 +2184,11 @@ type Segment struct {
 	// For a segment of a load: the table-wide number of its first row, from which ctid is computed
 	// for rows that have no sequence number. Numbers start at 1, and 0 means none.
 	FirstRowNumber uint64 `protobuf:"varint,276,opt,name=first_row_number,json=firstRowNumber,proto3" json:"first_row_number,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// A merge found that the segment's values take more than half of the memory that a merge may use.
+	// Automatic merges skip the segment.
+	Full          bool `protobuf:"varint,540,opt,name=full,proto3" json:"full,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Segment) Reset() {
@@ -2608,6 +2611,13 @@ func (x *Segment) GetFirstRowNumber() uint64 {
 		return x.FirstRowNumber
 	}
 	return 0
+}
+
+func (x *Segment) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
 }
 
 // Manifest is a point-in-time description of a table's deep store files, sufficient to re-create
@@ -17902,7 +17912,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06change\x18\x06 \x01(\tR\x06change\x124\n" +
 	"\x06schema\x18\xa4\x03 \x01(\v2\x1b.alluvium.cluster.v1.SchemaR\x06schema\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\x85\x0e\n" +
+	"configJson\"\x9a\x0e\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -17969,7 +17979,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\akms_key\x18\x83\x01 \x01(\tR\x06kmsKey\x12\x18\n" +
 	"\afile_of\x18\x84\x01 \x01(\tR\x06fileOf\x12\"\n" +
 	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\x12)\n" +
-	"\x10first_row_number\x18\x94\x02 \x01(\x04R\x0efirstRowNumber\"\xe4\x02\n" +
+	"\x10first_row_number\x18\x94\x02 \x01(\x04R\x0efirstRowNumber\x12\x13\n" +
+	"\x04full\x18\x9c\x04 \x01(\bR\x04full\"\xe4\x02\n" +
 	"\bManifest\x120\n" +
 	"\x05table\x18\x01 \x01(\v2\x1a.alluvium.cluster.v1.TableR\x05table\x12>\n" +
 	"\n" +

@@ -272,16 +272,6 @@ type window struct {
 	exceedsSpan    bool // adding the next segment would exceed the time range limit
 }
 
-// maxBytes returns the limit on the total size of a merge's input files. The limit is lower for
-// tables with a jsonb column, because a merge holds jsonb values as text, which is many times
-// larger than their columnar form on disk.
-func (w *window) maxBytes() uint64 {
-	if slices.ContainsFunc(w.def.Schema.Fields, func(f schema.Field) bool { return f.Type == schema.JSONB }) {
-		return mergeBytes / 4
-	}
-	return mergeBytes
-}
-
 func (w *window) tryAdd(seg *pb.Segment) bool {
 	oldest, newest, ok := clusterstate.SegmentTimes(w.def, seg)
 	if !ok {
@@ -291,7 +281,7 @@ func (w *window) tryAdd(seg *pb.Segment) bool {
 		oldest, newest = min(oldest, w.oldest), max(newest, w.newest)
 	}
 	w.exceedsSpan = w.n > 0 && newest-oldest > w.span.Microseconds()
-	if w.exceedsSpan || w.n == maxMergeInputs || w.rows+seg.Rows > mergeRows || w.bytes+seg.Bytes > w.maxBytes() {
+	if w.exceedsSpan || w.n == maxMergeInputs || w.rows+seg.Rows > mergeRows || w.bytes+seg.Bytes > mergeBytes || seg.Full {
 		return false
 	}
 	if seg.Rows > w.largest {

@@ -83,3 +83,18 @@ func TestLoadedSegmentsAreReclaimed(t *testing.T) {
 		t.Errorf("planned %q, want s1", got)
 	}
 }
+
+// TestFullSegmentsAreNotMerged checks that a merge is not repeated for outputs that did not fit in
+// memory together.
+func TestFullSegmentsAreNotMerged(t *testing.T) {
+	var run []*pb.Segment
+	for i := range 2 * minMergeInputs {
+		run = append(run, &pb.Segment{Name: fmt.Sprint("s", i), Rows: 1000, EndedMicros: day(1), Full: i < minMergeInputs})
+	}
+	def := &schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{}}
+	m := &merger{s: &Scope{Table: &pb.Table{Id: 1}, Def: def}, maxSubtasks: maxSubtasks}
+	m.planAutomaticMerges(run)
+	if len(m.subtasks) != 1 || len(m.subtasks[0].Replaces) != minMergeInputs || m.subtasks[0].Replaces[0] != run[minMergeInputs].Name {
+		t.Errorf("subtasks are %v, want one for the segments that are not full", m.subtasks)
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -19,14 +20,22 @@ import (
 // maxRowErrors limits the rejected-record samples in a merged segment.
 const maxRowErrors = 1000
 
-// merge merges the input segments into one, with optional rollup.
+// mergeLimit returns the most that the merges of this process may load together, measured as in
+// build.PlainSizes. A column of a segment cannot exceed 4 GiB however much memory there is.
+func mergeLimit() int64 { return min(resource.Process().Query, 2<<30) }
+
+// mergeSettings are the parameters of a merge subtask.
+type mergeSettings struct {
+	Level  string            `json:"level"`
+	RollUp bool              `json:"rollUp"`
+	Sums   map[string]string `json:"aggregations"`
+	Round  map[string]int64  `json:"round"`
+}
+
+// merge merges the input segments, with optional rollup. The controller knows only the sizes of
+// their files, so merge writes several segments if their values do not fit in memory together.
 func merge(ctx context.Context, w *Work) error {
-	var how struct {
-		Level  string            `json:"level"`
-		RollUp bool              `json:"rollUp"`
-		Sums   map[string]string `json:"aggregations"`
-		Round  map[string]int64  `json:"round"`
-	}
+	var how mergeSettings
 	if err := json.Unmarshal(w.Attempt.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
@@ -38,10 +47,44 @@ func merge(ctx context.Context, w *Work) error {
 	if err := w.dropReplaced(pieces); err != nil {
 		return err
 	}
-	seg, meta := w.mergedMetadata(w.Attempt.Replaces, pieces)
-	seg.MergeLevel = how.Level
+	sizes := make([]build.PlainSizes, len(pieces))
+	for i, p := range pieces {
+		if sizes[i], err = build.MeasurePlain(ctx, p.Segment); err != nil {
+			return fmt.Errorf("segment %s: %w", w.Attempt.Replaces[i].Name, err)
+		}
+	}
+	for from := 0; from < len(pieces); {
+		n, size := mergeableInputs(sizes[from:], mergeLimit())
+		if err := w.mergeInto(ctx, w.Attempt.Replaces[from:from+n], pieces[from:from+n], size, how); err != nil {
+			return err
+		}
+		from += n
+	}
+	return nil
+}
+
+// mergeableInputs returns how many leading inputs fit within limit, which is at least one, and the
+// size of their largest column.
+func mergeableInputs(inputs []build.PlainSizes, limit int64) (n int, size int64) {
+	total := build.PlainSizes{}
+	for ; n < len(inputs) && (n == 0 || total.LargestWith(inputs[n]) <= limit); n++ {
+		total.Add(inputs[n])
+	}
+	return n, total.LargestWith(nil)
+}
+
+// mergeInto merges consecutive inputs, whose largest column has the given size, into one segment.
+func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build.MergeInput, size int64, how mergeSettings) error {
+	share := min(size, mergeLimit())
+	if err := w.m.merging.Acquire(ctx, share); err != nil {
+		return err
+	}
+	defer w.m.merging.Release(share)
+	seg, meta := w.mergedMetadata(segs, pieces)
+	// Of two neighbors that did not fit together, one is full, so they are not tried again.
+	seg.MergeLevel, seg.Full = how.Level, size > mergeLimit()/2
 	if len(how.Round) > 0 {
-		extendMaxTime(seg, w.Attempt.Replaces)
+		extendMaxTime(seg, segs)
 	}
 	cfg, err := w.Config(seg.SchemaVersion, meta)
 	if err != nil {

@@ -21,3 +21,17 @@ func TestMergeKeepsRereadOfLastInput(t *testing.T) {
 		t.Errorf("Reread is %d, want 7", seg.Reread)
 	}
 }
+
+func TestMergeableInputs(t *testing.T) {
+	f := func(wantInputs int, wantSize int64, inputs ...build.PlainSizes) {
+		t.Helper()
+		if n, size := mergeableInputs(inputs, 100); n != wantInputs || size != wantSize {
+			t.Errorf("%v: %d inputs of size %d, want %d of size %d", inputs, n, size, wantInputs, wantSize)
+		}
+	}
+	f(2, 100, build.PlainSizes{1: 40}, build.PlainSizes{1: 60}, build.PlainSizes{1: 1})
+	f(2, 90, build.PlainSizes{1: 80}, build.PlainSizes{1: 5, 2: 90}) // columns are loaded one at a time
+	f(1, 500, build.PlainSizes{1: 500}, build.PlainSizes{1: 1})
+	f(1, 1, build.PlainSizes{1: 1}, build.PlainSizes{2: 500})
+	f(2, 0, build.PlainSizes{}, build.PlainSizes{})
+}

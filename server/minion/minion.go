@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -71,7 +72,8 @@ type Minion struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-	wake    chan struct{} // signaled when a subtask finishes
+	wake    chan struct{}       // signaled when a subtask finishes
+	merging *semaphore.Weighted // the memory that running merges may still load; see mergeLimit
 
 	mu       sync.Mutex // guards the fields below
 	working  map[uint64]*Work
@@ -95,6 +97,7 @@ func New(cfg Config) (*Minion, error) {
 		metrics: newMetrics(cfg.Registerer), ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1),
 		fs: crypt.Temporary(cfg.Keys, vfs.OS, crypt.WriteOnce), working: map[uint64]*Work{}, leaseErr: errors.New("not yet connected to a controller"),
 	}
+	m.merging = semaphore.NewWeighted(mergeLimit())
 	m.view.WantOwn() // watch users and tables, but not the segments assigned to servers
 	m.gate = auth.NewGate(m.view, cfg.Secret, func() bool { return cfg.Demo && m.view.NoUsers() })
 	return m, nil

@@ -63,7 +63,7 @@ func (w *Work) rewrite(ctx context.Context, seg *pb.Segment, version uint32, dro
 // the samples of rejected records.
 func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece build.MergeInput, version uint32, purging bool) error {
 	made, meta := w.mergedMetadata([]*pb.Segment{seg}, []build.MergeInput{piece})
-	made.MergeLevel = seg.MergeLevel
+	made.MergeLevel, made.Full = seg.MergeLevel, seg.Full
 	made.Purged += dropped(piece)
 	if purging {
 		meta.Errors = nil // the error samples contain raw record data

@@ -76,6 +76,7 @@ type Consumer struct {
 	forced    atomic.Bool // seal early to free memory
 	reconnect atomic.Bool // the stream may have been replaced, so reconnect
 	stuck     atomic.Bool // reopening the stream did not help
+	sawGap    atomic.Bool // the stream has answered that the next records have expired
 
 	reporter *progressReporter
 }
@@ -133,6 +134,9 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 		reporter: newProgressReporter(rt, seg), stops: stopReporter{env: s.env, tableName: table.Name, seg: seg},
 	}
 	c.beforePublish = c.persistWatermark
+	if !schema.IsWritePartition(seg.Partition) {
+		c.reader.Tracker = rt.Track(seg.Partition, time.UnixMicro(seg.CreatedMicros))
+	}
 	c.keys = s.keys.Attach(c.h, t.Def)
 	c.keys.RewindTo(seg.FirstSeq + uint64(live.Rows()))
 	c.h.SetConsuming(live, j)

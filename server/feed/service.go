@@ -101,6 +101,8 @@ type Feed struct {
 	status    feedStatus
 	leases    *leaseTable
 	announced atomic.Uint64 // version of the status that the peers were last sent
+	// committingSince is when the commit in progress began, or nil.
+	committingSince atomic.Pointer[time.Time]
 }
 
 // NewFeed returns a feed that is idle until Run. events receives the notifications of its source.
@@ -112,15 +114,28 @@ func (s *Service) NewFeed(t *streams.Table, events ingest.Events, appended func(
 // state returns the table in this server's view, or nil if it was dropped.
 func (fd *Feed) state() *clusterview.Table { return fd.env.View.State().Tables[fd.Def().ID] }
 
-// impaired reports whether reading or committing has failed for long enough to fail over.
+// impaired reports whether the disk is failing, or reading or committing has failed for long enough to
+// fail over.
 func (fd *Feed) impaired() bool {
 	timeout := fd.svc.FailoverAfter
-	return fd.status.unreachable(timeout) || fd.status.cannotCommit(timeout) || fd.env.View.Stale() > timeout
+	return fd.env.Disk.Err() != nil || fd.status.unreachable(timeout) || fd.status.cannotCommit(timeout) || fd.env.View.Stale() > timeout
 }
 
 // Unavailable reports whether another server should be elected instead of this one.
 func (fd *Feed) Unavailable() bool {
 	return fd.impaired() || fd.env.Draining.Load() && fd.leases.status().Health == pb.FeederHealth_FEEDER_IDLE
+}
+
+// Progress returns the staleness of each stream partition that this server reads. It includes the
+// time for which a commit has been held up, but not the wait until a commit is due.
+func (fd *Feed) Progress() (out []*pb.PartitionProgress) {
+	heldUp := fd.heldUp()
+	for partition, tracker := range fd.Trackers {
+		if tracker.Reading() {
+			out = append(out, &pb.PartitionProgress{TableId: fd.Def().ID, Partition: partition, StalenessMillis: max(tracker.Staleness(), heldUp).Milliseconds()})
+		}
+	}
+	return out
 }
 
 // PendingErrors returns the rejected records that are not stored in any segment yet.

@@ -22,8 +22,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -47,6 +49,8 @@ type Config struct {
 	DeepStore  objstore.Store
 	// Dir is the scratch directory. Start deletes its contents.
 	Dir string
+	// Disk monitors the disk of Dir. It may be nil.
+	Disk *disk.Monitor
 	// Keys, if set, encrypts scratch files.
 	Keys *keyring.Ring
 	// MaxSubtasks is the maximum number of concurrent subtasks. Zero means one.
@@ -95,7 +99,8 @@ func New(cfg Config) (*Minion, error) {
 	m := &Minion{
 		cfg: cfg, log: cfg.Logger.With("instance", cfg.Instance.Id), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
 		metrics: newMetrics(cfg.Registerer), ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1),
-		fs: crypt.Temporary(cfg.Keys, vfs.OS, crypt.WriteOnce), working: map[uint64]*Work{}, leaseErr: errors.New("not yet connected to a controller"),
+		fs: crypt.Temporary(cfg.Keys, cfg.Disk.FS(vfs.OS), crypt.WriteOnce), working: map[uint64]*Work{},
+		leaseErr: errors.New("not yet connected to a controller"),
 	}
 	m.merging = semaphore.NewWeighted(mergeLimit())
 	m.view.WantOwn() // watch users and tables, but not the segments assigned to servers
@@ -149,7 +154,7 @@ func (m *Minion) Gate() *auth.Gate { return m.gate }
 func (m *Minion) View() *clusterview.View { return m.view }
 
 // Health returns component statuses and readiness. A minion is ready if its last lease request
-// succeeded and it is not draining.
+// succeeded, its disk is writable and it is not draining.
 func (m *Minion) Health() (map[string]string, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -158,7 +163,11 @@ func (m *Minion) Health() (map[string]string, bool) {
 		h["controller"] = m.leaseErr.Error()
 	}
 	m.cfg.Keys.Health(h)
-	return h, m.leaseErr == nil && !m.draining
+	diskErr := m.cfg.Disk.Err()
+	if diskErr != nil {
+		h[clusterstate.HealthDisk] = diskErr.Error()
+	}
+	return h, m.leaseErr == nil && diskErr == nil && !m.draining
 }
 
 func (m *Minion) runHeartbeatLoop() {
@@ -208,7 +217,7 @@ func (m *Minion) runLeaseLoop() {
 		m.mu.Lock()
 		r := &pb.LeaseSubtasksRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: m.cfg.Instance.Id, Kinds: kinds,
 			Running: slices.Sorted(maps.Keys(m.working)), Free: uint32(m.cfg.MaxSubtasks - len(m.working))}
-		if m.draining {
+		if m.draining || m.cfg.Disk.Err() != nil {
 			r.Free = 0
 		}
 		m.mu.Unlock()

@@ -2197,6 +2197,9 @@ type Segment struct {
 	// For a segment of a load: the table-wide number of its first row, from which ctid is computed
 	// for rows that have no sequence number. Numbers start at 1, and 0 means none.
 	FirstRowNumber uint64 `protobuf:"varint,276,opt,name=first_row_number,json=firstRowNumber,proto3" json:"first_row_number,omitempty"`
+	// A merge found that the segment's values take more than half of the memory that a merge may use.
+	// Automatic merges skip the segment.
+	Full bool `protobuf:"varint,540,opt,name=full,proto3" json:"full,omitempty"`
 	// The JSON paths that get sub-columns first when the segment is built. Cleared once it is durable.
 	QueriedPaths  []*QueriedPath `protobuf:"bytes,600,rep,name=queried_paths,json=queriedPaths,proto3" json:"queried_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2616,6 +2619,13 @@ func (x *Segment) GetFirstRowNumber() uint64 {
 		return x.FirstRowNumber
 	}
 	return 0
+}
+
+func (x *Segment) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
 }
 
 func (x *Segment) GetQueriedPaths() []*QueriedPath {
@@ -17972,7 +17982,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06change\x18\x06 \x01(\tR\x06change\x124\n" +
 	"\x06schema\x18\xa4\x03 \x01(\v2\x1b.alluvium.cluster.v1.SchemaR\x06schema\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\xa6\x0e\n" +
+	"configJson\"\xbb\x0e\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -18038,7 +18048,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\akms_key\x18\x83\x01 \x01(\tR\x06kmsKey\x12\x18\n" +
 	"\afile_of\x18\x84\x01 \x01(\tR\x06fileOf\x12\"\n" +
 	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\x12)\n" +
-	"\x10first_row_number\x18\x94\x02 \x01(\x04R\x0efirstRowNumber\x12F\n" +
+	"\x10first_row_number\x18\x94\x02 \x01(\x04R\x0efirstRowNumber\x12\x13\n" +
+	"\x04full\x18\x9c\x04 \x01(\bR\x04full\x12F\n" +
 	"\rqueried_paths\x18\xd8\x04 \x03(\v2 .alluvium.cluster.v1.QueriedPathR\fqueriedPaths\">\n" +
 	"\vQueriedPath\x12\x1b\n" +
 	"\tcolumn_id\x18\x01 \x01(\rR\bcolumnId\x12\x12\n" +

@@ -18,7 +18,8 @@ type JSONIndex interface {
 	// Match returns a superset of the documents that satisfy c; if exact is true, there are no
 	// false positives. covered is false if c uses a path that is not indexed. The caller owns the
 	// bitmap.
-	Match(c *jsonmatch.Cond) (docs *roaring.Bitmap, exact, covered bool, err error)
+	// It ends early with the error of stop.
+	Match(c *jsonmatch.Cond, stop func() error) (docs *roaring.Bitmap, exact, covered bool, err error)
 	// Terms returns the number of terms that Match would examine, as a cost estimate.
 	Terms(c *jsonmatch.Cond) int
 }

@@ -16,7 +16,8 @@ type TextIndexed interface {
 type TextIndex interface {
 	// Match returns a superset of the documents that match q; if exact is true, there are no false
 	// positives. The caller owns the bitmap.
-	Match(q *fulltext.Query) (docs *roaring.Bitmap, exact bool, err error)
+	// It ends early with the error of stop.
+	Match(q *fulltext.Query, stop func() error) (docs *roaring.Bitmap, exact bool, err error)
 	// Terms returns the number of terms that Match would examine, as a cost estimate.
 	Terms(q *fulltext.Query) int
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -151,10 +150,14 @@ func (c *Catalog) columnsUsedBy(ctx *fn.Context, query string) []usedColumn {
 	if err != nil {
 		return nil
 	}
-	ctx = norm.FoldContext(ctx)
-	ctx.Dialect = fn.Postgres
+	own := *ctx
+	own.Dialect, own.Memory = fn.Postgres, nil // the definition was bound within a limit when it was created
 	rec := &columnRecorder{s: c.snapshot()}
-	if _, err := sqlbind.Statement(ctx, &list[0], plan.Options{Catalog: c, Dialect: fn.Postgres, Guard: rec}); err != nil {
+	err = plan.Interruptible(&own, func() error {
+		_, err := sqlbind.Statement(&own, &list[0], plan.Options{Catalog: c, Dialect: fn.Postgres, Guard: rec})
+		return err
+	})
+	if err != nil {
 		return nil
 	}
 	return rec.used

@@ -3,6 +3,8 @@ package fulltext
 import (
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestEachWord(t *testing.T) {
@@ -32,7 +34,7 @@ func TestMatch(t *testing.T) {
 			t.Errorf("%s: %v", query, err)
 			return
 		}
-		if got := NewMatcher(q).Match([]byte(text)); got != want {
+		if got, _ := NewMatcher(q, testutil.NeverStop).Match([]byte(text)); got != want {
 			t.Errorf("%s: %v", query, got)
 		}
 	}
@@ -97,7 +99,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(`+a -b "c d" (e* OR /f.g/) AND NOT h?i \x`, "a c d")
 	f.Fuzz(func(_ *testing.T, query, text string) {
 		if q, err := Parse(query); err == nil {
-			NewMatcher(q).Match([]byte(text))
+			_, _ = NewMatcher(q, testutil.NeverStop).Match([]byte(text))
 		}
 	})
 }

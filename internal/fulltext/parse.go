@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/internal/saferegexp"
 )
 
 // The limits of a query.
@@ -34,6 +36,7 @@ func Parse(s string) (*Query, error) {
 type parser struct {
 	s   string
 	pos int
+	patterns saferegexp.Compiler
 }
 
 func (p *parser) fail(format string, args ...any) error {
@@ -186,21 +189,20 @@ func (p *parser) regexp() (*Query, error) {
 	if err != nil {
 		return nil, err
 	}
-	re, err := regexp.Compile(`^(?s:` + text + `)$`)
+	re, err := p.patterns.Compile(`^(?s:` + text + `)$`)
 	if err != nil {
-		return nil, fmt.Errorf("invalid regular expression %q: %w", text, err)
+		return nil, fmt.Errorf("invalid regular expression %.200q: %w", text, err)
 	}
 	return &Query{Pattern: &Pattern{Prefix: literalPrefix(text), Regexp: re}}, p.suffix()
 }
 
 // literalPrefix returns the literal prefix of a regular expression.
 func literalPrefix(expr string) string {
-	re, err := regexp.Compile(expr)
+	re, err := new(saferegexp.Compiler).Compile(expr)
 	if err != nil {
 		return ""
 	}
-	prefix, _ := re.LiteralPrefix()
-	return prefix
+	return re.LiteralPrefix()
 }
 
 // anyWord returns the OR of words. An empty list matches nothing.
@@ -245,7 +247,11 @@ func (p *parser) term() (*Query, error) {
 		return nil, p.fail("unexpected %q", p.s[p.pos:p.pos+1])
 	}
 	if hasWild {
-		return wildcards(text, wild), p.suffix()
+		pattern, err := p.wildcards(text, wild)
+		if err != nil {
+			return nil, fmt.Errorf("invalid wildcard term: %w", err)
+		}
+		return &Query{Pattern: pattern}, p.suffix()
 	}
 	var words []string
 	EachWord([]byte(string(text)), func(w []byte) bool { words = append(words, string(w)); return true })
@@ -254,7 +260,7 @@ func (p *parser) term() (*Query, error) {
 
 // wildcards compiles a lower-case term in which * matches any string and ? any character. wild
 // marks the unescaped wildcards.
-func wildcards(text []rune, wild []bool) *Query {
+func (p *parser) wildcards(text []rune, wild []bool) (_ *Pattern, err error) {
 	var re, prefix strings.Builder
 	re.WriteString("^(?s:")
 	fixed, stars := true, 0
@@ -274,11 +280,11 @@ func wildcards(text []rune, wild []bool) *Query {
 		}
 	}
 	re.WriteString(")$")
-	p := &Pattern{Prefix: prefix.String()}
+	pattern := &Pattern{Prefix: prefix.String()}
 	if last := len(text) - 1; stars != 1 || !wild[last] || text[last] != '*' || hasQuestion(text, wild) {
-		p.Regexp = regexp.MustCompile(re.String()) // cannot fail: literals are quoted
+		pattern.Regexp, err = p.patterns.Compile(re.String())
 	}
-	return &Query{Pattern: p}
+	return pattern, err
 }
 
 func hasQuestion(text []rune, wild []bool) bool {

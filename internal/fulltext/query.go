@@ -1,6 +1,6 @@
 package fulltext
 
-import "regexp"
+import "github.com/alluviumdb/alluvium/internal/saferegexp"
 
 // Occur specifies whether a clause of a boolean query is optional, required or excluded, as in
 // Lucene.
@@ -32,11 +32,14 @@ type Clause struct {
 // Pattern matches words that start with Prefix and, if it is set, match Regexp.
 type Pattern struct {
 	Prefix string
-	Regexp *regexp.Regexp
+	Regexp *saferegexp.Regexp
 }
 
-// Match reports whether a word matches. The caller has checked Prefix.
-func (p *Pattern) Match(word []byte) bool { return p.Regexp == nil || p.Regexp.Match(word) }
+// Match reports whether a word matches. The caller has checked Prefix. The result is
+// meaningless if stop returns an error.
+func (p *Pattern) Match(word []byte, stop func() error) bool {
+	return p.Regexp == nil || p.Regexp.Match(word, stop)
+}
 
 // HasPhrase reports whether the order of words matters to the query.
 func (q *Query) HasPhrase() bool {

@@ -7,26 +7,27 @@ import (
 
 // Contains reports whether no point of b is outside a and at least one interior point of b is in
 // the interior of a. Both are treated as planar with straight edges, even if they are geographies.
-// A point on the boundary of a polygon is not contained.
-func Contains(a, b *Geometry) (bool, error) {
+// A point on the boundary of a polygon is not contained. The time is up to cubic in the number of
+// edges, and Contains ends early with the error of stop, which must then keep returning it.
+func Contains(a, b *Geometry, stop func() error) (bool, error) {
 	if err := checkPair(a, b); err != nil {
 		return false, err
 	}
 	if a.Empty() || b.Empty() {
 		return false, nil
 	}
-	return contains(a, b), nil
+	return contains(a, b, stop), stop()
 }
 
-// Equal reports whether two geometries are the same set of points.
-func Equal(a, b *Geometry) (bool, error) {
+// Equal reports whether two geometries are the same set of points. It calls stop as Contains does.
+func Equal(a, b *Geometry, stop func() error) (bool, error) {
 	if err := checkPair(a, b); err != nil {
 		return false, err
 	}
 	if a.dimension() != b.dimension() {
 		return false, nil
 	}
-	return a.Empty() || contains(a, b) && contains(b, a), nil
+	return a.Empty() || contains(a, b, stop) && contains(b, a, stop), stop()
 }
 
 func checkPair(a, b *Geometry) error {
@@ -39,16 +40,16 @@ func checkPair(a, b *Geometry) error {
 	return nil
 }
 
-func contains(a, b *Geometry) bool {
+func contains(a, b *Geometry, stop func() error) bool {
 	switch da, db := a.dimension(), b.dimension(); {
 	case db == 0:
-		return containsPoints(a, b)
+		return containsPoints(a, b, stop)
 	case da == 2 && db == 1:
-		return areaContainsLines(a, b)
+		return areaContainsLines(a, b, stop)
 	case da == 2 && db == 2:
-		return areaContainsArea(a, b)
+		return areaContainsArea(a, b, stop)
 	case da == 1 && db == 1:
-		return linesContainLines(a, b)
+		return linesContainLines(a, b, stop)
 	}
 	return false
 }
@@ -96,10 +97,13 @@ func locateOnLines(g *Geometry, p Point) Place {
 	return where
 }
 
-func containsPoints(a, b *Geometry) bool {
+func containsPoints(a, b *Geometry, stop func() error) bool {
 	all, inner := true, false
 	b.eachSimple(func(s *Geometry) {
 		for _, p := range s.Points {
+			if stop() != nil {
+				return
+			}
 			where := a.Locate(p)
 			all = all && where != Outside
 			inner = inner || where == Inside
@@ -110,9 +114,9 @@ func containsPoints(a, b *Geometry) bool {
 
 // areaContainsLines reports whether the polygons a contain the lines b. It splits b at a's edges;
 // no piece may be outside, and at least one must be inside.
-func areaContainsLines(a, b *Geometry) bool {
+func areaContainsLines(a, b *Geometry, stop func() error) bool {
 	all, inner := true, false
-	eachPiece(b, a, func(mid Point, along bool) {
+	eachPiece(b, a, stop, func(mid Point, along bool) {
 		if along {
 			return
 		}
@@ -125,19 +129,19 @@ func areaContainsLines(a, b *Geometry) bool {
 
 // areaContainsArea reports whether the polygons a contain the polygons b: no edge of b leaves a, no
 // edge of a enters b, and b is not inside a hole of a.
-func areaContainsArea(a, b *Geometry) bool {
+func areaContainsArea(a, b *Geometry, stop func() error) bool {
 	all := true
-	eachPiece(b, a, func(mid Point, along bool) { all = all && (along || a.Locate(mid) != Outside) })
+	eachPiece(b, a, stop, func(mid Point, along bool) { all = all && (along || a.Locate(mid) != Outside) })
 	if !all {
 		return false
 	}
 	// No edge of a may pass through the interior of b, except an edge that two adjacent polygons of
 	// a share.
-	eachPiece(a, b, func(mid Point, along bool) {
+	eachPiece(a, b, stop, func(mid Point, along bool) {
 		all = all && (along || b.Locate(mid) != Inside || sharedEdge(a, mid))
 	})
 	b.eachSimple(func(s *Geometry) {
-		if p, ok := interiorPoint(s); ok && all {
+		if p, ok := interiorPoint(s, stop); ok && all {
 			all = a.Locate(p) != Outside
 		}
 	})
@@ -157,7 +161,7 @@ func sharedEdge(g *Geometry, p Point) bool {
 
 // interiorPoint finds a point inside a polygon. It takes a horizontal scan line that avoids the
 // vertices, and returns the midpoint of its widest interior interval.
-func interiorPoint(g *Geometry) (Point, bool) {
+func interiorPoint(g *Geometry, stop func() error) (Point, bool) {
 	var ys []float64
 	for _, r := range g.Rings {
 		for _, p := range r {
@@ -167,10 +171,10 @@ func interiorPoint(g *Geometry) (Point, bool) {
 	slices.Sort(ys)
 	ys = slices.Compact(ys)
 	best, width := Point{}, 0.0
-	for i := 1; i < len(ys) && width == 0; i++ {
+	for i := 1; i < len(ys) && width == 0 && stop() == nil; i++ {
 		y := ys[i-1] + (ys[i]-ys[i-1])/2
 		xs := crossings(g, y)
-		for k := 1; k < len(xs); k++ {
+		for k := 1; k < len(xs) && stop() == nil; k++ {
 			p := Point{xs[k-1] + (xs[k]-xs[k-1])/2, y}
 			if w := xs[k] - xs[k-1]; w > width && locateInPolygon(g, p) == Inside {
 				best, width = p, w
@@ -193,9 +197,9 @@ func crossings(g *Geometry, y float64) []float64 {
 	return xs
 }
 
-func linesContainLines(a, b *Geometry) bool {
+func linesContainLines(a, b *Geometry, stop func() error) bool {
 	all := true
-	eachPiece(b, a, func(_ Point, along bool) { all = all && along })
+	eachPiece(b, a, stop, func(_ Point, along bool) { all = all && along })
 	return all
 }
 
@@ -209,18 +213,18 @@ type cut struct {
 // eachPiece splits the edges of g wherever they intersect an edge of the other geometry. For each
 // resulting line segment, it calls f with the midpoint and whether the segment runs along an edge
 // of the other geometry.
-func eachPiece(g, by *Geometry, f func(mid Point, along bool)) {
+func eachPiece(g, by *Geometry, stop func() error, f func(mid Point, along bool)) {
 	var cuts []cut
 	g.eachSimple(func(s *Geometry) {
 		s.eachSegment(func(a, b Point) {
-			if a == b {
+			if a == b || stop() != nil {
 				return
 			}
 			cuts = append(cuts[:0], cut{0, 0}, cut{1, 0})
 			by.eachSimple(func(t *Geometry) {
 				t.eachSegment(func(c, d Point) { cuts = appendCuts(cuts, a, b, c, d) })
 			})
-			eachCut(cuts, a, b, f)
+			eachCut(cuts, a, b, stop, f)
 		})
 	})
 }
@@ -229,12 +233,12 @@ func eachPiece(g, by *Geometry, f func(mid Point, along bool)) {
 // rounding artifact.
 const rounding = 1e-12
 
-func eachCut(cuts []cut, a, b Point, f func(mid Point, along bool)) {
+func eachCut(cuts []cut, a, b Point, stop func() error, f func(mid Point, along bool)) {
 	slices.SortFunc(cuts, func(x, y cut) int { return sign(x.at - y.at) })
 	depth := 0
 	for i := range len(cuts) - 1 {
 		depth += cuts[i].run
-		if t, u := cuts[i].at, cuts[i+1].at; u-t > rounding {
+		if t, u := cuts[i].at, cuts[i+1].at; u-t > rounding && stop() == nil {
 			m := t + (u-t)/2
 			f(Point{a.X + m*(b.X-a.X), a.Y + m*(b.Y-a.Y)}, depth > 0)
 		}

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func mustWKT(tb testing.TB, s string) *Geometry {
@@ -131,7 +133,7 @@ func TestContains(t *testing.T) {
 	const square, holed = "POLYGON((0 0,4 0,4 4,0 4,0 0))", "POLYGON((0 0,4 0,4 4,0 4,0 0),(1 1,3 1,3 3,1 3,1 1))"
 	f := func(a, b string, want bool) {
 		t.Helper()
-		got, err := Contains(mustWKT(t, a), mustWKT(t, b))
+		got, err := Contains(mustWKT(t, a), mustWKT(t, b), testutil.NeverStop)
 		if err != nil || got != want {
 			t.Errorf("%s contains %s: %v, %v", a, b, got, err)
 		}
@@ -168,10 +170,10 @@ func TestContains(t *testing.T) {
 	f("MULTIPOINT(1 1,2 2)", "POINT(1 1)", true)
 	f("POINT(1 1)", "MULTIPOINT(1 1,2 2)", false)
 	f("POINT(1 1)", square, false)
-	if _, err := Contains(mustWKT(t, "GEOMETRYCOLLECTION(POINT(1 1))"), mustWKT(t, "POINT(1 1)")); !errors.Is(err, ErrUnsupported) {
+	if _, err := Contains(mustWKT(t, "GEOMETRYCOLLECTION(POINT(1 1))"), mustWKT(t, "POINT(1 1)"), testutil.NeverStop); !errors.Is(err, ErrUnsupported) {
 		t.Errorf("collection: %v", err)
 	}
-	if _, err := Contains(mustWKT(t, square), NewPoint(1, 1, true)); !errors.Is(err, ErrArgument) {
+	if _, err := Contains(mustWKT(t, square), NewPoint(1, 1, true), testutil.NeverStop); !errors.Is(err, ErrArgument) {
 		t.Errorf("mixed: %v", err)
 	}
 }
@@ -179,7 +181,7 @@ func TestContains(t *testing.T) {
 func TestEqual(t *testing.T) {
 	f := func(a, b string, want bool) {
 		t.Helper()
-		if got, err := Equal(mustWKT(t, a), mustWKT(t, b)); err != nil || got != want {
+		if got, err := Equal(mustWKT(t, a), mustWKT(t, b), testutil.NeverStop); err != nil || got != want {
 			t.Errorf("%s = %s: %v, %v", a, b, got, err)
 		}
 	}
@@ -213,7 +215,7 @@ func TestMeasures(t *testing.T) {
 		g, h := mustWKT(t, a), mustWKT(t, b)
 		g.SetGeography(geography)
 		h.SetGeography(geography)
-		if got, ok, err := Distance(g, h); err != nil || !ok || math.Abs(got-want) > 1e-9*math.Abs(want) {
+		if got, ok, err := Distance(g, h, testutil.NeverStop); err != nil || !ok || math.Abs(got-want) > 1e-9*math.Abs(want) {
 			t.Errorf("%s to %s: %v %v %v, want %v", a, b, got, ok, err, want)
 		}
 	}
@@ -227,10 +229,10 @@ func TestMeasures(t *testing.T) {
 	distance("POINT(10 90)", "POINT(-70 0)", true, math.Pi/2*EarthRadius)
 	// Paris to Berlin.
 	distance("POINT(2.3522 48.8566)", "POINT(13.405 52.52)", true, 877464.7031947775)
-	if _, _, err := Distance(NewPoint(0, 91, true), NewPoint(0, 0, true)); !errors.Is(err, ErrArgument) {
+	if _, _, err := Distance(NewPoint(0, 91, true), NewPoint(0, 0, true), testutil.NeverStop); !errors.Is(err, ErrArgument) {
 		t.Errorf("latitude 91: %v", err)
 	}
-	if _, ok, err := Distance(mustWKT(t, "POINT EMPTY"), mustWKT(t, "POINT(1 1)")); ok || err != nil {
+	if _, ok, err := Distance(mustWKT(t, "POINT EMPTY"), mustWKT(t, "POINT(1 1)"), testutil.NeverStop); ok || err != nil {
 		t.Errorf("empty: %v %v", ok, err)
 	}
 }
@@ -314,7 +316,7 @@ func measureAll(g *Geometry) {
 	}
 	_ = g.AppendGeoJSON(nil)
 	_, _ = g.Area()
-	_, _, _ = Distance(g, g)
-	_, _ = Contains(g, g)
-	_, _ = Equal(g, g)
+	_, _, _ = Distance(g, g, testutil.NeverStop)
+	_, _ = Contains(g, g, testutil.NeverStop)
+	_, _ = Equal(g, g, testutil.NeverStop)
 }

@@ -142,8 +142,8 @@ func (g *Geometry) Area() (float64, error) {
 }
 
 // Distance returns the distance of two geometries, in metres if they are
-// geographies, which must be points. ok is false when one is empty.
-func Distance(a, b *Geometry) (d float64, ok bool, err error) {
+// geographies, which must be points. ok is false when one is empty. It calls stop as Contains does.
+func Distance(a, b *Geometry, stop func() error) (d float64, ok bool, err error) {
 	switch {
 	case a.Geography != b.Geography:
 		return 0, false, errMixed()
@@ -159,7 +159,7 @@ func Distance(a, b *Geometry) (d float64, ok bool, err error) {
 		d, err = o.Distance(b.Points[0])
 		return d, err == nil, err
 	}
-	return planarDistance(a, b), true, nil
+	return planarDistance(a, b, stop), true, stop()
 }
 
 func errMixed() error {
@@ -174,24 +174,30 @@ func notPoint(a, b *Geometry) *Geometry {
 }
 
 // planarDistance returns the minimum Euclidean distance between the parts of two geometries.
-func planarDistance(a, b *Geometry) float64 {
+func planarDistance(a, b *Geometry, stop func() error) float64 {
 	least := math.Inf(1)
 	a.eachSimple(func(s *Geometry) {
+		if stop() != nil {
+			return
+		}
 		b.eachSimple(func(t *Geometry) {
-			if least > 0 && !s.Empty() && !t.Empty() {
-				least = min(least, simpleDistance(s, t))
+			if least > 0 && !s.Empty() && !t.Empty() && stop() == nil {
+				least = min(least, simpleDistance(s, t, stop))
 			}
 		})
 	})
 	return least
 }
 
-func simpleDistance(s, t *Geometry) float64 {
+func simpleDistance(s, t *Geometry, stop func() error) float64 {
 	if containsFirstPoint(s, t) || containsFirstPoint(t, s) {
 		return 0
 	}
 	least := math.Inf(1)
 	s.eachSegment(func(a, b Point) {
+		if stop() != nil {
+			return
+		}
 		t.eachSegment(func(c, d Point) {
 			if least > 0 {
 				least = min(least, segmentDistance(a, b, c, d))

@@ -47,6 +47,7 @@ var rules = []rule{
 	{"internal/editdist", nil},
 	{"internal/plural", nil},
 	{"internal/retry", nil},
+	{"internal/saferegexp", nil},
 	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
@@ -146,7 +147,9 @@ var rules = []rule{
 }
 
 // universal lists the small libraries that every package may import.
-var universal = []string{"internal/crc32c", "internal/editdist", "internal/plural", "internal/retry", "internal/safego", "internal/sqlquote"}
+var universal = []string{
+	"internal/crc32c", "internal/editdist", "internal/plural", "internal/retry", "internal/safego", "internal/saferegexp", "internal/sqlquote",
+}
 
 // exempt lists the directory trees that may import any package, because they wire together or test
 // the whole system.

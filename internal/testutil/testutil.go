@@ -75,3 +75,6 @@ func EventuallyWithin(t testing.TB, timeout time.Duration, check func() error) {
 		time.Sleep(backoff.Next())
 	}
 }
+
+// NeverStop is the stop function for work that a test does not cancel.
+func NeverStop() error { return nil }

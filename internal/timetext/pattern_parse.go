@@ -1,6 +1,7 @@
 package timetext
 
 import (
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -302,8 +303,9 @@ func namedZone(name string) *time.Location {
 	if v, ok := zones.Load(name); ok {
 		return v.(*time.Location)
 	}
-	// Reject names such as "Local", whose meaning would depend on the host.
-	if !strings.Contains(name, "/") {
+	// Reject names such as "Local", whose meaning would depend on the host, and the countless other
+	// paths to a zone's file, such as "Europe/./Paris".
+	if !strings.Contains(name, "/") || path.Clean(name) != name {
 		return nil
 	}
 	loc, err := time.LoadLocation(name)

@@ -28,6 +28,33 @@ type Spec struct {
 	Dialect fn.Dialect
 }
 
+// Final calls acc.Final, where acc is an accumulator of s, and ends early with the error of stop. The
+// result of one group can take many milliseconds if it divides numerics or takes their square root,
+// because a numeric can have 147,000 digits. All other results take time proportional to their states.
+func (s *Spec) Final(acc accum.Accumulator, from, to int, dst *column.Vector, stop func() error) error {
+	if d, ok := acc.(*distinct); ok {
+		return d.final(from, to, dst, stop)
+	}
+	step := to - from
+	if len(s.Args) == 1 && s.Args[0].ID == schema.TypeNumeric {
+		switch s.ID {
+		case idAvg:
+			step = 256
+		case idStddevSamp, idStddevPop, idVarSamp, idVarPop:
+			step = 4
+		}
+	}
+	for ; from < to; from += step {
+		if err := stop(); err != nil {
+			return err
+		}
+		if err := acc.Final(from, min(from+step, to), dst); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkStates verifies number, kinds and lengths of state columns.
 func (s *Spec) checkStates(groups []uint32, n int, states []*column.Vector) error {
 	return accum.CheckStates(s.Name, s.StateTypes(), groups, n, states)

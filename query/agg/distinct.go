@@ -387,6 +387,10 @@ func (a *distinct) decode(b []byte, args []*column.Vector) error {
 }
 
 func (a *distinct) Final(from, to int, dst *column.Vector) error {
+	return a.final(from, to, dst, func() error { return nil })
+}
+
+func (a *distinct) final(from, to int, dst *column.Vector, stop func() error) error {
 	if a.spec.ID == idCount {
 		a.finalCount(from, to, dst)
 		return nil
@@ -407,7 +411,7 @@ func (a *distinct) Final(from, to int, dst *column.Vector) error {
 	if err := acc.Update(groups, len(words), vals); err != nil {
 		return err
 	}
-	return acc.Final(0, to-from, dst)
+	return a.inner.Final(acc, 0, to-from, dst, stop)
 }
 
 func (a *distinct) finalCount(from, to int, dst *column.Vector) {

@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/distribute"
 	"github.com/alluviumdb/alluvium/query/plan/finalize"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 	"github.com/alluviumdb/alluvium/query/plan/physical"
 	"github.com/alluviumdb/alluvium/query/plan/rewrite"
@@ -31,6 +30,8 @@ type Query struct {
 	Root       plan.Node
 	Columns    []plan.OutCol
 	ParamTypes []schema.Type
+	// Bytes is the estimated memory of the plan. It is 0 if planning had no memory account.
+	Bytes int64
 
 	// Restartable is true if an execution may be abandoned and restarted with another plan. That
 	// requires a plan with joins pushed down into its table scans (leaves), and without volatile
@@ -86,23 +87,35 @@ type Query struct {
 // them.
 func (q *Query) JoinsInLeaves() []uint32 { return q.joins }
 
-// Prepare binds and optimizes a SELECT, VALUES or TABLE statement, or the query of an EXPLAIN.
-func Prepare(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (q *Query, err error) {
-	defer sqlbind.RecoverPanic(&err)
-	ctx = norm.FoldContext(ctx)
+// Prepare binds and optimizes a SELECT, VALUES or TABLE statement, or the query of an EXPLAIN. It
+// reserves the estimated size of the plan in ctx.Memory.
+func Prepare(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Query, error) {
+	return compile(*ctx, opt, func(ctx *fn.Context) (*sqlbind.Result, error) { return sqlbind.Statement(ctx, stmt, opt) })
+}
+
+// compile runs bind and the optimizer in the dialect of opt.
+func compile(ctx fn.Context, opt plan.Options, bind func(*fn.Context) (*sqlbind.Result, error)) (q *Query, err error) {
 	ctx.Dialect = opt.Dialect
-	bound, err := sqlbind.Statement(ctx, stmt, opt)
+	before := ctx.Memory.Used()
+	err = plan.Interruptible(&ctx, func() error {
+		bound, err := bind(&ctx)
+		if err == nil {
+			q, err = optimize(&ctx, bound, opt)
+		}
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	return optimize(ctx, bound, opt)
+	q.Bytes = ctx.Memory.Used() - before
+	return q, nil
 }
 
 // Bind returns the plan for one execution. It substitutes the parameters and folds expressions that
 // depend only on the statement time or the session. params must hold one value per parameter, with
 // the types in ParamTypes.
 func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n plan.Node, err error) {
-	defer sqlbind.RecoverPanic(&err)
+	defer plan.Recover(&err)
 	if len(params) != len(q.ParamTypes) {
 		return nil, sqlerr.New(sqlerr.ProtocolViolation, "bind message supplies %d parameters, but the statement requires %d",
 			len(params), len(q.ParamTypes))
@@ -138,15 +151,9 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	}
 	rewrite.Simplify(ctx, b.Query, rules)
 	rewrite.Decorrelate(b.Query, opt.Dialect, stats, trials, rules)
-	if err := ctx.Canceled(); err != nil {
-		return nil, err
-	}
 	rewrite.PushJSONPaths(b.Query, opt.Dialect, rules)
 	p, err := physical.Build(ctx, b.Query, stats, rules)
 	if err != nil {
-		return nil, err
-	}
-	if err := ctx.Canceled(); err != nil {
 		return nil, err
 	}
 	root, err := finalize.ForCache(ctx, p.Root, rules)
@@ -188,13 +195,8 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 
 // PrepareRule plans a query that evaluates a row-level security predicate on a table. If masked is
 // a column ID, the query evaluates that column's masking expression instead.
-func PrepareRule(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, guard plan.Guard) (q *Query, err error) {
-	defer sqlbind.RecoverPanic(&err)
-	c := norm.FoldContext(ctx)
-	c.Dialect = fn.Postgres
-	bound, err := sqlbind.Policy(c, table, x, masked, guard)
-	if err != nil {
-		return nil, err
-	}
-	return optimize(c, bound, plan.Options{})
+func PrepareRule(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, guard plan.Guard) (*Query, error) {
+	return compile(*ctx, plan.Options{Dialect: fn.Postgres}, func(ctx *fn.Context) (*sqlbind.Result, error) {
+		return sqlbind.Policy(ctx, table, x, masked, guard)
+	})
 }

@@ -64,6 +64,10 @@ func (x *call) eval(fr *frame) (*column.Vector, error) {
 
 // result applies the function to the arguments in vecs.
 func (x *call) result(fr *frame) (*column.Vector, error) {
+	// An expression can have so many calls that one batch takes minutes.
+	if err := fr.ctx.Canceled(); err != nil {
+		return nil, err
+	}
 	n := fr.n
 	if x.constant() {
 		n = 1

@@ -120,7 +120,7 @@ func mergedWith(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment
 			t.Fatal(err)
 		}
 	}
-	b, err := m.Finish()
+	b, err := m.Finish(testutil.NeverStop)
 	if err != nil {
 		t.Fatal(err)
 	}

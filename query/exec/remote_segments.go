@@ -335,7 +335,7 @@ func (q *query) aggregateInWaves(segs []segment.Segment, parts []*cacheEntry, em
 	if err := mem.Set(merger.Bytes() + merger.ResultBytes()); err != nil {
 		return err
 	}
-	all, err := merger.Finish()
+	all, err := merger.Finish(q.Ctx.Canceled)
 	for from := 0; err == nil && from < all.N; from += batchRows {
 		err = emit(all.Slice(from, min(from+batchRows, all.N)))
 	}

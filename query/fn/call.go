@@ -28,11 +28,17 @@ type Call struct {
 	steps int
 }
 
+const (
+	stepsPerCheck = 1 << 16
+	// stepsPerRow makes Rowwise check for cancellation every 16 rows. A row with small arguments can
+	// still take milliseconds, such as the square root of 1e100000.
+	stepsPerRow = stepsPerCheck / 16
+)
+
 // CountSteps records n steps of work and periodically checks for cancellation, returning an error
 // if the statement was canceled. Call it from loops whose cost is superlinear in the argument size.
 // It does nothing if c is nil.
 func (c *Call) CountSteps(n int) error {
-	const stepsPerCheck = 1 << 16
 	if c == nil {
 		return nil
 	}
@@ -77,6 +83,9 @@ func Rowwise(fn *Func, f RowFunc) EvalFunc {
 			if isSkipped(fn, args, sel, i) {
 				c.SkipRow()
 				continue
+			}
+			if err := c.CountSteps(stepsPerRow); err != nil {
+				return err
 			}
 			if every > 0 {
 				if quiet == 0 {

@@ -231,6 +231,14 @@ func ResultBytes(v *column.Vector) int {
 	return n
 }
 
+// ValueBytes estimates the size of the variable-length data and array elements of v.
+func ValueBytes(v column.Value) int {
+	if v.List != nil {
+		return 8*v.List.N + ResultBytes(v.List)
+	}
+	return len(v.B)
+}
+
 // TrackGrowth accounts for a vector that is being built, doubling the reservation whenever the vector
 // outgrows it.
 func (c *Call) TrackGrowth(list *column.Vector) error {

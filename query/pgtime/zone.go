@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -15,9 +16,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/internal/ascii"
 )
 
-// zones caches locations by their name and by its lower-case form, so that its
-// size is bounded by the zones that exist.
-var zones sync.Map // string -> *time.Location
+// zones caches locations by their name and by its lower-case form. Offsets can be spelled in
+// countless ways, so it stops growing after maxCachedZones names.
+var (
+	zones     sync.Map // string -> *time.Location
+	zoneCount atomic.Int32
+)
+
+const maxCachedZones, maxCachedZoneBytes = 4096, 64
 
 //go:embed zone_names.txt
 var zoneNames string
@@ -101,6 +107,7 @@ func LoadZone(name string) (*time.Location, error) {
 	if l, ok := zones.Load(key); ok {
 		return l.(*time.Location), nil
 	}
+	name, key = strings.Clone(name), strings.Clone(key) // they may be parts of a long statement
 	l, ok := FindZone(strings.TrimSpace(name))
 	if err := UnsupportedAbbreviation(key); err != nil {
 		return nil, err
@@ -111,6 +118,10 @@ func LoadZone(name string) (*time.Location, error) {
 	if !ok {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "time zone %q not recognized", name)
 	}
+	if len(name) > maxCachedZoneBytes || zoneCount.Load() >= maxCachedZones {
+		return l, nil
+	}
+	zoneCount.Add(1)
 	zones.Store(key, l)
 	if l.String() == name {
 		zones.Store(name, l)

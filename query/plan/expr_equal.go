@@ -11,6 +11,7 @@ import (
 
 // SameExpr reports whether two expressions are structurally equal. A volatile call equals only itself.
 func SameExpr(a, b Expr) bool {
+	Poll()
 	if a == b {
 		return true
 	}

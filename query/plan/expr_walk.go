@@ -13,6 +13,7 @@ func Walk(e Expr, f func(Expr) bool) {
 
 // EachChild calls f for the direct children of e.
 func EachChild(e Expr, f func(Expr)) {
+	Poll()
 	switch e := e.(type) {
 	case *Call:
 		each(e.Args, f)
@@ -105,6 +106,7 @@ func RewriteUp(e Expr, f func(Expr) Expr) Expr {
 
 // RewriteChildren applies f to the direct children of e. It returns e if nothing changed.
 func RewriteChildren(e Expr, f func(Expr) Expr) Expr {
+	Poll()
 	switch e := e.(type) {
 	case *Call:
 		if args, changed := RewriteList(e.Args, f); changed {

@@ -20,6 +20,7 @@ func ReplaceExprs(n Node, f func(Expr) Expr) { eachExprSlot(n, func(e *Expr) { *
 // only place that lists these fields. It omits the pushdown hints and MergeAgg.Aggs, which are
 // derived from other operators. For a FunctionScan, it visits only the call's arguments.
 func eachExprSlot(n Node, f func(*Expr)) {
+	Poll()
 	one := func(e *Expr) {
 		if *e != nil {
 			f(e)

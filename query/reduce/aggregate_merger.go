@@ -156,12 +156,13 @@ func (m *Merger) grow() {
 }
 
 // Finish returns the groups with their results, in order of appearance. Without
-// group columns it is exactly one row. The merger must not be used afterwards.
-func (m *Merger) Finish() (*column.Batch, error) {
+// group columns it is exactly one row. The merger must not be used afterwards. Finish ends early
+// with the error of stop.
+func (m *Merger) Finish(stop func() error) (*column.Batch, error) {
 	out := &column.Batch{N: m.n, Cols: m.table.Rows()}
 	for i, a := range m.accs {
 		v := column.New(m.specs[i].ResultType(), m.n)
-		if err := a.Final(0, m.n, v); err != nil {
+		if err := m.specs[i].Final(a, 0, m.n, v, stop); err != nil {
 			return nil, err
 		}
 		out.Cols = append(out.Cols, v)

@@ -134,10 +134,10 @@ func (m *SetsMerger) Add(b *column.Batch) error {
 // Finish returns the groups of all grouping sets. Each row has all group columns (NULL for columns
 // outside the row's set), then the aggregate results, and then, if number is true, the index of the
 // set as an int32. The merger must not be used afterwards.
-func (m *SetsMerger) Finish(number bool) (*column.Batch, error) {
+func (m *SetsMerger) Finish(number bool, stop func() error) (*column.Batch, error) {
 	parts := make([]*column.Batch, len(m.sets))
 	for i, set := range m.sets {
-		b, err := m.mergers[i].Finish()
+		b, err := m.mergers[i].Finish(stop)
 		if err != nil {
 			return nil, err
 		}

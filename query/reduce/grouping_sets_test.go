@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -41,7 +42,7 @@ func TestSetsMerger(t *testing.T) {
 	if m.Bytes() <= 0 {
 		t.Errorf("holds %d bytes", m.Bytes())
 	}
-	out, err := m.Finish(true)
+	out, err := m.Finish(true, testutil.NeverStop)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,8 +89,8 @@ func TestRollupMatchesHashing(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got, err1 := derived.Finish(true)
-		want, err2 := hashed.Finish(true)
+		got, err1 := derived.Finish(true, testutil.NeverStop)
+		want, err2 := hashed.Finish(true, testutil.NeverStop)
 		if err1 != nil || err2 != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("sets %v differ: %v, %v", sets, err1, err2)
 		}

@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/internal/saferegexp"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -63,21 +64,7 @@ func programSize(text string) int {
 	if err != nil {
 		return 0
 	}
-	return treeSize(tree)
-}
-
-func treeSize(x *syntax.Regexp) int {
-	size := 1
-	if x.Op == syntax.OpLiteral {
-		size = len(x.Rune)
-	}
-	for _, sub := range x.Sub {
-		size += treeSize(sub)
-	}
-	if x.Op == syntax.OpRepeat {
-		size *= max(x.Min, x.Max, 1)
-	}
-	return size
+	return saferegexp.ProgramSize(tree)
 }
 
 // requiredLiteral returns the longest case-sensitive ASCII string of at least two bytes at the top
@@ -114,7 +101,7 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	// per instruction, and each thread stores the positions of all capture groups.
 	size := programSize(text)
 	re.cost = size * (1 + re.groups/16)
-	if size*(re.groups+1) > maxThreadSlots {
+	if size > saferegexp.MaxInstructions || size*(re.groups+1) > maxThreadSlots {
 		return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: regular expression is too complex")
 	}
 	if re.test, err = regexp.Compile(text); err != nil {
@@ -141,6 +128,12 @@ func Compile(pattern, flags string) (*Regexp, error) {
 
 // Go returns the expression translated for Go's regexp package.
 func (re *Regexp) Go() *regexp.Regexp { return re.test }
+
+// Bytes estimates the memory of re. It grows as searches build automata.
+func (re *Regexp) Bytes() int {
+	const bytesPerStep = 256
+	return bytesPerStep*re.cost + 8*len(re.test.String()) + 4*int(re.transitions.Load())
+}
 
 // Groups returns the number of capture groups.
 func (re *Regexp) Groups() int { return re.groups }

@@ -156,7 +156,8 @@ func (m *mergeAgg) merger() partialMerger {
 	n := m.node
 	if n.GroupingSets == nil {
 		x := reduce.NewMerger(n.Groups, m.types, n.Aggs)
-		p := partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes, finish: x.Finish}
+		p := partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes, 
+			finish: func() (*column.Batch, error) { return x.Finish(m.rt.Check) }}
 		if n.Groups > 0 {
 			p.find = x.Find
 		}
@@ -164,5 +165,5 @@ func (m *mergeAgg) merger() partialMerger {
 	}
 	x := reduce.NewSetsMerger(n.GroupingSets, m.types[:n.Groups], n.Aggs)
 	return partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes,
-		finish: func() (*column.Batch, error) { return x.Finish(n.NumberSets) }}
+		finish: func() (*column.Batch, error) { return x.Finish(n.NumberSets, m.rt.Check) }}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
@@ -31,7 +32,7 @@ func (l *partitionWiseLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *pla
 	if err != nil {
 		return err
 	}
-	all, err := m.Finish()
+	all, err := m.Finish(testutil.NeverStop)
 	if err != nil {
 		return err
 	}

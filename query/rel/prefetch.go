@@ -40,16 +40,16 @@ func (b *builder) prefetch(n plan.Node) (operator, error) {
 	return p, err
 }
 
-// independent reports whether n contains a leaf and reads no outer rows or CTEs, whose state is
-// confined to one goroutine. Catalog scans alone do not qualify: starting them early would prevent
-// key pushdown.
+// independent reports whether n contains a leaf and reads no outer rows, CTEs or session state, which
+// are confined to one goroutine. Reading a session's settings while set_config changes them would
+// end the process.
 func (b *builder) independent(n plan.Node) bool {
 	if b.sub != nil || !containsLeaf(n) {
 		return false
 	}
 	w := walker{}
 	w.node(n, 1)
-	return w.invariant() && len(w.ctes) == 0
+	return w.invariant() && !w.session && len(w.ctes) == 0
 }
 
 func containsLeaf(n plan.Node) bool {

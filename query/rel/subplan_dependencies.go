@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // walker collects the external dependencies of a subplan.
@@ -14,6 +15,8 @@ type walker struct {
 	// iteration) the plan reads.
 	workTables []*plan.CTE
 	volatile   bool
+	// session is true if the plan may read the state of the session, such as its settings.
+	session bool
 	// ctes has the dependencies of every CTE that the plan reads.
 	ctes map[*plan.CTE]*walker
 }
@@ -29,7 +32,10 @@ func (w *walker) node(n plan.Node, level int) {
 	}
 	plan.EachExpr(n, func(e plan.Expr) { w.expr(e, level) })
 	switch n := n.(type) {
+	case *plan.VirtualScan:
+		w.session = true
 	case *plan.FunctionScan:
+		w.session = w.session || n.Call.Fn.NeedsSession
 		w.volatile = w.volatile || plan.IsVolatileCall(n.Call)
 	case *plan.Join:
 		w.node(n.Left, level)
@@ -111,6 +117,9 @@ func (w *walker) expr(e plan.Expr, level int) {
 		w.ref(outerKey{e.Depth - level + 1, e.Index})
 	case *plan.Call:
 		w.volatile = w.volatile || e.Fn.Volatility == fn.Volatile
+		w.session = w.session || e.Fn.NeedsSession
+	case *plan.Cast:
+		w.session = w.session || norm.IsReg(e.Typ.ID) || norm.IsReg(e.Arg.Type().ID)
 	case *plan.Subquery:
 		w.node(e.Plan, level+1)
 	}

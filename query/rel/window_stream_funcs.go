@@ -38,7 +38,7 @@ func (r *streamedRanks) evaluate(function string, peers []uint32, samePeers bool
 
 // running computes a running aggregate. Each row's result covers the partition up to that row in
 // ROWS mode, and up to the row's last peer otherwise.
-func (c *streamedCall) running(peers []uint32) (*column.Vector, error) {
+func (c *streamedCall) running(peers []uint32, stop func() error) (*column.Vector, error) {
 	from, to := peers[0], peers[len(peers)-1]
 	out := column.New(c.node.Typ, int(to-from))
 	for i := 1; from < to; i++ {
@@ -49,7 +49,7 @@ func (c *streamedCall) running(peers []uint32) (*column.Vector, error) {
 		if err := c.fold(int(from), int(next)); err != nil {
 			return nil, err
 		}
-		if err := c.acc.Final(0, 1, out); err != nil {
+		if err := c.node.Agg.Spec.Final(c.acc, 0, 1, out, stop); err != nil {
 			return nil, err
 		}
 		for from++; from < next; from++ {

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -18,6 +17,7 @@ import (
 //
 // The methods create the parts that need state. The functions in this file create all other nodes.
 type Builder struct {
+	work    parseWork
 	aliases int
 	// source concatenates the SQL texts passed to Expression. The locations in the parsed nodes are
 	// offsets into it.
@@ -52,7 +52,11 @@ func HiddenName(name string) string { return "\x00" + name }
 // in this builder's Statement.
 func (b *Builder) Expression(text string) (*pg.Node, error) {
 	own := expressionPrefix + text + expressionSuffix
-	list, err := Parse(strings.Repeat(" ", len(b.source))+own, false)
+	padded, err := b.work.pad(len(b.source), own)
+	if err != nil {
+		return nil, err
+	}
+	list, err := Parse(padded, false)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -21,6 +23,43 @@ const (
 	// only approximates the grammar, misses a construct. It allows ten tokens per tree level.
 	maxChainTokens = 10 * maxTreeDepth
 )
+
+// parseWork limits the work of parsing a text and the fragments in it that are parsed separately.
+type parseWork struct {
+	stop    func() error // may be nil
+	padding int          // total length of the results of pad
+}
+
+// maxPadding limits parseWork.padding. The syntax tree of a fragment can keep its padded text alive.
+const maxPadding = 64 << 20
+
+func (w *parseWork) canceled() error {
+	if w.stop == nil {
+		return nil
+	}
+	return w.stop()
+}
+
+// pad returns fragment after enough spaces that it starts at the given offset. Locations in its
+// syntax tree then refer to the whole text.
+func (w *parseWork) pad(offset int, fragment string) (string, error) {
+	if w.padding += offset + len(fragment); w.padding > maxPadding {
+		return "", sqlerr.New(sqlerr.StatementTooComplex, "statement has too many time clauses, QUALIFY clauses or stored expressions for its length")
+	}
+	return strings.Repeat(" ", offset) + fragment, w.canceled()
+}
+
+// TreeBytes estimates the memory of the syntax tree of text.
+func TreeBytes(text string) int64 {
+	const bytesPerToken = 384 // a name or an operator becomes four protobuf messages
+	n, s := 2*int64(len(text)), scanner{text: text}
+	for t := s.next(); t.kind != tokEnd; t = s.next() {
+		if t.kind != ',' && t.kind != ')' {
+			n += bytesPerToken
+		}
+	}
+	return n
+}
 
 // summary is the result of the token scan that precedes parsing.
 type summary struct {

@@ -31,7 +31,7 @@ const expressionPrefix, expressionSuffix = "SELECT (", "\n)"
 
 // ParseExpression parses one expression. With pinot set it also accepts Pinot's syntax.
 func ParseExpression(text string, pinot bool) (*Expression, error) {
-	list, err := parseText(expressionPrefix+text+expressionSuffix, pinot, false)
+	list, err := parseText(expressionPrefix+text+expressionSuffix, pinot, false, &parseWork{})
 	if err != nil {
 		return nil, err
 	}

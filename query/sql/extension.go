@@ -111,6 +111,9 @@ func (s *source) blankExtensions() error {
 		if toks[i].kind != tokWord {
 			continue
 		}
+		if err := s.work.canceled(); err != nil {
+			return err
+		}
 		for _, r := range rules[strings.ToLower(s.text[toks[i].start:toks[i].end])] {
 			n, err := r(s, toks, i)
 			if err != nil {

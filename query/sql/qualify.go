@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 
@@ -114,12 +113,13 @@ func (s *source) afterDistinct(toks []token, i int) int {
 func (s *source) parseQualifies() error {
 	const before = "select where "
 	for _, q := range slices.Backward(s.qualifies) {
-		text := bytes.Repeat([]byte{' '}, len(s.parse))
-		copy(text[q.start-len(before):], before)
-		copy(text[q.start:q.end], s.parse[q.start:q.end])
-		tree, err := pg.Parse(string(text))
+		text, err := s.work.pad(q.start-len(before), before+string(s.parse[q.start:q.end]))
 		if err != nil {
-			return syntaxError(string(text), err)
+			return err
+		}
+		tree, err := pg.Parse(text)
+		if err != nil {
+			return syntaxError(text, err)
 		}
 		if err := checkDepth(tree); err != nil {
 			return err

@@ -80,11 +80,19 @@ func (s *Statement) source() string {
 //
 // Errors are *sqlerr.Error, typically with SQLSTATE 42601 for syntax or 54001 for an exceeded
 // limit.
-func Parse(text string, pinot bool) ([]Statement, error) { return parseText(text, pinot, true) }
+func Parse(text string, pinot bool) ([]Statement, error) {
+	return ParseUntil(text, pinot, nil)
+}
+
+// ParseUntil is like Parse, but ends early with the error of stop, which may be nil. Syntax extensions
+// can take time quadratic in the length of the text.
+func ParseUntil(text string, pinot bool, stop func() error) ([]Statement, error) {
+	return parseText(text, pinot, true, &parseWork{stop: stop})
+}
 
 // parseText implements Parse. With compact set, long lists of constants are kept outside the tree
 // (extIntegers, extComparisons).
-func parseText(text string, pinot, compact bool) ([]Statement, error) {
+func parseText(text string, pinot, compact bool, work *parseWork) ([]Statement, error) {
 	if len(text) > MaxTextBytes {
 		return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement is larger than %d bytes", MaxTextBytes)
 	}
@@ -98,7 +106,7 @@ func parseText(text string, pinot, compact bool) ([]Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	src, parse := source{text: text, pinot: pinot}, text
+	src, parse := source{text: text, pinot: pinot, work: work}, text
 	if sum.extension {
 		if err := src.blankExtensions(); err != nil {
 			return nil, err
@@ -120,7 +128,7 @@ func parseText(text string, pinot, compact bool) ([]Statement, error) {
 		return nil, syntaxError(text, err)
 	}
 	if compact && slices.ContainsFunc(tree.Stmts, storesExpressions) {
-		return parseText(text, pinot, false)
+		return parseText(text, pinot, false, work)
 	}
 	if sum.deepest > maxTreeDepth/treeDepthPerToken {
 		if err := checkDepth(tree); err != nil {
@@ -136,7 +144,8 @@ func parseText(text string, pinot, compact bool) ([]Statement, error) {
 	if err := src.expandEverys(tree); err != nil {
 		return nil, err
 	}
-	return markSecret(src.statements(tree)), nil
+	stmts, err := src.statements(tree)
+	return markSecret(stmts), err
 }
 
 // source holds the state of one Parse call.
@@ -144,6 +153,7 @@ type source struct {
 	text  string
 	parse []byte // the parser's input: text with extensions replaced by spaces
 	pinot bool
+	work  *parseWork
 	exts  map[int]extension
 	opts  []optionClause
 	// junctions are Pinot's AND(…) and OR(…), by offset.
@@ -171,10 +181,13 @@ type optionClause struct {
 	values map[string]string
 }
 
-func (s *source) statements(tree *pg.ParseResult) []Statement {
+func (s *source) statements(tree *pg.ParseResult) ([]Statement, error) {
 	out := make([]Statement, 0, len(tree.Stmts))
 	var pending map[string]string
 	for i, raw := range tree.Stmts {
+		if err := s.work.canceled(); err != nil {
+			return nil, err
+		}
 		st := s.statement(raw)
 		if s.pinot && i+1 < len(tree.Stmts) {
 			if k, v, ok := setOption(raw.Stmt); ok {
@@ -188,7 +201,7 @@ func (s *source) statements(tree *pg.ParseResult) []Statement {
 		pending = nil
 		out = append(out, st)
 	}
-	return out
+	return out, nil
 }
 
 func (s *source) statement(raw *pg.RawStmt) Statement {

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -101,10 +100,11 @@ type pointText struct {
 func (s *source) parsePoints() error {
 	const before = "select "
 	for _, p := range s.points {
-		text := bytes.Repeat([]byte{' '}, len(s.text))
-		copy(text[p.start-len(before):], before)
-		copy(text[p.start:p.end], s.text[p.start:p.end])
-		parsed, err := parseText(string(text), false, false)
+		text, err := s.work.pad(p.start-len(before), before+s.text[p.start:p.end])
+		if err != nil {
+			return err
+		}
+		parsed, err := parseText(text, false, false, s.work)
 		if err != nil {
 			return err
 		}

@@ -42,6 +42,9 @@ func every(s *source, toks []token, i int) (int, error) {
 // times and joins each temporal row to the samples at which the row is valid.
 func (s *source) expandEverys(tree *pg.ParseResult) error {
 	for _, e := range s.everys {
+		if err := s.work.canceled(); err != nil {
+			return err
+		}
 		sel := groupedAt(tree.ProtoReflect(), e.at)
 		if sel == nil {
 			return sqlerr.New(sqlerr.SyntaxError, "VALID_TIME EVERY is only allowed in GROUP BY").At(e.at)

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -138,13 +138,9 @@ func (r *rewriter) matchPaths(root *path, c *jsonmatch.Cond, label string) plan.
 	}
 	match := newFunc("match_paths", schema.Bool, func(call *fn.Call, i int) error {
 		if call.Memo == nil {
-			call.Memo = jsonmatch.NewMatcher(c)
+			call.Memo = jsonmatch.NewMatcher(c, call.CancelCheck())
 		}
-		ok, err := call.Memo.(*jsonmatch.Matcher).Match(call.Bytes(0, i))
-		if err != nil {
-			return sqlerr.New(sqlerr.StatementTooComplex, "JSON_MATCH: %w", err)
-		}
-		return call.PutBool(ok)
+		return jsonfn.PutMatch(call, call.Memo.(*jsonmatch.Matcher), call.Bytes(0, i))
 	})
 	return apply(match, r.project(root, paths), textConst(label))
 }

@@ -129,7 +129,7 @@ func (r *run) finish(states []*column.Vector, n int) (*column.Vector, error) {
 		return nil, err
 	}
 	out := column.New(r.Type, n)
-	return out, acc.Final(0, n, out)
+	return out, r.Agg.Final(acc, 0, n, out, r.limits.Check)
 }
 
 // exactSums computes sum and avg of integers and decimals from prefix sums.

@@ -102,7 +102,7 @@ func (fa *frameAggregator) all() error {
 		if err := fa.checkLimits(acc); err != nil {
 			return err
 		}
-		if err := acc.Final(0, to-from, fa.out); err != nil {
+		if err := fa.Agg.Final(acc, 0, to-from, fa.out, fa.limits.Check); err != nil {
 			return err
 		}
 		from = to
@@ -137,7 +137,7 @@ func (fa *frameAggregator) growing() error {
 				return err
 			}
 		}
-		if err := acc.Final(0, 1, fa.out); err != nil {
+		if err := fa.Agg.Final(acc, 0, 1, fa.out, fa.limits.Check); err != nil {
 			return err
 		}
 	}

@@ -183,7 +183,7 @@ func queryText(c *Column, note func([]byte)) error {
 		if err != nil {
 			return err
 		}
-		docs, _, err := c.Text().Match(q)
+		docs, _, err := c.Text().Match(q, testutil.NeverStop)
 		if err != nil {
 			return err
 		}
@@ -218,7 +218,7 @@ func queryJSON(c *Column, note func([]byte)) error {
 		if err != nil {
 			return err
 		}
-		docs, _, _, err := c.JSON().Match(cond)
+		docs, _, _, err := c.JSON().Match(cond, testutil.NeverStop)
 		if err != nil {
 			return err
 		}

@@ -55,7 +55,7 @@ func (c *Column) checkJSON() error {
 // brokenJSON replaces a corrupt JSON index and returns its error.
 type brokenJSON struct{ err error }
 
-func (b brokenJSON) Match(*jsonmatch.Cond) (*roaring.Bitmap, bool, bool, error) {
+func (b brokenJSON) Match(*jsonmatch.Cond, func() error) (*roaring.Bitmap, bool, bool, error) {
 	return nil, false, true, b.err
 }
 func (b brokenJSON) Terms(*jsonmatch.Cond) int { return 0 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/geo"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -82,7 +83,7 @@ func checkGeo(t *testing.T, x *Geo, at geo.Point, radius float64, beyond bool, v
 		}
 		want := false
 		if g, err := geo.ParseBytes(v); err == nil {
-			d, measured, err := geo.Distance(from, g)
+			d, measured, err := geo.Distance(from, g, testutil.NeverStop)
 			want = err == nil && measured && d < radius != beyond
 		}
 		if got := sure.Contains(uint32(i)); got != want || maybe.Contains(uint32(i)) {

@@ -9,13 +9,13 @@ import (
 )
 
 // Match implements segment.JSONIndex.
-func (x *JSON) Match(c *jsonmatch.Cond) (docs *roaring.Bitmap, exact, covered bool, err error) {
+func (x *JSON) Match(c *jsonmatch.Cond, stop func() error) (docs *roaring.Bitmap, exact, covered bool, err error) {
 	covered = true
 	c.Tests(func(t *jsonmatch.Cond) { covered = covered && x.covers(t.Path) })
 	if !covered {
 		return nil, false, false, nil
 	}
-	records, exact, err := x.match(c)
+	records, exact, err := x.match(c, stop)
 	if err != nil {
 		return nil, false, true, err
 	}
@@ -42,19 +42,19 @@ func (x *JSON) Terms(c *jsonmatch.Cond) int {
 
 // match returns a superset of the records that satisfy c, and whether it is exact. The caller owns
 // the bitmap.
-func (x *JSON) match(c *jsonmatch.Cond) (records *roaring.Bitmap, exact bool, err error) {
+func (x *JSON) match(c *jsonmatch.Cond, stop func() error) (records *roaring.Bitmap, exact bool, err error) {
 	switch c.Op {
 	case jsonmatch.OpTest:
-		records, err = x.matchTest(c)
+		records, err = x.matchTest(c, stop)
 		return records, true, err
 	case jsonmatch.OpNot:
-		return x.matchNot(c.Args[0])
+		return x.matchNot(c.Args[0], stop)
 	case jsonmatch.OpAnd:
-		return x.matchAnd(c)
+		return x.matchAnd(c, stop)
 	}
 	records, exact = roaring.New(), true
 	for _, a := range c.Args {
-		part, ok, err := x.match(a)
+		part, ok, err := x.match(a, stop)
 		if err != nil {
 			return nil, false, err
 		}
@@ -66,10 +66,10 @@ func (x *JSON) match(c *jsonmatch.Cond) (records *roaring.Bitmap, exact bool, er
 
 // matchNot returns the records of the documents that have no record satisfying c. If c cannot be
 // evaluated exactly, it returns all records as candidates.
-func (x *JSON) matchNot(c *jsonmatch.Cond) (*roaring.Bitmap, bool, error) {
+func (x *JSON) matchNot(c *jsonmatch.Cond, stop func() error) (*roaring.Bitmap, bool, error) {
 	all := roaring.New()
 	all.AddRange(0, uint64(x.total))
-	records, exact, err := x.match(c)
+	records, exact, err := x.match(c, stop)
 	if err != nil || !exact {
 		return all, false, err
 	}
@@ -80,11 +80,11 @@ func (x *JSON) matchNot(c *jsonmatch.Cond) (*roaring.Bitmap, bool, error) {
 // matchAnd evaluates a conjunction. If all operands can be tested on the same flattened record (see
 // JSON), it intersects their matching records. Otherwise, as for operands on two sibling arrays, it
 // intersects their matching documents and returns candidates that must be rechecked.
-func (x *JSON) matchAnd(c *jsonmatch.Cond) (records *roaring.Bitmap, exact bool, err error) {
+func (x *JSON) matchAnd(c *jsonmatch.Cond, stop func() error) (records *roaring.Bitmap, exact bool, err error) {
 	joins := c.Joins()
 	exact = joins
 	for i, a := range c.Args {
-		part, ok, err := x.match(a)
+		part, ok, err := x.match(a, stop)
 		if err != nil {
 			return nil, false, err
 		}
@@ -105,13 +105,13 @@ func (x *JSON) matchAnd(c *jsonmatch.Cond) (records *roaring.Bitmap, exact bool,
 }
 
 // matchTest returns the records that satisfy a leaf predicate.
-func (x *JSON) matchTest(c *jsonmatch.Cond) (*roaring.Bitmap, error) {
+func (x *JSON) matchTest(c *jsonmatch.Cond, stop func() error) (*roaring.Bitmap, error) {
 	records := roaring.New()
 	path, ok := x.find(c.Path.Key())
 	if !ok {
 		return records, nil
 	}
-	err := x.eachTerm(c.Test, path, func(id int) error {
+	err := x.eachTerm(c.Test, path, stop, func(id int) error {
 		p, err := x.posts.Postings(uint32(id))
 		if err == nil {
 			records.Or(p)
@@ -125,7 +125,7 @@ func (x *JSON) matchTest(c *jsonmatch.Cond) (*roaring.Bitmap, error) {
 }
 
 // eachTerm calls f for the posting lists whose union satisfies t.
-func (x *JSON) eachTerm(t jsonmatch.Test, path int, f func(id int) error) error {
+func (x *JSON) eachTerm(t jsonmatch.Test, path int, stop func() error, f func(id int) error) error {
 	lo, hi := int(x.first[path]), int(x.first[path+1])
 	switch t := t.(type) {
 	case jsonmatch.Exists:
@@ -136,7 +136,11 @@ func (x *JSON) eachTerm(t jsonmatch.Test, path int, f func(id int) error) error 
 		}
 	}
 	for id := lo; id < hi; id++ {
-		if !t.Match(x.terms.at(id)) {
+		matches := t.Match(x.terms.at(id), stop)
+		if err := stop(); err != nil {
+			return err
+		}
+		if !matches {
 			continue
 		}
 		if err := f(id); err != nil {

@@ -104,14 +104,14 @@ func TestJSONMatchesEvaluation(t *testing.T) {
 func checkJSON(t *testing.T, x *JSON, cond string, docs []string) {
 	t.Helper()
 	c := mustCond(t, cond)
-	got, exact, covered, err := x.Match(c)
+	got, exact, covered, err := x.Match(c, testutil.NeverStop)
 	if err != nil {
 		t.Fatalf("%s: %v", cond, err)
 	}
 	if !covered {
 		return
 	}
-	m := jsonmatch.NewMatcher(c)
+	m := jsonmatch.NewMatcher(c, testutil.NeverStop)
 	for i, d := range docs {
 		want := false
 		if d != "" {
@@ -166,7 +166,7 @@ func TestJSONFlippedBytes(t *testing.T) {
 			b[pos] ^= flip
 			x, err := OpenJSON(b, uint32(len(docs)))
 			for i := 0; err == nil && i < len(conds); i++ {
-				_, _, _, err = x.Match(conds[i])
+				_, _, _, err = x.Match(conds[i], testutil.NeverStop)
 			}
 			if err != nil && !errors.Is(err, segment.ErrCorrupt) {
 				t.Fatalf("byte %d: %v", pos, err)
@@ -187,7 +187,7 @@ func FuzzOpenJSON(f *testing.F) {
 		if err != nil {
 			return
 		}
-		_, _, _, _ = x.Match(c)
+		_, _, _, _ = x.Match(c, testutil.NeverStop)
 		_ = x.Check()
 	})
 }

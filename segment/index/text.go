@@ -2,6 +2,7 @@ package index
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"maps"
@@ -145,7 +146,7 @@ func prefixEnd(prefix []byte) []byte {
 }
 
 // Match implements segment.TextIndex.
-func (x *Text) Match(q *fulltext.Query) (*roaring.Bitmap, bool, error) {
+func (x *Text) Match(q *fulltext.Query, stop func() error) (*roaring.Bitmap, bool, error) {
 	switch {
 	case q.All:
 		return x.valid.Clone(), true, nil
@@ -156,10 +157,10 @@ func (x *Text) Match(q *fulltext.Query) (*roaring.Bitmap, bool, error) {
 		docs, err := x.phrase(q.Phrase)
 		return docs, false, err
 	case q.Pattern != nil:
-		docs, err := x.pattern(q.Pattern)
+		docs, err := x.pattern(q.Pattern, stop)
 		return docs, true, err
 	}
-	return x.boolean(q)
+	return x.boolean(q, stop)
 }
 
 // Terms implements segment.TextIndex. For a corrupt index it returns 0; Match
@@ -243,25 +244,27 @@ func (x *Text) phrase(words []string) (*roaring.Bitmap, error) {
 	return docs, err
 }
 
-func (x *Text) pattern(p *fulltext.Pattern) (*roaring.Bitmap, error) {
+func (x *Text) pattern(p *fulltext.Pattern, stop func() error) (*roaring.Bitmap, error) {
 	docs := roaring.New()
 	err := x.eachWord(p.Prefix, func(word []byte, id uint64) error {
-		if !p.Match(word) {
-			return nil
+		if p.Match(word, stop) {
+			if err := x.addDocs(id, docs); err != nil {
+				return err
+			}
 		}
-		return x.addDocs(id, docs)
+		return stop()
 	})
 	return docs, err
 }
 
 // boolean combines clauses as fulltext.Query.Combine does. An inexact MustNot clause is ignored,
 // because subtracting its candidates could drop true matches.
-func (x *Text) boolean(q *fulltext.Query) (*roaring.Bitmap, bool, error) {
+func (x *Text) boolean(q *fulltext.Query, stop func() error) (*roaring.Bitmap, bool, error) {
 	var must, should, not *roaring.Bitmap
 	exact := true
 	for _, c := range q.Clauses {
-		docs, ok, err := x.Match(c.Query)
-		if err != nil {
+		docs, ok, err := x.Match(c.Query, stop)
+		if err = cmp.Or(err, stop()); err != nil {
 			return nil, false, err
 		}
 		switch exact = exact && ok; {

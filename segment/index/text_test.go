@@ -73,7 +73,7 @@ func checkText(t *testing.T, x *Text, query string, texts []string) {
 	if err != nil {
 		t.Fatalf("%s: %v", query, err)
 	}
-	docs, exact, err := x.Match(q)
+	docs, exact, err := x.Match(q, testutil.NeverStop)
 	if err != nil {
 		t.Fatalf("%s: %v", query, err)
 	}
@@ -88,9 +88,10 @@ func checkText(t *testing.T, x *Text, query string, texts []string) {
 	} else if q.Word != "" && n != 1 {
 		t.Errorf("%s: %d words", query, n)
 	}
-	m := fulltext.NewMatcher(q)
+	m := fulltext.NewMatcher(q, testutil.NeverStop)
 	for i, s := range texts {
-		want := s != "NULL" && m.Match([]byte(s))
+		matches, _ := m.Match([]byte(s))
+		want := s != "NULL" && matches
 		if has := docs.Contains(uint32(i)); has != want && (exact || want) {
 			t.Fatalf("%s of %q (exact %v): %v, want %v", query, s, exact, has, want)
 		}
@@ -114,7 +115,7 @@ func TestTextFlippedBytes(t *testing.T) {
 			b[pos] ^= flip
 			x, err := OpenText(b, uint32(len(texts)))
 			for i := 0; err == nil && i < len(queries); i++ {
-				_, _, err = x.Match(queries[i])
+				_, _, err = x.Match(queries[i], testutil.NeverStop)
 			}
 			if err != nil && !errors.Is(err, segment.ErrCorrupt) {
 				t.Fatalf("byte %d: %v", pos, err)
@@ -138,7 +139,7 @@ func FuzzOpenText(f *testing.F) {
 		if err != nil {
 			return
 		}
-		_, _, _ = x.Match(q)
+		_, _, _ = x.Match(q, testutil.NeverStop)
 		_ = x.Check()
 	})
 }

@@ -110,7 +110,7 @@ func randomGeoCondition(t *testing.T, r *rand.Rand, geography bool, values [][]b
 		where = fmt.Sprintf("ST_DISTANCE(place, ST_POINT(%v, %v, %v)) %s %v", x, y, geography, op, radius)
 		from := geo.NewPoint(x, y, geography)
 		test = func(g *geo.Geometry) (bool, bool) {
-			d, ok, err := geo.Distance(from, g)
+			d, ok, err := geo.Distance(from, g, testutil.NeverStop)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -127,7 +127,7 @@ func randomGeoCondition(t *testing.T, r *rand.Rand, geography bool, values [][]b
 		name := map[bool]string{true: "ST_GEOGFROMTEXT", false: "ST_GEOMFROMTEXT"}[geography]
 		where = fmt.Sprintf("ST_WITHIN(place, %s('%s'))", name, text)
 		test = func(g *geo.Geometry) (bool, bool) {
-			is, err := geo.Contains(polygon, g)
+			is, err := geo.Contains(polygon, g, testutil.NeverStop)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -2,9 +2,10 @@ package jsonmatch
 
 import (
 	"bytes"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/saferegexp"
 )
 
 // Op is the kind of a condition.
@@ -31,7 +32,8 @@ type Cond struct {
 
 // Test is a predicate on a scalar's text: a string without quotes, or a literal as written.
 type Test interface {
-	Match(text []byte) bool
+	// Match reports whether text passes. The result is meaningless if stop returns an error.
+	Match(text []byte, stop func() error) bool
 }
 
 type (
@@ -51,7 +53,7 @@ type (
 	}
 	// Matches matches strings that contain Pattern. Not negates it.
 	Matches struct {
-		Pattern *regexp.Regexp
+		Pattern *saferegexp.Regexp
 		Not     bool
 	}
 )
@@ -64,16 +66,16 @@ type Bound struct {
 }
 
 // Match implements Test.
-func (Exists) Match([]byte) bool { return true }
+func (Exists) Match([]byte, func() error) bool { return true }
 
 // Match implements Test.
-func (e *Equals) Match(text []byte) bool { return e.Values[string(text)] != e.Not }
+func (e *Equals) Match(text []byte, _ func() error) bool { return e.Values[string(text)] != e.Not }
 
 // Match implements Test.
-func (m *Matches) Match(text []byte) bool { return m.Pattern.Match(text) != m.Not }
+func (m *Matches) Match(text []byte, stop func() error) bool { return m.Pattern.Match(text, stop) != m.Not }
 
 // Match implements Test.
-func (r *Range) Match(text []byte) bool {
+func (r *Range) Match(text []byte, _ func() error) bool {
 	lo, ok := compareBound(text, r.Lo, 1)
 	if !ok {
 		return false

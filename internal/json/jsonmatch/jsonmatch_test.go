@@ -3,6 +3,8 @@ package jsonmatch
 import (
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 const person = `{"name":"adam","age":30,"ok":true,"none":null,"score":1.50,
@@ -17,7 +19,7 @@ func TestMatch(t *testing.T) {
 			t.Errorf("%s: %v", cond, err)
 			return
 		}
-		got, err := NewMatcher(c).Match([]byte(person))
+		got, err := NewMatcher(c, testutil.NeverStop).Match([]byte(person))
 		if err != nil || got != want {
 			t.Errorf("%s: %v, %v", cond, got, err)
 		}
@@ -76,7 +78,7 @@ func TestMatchOddDocuments(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := NewMatcher(c).Match([]byte(doc)); err != nil || got != want {
+		if got, err := NewMatcher(c, testutil.NeverStop).Match([]byte(doc)); err != nil || got != want {
 			t.Errorf("%s of %q: %v, %v", cond, doc, got, err)
 		}
 	}
@@ -154,7 +156,7 @@ func TestTooManyForms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := NewMatcher(c).Match([]byte(doc.String())); err != ErrTooManyForms {
+	if _, err := NewMatcher(c, testutil.NeverStop).Match([]byte(doc.String())); err != ErrTooManyForms {
 		t.Errorf("error %v", err)
 	}
 }
@@ -169,7 +171,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		c.Joins()
-		_, _ = NewMatcher(c).Match([]byte(doc))
+		_, _ = NewMatcher(c, testutil.NeverStop).Match([]byte(doc))
 	})
 }
 

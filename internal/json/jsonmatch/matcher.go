@@ -21,6 +21,10 @@ const maxForms = 1 << 14
 type Matcher struct {
 	cond *Cond
 	root *pathNode
+	stop func() error
+	// negations caches the result of each NOT for the current document. Without the cache, nested
+	// negations would take exponential time.
+	negations map[*Cond]bool
 }
 
 // pathNode is a node in the trie of the condition's paths.
@@ -40,9 +44,9 @@ type elementNode struct {
 	node  *pathNode
 }
 
-// NewMatcher returns a matcher of the condition.
-func NewMatcher(c *Cond) *Matcher {
-	m := &Matcher{cond: c, root: &pathNode{}}
+// NewMatcher returns a matcher of the condition. Once stop returns an error, it must keep doing so.
+func NewMatcher(c *Cond, stop func() error) *Matcher {
+	m := &Matcher{cond: c, root: &pathNode{}, stop: stop, negations: map[*Cond]bool{}}
 	c.Tests(func(t *Cond) {
 		n := m.root
 		for _, s := range t.Path {
@@ -72,40 +76,47 @@ func (n *pathNode) child(s Step) *pathNode {
 	return n.members[len(n.members)-1].node
 }
 
-// Match reports whether doc satisfies the condition. Invalid JSON has no values.
+// Match reports whether doc satisfies the condition. Invalid JSON has no values. It fails with
+// ErrTooManyForms, or ends early with the error of stop.
 func (m *Matcher) Match(doc []byte) (bool, error) {
-	forms, err := m.root.forms(doc)
+	forms, err := m.forms(m.root, doc)
 	if err != nil {
 		return false, err
 	}
-	return anyForm(m.cond, forms), nil
+	clear(m.negations)
+	return m.anyForm(m.cond, forms), m.stop()
 }
 
 // anyForm reports whether any flattened form of the document satisfies c. Each element of forms is
 // the bit set of the tests that one form passes.
-func anyForm(c *Cond, forms []uint64) bool {
-	return slices.ContainsFunc(forms, func(f uint64) bool { return c.holds(f, forms) })
+func (m *Matcher) anyForm(c *Cond, forms []uint64) bool {
+	return slices.ContainsFunc(forms, func(f uint64) bool { return m.holds(c, f, forms) })
 }
 
 // holds evaluates the condition for one flattened form of a document (one choice of an element from
 // each array), given as the bit set of the tests that it passes. NOT is true only if none of the
 // forms satisfies its operand.
-func (c *Cond) holds(form uint64, forms []uint64) bool {
+func (m *Matcher) holds(c *Cond, form uint64, forms []uint64) bool {
 	switch c.Op {
 	case OpTest:
 		return form>>c.atom&1 != 0
 	case OpNot:
-		return !anyForm(c.Args[0], forms)
+		result, ok := m.negations[c]
+		if !ok {
+			result = !m.anyForm(c.Args[0], forms)
+			m.negations[c] = result
+		}
+		return result
 	case OpAnd:
 		for _, a := range c.Args {
-			if !a.holds(form, forms) {
+			if !m.holds(a, form, forms) {
 				return false
 			}
 		}
 		return true
 	}
 	for _, a := range c.Args {
-		if a.holds(form, forms) {
+		if m.holds(a, form, forms) {
 			return true
 		}
 	}
@@ -117,16 +128,19 @@ var nothing = []uint64{0}
 // forms evaluates the tests below n on each flattened form of value, that is, for each choice of
 // one element per array. It returns the distinct bit sets of passed tests, of which there is at
 // least one.
-func (n *pathNode) forms(value []byte) ([]uint64, error) {
+func (m *Matcher) forms(n *pathNode, value []byte) ([]uint64, error) {
+	if err := m.stop(); err != nil {
+		return nil, err
+	}
 	i := jsontext.SkipSpace(value, 0)
 	if i >= len(value) {
 		return nothing, nil
 	}
 	switch value[i] {
 	case '{':
-		return n.objectForms(value)
+		return m.objectForms(n, value)
 	case '[':
-		return n.arrayForms(value)
+		return m.arrayForms(n, value)
 	}
 	text, ok := jsontext.Scalar(value)
 	if !ok || len(n.tests) == 0 {
@@ -134,23 +148,23 @@ func (n *pathNode) forms(value []byte) ([]uint64, error) {
 	}
 	var passed uint64
 	for _, t := range n.tests {
-		if t.Test.Match(text) {
+		if t.Test.Match(text, m.stop) {
 			passed |= 1 << t.atom
 		}
 	}
 	return []uint64{passed}, nil
 }
 
-// objectForms is pathNode.forms for a JSON object. Each referenced member yields alternative bit
+// objectForms is Matcher.forms for a JSON object. Each referenced member yields alternative bit
 // sets of passed predicates, and objectForms returns every union of one bit set per member.
-func (n *pathNode) objectForms(value []byte) (out []uint64, err error) {
+func (m *Matcher) objectForms(n *pathNode, value []byte) (out []uint64, err error) {
 	out = nothing
-	for _, m := range n.members {
-		v := jsontext.Field(value, m.key)
+	for _, member := range n.members {
+		v := jsontext.Field(value, member.key)
 		if v == nil {
 			continue
 		}
-		forms, err := m.node.forms(v)
+		forms, err := m.forms(member.node, v)
 		if err != nil {
 			return nil, err
 		}
@@ -187,16 +201,16 @@ func distinct(forms []uint64) ([]uint64, error) {
 	return forms, nil
 }
 
-// arrayForms is pathNode.forms for a JSON array. Flattening a document picks any one element of the
+// arrayForms is Matcher.forms for a JSON array. Flattening a document picks any one element of the
 // array, so the result collects the distinct bit sets of passed predicates of all elements.
-func (n *pathNode) arrayForms(value []byte) (out []uint64, err error) {
+func (m *Matcher) arrayForms(n *pathNode, value []byte) (out []uint64, err error) {
 	if len(n.elements) == 0 {
 		return nothing, nil
 	}
 	k := 0
 	jsontext.EachItem(value, func(v []byte) bool {
 		var forms []uint64
-		if forms, err = n.elementForms(v, k); err == nil {
+		if forms, err = m.elementForms(n, v, k); err == nil {
 			out = append(out, forms...)
 			if len(out) > 4*maxForms {
 				out, err = distinct(out)
@@ -216,13 +230,13 @@ func (n *pathNode) arrayForms(value []byte) (out []uint64, err error) {
 
 // elementForms returns the test results (see forms) for array element k, which both path steps [k]
 // and [*] can reach.
-func (n *pathNode) elementForms(v []byte, k int) ([]uint64, error) {
+func (m *Matcher) elementForms(n *pathNode, v []byte, k int) ([]uint64, error) {
 	out := nothing
 	for _, e := range n.elements {
 		if e.index != AnyElement && e.index != k {
 			continue
 		}
-		forms, err := e.node.forms(v)
+		forms, err := m.forms(e.node, v)
 		if err != nil {
 			return nil, err
 		}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/saferegexp"
 )
 
 // The limits of a condition.
@@ -48,6 +50,7 @@ type parser struct {
 	lex   lexer
 	tok   token
 	depth int
+	patterns saferegexp.Compiler
 }
 
 func (p *parser) parse() (*Cond, error) {
@@ -297,9 +300,9 @@ func (p *parser) like(neg bool) (Test, error) {
 	if err != nil {
 		return nil, err
 	}
-	re, err := regexp.Compile(likePattern(text))
+	re, err := p.patterns.Compile(likePattern(text))
 	if err != nil {
-		return nil, fmt.Errorf("invalid pattern %q: %w", text, err)
+		return nil, fmt.Errorf("invalid pattern %.200q: %w", text, err)
 	}
 	return &Matches{Pattern: re, Not: neg}, nil
 }
@@ -358,9 +361,9 @@ func (p *parser) regexpLike() (*Cond, error) {
 	if err != nil {
 		return nil, err
 	}
-	re, err := regexp.Compile(flags + pattern)
+	re, err := p.patterns.Compile(flags + pattern)
 	if err != nil {
-		return nil, fmt.Errorf("invalid pattern %q: %w", pattern, err)
+		return nil, fmt.Errorf("invalid pattern %.200q: %w", pattern, err)
 	}
 	return &Cond{Path: path, Test: &Matches{Pattern: re}}, p.expect(")")
 }

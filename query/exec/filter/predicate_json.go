@@ -29,7 +29,7 @@ func (flt *Filter) jsonIndex(col int) segment.JSONIndex {
 }
 
 // findJSONMatch uses the JSON index for JSON_MATCH(column, condition).
-func findJSONMatch(flt *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+func findJSONMatch(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	text, ok := columnCall(e, "json_match", col)
 	if !ok {
 		return nil, nil
@@ -42,14 +42,14 @@ func findJSONMatch(flt *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResu
 	if err != nil {
 		return nil, err
 	}
-	return flt.queryJSONIndex(x, cond)
+	return flt.queryJSONIndex(ctx, x, cond)
 }
 
-func (flt *Filter) queryJSONIndex(x segment.JSONIndex, cond *jsonmatch.Cond) (*indexResult, error) {
+func (flt *Filter) queryJSONIndex(ctx *fn.Context, x segment.JSONIndex, cond *jsonmatch.Cond) (*indexResult, error) {
 	if float64(x.Terms(cond))*costJSONTerm > flt.rowsHint*costJSONRow {
 		return nil, nil
 	}
-	docs, exact, covered, err := x.Match(cond)
+	docs, exact, covered, err := x.Match(cond, ctx.Canceled)
 	if err != nil || !covered {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (flt *Filter) queryJSONIndex(x segment.JSONIndex, cond *jsonmatch.Cond) (*i
 // findJSONValue uses the JSON index for comparisons such as JSONEXTRACTSCALAR(column, '$.a',
 // 'STRING') = 'x' or column->'a'->>'b' IN (…). Results are rechecked because the index ignores
 // casts and defaults.
-func findJSONValue(flt *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+func findJSONValue(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	arg, values, ok := stringsCompared(e)
 	if !ok {
 		return nil, nil
@@ -72,7 +72,7 @@ func findJSONValue(flt *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResu
 	if x == nil {
 		return nil, nil
 	}
-	r, err := flt.queryJSONIndex(x, &jsonmatch.Cond{Path: path, Test: &jsonmatch.Equals{Values: values}})
+	r, err := flt.queryJSONIndex(ctx, x, &jsonmatch.Cond{Path: path, Test: &jsonmatch.Equals{Values: values}})
 	if r != nil {
 		r.exact = false
 	}

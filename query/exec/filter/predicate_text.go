@@ -14,7 +14,7 @@ const (
 
 // findTextMatch uses the text index for TEXT_MATCH(column, query), unless tokenizing the remaining
 // rows is cheaper.
-func findTextMatch(flt *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+func findTextMatch(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	text, ok := columnCall(e, "text_match", col)
 	if !ok {
 		return nil, nil
@@ -34,7 +34,7 @@ func findTextMatch(flt *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResu
 	if float64(x.Terms(q))*costTextTerm > flt.rowsHint*costTextRow {
 		return nil, nil
 	}
-	docs, exact, err := x.Match(q)
+	docs, exact, err := x.Match(q, ctx.Canceled)
 	if err != nil {
 		return nil, err
 	}

@@ -169,7 +169,12 @@ func (a *aggState) final(n int, dst *column.Vector) error {
 	if slow, ok := a.acc.(accum.SlowFinal); ok && n > 1 && a.inp.Helpers.Workers(float64(slow.FinalWork())) > 1 {
 		return a.finalParallel(n, dst)
 	}
-	return a.acc.Final(0, n, dst)
+	return a.finalRange(0, n, dst)
+}
+
+// finalRange appends the results of groups [from, to).
+func (a *aggState) finalRange(from, to int, dst *column.Vector) error {
+	return a.call.Call.Spec.Final(a.acc, from, to, dst, a.inp.Ctx.Canceled)
 }
 
 // finalTasks is the maximum number of tasks for parallel finalization.
@@ -180,12 +185,9 @@ func (a *aggState) finalParallel(n int, dst *column.Vector) error {
 	tasks := min(n, finalTasks)
 	parts := make([]*column.Vector, tasks)
 	err := a.inp.Helpers.Parallel(tasks, tasks, func(_, i int) error {
-		if err := pool.Canceled(a.inp.Ctx); err != nil {
-			return err
-		}
 		from, to := n*i/tasks, n*(i+1)/tasks
 		parts[i] = column.New(dst.Type, to-from)
-		return a.acc.Final(from, to, parts[i])
+		return a.finalRange(from, to, parts[i])
 	})
 	if err != nil {
 		return err

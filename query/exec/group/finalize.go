@@ -294,7 +294,7 @@ func (f *finalizer) column(k int, rows []uint32) (*column.Vector, error) {
 	}
 	dst := column.New(a.call.Call.Spec.ResultType(), len(rows))
 	for _, g := range rows {
-		if err := a.acc.Final(int(g), int(g)+1, dst); err != nil {
+		if err := a.finalRange(int(g), int(g)+1, dst); err != nil {
 			return nil, err
 		}
 	}

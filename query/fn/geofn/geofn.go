@@ -120,13 +120,13 @@ func registerGeoMeasures(r *fn.Registry) {
 		return c.PutFloat64(a)
 	})
 	r.Vec("st_distance(bytea,bytea) float8", evalDistance)
-	related := func(sig string, f func(a, b *geo.Geometry) (bool, error)) {
+	related := func(sig string, f func(a, b *geo.Geometry, stop func() error) (bool, error)) {
 		r.Row(sig, func(c *fn.Call, i int) error {
 			a, b, err := geoPair(c, i)
 			if err != nil {
 				return err
 			}
-			is, err := f(a, b)
+			is, err := f(a, b, c.CancelCheck())
 			if err != nil {
 				return SQLError(err)
 			}
@@ -134,13 +134,15 @@ func registerGeoMeasures(r *fn.Registry) {
 		})
 	}
 	related("st_contains(bytea,bytea) bool", geo.Contains)
-	related("st_within(bytea,bytea) bool", func(a, b *geo.Geometry) (bool, error) { return geo.Contains(b, a) })
+	related("st_within(bytea,bytea) bool", func(a, b *geo.Geometry, stop func() error) (bool, error) { return geo.Contains(b, a, stop) })
 	related("st_equals(bytea,bytea) bool", geo.Equal)
 }
 
 // SQLError attaches a SQLSTATE to an error from package geo.
 func SQLError(err error) error {
 	switch {
+	case errors.As(err, new(*sqlerr.Error)): // the statement was canceled
+		return err
 	case errors.Is(err, geo.ErrText):
 		return sqlerr.New(sqlerr.InvalidText, "%w", err)
 	case errors.Is(err, geo.ErrUnsupported):
@@ -174,12 +176,6 @@ type constGeos [2]*geo.Geometry
 
 // geoPair decodes both arguments. A constant is decoded once per batch.
 func geoPair(c *fn.Call, i int) (a, b *geo.Geometry, err error) {
-	// Comparing two shapes takes quadratic time and cannot be canceled, so limit the number of edge
-	// pairs.
-	const pointBytes, maxEdgePairs = 16, 1 << 30
-	if fn.MulSize(c.ArgSize(0, i)/pointBytes, c.ArgSize(1, i)/pointBytes) > maxEdgePairs {
-		return nil, nil, sqlerr.New("54000", "the geometries have too many points to be compared")
-	}
 	m, ok := c.Memo.(*constGeos)
 	if !ok {
 		m = &constGeos{}
@@ -279,7 +275,7 @@ func distanceAt(c *fn.Call, i int) error {
 	if err != nil {
 		return err
 	}
-	d, ok, err := geo.Distance(a, b)
+	d, ok, err := geo.Distance(a, b, c.CancelCheck())
 	switch {
 	case err != nil:
 		return SQLError(err)

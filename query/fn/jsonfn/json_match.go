@@ -1,6 +1,8 @@
 package jsonfn
 
 import (
+	"errors"
+
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -29,14 +31,21 @@ func jsonMatch(c *fn.Call, i int) error {
 		if err != nil {
 			return nil, err
 		}
-		return jsonmatch.NewMatcher(cond), nil
+		return jsonmatch.NewMatcher(cond, c.CancelCheck()), nil
 	}, 1)
 	if err != nil {
 		return err
 	}
-	ok, err := m.Match(c.Bytes(0, i))
-	if err != nil {
+	return PutMatch(c, m, c.Bytes(0, i))
+}
+
+// PutMatch appends whether m matches the document.
+func PutMatch(c *fn.Call, m *jsonmatch.Matcher, doc []byte) error {
+	ok, err := m.Match(doc)
+	if errors.Is(err, jsonmatch.ErrTooManyForms) {
 		return sqlerr.New(sqlerr.StatementTooComplex, "JSON_MATCH: %w", err)
+	} else if err != nil {
+		return err
 	}
 	return c.PutBool(ok)
 }

@@ -209,7 +209,6 @@ type pathWalk struct {
 	found []byte // the matches, each preceded by a comma
 	// paths, if not nil, collects the paths of the matches instead of their values.
 	paths *[]string
-	steps int
 	err   error
 }
 
@@ -248,12 +247,17 @@ func eachChild(v []byte, f func(key []byte, at int, child []byte)) {
 	}
 }
 
-func (w *pathWalk) walk(steps []pathStep, v []byte, place string, depth int) {
-	if w.steps++; w.steps%1024 == 0 && w.err == nil {
-		w.err = w.c.Ctx.Canceled()
+// proceed counts a scan of v, and reports whether the walk may continue.
+func (w *pathWalk) proceed(v []byte) bool {
+	if w.err == nil {
+		w.err = w.c.CountSteps(1 + len(v))
 	}
+	return w.err == nil
+}
+
+func (w *pathWalk) walk(steps []pathStep, v []byte, place string, depth int) {
 	switch {
-	case w.err != nil || len(v) == 0:
+	case !w.proceed(v) || len(v) == 0:
 		return
 	case depth > maxPathDepth:
 		w.err = sqlerr.New(sqlerr.StatementTooComplex, "JSON is nested more than %d levels deep", maxPathDepth)
@@ -262,9 +266,13 @@ func (w *pathWalk) walk(steps []pathStep, v []byte, place string, depth int) {
 		w.add(v, place)
 		return
 	}
+	// Each enclosing call holds a path that is nearly as long.
+	if w.err = w.c.Ctx.CheckMemory(int64(depth * len(place))); w.err != nil {
+		return
+	}
 	s := &steps[0]
 	if s.anyOf != nil && v[0] == '{' && !s.deep {
-		if s.passes(w.c, v) {
+		if s.passes(w, v) {
 			w.walk(steps[1:], v, place, depth)
 		}
 		return
@@ -277,12 +285,12 @@ func (w *pathWalk) walk(steps []pathStep, v []byte, place string, depth int) {
 		if want < 0 {
 			want += n
 		}
-		if v[0] == '[' && want >= 0 && want < n {
+		if v[0] == '[' && want >= 0 && want < n && w.proceed(v) {
 			w.walk(steps[1:], jsontext.Element(v, want), w.childPath(place, nil, want), depth+1)
 		}
 	}
 	eachChild(v, func(key []byte, at int, child []byte) {
-		if s.selects(w.c, key, at, n, child) {
+		if s.selects(w, key, at, n, child) {
 			w.walk(steps[1:], child, w.childPath(place, key, at), depth+1)
 		}
 	})
@@ -308,7 +316,7 @@ func (w *pathWalk) add(v []byte, place string) {
 // childPath returns the path of a child, or "" if paths are not collected.
 func (w *pathWalk) childPath(place string, key []byte, at int) string {
 	switch {
-	case w.paths == nil:
+	case w.paths == nil || w.err != nil:
 		return ""
 	case at < 0:
 		return place + "['" + string(jsontext.Unquote(key)) + "']"
@@ -318,7 +326,7 @@ func (w *pathWalk) childPath(place string, key []byte, at int) string {
 
 // selects reports whether the step matches child, which is the object member with the given key or,
 // if at >= 0, element at of an array of length n. The caller handles steps that list indexes.
-func (s *pathStep) selects(c *fn.Call, key []byte, at, n int, child []byte) bool {
+func (s *pathStep) selects(w *pathWalk, key []byte, at, n int, child []byte) bool {
 	bound := func(x int) int {
 		if x < 0 {
 			return max(x+n, 0)
@@ -329,14 +337,14 @@ func (s *pathStep) selects(c *fn.Call, key []byte, at, n int, child []byte) bool
 	case s.slice:
 		return at >= bound(s.from) && at < bound(s.to)
 	case s.anyOf != nil:
-		return s.passes(c, child)
+		return s.passes(w, child)
 	}
 	return s.all || at < 0 && s.names != nil && string(jsontext.Unquote(key)) == s.names[0]
 }
 
-func (s *pathStep) passes(c *fn.Call, v []byte) bool {
+func (s *pathStep) passes(w *pathWalk, v []byte) bool {
 	return slices.ContainsFunc(s.anyOf, func(tests []pathTest) bool {
-		return !slices.ContainsFunc(tests, func(t pathTest) bool { return !t.holds(c, v) })
+		return !slices.ContainsFunc(tests, func(t pathTest) bool { return !w.proceed(v) || !t.holds(w.c, v) })
 	})
 }
 

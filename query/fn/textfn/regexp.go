@@ -18,6 +18,20 @@ var regexps struct {
 	m map[string]*regex.Regexp
 }
 
+// The capacity of regexps.
+const (
+	maxRegexps     = 1000
+	maxRegexpBytes = 16 << 20
+)
+
+// cachedRegexpBytes returns the size of regexps, which the caller has locked.
+func cachedRegexpBytes() (n int) {
+	for _, re := range regexps.m {
+		n += re.Bytes()
+	}
+	return n
+}
+
 // CompileRegexp compiles a PostgreSQL advanced regular expression (ARE). flags holds the flag
 // letters of the regexp_ functions. The result may be shared through a cache.
 func CompileRegexp(pattern, flags string) (*regex.Regexp, error) {
@@ -34,7 +48,7 @@ func CompileRegexp(pattern, flags string) (*regex.Regexp, error) {
 	}
 	regexps.Lock()
 	defer regexps.Unlock()
-	if regexps.m == nil || len(regexps.m) >= 1000 {
+	if regexps.m == nil || len(regexps.m) >= maxRegexps || cachedRegexpBytes() > maxRegexpBytes {
 		regexps.m = map[string]*regex.Regexp{}
 	}
 	regexps.m[strings.Clone(key)] = re

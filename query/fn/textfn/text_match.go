@@ -27,10 +27,14 @@ func textMatch(c *fn.Call, i int) error {
 		if err != nil {
 			return nil, err
 		}
-		return fulltext.NewMatcher(q), nil
+		return fulltext.NewMatcher(q, c.CancelCheck()), nil
 	}, 1)
 	if err != nil {
 		return err
 	}
-	return c.PutBool(m.Match(c.Bytes(0, i)))
+	ok, err := m.Match(c.Bytes(0, i))
+	if err != nil {
+		return err
+	}
+	return c.PutBool(ok)
 }

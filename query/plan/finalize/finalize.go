@@ -35,7 +35,7 @@ func ForCache(ctx *fn.Context, root plan.Node, rules optrule.Config) (plan.Node,
 // replaced by their values. It first evaluates the constant expressions in ahead, and returns the
 // error if one of them fails.
 func ForExecution(ctx *fn.Context, root plan.Node, params []column.Value, ahead []plan.Expr, rules optrule.Config) (plan.Node, error) {
-	f := finalizer{z: norm.Normalizer{Ctx: norm.FoldContext(ctx), Dialect: ctx.Dialect, Stable: true, Rules: rules}, params: params, bound: true}
+	f := finalizer{z: norm.Normalizer{Ctx: ctx, Dialect: ctx.Dialect, Stable: true, Rules: rules}, params: params, bound: true}
 	if err := f.computeAhead(ahead); err != nil {
 		return nil, err
 	}
@@ -77,6 +77,7 @@ func (f *finalizer) param(p *plan.Param) plan.Expr {
 		v = out
 	}
 	v.Type = p.Typ
+	plan.Charge(f.z.Ctx, fn.ValueBytes(v)) // fragments and operators copy each occurrence
 	return &plan.Const{Value: v}
 }
 

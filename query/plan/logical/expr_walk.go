@@ -109,12 +109,14 @@ func (e *OuterAgg) Equal(other plan.Expr) bool {
 
 // Equal implements plan.LogicalExpr.
 func (e *WindowExpr) Equal(other plan.Expr) bool {
+	plan.Poll()
 	o, ok := other.(*WindowExpr)
 	return ok && e.SameCall(&o.WindowCall)
 }
 
 // Equal implements plan.LogicalExpr.
 func (e *SubqueryExpr) Equal(other plan.Expr) bool {
+	plan.Poll()
 	o, ok := other.(*SubqueryExpr)
 	return ok && e.Kind == o.Kind && plan.SameExpr(e.Arg, o.Arg) &&
 		(e.Query == o.Query || e.Syntax != nil && o.Syntax != nil && e.Scope == o.Scope && sqltree.SameSyntax(e.Syntax, o.Syntax))

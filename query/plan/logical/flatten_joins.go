@@ -96,6 +96,7 @@ func rejectsNulls(c plan.Expr, rels RelSet) bool {
 
 // IsStrictIn reports whether e is NULL whenever all columns of rels are NULL.
 func IsStrictIn(e plan.Expr, rels RelSet) bool {
+	plan.Poll()
 	switch e := e.(type) {
 	case *ColumnVar:
 		return rels[e.Rel]
@@ -125,7 +126,8 @@ func EquiJoinKeys(c plan.Expr, lrels, rrels RelSet) (l, r plan.Expr, ok bool) {
 	if !plan.Hashable(a.Type(), b.Type()) || plan.Contains(c, func(e plan.Expr) bool { _, sub := e.(*SubqueryExpr); return sub || Immovable(e) }) {
 		return nil, nil, false
 	}
-	aRels, bRels := lrels.Union(rrels).Used(a), lrels.Union(rrels).Used(b)
+	both := lrels.Union(rrels)
+	aRels, bRels := both.Used(a), both.Used(b)
 	if len(aRels) == 0 || len(bRels) == 0 {
 		return nil, nil, false
 	}

@@ -4,6 +4,7 @@ import "github.com/alluviumdb/alluvium/query/plan"
 
 // EachRelation calls f for every relation of a part of FROM.
 func EachRelation(it FromItem, f func(*Relation)) {
+	plan.Poll()
 	switch it := it.(type) {
 	case *RelItem:
 		f(it.Rel)
@@ -47,6 +48,7 @@ func SlotList(list []plan.Expr, f func(*plan.Expr)) {
 
 // EachSlot calls f with a pointer to each expression of the query, excluding nested queries.
 func (q *Query) EachSlot(f func(*plan.Expr)) {
+	plan.Poll()
 	opt := func(e *plan.Expr) {
 		if *e != nil {
 			f(e)
@@ -79,6 +81,7 @@ func (q *Query) EachSlot(f func(*plan.Expr)) {
 
 // EachInput calls f for the derived tables and set operands directly inside the query.
 func (q *Query) EachInput(f func(*Query)) {
+	plan.Poll()
 	switch b := q.Body.(type) {
 	case *SetBody:
 		f(b.Left)
@@ -162,6 +165,7 @@ func (s RelSet) Used(e plan.Expr) RelSet {
 
 // ContainsAll reports whether o is a subset of s.
 func (s RelSet) ContainsAll(o RelSet) bool {
+	plan.Poll()
 	for r := range o {
 		if !s[r] {
 			return false
@@ -182,6 +186,7 @@ func (s RelSet) Within(a, b RelSet) bool {
 
 // Intersects reports whether s and o share a relation.
 func (s RelSet) Intersects(o RelSet) bool {
+	plan.Poll()
 	for r := range o {
 		if s[r] {
 			return true
@@ -194,6 +199,7 @@ func (s RelSet) Intersects(o RelSet) bool {
 func (s RelSet) Union(o RelSet) RelSet {
 	out := make(RelSet, len(s)+len(o))
 	for r := range s {
+		plan.Poll()
 		out[r] = true
 	}
 	for r := range o {

@@ -22,6 +22,11 @@ var errNotConstant = errors.New("not constant")
 // Evaluate computes a constant expression, and fails for any other. If stable is set, it also calls
 // functions that are constant within one execution.
 func Evaluate(ctx *fn.Context, e plan.Expr, stable bool) (column.Value, error) {
+	if ctx != nil && ctx.Memory == nil {
+		limited := *ctx
+		limited.Memory = resource.NewAccount(foldBytes)
+		ctx = &limited
+	}
 	ev := evaluator{ctx: ctx, stable: stable}
 	return ev.value(e)
 }
@@ -93,19 +98,12 @@ func (ev *evaluator) call(e *plan.Call) (column.Value, error) {
 }
 
 const (
-	// foldBytes limits the memory of constant folding. Larger expressions are evaluated at run time
-	// and charged to the statement.
+	// foldBytes limits the memory of one evaluation outside a statement. Larger expressions are
+	// evaluated at run time.
 	foldBytes = 64 << 20
 	// maxFolded limits the bytes of a folded value, because the plan may be cached.
 	maxFolded = 64 << 10
 )
-
-// FoldContext returns a copy of ctx with the memory budget for constant folding.
-func FoldContext(ctx *fn.Context) *fn.Context {
-	c := *ctx
-	c.Memory = resource.NewAccount(foldBytes)
-	return &c
-}
 
 func (ev *evaluator) foldable(f *fn.Func) bool {
 	if f.Set || f.Eval == nil || f.Volatility == fn.Volatile {
@@ -317,6 +315,10 @@ func FoldOne(ctx *fn.Context, e plan.Expr, stable bool) plan.Expr {
 	}
 	v, err := Evaluate(ctx, e, stable)
 	if err != nil {
+		return e
+	}
+	// A short text can have thousands of constants that are as large as maxFolded.
+	if size := fn.ValueBytes(v); size > plan.NodeBytes && ctx != nil && ctx.Memory.Reserve(int64(size)) != nil {
 		return e
 	}
 	return &plan.Const{Value: v}

@@ -30,7 +30,9 @@ func (z *Normalizer) Expr(e plan.Expr) plan.Expr {
 // NormalizeFilter normalizes the filter of l again, in place, after constants have replaced its
 // subqueries and outer references.
 func NormalizeFilter(ctx *fn.Context, l *plan.Leaf) {
-	z := Normalizer{Ctx: FoldContext(ctx), Dialect: ctx.Dialect, Stable: true, Rules: l.Rules}
+	own := *ctx
+	own.Memory = nil // a filter is normalized for each outer row, so its constants must not add up
+	z := Normalizer{Ctx: &own, Dialect: ctx.Dialect, Stable: true, Rules: l.Rules}
 	l.Filter = z.OnlyTrueOrNil(z.Expr(l.Filter))
 }
 

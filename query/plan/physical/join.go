@@ -207,6 +207,7 @@ func (p *planner) join(
 	kind plan.JoinKind, ln plan.Node, ll *layout, lrels logical.RelSet, rn plan.Node, rl *layout,
 	rrels logical.RelSet, conds []plan.Expr,
 ) (*plan.Join, *layout, error) {
+	plan.Charge(p.ctx, (len(ll.exprs)+len(rl.exprs))*plan.NodeBytes)
 	both := newLayout(slices.Concat(ll.exprs, rl.exprs), ll.outer)
 	// The right input of a lateral join is planned like a subquery, one nesting level below the
 	// join. The join itself evaluates the right keys, so their outer references must be resolved

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 )
 
@@ -192,6 +193,7 @@ func (o *orderer) cost(probe, build *joinTree) (cost float64, leaves int) {
 func (o *orderer) keyCount(probe, build itemSet) int {
 	keys := 0
 	for i := range o.edges {
+		plan.Poll()
 		if e := &o.edges[i]; e.set&probe != 0 && e.set&build != 0 {
 			if _, _, ok := e.sides(probe, build); ok {
 				keys++

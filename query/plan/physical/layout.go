@@ -61,6 +61,7 @@ func (p *planner) lower(e plan.Expr, l *layout) (plan.Expr, error) {
 		if failed != nil {
 			return x
 		}
+		plan.ChargeNode(p.ctx, x)
 		if i := l.find(x); i >= 0 {
 			return &plan.ColRef{Index: i, Name: logical.ExprName(x), Typ: x.Type()}
 		}

@@ -21,6 +21,7 @@ type TrialPlanner struct {
 // estimate returns the rows of q and its cost in nanoseconds. Both are 0 if planning fails; the
 // error is reported when the whole statement is planned.
 func (t *TrialPlanner) estimate(q *logical.Query) (rows, nanos float64) {
+	defer func(before int64) { t.Ctx.Memory.Release(t.Ctx.Memory.Used() - before) }(t.Ctx.Memory.Used())
 	rules := t.Rules
 	// These rules modify q in place, which an estimate must not do.
 	rules.Disabled |= optrule.ShareSums | optrule.DistinctToGroup

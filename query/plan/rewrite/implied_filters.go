@@ -3,6 +3,7 @@ package rewrite
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -100,7 +101,7 @@ func appendDistinct(list []plan.Expr, e plan.Expr) []plan.Expr {
 }
 
 // pushImpliedFilters copies the implied filters of each derived table into its query.
-func pushImpliedFilters(b *logical.SelectBody) {
+func pushImpliedFilters(ctx *fn.Context, b *logical.SelectBody) {
 	filters := impliedFilters{}
 	filters.collect(b.From, nil)
 	for rel, conds := range filters {
@@ -109,7 +110,7 @@ func pushImpliedFilters(b *logical.SelectBody) {
 		}
 		for _, c := range conds {
 			if canCopyInto(rel.Query, rel, c) {
-				push(rel.Query, rel, c)
+				push(ctx, rel.Query, rel, c)
 			}
 		}
 	}

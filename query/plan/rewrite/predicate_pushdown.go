@@ -3,6 +3,7 @@ package rewrite
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -11,7 +12,7 @@ import (
 
 // pushPredicates pushes each WHERE predicate that references a single derived table into that
 // table.
-func pushPredicates(b *logical.SelectBody) {
+func pushPredicates(ctx *fn.Context, b *logical.SelectBody) {
 	for _, it := range b.From.Items {
 		r, ok := it.(*logical.RelItem)
 		if !ok || r.Rel.Query == nil {
@@ -21,7 +22,7 @@ func pushPredicates(b *logical.SelectBody) {
 		var keep []plan.Expr
 		for _, c := range b.From.Where {
 			if onlyRefersTo(c, r.Rel) && len(self.Used(c)) == 1 && canPush(r.Rel.Query, r.Rel, c) {
-				push(r.Rel.Query, r.Rel, c)
+				push(ctx, r.Rel.Query, r.Rel, c)
 				continue
 			}
 			keep = append(keep, c)
@@ -139,13 +140,14 @@ func pushableTarget(b *logical.SelectBody, i int) bool {
 	return false
 }
 
-func push(q *logical.Query, rel *logical.Relation, cond plan.Expr) {
+func push(ctx *fn.Context, q *logical.Query, rel *logical.Relation, cond plan.Expr) {
 	switch b := q.Body.(type) {
 	case *logical.SetBody:
-		push(b.Left, rel, cond)
-		push(b.Right, rel, cond)
+		push(ctx, b.Left, rel, cond)
+		push(ctx, b.Right, rel, cond)
 	case *logical.SelectBody:
 		b.From.Where = appendDistinct(b.From.Where, plan.Rewrite(cond, func(e plan.Expr) plan.Expr {
+			plan.Charge(ctx, plan.NodeBytes)
 			if v, ok := e.(*logical.ColumnVar); ok && v.Rel == rel {
 				return b.Targets[v.Col].Expr
 			}

@@ -1,6 +1,7 @@
 package rewrite
 
 import (
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
@@ -45,7 +46,7 @@ func eachReference(q *logical.Query, c *logical.CTEDef, f func(*logical.Relation
 // filterSharedCTE restricts a CTE of q to the rows that at least one reference needs (El-Helw et
 // al., "Optimization of Common Table Expressions in MPP Database Systems", 2015). The references
 // keep their own filters.
-func filterSharedCTE(q *logical.Query, c *logical.CTEDef) {
+func filterSharedCTE(ctx *fn.Context, q *logical.Query, c *logical.CTEDef) {
 	if !isRewritableShared(c) {
 		return
 	}
@@ -79,7 +80,7 @@ func filterSharedCTE(q *logical.Query, c *logical.CTEDef) {
 	}
 	for _, cond := range conds {
 		if canPush(c.Query, output, cond) {
-			push(c.Query, output, cond)
+			push(ctx, c.Query, output, cond)
 		}
 	}
 }

@@ -28,10 +28,10 @@ func Simplify(ctx *fn.Context, q *logical.Query, rules optrule.Config) {
 			merged = rules.Enabled(optrule.PullUpSubquery) && pullUp(q, b)
 		}
 		if rules.Enabled(optrule.PushImpliedFilter) {
-			pushImpliedFilters(b)
+			pushImpliedFilters(ctx, b)
 		}
 		if rules.Enabled(optrule.PushPredicate) {
-			pushPredicates(b)
+			pushPredicates(ctx, b)
 		}
 		if rules.Enabled(optrule.PruneColumns) {
 			pruneTargets(q, b)
@@ -53,7 +53,7 @@ func Simplify(ctx *fn.Context, q *logical.Query, rules optrule.Config) {
 	// predicates have been pushed down to the CTE's references, where filterSharedCTE finds them.
 	for _, c := range slices.Backward(q.CTEs) {
 		if rules.Enabled(optrule.FilterSharedCTE) {
-			filterSharedCTE(q, c)
+			filterSharedCTE(ctx, q, c)
 		}
 		if rules.Enabled(optrule.PruneSharedCTE) {
 			pruneSharedCTE(q, c)

@@ -95,7 +95,8 @@ func (b *binder) result(q *logical.Query) *Result {
 }
 
 // Statement binds a query, or the query of an EXPLAIN, and applies row-level security. ctx is used
-// for constant folding and must have the dialect of opt.
+// for constant folding and must have the dialect of opt. A caller whose ctx can be canceled or has
+// a memory limit must use plan.Interruptible.
 func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result, error) {
 	node := stmt.Node
 	if e := node.GetExplainStmt(); e != nil {
@@ -146,14 +147,6 @@ func (b *binder) finish(q *logical.Query) error {
 		q.Limit = &plan.Const{Value: column.IntValue(schema.Int64, b.opt.DefaultLimit)}
 	}
 	return nil
-}
-
-// RecoverPanic converts a panic into an error when deferred. Planning calls functions on
-// arbitrary constants, and it holds no shared state, so recovery is safe.
-func RecoverPanic(err *error) {
-	if r := recover(); r != nil {
-		*err = sqlerr.Panic(r)
-	}
 }
 
 // source returns the statement that is currently being bound.

@@ -15,7 +15,13 @@ func (b *binder) with(w *pg.WithClause, sc *scope) error {
 	for i, n := range w.Ctes {
 		c := n.GetCommonTableExpr()
 		for _, later := range w.Ctes[i+1:] {
-			if w.Recursive && sqltree.Mentions(c.Ctequery, later.GetCommonTableExpr().GetCtename()) {
+			if !w.Recursive {
+				break
+			}
+			if err := b.Ctx.Canceled(); err != nil {
+				return err
+			}
+			if sqltree.Mentions(c.Ctequery, later.GetCommonTableExpr().GetCtename()) {
 				return sqlerr.Unsupported("a forward reference in WITH RECURSIVE").At(int(c.Location))
 			}
 		}

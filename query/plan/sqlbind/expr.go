@@ -46,6 +46,7 @@ func (x *exprBinder) expr(n *pg.Node) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	plan.ChargeNode(x.Ctx, e)
 	if e = x.asGrouped(e); key != nil {
 		key.expr = e
 	}
@@ -57,9 +58,7 @@ func (x *exprBinder) plainExpr(n *pg.Node) (plan.Expr, error) {
 	if n == nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "an expression is missing in %s", x.clause)
 	}
-	if err := x.CheckCanceled(); err != nil {
-		return nil, err
-	}
+	plan.Poll()
 	direct := x.direct
 	x.direct = false
 	defer func() { x.direct = direct }()

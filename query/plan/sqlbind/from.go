@@ -21,6 +21,17 @@ import (
 
 // fromItem binds a FROM item. sc holds the names that are visible to LATERAL.
 func (b *binder) fromItem(n *pg.Node, sc *scope) (logical.FromItem, []*scopeItem, error) {
+	plan.Poll()
+	item, names, err := b.fromItemByKind(n, sc)
+	if r, ok := item.(*logical.RelItem); ok {
+		plan.Charge(b.Ctx, (1+len(r.Rel.Cols))*plan.NodeBytes)
+	} else if err == nil {
+		plan.Charge(b.Ctx, len(names[len(names)-1].Cols)*plan.NodeBytes)
+	}
+	return item, names, err
+}
+
+func (b *binder) fromItemByKind(n *pg.Node, sc *scope) (logical.FromItem, []*scopeItem, error) {
 	switch v := n.Node.(type) {
 	case *pg.Node_RangeVar:
 		return b.notePeriodScans(func() (logical.FromItem, []*scopeItem, error) { return b.rangeVar(v.RangeVar, sc) })

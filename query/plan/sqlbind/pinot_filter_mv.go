@@ -36,7 +36,7 @@ func FilterMVFunc(name string, list schema.Type) (*fn.Func, error) {
 	if !list.List || list.More > 0 {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "the first argument of filterMv must be a multi-value column")
 	}
-	ctx := norm.FoldContext(&fn.Context{Context: context.Background(), Dialect: fn.Pinot})
+	ctx := &fn.Context{Context: context.Background(), Dialect: fn.Pinot}
 	b := newBinder(ctx, &sql.Statement{}, plan.Options{Catalog: plan.EmptyCatalog{}, Dialect: fn.Pinot})
 	element := &scopeItem{Cols: []scopeColumn{{Name: "v", Expr: &plan.ColRef{Name: "v", Typ: list.Elem()}}}, ColsVisible: true}
 	x := &exprBinder{binder: b, sc: &scope{Items: []*scopeItem{element}}, clause: "filterMv"}

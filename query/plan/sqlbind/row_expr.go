@@ -87,7 +87,7 @@ var candidateTypes = []schema.Type{schema.Float64, schema.Int64, schema.Bool, sc
 // types[i]; unset entries of types are inferred and filled in. Unless the parameter as is the zero
 // Type, the result is converted to that type.
 func (e *RowExpr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err error) {
-	defer RecoverPanic(&err)
+	defer plan.Recover(&err)
 	var loose []int
 	for i := range types {
 		if types[i].ID == schema.TypeInvalid {

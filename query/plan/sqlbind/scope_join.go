@@ -37,11 +37,13 @@ func aliasJoin(a *pg.Alias, items []*scopeItem) ([]*scopeItem, error) {
 // naturalColumns lists the column names that both sides of NATURAL JOIN have.
 func naturalColumns(left, right []*scopeItem) []string {
 	var out []string
+	unmatched := map[string]bool{}
+	for _, c := range visibleColumns(right) {
+		unmatched[c.Name] = true
+	}
 	for _, c := range visibleColumns(left) {
-		for _, d := range visibleColumns(right) {
-			if c.Name == d.Name && !slices.Contains(out, c.Name) {
-				out = append(out, c.Name)
-			}
+		if unmatched[c.Name] {
+			out, unmatched[c.Name] = append(out, c.Name), false
 		}
 	}
 	return out
@@ -80,6 +82,7 @@ func joinUsing(check *typecheck.Checker, item *logical.JoinItem, using []string,
 	merged := &scopeItem{ColsVisible: true}
 	var leftUsed, rightUsed []string
 	for i, written := range using {
+		plan.Charge(check.Ctx, plan.NodeBytes)
 		// The syntax tree does not record whether the name was quoted. The parser lowercases
 		// unquoted names, so a name with capitals must have been quoted.
 		id := sql.Ident{Name: written, Quoted: !check.Pinot() && written != strings.ToLower(written)}

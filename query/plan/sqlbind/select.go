@@ -14,6 +14,7 @@ import (
 // query binds a query in the scope outer, which may be nil. Untyped literal columns stay untyped
 // until ResolveUnknownColumns.
 func (b *binder) query(s *pg.SelectStmt, outer *scope) (*logical.Query, error) {
+	plan.Charge(b.Ctx, 4*plan.NodeBytes)
 	sc := outer
 	var ctes []*logical.CTEDef
 	if s.WithClause != nil {
@@ -133,12 +134,18 @@ func (sb *selectBinder) where() error {
 	return nil
 }
 
+// maxColumns is the maximum number of output columns that the wire protocol can describe.
+const maxColumns = 1<<15 - 1
+
 func (sb *selectBinder) targets() error {
 	for _, n := range sb.stmt.TargetList {
 		rt := n.GetResTarget()
 		star, err := sb.expandStar(rt.Val)
 		if err != nil {
 			return err
+		}
+		if len(sb.cols)+max(len(star), 1) > maxColumns {
+			return sqlerr.New("54011", "target lists can have at most %d entries", maxColumns).At(int(rt.Location))
 		}
 		if star != nil {
 			for _, c := range star {
@@ -186,6 +193,7 @@ func (sb *selectBinder) headerName(rt *pg.ResTarget, e plan.Expr) string {
 }
 
 func (sb *selectBinder) addTarget(name string, e plan.Expr, n *pg.Node) {
+	plan.Charge(sb.Ctx, plan.NodeBytes)
 	sb.body.Targets = append(sb.body.Targets, logical.Target{Name: name, Expr: e})
 	sb.cols = append(sb.cols, logical.OutputColumn{Name: name, Typ: e.Type()})
 	sb.nodes = append(sb.nodes, n)

@@ -39,7 +39,6 @@ type Checker struct {
 	authorize func(*plan.Call) error
 	literals  map[*plan.Const]int // source position of each untyped literal
 	sizes     map[plan.Expr]int   // memoized node counts of large expressions
-	steps     int                 // counts CheckCanceled calls, so that only every 256th one polls
 }
 
 // New returns a Checker for the dialect and parameter types in opt. authorize is called for
@@ -49,15 +48,6 @@ func New(ctx *fn.Context, opt *plan.Options, authorize func(*plan.Call) error) *
 		Ctx: ctx, Dialect: opt.Dialect, PinotRules: opt.Pinot, declared: opt.ParamTypes, authorize: authorize,
 		literals: map[*plan.Const]int{}, sizes: map[plan.Expr]int{},
 	}
-}
-
-// CheckCanceled returns an error if the statement was canceled or timed out. It polls on every
-// 256th call.
-func (tc *Checker) CheckCanceled() error {
-	if tc.steps++; tc.steps&0xff != 0 {
-		return nil
-	}
-	return tc.Ctx.Canceled()
 }
 
 // Pinot reports whether Pinot's dialect applies.

@@ -167,9 +167,7 @@ func decisiveBound(op string, c *sql.Constants) int64 {
 func (tc *Checker) eachComparison(op string, left plan.Expr, c *sql.Constants, loc int) (plan.Expr, error) {
 	var parts []plan.Expr
 	add := func(k *plan.Const) error {
-		if err := tc.CheckCanceled(); err != nil {
-			return err
-		}
+		plan.ChargeNode(tc.Ctx, k)
 		e, err := tc.Binary(op, left, k, loc)
 		parts = append(parts, e)
 		return err

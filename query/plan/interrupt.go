@@ -1,0 +1,132 @@
+package plan
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// Dozens of loops in the planner take quadratic time or more for some statement, and few of them can
+// return an error. What they have in common is that they walk or compare trees. The walks therefore
+// call Poll, which ends planning by panicking, as PostgreSQL's tree walkers do with longjmp.
+//
+// The walks have no context parameter, which would have to pass through nearly every function of the
+// planner and the executor. Poll finds the context by the ID of the goroutine instead. That is slow,
+// so Poll does it for a small sample of its calls, and only while some statement is slow to plan.
+
+const (
+	// slowPlanning is the time after which Poll starts to watch a statement.
+	slowPlanning = 50 * time.Millisecond
+	// pollsPerCheck is the mean number of calls of Poll between two checks.
+	pollsPerCheck = 1 << 12
+	// maxStackFrames limits recursion, because a stack overflow ends the process. The parser limits
+	// the depth of each text, but inlining views, functions and CTEs adds their depths.
+	maxStackFrames = 50_000
+	// NodeBytes is the estimated memory of an expression or a column, with the copies that later
+	// passes make of it.
+	NodeBytes = 256
+)
+
+var (
+	// planners maps the ID of each goroutine inside Interruptible to its *fn.Context.
+	planners sync.Map
+	// slowPlanners counts the calls of Interruptible that have run for longer than slowPlanning.
+	slowPlanners atomic.Int32
+)
+
+// interruption is the value with which Poll and Charge panic.
+type interruption struct{ err error }
+
+// Interruptible runs passes, and ends them early if ctx is canceled, if they recurse too deeply or
+// if Charge fails. It returns any other panic as an internal error. Planning holds no shared state,
+// so it can be abandoned at any point.
+func Interruptible(ctx *fn.Context, passes func() error) (err error) {
+	id := goroutineID()
+	outer, nested := planners.Swap(id, ctx)
+	slow := time.AfterFunc(slowPlanning, func() { slowPlanners.Add(1) })
+	defer func() {
+		if !slow.Stop() {
+			slowPlanners.Add(-1)
+		}
+		if nested {
+			planners.Store(id, outer)
+		} else {
+			planners.Delete(id)
+		}
+	}()
+	defer Recover(&err)
+	if err := passes(); err != nil {
+		return err
+	}
+	return ctx.Canceled() // constant folding ignores all errors, including this one
+}
+
+// Recover stores a panic in *err, as Interruptible does. It must be deferred.
+func Recover(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case interruption:
+		*err = p.err
+	default:
+		*err = sqlerr.Panic(p)
+	}
+}
+
+// Poll is called for each step of a walk over expressions, relations or operators. It does nothing
+// outside Interruptible.
+func Poll() {
+	if slowPlanners.Load() > 0 {
+		pollSample()
+	}
+}
+
+func pollSample() {
+	if rand.Uint32()%pollsPerCheck != 0 {
+		return
+	}
+	ctx, ok := planners.Load(goroutineID())
+	if !ok {
+		return
+	}
+	interruptIf(ctx.(*fn.Context).Canceled())
+	if runtime.Callers(maxStackFrames, make([]uintptr, 1)) > 0 {
+		interruptIf(sqlerr.New(sqlerr.StatementTooComplex, "stack depth limit exceeded").
+			WithDetail("The statement is nested too deeply once its views, functions and common table expressions are expanded."))
+	}
+}
+
+// Charge charges the statement for a part of its plan, and checks for cancellation. A pass calls it
+// wherever its output can be much larger than its input. The caller must run below Recover.
+func Charge(ctx *fn.Context, bytes int) {
+	Poll()
+	interruptIf(ctx.Canceled())
+	interruptIf(ctx.Memory.Reserve(int64(bytes)))
+}
+
+// ChargeNode calls Charge for the root of e, including the value of a constant.
+func ChargeNode(ctx *fn.Context, e Expr) {
+	bytes := NodeBytes
+	if c, ok := e.(*Const); ok {
+		bytes += fn.ValueBytes(c.Value)
+	}
+	Charge(ctx, bytes)
+}
+
+func interruptIf(err error) {
+	if err != nil {
+		panic(interruption{err})
+	}
+}
+
+// goroutineID returns the start of the goroutine's stack trace, such as "goroutine 17 ".
+func goroutineID() string {
+	var buf [32]byte
+	id, _, _ := bytes.Cut(buf[:runtime.Stack(buf[:], false)], []byte("["))
+	return string(id)
+}

@@ -28,7 +28,7 @@ type Reader interface {
 	LookupRegnamespace(name string) (oid uint32, ok bool)
 	RegnamespaceName(oid uint32) (name string, ok bool)
 	TableVisible(searchPath []string, oid uint32) bool
-	SettingsOf(user string) []map[string]string
+	SettingsOf(role string) map[string]string
 	ViewDefIn(searchPath []string, oid uint32) (string, bool)
 	ConstraintDefIn(searchPath []string, oid uint32) (string, bool)
 	RoleName(oid uint32) (string, bool)

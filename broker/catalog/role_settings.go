@@ -7,15 +7,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// SettingsOf returns a user's session defaults in increasing order of precedence.
-func (c *Catalog) SettingsOf(user string) (out []map[string]string) {
+// SettingsOf returns the session defaults that are stored for a role, or for all roles if role is "".
+func (c *Catalog) SettingsOf(role string) (out map[string]string) {
 	list := c.snapshot().settings
 	if len(list) == 0 {
 		return nil
 	}
-	for _, key := range []string{"@", "@" + c.src.Database(), user + "@", user + "@" + c.src.Database()} {
+	out = map[string]string{}
+	for _, key := range []string{role + "@", role + "@" + c.src.Database()} {
 		if o := list[key]; o != nil {
-			out = append(out, o.Settings)
+			maps.Copy(out, o.Settings)
 		}
 	}
 	return out

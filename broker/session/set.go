@@ -183,17 +183,30 @@ func (s *Session) importSnapshot(args []*pg.Node) error {
 	return nil
 }
 
-// applyStored applies the stored defaults of the database and then of the user. An invalid one is
+// applyStored applies the stored defaults of the database, the limits of the user's roles, and then
+// the user's own defaults. Only administrators can raise the resulting limits. An invalid default is
 // only logged, so that it cannot prevent logins.
 func (s *Session) applyStored() {
-	if s.eng.cfg.Catalog == nil { // some tests run without a catalog
+	stored := s.eng.cfg.Catalog
+	if stored == nil { // some tests run without a catalog
 		return
 	}
-	for _, list := range s.eng.cfg.Catalog.SettingsOf(s.opt.User) {
+	login := s.authz.Identity().Session
+	limited := !login.Can(access.Administer)
+	var roles []map[string]string
+	if limited {
+		for _, role := range login.UsableRoles() {
+			roles = append(roles, stored.SettingsOf(role))
+		}
+	}
+	for _, list := range []map[string]string{stored.SettingsOf(""), settings.StrictestLimits(roles), stored.SettingsOf(s.opt.User)} {
 		for name, value := range list {
 			if err := s.settings.Set(name, value, "user"); err != nil {
 				s.eng.cfg.Logger.Warn("could not apply stored setting", "user", s.opt.User, "setting", strings.ToLower(name), "err", err)
 			}
 		}
+	}
+	if limited {
+		s.settings.LockLimits()
 	}
 }

@@ -23,7 +23,7 @@ func (vals *Values) EndLogin() {
 // AtLogin returns a copy of the values as they were at login.
 func (vals *Values) AtLogin() *Values {
 	next := New()
-	next.base = vals.base
+	next.base, next.limits = vals.base, vals.limits
 	return next
 }
 

@@ -19,8 +19,11 @@ type Values struct {
 	values map[string]string
 	source map[string]string
 	// base holds what RESET returns to: the values given at login.
-	base  map[string]string
-	cache *Parsed // cached result of Parsed; reset to nil when a setting changes
+	base map[string]string
+	// limits holds the highest values that limit settings may have; see LockLimits.
+	limits map[string]string
+	size   int64   // estimated memory of values, in bytes
+	cache  *Parsed // cached result of Parsed; reset to nil when a setting changes
 	// LastSnapshot is the value of last_snapshot, or nil.
 	LastSnapshot *snapshot.Snapshot
 	// LastCommit is the value of last_commit, or 0.
@@ -53,6 +56,8 @@ func (vals *Values) Clone() *Values {
 		values:       maps.Clone(vals.values),
 		source:       maps.Clone(vals.source),
 		base:         vals.base,
+		limits:       vals.limits,
+		size:         vals.size,
 		LastSnapshot: vals.LastSnapshot,
 		LastCommit:   vals.LastCommit,
 	}
@@ -90,7 +95,7 @@ func (vals *Values) Set(name, value, source string) error {
 	s := settingByName[low]
 	if s == nil {
 		if strings.Contains(low, ".") {
-			vals.values[low], vals.source[low] = value, source
+			vals.put(low, value, source)
 			return nil
 		}
 		return UnknownError(name)
@@ -102,12 +107,42 @@ func (vals *Values) Set(name, value, source string) error {
 	if s.kind == settingStyle {
 		norm, err = vals.style(s, value)
 	}
+	if err == nil {
+		norm, err = vals.withinLimit(s, norm)
+	}
 	if err != nil {
 		return err
 	}
-	vals.values[low], vals.source[low] = norm, source
+	vals.put(low, norm, source)
 	vals.invalidate()
 	return nil
+}
+
+// put stores a value. It copies the strings, which may be parts of a long statement.
+func (vals *Values) put(name, value, source string) {
+	vals.remove(name)
+	name = strings.Clone(name)
+	vals.values[name], vals.source[name] = strings.Clone(value), source
+	vals.size += EntryBytes(name, value)
+}
+
+func (vals *Values) remove(name string) {
+	if _, ok := vals.source[name]; ok {
+		vals.size -= EntryBytes(name, vals.values[name])
+	}
+	delete(vals.values, name)
+	delete(vals.source, name)
+}
+
+// EntryBytes estimates the memory of one setting that has been changed.
+func EntryBytes(name, value string) int64 { return int64(128 + len(name) + len(value)) }
+
+// Bytes estimates the memory of the settings that have been changed. vals may be nil.
+func (vals *Values) Bytes() int64 {
+	if vals == nil {
+		return 0
+	}
+	return max(vals.size, 0)
 }
 
 // style validates and normalizes a setting such as DateStyle. A DateStyle value may specify only
@@ -142,8 +177,7 @@ func (vals *Values) Reset(name string) error {
 	if settingByName[low] == nil && vals.values[low] == "" {
 		return UnknownError(name)
 	}
-	delete(vals.values, low)
-	delete(vals.source, low)
+	vals.remove(low)
 	vals.invalidate()
 	return nil
 }

@@ -154,6 +154,7 @@ func writeSessionSettingsPage(pages pageSet) {
 	p := pages.add("session-settings", "Session settings",
 		"Change a setting with `SET name = value` and display it with `SHOW name`. "+
 			"`ALTER ROLE … SET` and `ALTER DATABASE … SET` change the default for new sessions. "+
+			"For timeouts and `memory_limit`, that default is also a [limit](../operations/workload-management.md#limit-a-role). "+
 			"Durations and sizes accept units, as in `'30s'` and `'512MB'`. "+
 			"Applications can define their own settings, whose names must contain a dot.")
 	infos := settings.Defaults()

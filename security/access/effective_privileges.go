@@ -142,6 +142,11 @@ func (e *EffectivePrivileges) Superuser() bool { return e.super }
 // Roles returns the login's own and inherited roles.
 func (e *EffectivePrivileges) Roles() []string { return e.roles }
 
+// UsableRoles returns the roles whose privileges the login can use, by inheritance or with SET ROLE.
+func (e *EffectivePrivileges) UsableRoles() []string {
+	return Reach(e.m.Role, e.given, func(u *pb.User, m *pb.Membership) bool { return inherits(u, m) || maySet(u, m) })
+}
+
 // OwnFilters reports whether the user, not an administrator, wrote the token's row filters. Such
 // filters must not be able to read more data than the user's own statements can.
 func (e *EffectivePrivileges) OwnFilters() bool { return e.ownFilters }

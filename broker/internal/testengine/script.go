@@ -31,15 +31,21 @@ func RunScript(t *testing.T, script string) {
 	RunScriptWith(t, session.Config{}, script)
 }
 
-// RunScriptWith is like RunScript, but takes optional services, such as Files, from cfg.
-func RunScriptWith(t *testing.T, cfg session.Config, script string) {
+// NewWritable returns an engine over a new cluster with the fakes that RunScript describes. It takes
+// optional services, such as Files, from cfg.
+func NewWritable(t *testing.T, cfg session.Config) *session.Engine {
 	t.Helper()
 	c := &ddlCluster{Cluster: New(t), decoded: map[*pb.Table]*schema.Table{}, lastID: lastFixtureID}
 	store := &rowStore{cluster: c, staged: map[string][]segment.Segment{}, rows: map[uint32][]segment.Segment{}}
 	cfg.Catalog, cfg.DDLApplier = catalog.New(&overlay{ddlCluster: c}), c
 	cfg.NewRunner, cfg.Writer, cfg.Logger = store.newRunner, store, slog.New(slog.DiscardHandler)
-	e := session.New(cfg)
-	s, err := e.Open(session.Options{User: "admin", Database: Database})
+	return session.New(cfg)
+}
+
+// RunScriptWith is like RunScript, but takes optional services from cfg.
+func RunScriptWith(t *testing.T, cfg session.Config, script string) {
+	t.Helper()
+	s, err := NewWritable(t, cfg).Open(session.Options{User: "admin", Database: Database})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -88,7 +88,7 @@ func changeSettings(env *stmt.Env, list map[string]string, v *pg.VariableSetStmt
 	case pg.VariableSetKind_VAR_SET_VALUE:
 		value, err := settings.JoinArguments(v.Args)
 		if err == nil {
-			err = env.Settings.Clone().Set(v.Name, value, "session")
+			err = settings.New().Set(v.Name, value, "session")
 		}
 		list[name] = value
 		return err

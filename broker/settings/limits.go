@@ -1,0 +1,65 @@
+package settings
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// limitSettings are the settings whose stored default is also the most that a user may choose. In
+// each of them, 0 means unlimited.
+var limitSettings = []string{"idle_in_transaction_session_timeout", "idle_session_timeout", "lock_timeout", "memory_limit", "statement_timeout"}
+
+// StrictestLimits returns the lowest value of each limit in the stored settings of several roles. It
+// omits all other settings.
+func StrictestLimits(roles []map[string]string) map[string]string {
+	out := map[string]string{}
+	for _, stored := range roles {
+		for name, value := range stored {
+			if !slices.Contains(limitSettings, name) {
+				continue
+			}
+			s := settingByName[name]
+			if lowest, n := s.amount(out[name]), s.amount(value); lowest == 0 || n > 0 && n < lowest {
+				out[name] = value
+			}
+		}
+	}
+	return out
+}
+
+// LockLimits keeps the limits that have been set so far from being raised.
+func (vals *Values) LockLimits() {
+	for _, name := range limitSettings {
+		if value := vals.values[name]; settingByName[name].amount(value) > 0 {
+			if vals.limits == nil {
+				vals.limits = map[string]string{}
+			}
+			vals.limits[name] = value
+		}
+	}
+}
+
+// withinLimit rejects a value above the setting's locked limit. It replaces 0 with the limit, because
+// tools such as pg_dump disable all timeouts and stop at an error.
+func (vals *Values) withinLimit(s *setting, value string) (string, error) {
+	switch limit, ok := vals.limits[s.name]; {
+	case !ok:
+	case s.amount(value) == 0:
+		return limit, nil
+	case s.amount(value) > s.amount(limit):
+		return "", sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to raise parameter %q above %s", s.name, limit).
+			WithHint("An administrator can change this limit with ALTER ROLE … SET.")
+	}
+	return value, nil
+}
+
+// amount returns a duration or a size in its smallest unit, or 0 if value is invalid.
+func (s *setting) amount(value string) int64 {
+	u := &timeUnits
+	if s.kind == settingBytes {
+		u = &sizeUnits
+	}
+	n, _ := u.parse(value)
+	return n
+}

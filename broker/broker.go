@@ -190,6 +190,7 @@ func New(cfg Config) *Broker {
 	})
 	queries := httpapi.New(httpapi.Config{
 		Engine:        b.engine,
+		Memory:        cfg.Memory,
 		BrokerID:      cfg.Instance.Id,
 		Database:      Database,
 		Logger:        cfg.Logger,

@@ -36,6 +36,7 @@ type Source interface {
 type Cursor struct {
 	name    string
 	text    string
+	bytes   int64 // see Spec.Bytes
 	opened  time.Time
 	options int32
 	Columns []plan.OutCol

@@ -26,13 +26,16 @@ func NewSet(spill *resource.Spill, now func() time.Time) *Set {
 type Spec struct {
 	Name, Text string
 	Columns    []plan.OutCol
-	Savepoints int // savepoints open at declaration; determines whether ROLLBACK TO closes the cursor
+	Savepoints int   // savepoints open at declaration; determines whether ROLLBACK TO closes the cursor
+	Bytes      int64 // memory of the statement and its parameters
 	// Start runs the query. After an error, the Source must be nil.
 	Start func() (Source, *authz.Watch, error)
 }
 
 func (s *Set) newCursor(spec Spec, options int32) *Cursor {
-	return &Cursor{name: spec.Name, text: spec.Text, opened: s.now(), options: options, Columns: spec.Columns, saves: spec.Savepoints, first: 1}
+	return &Cursor{
+		name: spec.Name, text: spec.Text, bytes: spec.Bytes, opened: s.now(), options: options, Columns: spec.Columns, saves: spec.Savepoints, first: 1,
+	}
 }
 
 // Declare opens a cursor and starts its query. Outside a transaction, a WITH HOLD cursor spools its
@@ -74,6 +77,14 @@ func (s *Set) Bind(spec Spec) error {
 	c := s.newCursor(spec, optionNoScroll)
 	c.start, s.byName[spec.Name] = spec.Start, c
 	return nil
+}
+
+// Bytes estimates the memory of the cursors, apart from that of their running queries.
+func (s *Set) Bytes() (n int64) {
+	for _, c := range s.byName {
+		n += c.bytes + c.spool.bytes()
+	}
+	return n
 }
 
 // Find returns an open cursor, or nil.

@@ -34,8 +34,8 @@ type spoolBlock struct {
 	size  int
 }
 
-// spoolMemoryBytes bounds the memory of one spool.
-const spoolMemoryBytes = 256 << 10
+// SpoolMemoryBytes bounds the rows that one cursor keeps in memory, apart from its current batch.
+const SpoolMemoryBytes = 256 << 10
 
 // errSpoolFull is returned when a memory-only spool is full.
 var errSpoolFull = errors.New("the in-memory row buffer of the cursor is full")
@@ -50,7 +50,7 @@ func (s *spool) add(b *column.Batch, first int64) error {
 		return err
 	}
 	block := spoolBlock{first: first, rows: b.N, size: len(data)}
-	if s.file == nil && s.memoryBytes+len(data) <= spoolMemoryBytes {
+	if s.file == nil && s.memoryBytes+len(data) <= SpoolMemoryBytes {
 		block.data = data
 		s.memoryBytes += len(data)
 	} else if s.inMemory {
@@ -96,6 +96,19 @@ func (s *spool) at(n int64) (*column.Batch, int, error) {
 		s.batch, s.latest = batch, i
 	}
 	return s.batch, int(n - b.first), nil
+}
+
+// bytes estimates the memory of s, which may be nil.
+func (s *spool) bytes() int64 {
+	if s == nil {
+		return 0
+	}
+	const blockBytes = 64
+	n := s.memoryBytes + len(s.blocks)*blockBytes
+	if s.batch != nil {
+		n += s.blocks[s.latest].size
+	}
+	return int64(n)
 }
 
 // close releases the rows. s may be nil.

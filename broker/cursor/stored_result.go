@@ -64,6 +64,8 @@ func (r *StoredResult) Page(skip, n int64, f func(*column.Batch) error) error {
 	if err := r.cursor.watch.Check(); err != nil {
 		return err
 	}
+	// The result is not charged to any session, so it must not keep a batch of wide rows between pages.
+	defer func() { r.cursor.spool.batch = nil }()
 	for n > 0 && skip < r.Count() {
 		b, i, err := r.cursor.spool.at(skip + 1)
 		if err != nil {

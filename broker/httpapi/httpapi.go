@@ -23,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -41,6 +42,8 @@ type Config struct {
 	// administrators.
 	Reader func(*http.Request) bool
 	Logger *slog.Logger
+	// Memory is the pool that request bodies and buffered responses are charged to; nil means unlimited.
+	Memory *resource.Pool
 	// MaxBodyBytes bounds a request; 0 means 16 MiB.
 	MaxBodyBytes int64
 	// DefaultLimit is the LIMIT of statements without one; 0 means Pinot's 10.
@@ -102,8 +105,8 @@ func New(cfg Config) *Handler {
 	}
 	h := &Handler{cfg: cfg, mux: http.NewServeMux(), peers: newPeerClient(cfg.Dial)}
 	for _, path := range []string{"/query/sql", "/query"} {
-		h.mux.HandleFunc("POST "+path, h.post)
-		h.mux.HandleFunc("GET "+path, h.get)
+		h.mux.HandleFunc("POST "+path, h.withMemory(h.post))
+		h.mux.HandleFunc("GET "+path, h.withMemory(h.get))
 	}
 	if cfg.DecodeRecords != nil {
 		h.mux.HandleFunc("POST /v1/tables/{table}/rows", h.postRows)
@@ -111,7 +114,7 @@ func New(cfg Config) *Handler {
 	h.mux.HandleFunc("GET /queries", h.list)
 	h.mux.HandleFunc("GET /debug/timeBoundary/{table}", h.timeBoundary)
 	h.mux.HandleFunc("DELETE /query/{id}", h.cancel)
-	h.mux.HandleFunc("GET /responseStore/{id}/results", h.withStored(h.getStoredPage))
+	h.mux.HandleFunc("GET /responseStore/{id}/results", h.withMemory(h.withStored(h.getStoredPage)))
 	for _, end := range []string{"", "/{$}"} { // Pinot's Java client adds a trailing slash
 		h.mux.HandleFunc("GET /responseStore"+end, h.listStored)
 		h.mux.HandleFunc("GET /responseStore/{id}"+end, h.withStored(h.getStoredMetadata))
@@ -123,7 +126,7 @@ func New(cfg Config) *Handler {
 // ServeHTTP implements http.Handler. Queries, the most common requests, bypass the mux.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost && r.URL.Path == "/query/sql" {
-		h.post(w, r)
+		h.withMemory(h.post)(w, r)
 		return
 	}
 	h.mux.ServeHTTP(w, r)
@@ -169,11 +172,14 @@ func (h *Handler) get(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) post(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, h.cfg.MaxBodyBytes))
+	body, err := io.ReadAll(chargedReader{http.MaxBytesReader(w, r.Body, h.cfg.MaxBodyBytes), accountOf(r.Context())})
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
 		httpError(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("request body is larger than %d bytes", large.Limit))
+		return
+	case sqlerr.Code(err) == sqlerr.OutOfMemory:
+		httpError(w, statusOf(err), errorText(err))
 		return
 	case err != nil:
 		httpError(w, http.StatusBadRequest, "could not read request body: "+err.Error())
@@ -283,11 +289,15 @@ func (h *Handler) openInDialect(r *http.Request, dialect fn.Dialect, limit int64
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid header %s: %w", api.ReadsOnlyHeader, err)
 		}
 	}
-	return h.cfg.Engine.Open(session.Options{
+	s, err := h.cfg.Engine.Open(session.Options{
 		User: h.cfg.User(r), Principal: auth.PrincipalOf(r.Context()), Reader: h.reader(r), Database: h.cfg.Database, Remote: r.RemoteAddr,
 		TLS: r.TLS, Dialect: dialect, DefaultLimit: limit, SingleRequest: true, ReadsOnly: header != "", Author: author,
 		Params: map[string]string{"application_name": r.UserAgent()},
 	})
+	if m, ok := r.Context().Value(requestMemoryKey{}).(*requestMemory); ok && err == nil {
+		s.OnTermination(m.abort)
+	}
+	return s, err
 }
 
 // statements runs the request's SQL and returns the result of the last statement.
@@ -355,7 +365,7 @@ func (h *Handler) prepare(
 	if err != nil || len(given)+len(p.ParamTypes) == 0 {
 		return p, nil, err
 	}
-	params, err := parameters(s.FnContext(ctx), p, given)
+	params, err := parameters(s.ParameterContext(ctx), p, given)
 	return p, params, err
 }
 
@@ -366,7 +376,7 @@ func (h *Handler) statement(ctx context.Context, s *session.Session, p *stmt.Pre
 	}
 	defer res.Close()
 	resp := newResponse(res.QueryID())
-	if err := resp.addRows(res, h.cfg.MaxRows, s.MemoryLimit()); err != nil {
+	if err := resp.addRows(res, h.cfg.MaxRows, newRowBlocks(ctx, s.MemoryLimit())); err != nil {
 		return nil, err
 	}
 	resp.addStats(res.Stats())

@@ -80,15 +80,14 @@ func failure(code int, message string) *response {
 	return r
 }
 
-// addRows reads a result into the response. It fails above maxRows rows or limit bytes (0 means no
-// byte limit).
-func (r *response) addRows(res *session.Result, maxRows, limit int64) error {
+// addRows reads a result into the response, using the empty buffer rows. It fails above maxRows rows.
+func (r *response) addRows(res *session.Result, maxRows int64, rows rowBlocks) error {
 	cols := res.Columns()
 	if cols == nil {
 		_, err := res.Next()
 		return err
 	}
-	r.table = &resultTable{schema: describe(cols), rows: rowBlocks{limit: limit}}
+	r.table = &resultTable{schema: describe(cols), rows: rows}
 	for {
 		b, err := res.Next()
 		if err != nil {

@@ -1,10 +1,12 @@
 package httpapi
 
 import (
+	"context"
 	"io"
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -16,6 +18,12 @@ type rowBlocks struct {
 	blocks [][]byte
 	limit  int64 // maximum size of the buffered result in bytes; 0 means no limit
 	held   int64
+	memory resource.Reservation
+}
+
+// newRowBlocks returns a buffer that is charged to the request with the given context.
+func newRowBlocks(ctx context.Context, limit int64) rowBlocks {
+	return rowBlocks{limit: limit, memory: resource.Reservation{Account: accountOf(ctx)}}
 }
 
 // rowBlockBytes is the initial capacity of a block.
@@ -63,7 +71,7 @@ func (r *rowBlocks) check() error {
 		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the result exceeds the query memory limit of %d bytes (memory_limit)", r.limit).
 			WithHint("Add a LIMIT, raise memory_limit, or use the PostgreSQL protocol, which streams results.")
 	}
-	return nil
+	return r.memory.Set(r.held)
 }
 
 // write writes the rows as an array.

@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -72,5 +76,19 @@ func TestRowBlocksAreLimited(t *testing.T) {
 func TestTablesOfOtherTenants(t *testing.T) {
 	if code := pinotCode(sqlerr.New(sqlerr.ObjectNotInState, "%w", sqlerr.ErrTenant)); code != 410 {
 		t.Errorf("code %d", code)
+	}
+}
+
+func TestRequestsAreCharged(t *testing.T) {
+	pool := resource.NewPool(1 << 20)
+	h := newHandler(t, testengine.New(t), func(c *Config) { c.Memory = pool })
+	r := post(t, h, sqlBody{"sql": "SELECT repeat('x', 1000) FROM numbers LIMIT 2000"})
+	if len(r.Exceptions) != 1 || !strings.Contains(r.Exceptions[0].Message, "53200") {
+		t.Errorf("a response of 2 MB: %v", r.Exceptions)
+	}
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/query/sql", strings.NewReader(strings.Repeat(" ", 1<<20))))
+	if !strings.Contains(w.Body.String(), "out of memory") || pool.Used() != 0 {
+		t.Errorf("a request of 1 MB: %s, and %d bytes are still charged", w.Body, pool.Used())
 	}
 }

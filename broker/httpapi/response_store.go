@@ -108,7 +108,7 @@ func (h *Handler) storeResult(
 		BrokerHost: h.cfg.Host, BrokerPort: h.cfg.Port, SubmissionTimeMs: start.UnixMilli(), ExpirationTimeMs: start.Add(storedResultTTL).UnixMilli(),
 		CursorResultWriteTimeMs: time.Since(start).Milliseconds(), BytesWritten: answer.Bytes(),
 	}
-	resp, err := sr.page(0, rows, h.cfg.MaxRows, s.MemoryLimit())
+	resp, err := sr.page(0, rows, h.cfg.MaxRows, newRowBlocks(ctx, s.MemoryLimit()))
 	if err == nil {
 		err = h.store.add(sr)
 	}
@@ -120,7 +120,7 @@ func (h *Handler) storeResult(
 }
 
 // page returns a response with up to n rows, starting at offset skip.
-func (sr *storedResponse) page(skip, n, most, memory int64) (*response, error) {
+func (sr *storedResponse) page(skip, n, most int64, rows rowBlocks) (*response, error) {
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
 	switch {
@@ -134,7 +134,7 @@ func (sr *storedResponse) page(skip, n, most, memory int64) (*response, error) {
 	}
 	start := time.Now()
 	resp, at := sr.resp, *sr.resp.cursorPage
-	resp.table = &resultTable{schema: describe(sr.result.Columns()), rows: rowBlocks{limit: memory}}
+	resp.table = &resultTable{schema: describe(sr.result.Columns()), rows: rows}
 	err := sr.result.Page(skip, n, func(b *column.Batch) error {
 		at.NumRows += int64(b.N)
 		return resp.table.rows.add(sr.result.FnContext(), b)
@@ -255,7 +255,7 @@ func (h *Handler) getStoredPage(w http.ResponseWriter, r *http.Request, sr *stor
 	skip, rows, err := pageParams(r)
 	var resp *response
 	if err == nil {
-		resp, err = sr.page(skip, rows, h.cfg.MaxRows, 0)
+		resp, err = sr.page(skip, rows, h.cfg.MaxRows, newRowBlocks(r.Context(), 0))
 	}
 	if err != nil {
 		httpError(w, statusOf(err), errorText(err))

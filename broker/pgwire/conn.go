@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,17 +27,18 @@ import (
 // conn is a client connection, served by one goroutine. Other goroutines may call only drain,
 // hangUp, end and notify.
 type conn struct {
-	srv     *Server
-	ctx     context.Context // canceled on shutdown or session termination
-	cancel  context.CancelCauseFunc
-	raw     net.Conn // the accepted TCP connection
-	net     net.Conn // the stream in use: raw itself, or a TLS connection over raw
-	tls     *tls.Conn
-	in      *boundedReader
-	out     *writer
-	client  *deadlineWriter // applies the write timeout to out's writes; nil until attach is called
-	backend *pgproto3.Backend
-	session *session.Session
+	srv          *Server
+	ctx          context.Context // canceled on shutdown or session termination
+	cancel       context.CancelCauseFunc
+	raw          net.Conn // the accepted TCP connection
+	net          net.Conn // the stream in use: raw itself, or a TLS connection over raw
+	tls          *tls.Conn
+	in           *boundedReader
+	out          *writer
+	client       *deadlineWriter // applies the write timeout to out's writes; nil until attach is called
+	backend      *pgproto3.Backend
+	largeMessage pgproto3.FrontendMessage // the last message, if the session is charged for it
+	session      *session.Session
 	// preAuthSlot counts the connection against the limit on unauthenticated connections. hasSlot
 	// is true once the connection holds a session slot instead.
 	preAuthSlot *auth.Slot
@@ -135,7 +137,7 @@ func (c *conn) serve() {
 	err := c.open()
 	if err == nil {
 		c.session.OnNotification(func() { safego.Daemon(nil, c.notify) })
-		c.session.OnTermination(c.hangUp)
+		c.session.OnTermination(c.end)
 		err = c.loop()
 	}
 	c.begin()
@@ -253,7 +255,7 @@ func (c *conn) open() error {
 	if err := c.out.flush(); err != nil {
 		return err
 	}
-	c.in.limit = c.srv.cfg.MaxMessageBytes
+	c.in.limit, c.in.reserve = c.srv.cfg.MaxMessageBytes, c.session.ReserveMessage
 	return c.raw.SetDeadline(time.Time{})
 }
 
@@ -361,7 +363,18 @@ func (c *conn) receive() (msg pgproto3.FrontendMessage, err error) {
 			err = protocolError("malformed message")
 		}
 	}()
-	return c.backend.Receive()
+	if c.largeMessage != nil {
+		// pgproto3 keeps the last message of each type.
+		reflect.ValueOf(c.largeMessage).Elem().SetZero()
+		c.largeMessage = nil
+		if err := c.session.ReserveMessage(0); err != nil {
+			return nil, err
+		}
+	}
+	if msg, err = c.backend.Receive(); c.in.reserved {
+		c.largeMessage = msg
+	}
+	return msg, err
 }
 
 // messageName returns the name of a message type as the PostgreSQL protocol documentation spells

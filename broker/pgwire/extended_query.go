@@ -80,9 +80,17 @@ func (c *conn) bind(m *pgproto3.Bind) (string, error) {
 	}
 	c.closePortal(m.DestinationPortal)
 	po := &portal{prepared: p, params: params, formats: m.ResultFormatCodes}
+	po.bytes = session.ParameterBytes(params) + int64(len(m.DestinationPortal)+2*len(po.formats))
+	if m.DestinationPortal != "" {
+		po.bytes += p.Bytes() // the portal can outlive the statement
+	}
+	if err := c.session.Retain(po.bytes); err != nil {
+		return p.Text(), err
+	}
 	if m.DestinationPortal != "" && p.Reads() {
 		po.name = m.DestinationPortal
 		if err := c.session.Bind(c.ctx, po.name, p, params); err != nil {
+			c.session.Release(po.bytes)
 			return p.Text(), err
 		}
 	}

@@ -25,7 +25,7 @@ func (c *conn) decodeParams(m *pgproto3.Bind, types []schema.Type) ([]column.Val
 	if len(types) == 0 {
 		return nil, nil
 	}
-	ctx, out := c.session.FnContext(c.ctx), make([]column.Value, len(types))
+	ctx, out := c.session.ParameterContext(c.ctx), make([]column.Value, len(types))
 	for i, raw := range m.Parameters {
 		v, err := decodeParam(ctx, raw, types[i], formatOf(m.ParameterFormatCodes, i))
 		if err != nil {

@@ -16,6 +16,7 @@ type portal struct {
 	prepared *stmt.Prepared
 	params   []column.Value
 	formats  []int16
+	bytes    int64 // memory that the session is charged for
 	result   *session.Result
 	// batch holds the rows being sent, next is the first unsent one.
 	batch *column.Batch
@@ -38,6 +39,7 @@ func (c *conn) closePortal(name string) {
 		if p.name != "" {
 			c.session.ClosePortal(p.name)
 		}
+		c.session.Release(p.bytes)
 		delete(c.portals, name)
 	}
 }

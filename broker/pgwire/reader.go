@@ -17,6 +17,10 @@ var errMessageTooLarge = errors.New("message too large")
 type boundedReader struct {
 	r     *bufio.Reader
 	limit int
+	// reserve charges the session for a body above maxReuse, which is allowed only after login.
+	// reserved is true if the last body was charged.
+	reserve  func(bytes int64) error
+	reserved bool
 	// body is reused for bodies up to maxReuse. Messages are valid only until the next Receive, so
 	// callers copy any data that they retain.
 	body []byte
@@ -39,7 +43,10 @@ func (b *boundedReader) Next(n int) ([]byte, error) {
 	if n < 0 || n > b.limit {
 		return nil, fmt.Errorf("%w: %d bytes, the limit is %d", errMessageTooLarge, n, b.limit)
 	}
-	if n > maxReuse {
+	if b.reserved = n > maxReuse; b.reserved {
+		if err := b.reserve(2 * int64(n)); err != nil { // decoding copies the body
+			return nil, err
+		}
 		return b.large(n)
 	}
 	if cap(b.body) < n {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"time"
+	"unicode/utf8"
 
 	"github.com/jackc/pgproto3/v2"
 
@@ -63,6 +64,9 @@ func (w *writer) raw(b []byte) {
 func (w *writer) flush() error {
 	if w.err != nil {
 		return w.err
+	}
+	if cap(w.buf) > maxReuse { // an error message can quote a large value
+		w.buf = nil
 	}
 	w.err = w.w.Flush()
 	return w.err
@@ -167,5 +171,5 @@ func charPosition(sql string, pos int) int32 {
 		return 0
 	}
 	n := min(pos-1, len(sql))
-	return int32(len([]rune(sql[:n]))) + 1
+	return int32(utf8.RuneCountInString(sql[:n])) + 1
 }

@@ -22,6 +22,8 @@ type idleState struct {
 
 // MarkIdle records that the client has received its response. The session's goroutine calls it.
 func (s *Session) MarkIdle() {
+	s.memory.tree, s.memory.plan = 0, 0
+	s.settle()
 	s.idle.status.Store(uint32(s.TxStatus()))
 	s.idle.since.Store(s.eng.now().UnixMicro())
 }

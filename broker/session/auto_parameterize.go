@@ -35,7 +35,7 @@ func (s *Session) parameterized(key textKey) []sql.Statement {
 			st.Shape = syntax.ShapeOf(text)
 			known = append(known, st)
 		}
-		s.eng.texts.put(key, known)
+		putText(s.eng.texts, key, known)
 	}
 	if len(known) == 0 {
 		return nil
@@ -73,7 +73,7 @@ func (s *Session) planParameterized(ctx context.Context, p *stmt.Prepared, parse
 		return err
 	}
 	if len(p.DeclaredTypes) == 0 {
-		s.eng.texts.put(textKey{parsed.Pattern, pinot}, []sql.Statement{})
+		putText(s.eng.texts, textKey{parsed.Pattern, pinot}, []sql.Statement{})
 	}
 	return nil
 }

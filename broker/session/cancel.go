@@ -49,31 +49,37 @@ func (e *Engine) CancelLocal(r CancelRequest) bool {
 	if s == nil || !r.authorizedFor(s) {
 		return false
 	}
-	why := stmt.ErrCanceled
 	if r.Session {
-		why = ErrTerminated
-		s.terminate()
+		s.abort(ErrTerminated)
+	} else {
+		s.cancel(stmt.ErrCanceled)
 	}
+	return true
+}
+
+// cancel cancels the statement that the session is planning or running. Any goroutine may call it.
+func (s *Session) cancel(why error) {
 	if q := s.running.Load(); q != nil {
 		q.Cancel(why)
 	}
 	if cancel := s.cancelPlanning.Load(); cancel != nil {
 		(*cancel)(why)
 	}
-	return true
 }
 
 // ErrTerminated is the error of a statement whose session is terminated.
 var ErrTerminated = sqlerr.New(sqlerr.AdminShutdown, "terminating connection due to administrator command")
 
-// OnTermination registers f to be called when the session is terminated. f runs on another
-// goroutine and must not block.
-func (s *Session) OnTermination(f func()) { s.onTerminate.Store(&f) }
+// OnTermination registers f to be called with the reason when the session is terminated. f may run on
+// another goroutine and must not block.
+func (s *Session) OnTermination(f func(why error)) { s.onTerminate.Store(&f) }
 
-func (s *Session) terminate() {
+// abort terminates the session. Any goroutine may call it.
+func (s *Session) abort(why error) {
 	if f := s.onTerminate.Load(); f != nil {
-		(*f)()
+		(*f)(why)
 	}
+	s.cancel(why)
 }
 
 func (r *CancelRequest) authorizedFor(s *Session) bool {

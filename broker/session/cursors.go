@@ -10,6 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Bind creates a portal for a query. A portal is a cursor, so FETCH and MOVE work on it. The query
@@ -74,11 +77,23 @@ func (s *Session) declare(ctx context.Context, r *Result, p *stmt.Prepared, d *p
 			WithHint("Start a transaction block first, or declare the cursor WITH HOLD.")
 	}
 	spec := s.cursorSpec(ctx, d.Portalname, p.Text(), p.Inner, params)
+	spec.Bytes = sql.TreeBytes(spec.Text) + p.PlanBytes + ParameterBytes(params)
+	if err := s.reserve(spec.Bytes + cursor.SpoolMemoryBytes); err != nil {
+		return err
+	}
 	if err := s.cursors.Declare(spec, d.Options, s.txn.IsOpen()); err != nil {
 		return err
 	}
 	r.exec.Tag = "DECLARE CURSOR"
 	return nil
+}
+
+// ParameterBytes estimates the memory of a statement's parameter values.
+func ParameterBytes(params []column.Value) (n int64) {
+	for _, v := range params {
+		n += int64(plan.NodeBytes + fn.ValueBytes(v))
+	}
+	return n
 }
 
 // fetch executes FETCH and MOVE. The caller reads the fetched rows from r.

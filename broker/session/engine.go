@@ -80,7 +80,7 @@ type Config struct {
 	// MaxStatementTime limits the duration of every statement, regardless of statement_timeout; 0
 	// means 10 minutes.
 	MaxStatementTime time.Duration
-	// Memory is the pool that all statements share; nil means unlimited.
+	// Memory is the pool that all statements and sessions share; nil means unlimited.
 	Memory *resource.Pool
 	// Spill holds temporary files. If it is nil, statements that exceed their memory fail.
 	Spill *resource.Spill
@@ -141,14 +141,15 @@ func New(cfg Config) *Engine {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	caches := resource.Process().Caches
 	e := &Engine{
-		cfg: cfg, now: cfg.Now, plans: newLRU[planKey, *compiler.Query](cfg.PlanCacheSize),
-		texts: newLRU[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts)), metrics: newMetrics(cfg.Registerer, cfg.Spill),
+		cfg: cfg, now: cfg.Now, plans: newLRU[planKey, *compiler.Query](cfg.PlanCacheSize, caches/4),
+		texts: newLRU[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts), caches/8), metrics: newMetrics(cfg.Registerer, cfg.Spill),
 		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
 	}
 	e.services = &stmt.Services{
 		ClusterState: cfg.ClusterState, DeepStoreURI: cfg.DeepStoreURI,
-		Statistics:   cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
+		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
 		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
 		Admission: resource.NewAdmissionQueue(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
 	}
@@ -162,12 +163,14 @@ func (e *Engine) Open(o Options) (*Session, error) {
 	s := &Session{
 		eng: e, opt: o, secret: binary.BigEndian.Uint32(b[:]), opened: e.now(),
 		settings: settings.New(), stored: map[string]*stmt.Prepared{}, cursors: cursor.NewSet(e.cfg.Spill, e.now), changed: map[string]bool{},
+		channels: map[string]struct{}{},
 	}
 	s.assemble()
 	s.applyStored()
 	if err := cmp.Or(s.applyLogin(o.Params), s.authz.CheckConnect()); err != nil {
 		return nil, err
 	}
+	s.openMemory()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.pid = e.newPID()
@@ -219,6 +222,13 @@ func (e *Engine) end(s *Session, q *stmt.Running) {
 		r := &s.idle
 		r.query, r.app, r.began = syntax.Clip(q.Text), q.App, q.Start
 	}
+}
+
+func (e *Engine) isRunning(q *stmt.Running) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	_, ok := e.queries[q.ID]
+	return ok
 }
 
 // Running lists the statements in execution, oldest first.

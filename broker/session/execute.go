@@ -171,7 +171,8 @@ func (s *Session) beginStatement(ctx context.Context, ex *stmt.Execution, text s
 	s.eng.begin(s, ex.Running)
 	ex.Ctx, ex.Stop = dctx, stop
 	ex.Charge = s.openQuotaCharge()
-	ex.Memory = s.eng.cfg.Memory.Open(dctx.Done(), ex.Charge.Memory(p.MemoryLimit), cancel)
+	q, paused := ex.Running, ex.Paused
+	ex.Memory = s.eng.cfg.Memory.OpenFor(s.opt.User, dctx.Done(), ex.Charge.Memory(p.MemoryLimit), func(why error) { s.evict(q, paused, why) })
 	ex.FnCtx = s.FnContext(dctx)
 	ex.FnCtx.Memory = ex.Memory
 }

@@ -19,7 +19,7 @@ func (s *Session) assemble() {
 	cfg, o := &s.eng.cfg, &s.opt
 	s.txn = txn.New(txn.Config{
 		Writer: cfg.Writer, DDLApplier: cfg.DDLApplier, Shared: cfg.Catalog, Spill: cfg.Spill,
-		User: o.User, ReadsOnly: o.ReadsOnly, NewID: s.newID,
+		User: o.User, ReadsOnly: o.ReadsOnly, NewID: s.newID, Reserve: s.reserve,
 	}, s.settings)
 	s.authz = authz.NewChecker(authz.Login{
 		User: o.User, Database: o.Database, Principal: o.Principal, Author: o.Author, Reader: o.Reader, ReadsOnly: o.ReadsOnly,
@@ -53,7 +53,7 @@ func (h host) Begin(ctx context.Context, ex *stmt.Execution, text string) {
 	h.s.beginStatement(ctx, ex, text)
 }
 
-func (h host) BeginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error) {
+func (h host) BeginPlanning(ctx context.Context, text string) (_ *fn.Context, done func()) {
 	return h.s.beginPlanning(ctx, text)
 }
 

@@ -6,12 +6,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -35,6 +38,36 @@ func TestCancelInterruptsPlanning(t *testing.T) {
 		t.Errorf("got %v, want SQLSTATE 57014", err)
 	}
 	mustAsk(t, s, "SELECT 1")
+}
+
+// TestHostileStatements checks that each shape ends soon after its timeout. Without interruption, most
+// of them would run for minutes.
+func TestHostileStatements(t *testing.T) {
+	testutil.Slow(t)
+	if testutil.RaceEnabled {
+		t.Skip("the race detector slows down the work between two checks")
+	}
+	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(256 << 20)})
+	for _, shape := range slices.Concat(hostile.PlanningShapes, hostile.ExecutionShapes) {
+		t.Run(shape.Name, func(t *testing.T) {
+			s, size, timeout := openSession(t, e, session.Options{}), shape.Size/8, "20ms"
+			if hostile.Duration() > 0 {
+				size, timeout = shape.Size, "1s" // long enough to reach the later passes
+			}
+			stmts, err := s.Parse(shape.Text(size)) // without the timeout, which would end most shapes here
+			start := testutil.CPUTime()
+			if mustAsk(t, s, "SET statement_timeout = '"+timeout+"'"); err == nil {
+				_, err = askParsed(s, stmts)
+			}
+			if code := sqlerr.Code(err); err != nil && (code == sqlerr.InternalError || code == sqlerr.SyntaxError) {
+				t.Errorf("%.200v", err)
+			}
+			if used := testutil.CPUTime() - start; used > 10*time.Second {
+				t.Errorf("ended after %v of CPU time", used)
+			}
+			t.Logf("%v of CPU time: %.100v", testutil.CPUTime()-start, err)
+		})
+	}
 }
 
 // TestHostileSessionFunctions passes extreme arguments to the SQL functions that need a session.

@@ -140,10 +140,8 @@ func (s *Session) awaitTableLocks(ctx context.Context, tables []locks.Table) err
 // acquireTableLocks locks tables for the transaction. It may be called before a statement has begun
 // or during COMMIT, so it applies statement_timeout and cancel requests in the way that planning does.
 func (s *Session) acquireTableLocks(ctx context.Context, tables []locks.Table, wait bool) (bool, error) {
-	ctx, done, err := s.beginPlanning(ctx, "")
-	if err != nil {
-		return false, err
-	}
+	limited, done := s.beginPlanning(ctx, "")
 	defer done()
+	ctx = limited.Context
 	return s.acquireLock(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) { return h.LockTables(ctx, tables, w) })
 }

@@ -3,11 +3,13 @@ package session
 import (
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -20,10 +22,13 @@ type Notification struct {
 const (
 	maxChannelBytes = 63
 	maxPayloadBytes = 7999
-	// maxUnread bounds the queued notifications of one client. Further ones are dropped, and the
-	// client is warned.
-	maxUnread = 100_000
+	// maxUnreadBytes bounds the queued notifications of one client, so that other users cannot
+	// exhaust its session's budget. Further ones are dropped, and the client is warned.
+	maxUnreadBytes = 8 << 20
 )
+
+// bytes estimates the memory of a queued notification.
+func (n Notification) bytes() int64 { return int64(64 + len(n.Channel) + len(n.Payload)) }
 
 // notifier delivers notifications among the sessions of one broker.
 type notifier struct {
@@ -33,10 +38,13 @@ type notifier struct {
 
 // inbox queues the notifications of one session.
 type inbox struct {
-	mu   sync.Mutex // guards the fields below
-	list []Notification
-	lost int
-	wake func()
+	mu     sync.Mutex // guards the fields below
+	list   []Notification
+	bytes  int64 // size of list, which is reserved in memory
+	memory *resource.Account
+	closed bool
+	lost   int
+	wake   func()
 }
 
 // pendingNotifications are the NOTIFY, LISTEN and UNLISTEN statements that take effect at commit.
@@ -44,6 +52,8 @@ type pendingNotifications struct {
 	notes []Notification
 	// on lists the pending LISTEN and UNLISTEN statements. The channel "" means all channels.
 	on []listenChange
+	// notificationBytes is the memory of all entries that the transaction has added to both lists.
+	notificationBytes int64
 }
 
 type listenChange struct {
@@ -59,11 +69,15 @@ func (n *notifier) listen(s *Session, c listenChange) {
 	}
 	names := []string{c.channel}
 	if c.channel == "" {
-		names = slices.Collect(maps.Keys(n.channels))
+		names = slices.Collect(maps.Keys(s.channels))
 	}
 	for _, name := range names {
+		if c.listen {
+			s.channels[name] = struct{}{}
+		}
 		switch {
 		case !c.listen:
+			delete(s.channels, name)
 			if delete(n.channels[name], s); len(n.channels[name]) == 0 {
 				delete(n.channels, name)
 			}
@@ -82,19 +96,6 @@ func (n *notifier) listeners(channel string) []*Session {
 	return slices.Collect(maps.Keys(n.channels[channel]))
 }
 
-// listensTo returns the channels that a session listens to.
-func (n *notifier) listensTo(s *Session) (out []string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for name, who := range n.channels {
-		if _, ok := who[s]; ok {
-			out = append(out, name)
-		}
-	}
-	slices.Sort(out)
-	return out
-}
-
 func (n *notifier) send(notes []Notification) {
 	woken := map[*Session]struct{}{}
 	for _, note := range notes {
@@ -111,11 +112,18 @@ func (n *notifier) send(notes []Notification) {
 func (box *inbox) add(n Notification) {
 	box.mu.Lock()
 	defer box.mu.Unlock()
-	if len(box.list) >= maxUnread {
+	if box.closed || box.bytes+n.bytes() > maxUnreadBytes || box.memory.Reserve(n.bytes()) != nil {
 		box.lost++
 		return
 	}
-	box.list = append(box.list, n)
+	box.list, box.bytes = append(box.list, n), box.bytes+n.bytes()
+}
+
+// close empties the inbox and stops using its memory account. A sender may still hold the inbox.
+func (box *inbox) close() {
+	box.mu.Lock()
+	defer box.mu.Unlock()
+	box.closed, box.list, box.bytes = true, nil, 0
 }
 
 func (box *inbox) notify() {
@@ -144,7 +152,8 @@ func (s *Session) Notifications() (list []Notification, lost int) {
 	s.inbox.mu.Lock()
 	defer s.inbox.mu.Unlock()
 	list, lost = s.inbox.list, s.inbox.lost
-	s.inbox.list, s.inbox.lost = nil, 0
+	s.inbox.memory.Release(s.inbox.bytes)
+	s.inbox.list, s.inbox.lost, s.inbox.bytes = nil, 0, 0
 	return list, lost
 }
 
@@ -160,25 +169,31 @@ func (s *Session) Notify(channel, payload string) error {
 	case len(payload) > maxPayloadBytes:
 		return sqlerr.New(sqlerr.InvalidParameter, "payload string too long")
 	}
-	note := Notification{s.pid, channel, payload}
+	note := Notification{s.pid, strings.Clone(channel), strings.Clone(payload)}
 	if !s.txn.IsOpen() {
 		s.eng.notifier.send([]Notification{note})
 		return nil
 	}
-	if !slices.Contains(s.block.notes, note) {
-		s.block.notes = append(s.block.notes, note)
+	if slices.Contains(s.block.notes, note) {
+		return nil
 	}
+	if err := s.reserve(note.bytes()); err != nil {
+		return err
+	}
+	s.block.notes = append(s.block.notes, note)
+	s.block.notificationBytes += note.bytes()
 	return nil
 }
 
 // ListeningChannels returns the channels that the session listens to.
-func (s *Session) ListeningChannels() []string { return s.eng.notifier.listensTo(s) }
+func (s *Session) ListeningChannels() []string { return slices.Sorted(maps.Keys(s.channels)) }
 
 // listen executes LISTEN and UNLISTEN.
 func (s *Session) listen(channel string, on bool) {
-	c := listenChange{channel, on}
+	c := listenChange{strings.Clone(channel), on}
 	if s.txn.IsOpen() {
 		s.block.on = append(s.block.on, c)
+		s.block.notificationBytes += entryBytes
 		return
 	}
 	s.eng.notifier.listen(s, c)
@@ -195,6 +210,9 @@ func (s *Session) commitNotifications() {
 func (s *Session) notification(n *pg.Node) (tag string, err error) {
 	switch st := n.Node.(type) {
 	case *pg.Node_ListenStmt:
+		if err := s.reserve(entryBytes); err != nil {
+			return "", err
+		}
 		s.listen(st.ListenStmt.Conditionname, true)
 		return "LISTEN", nil
 	case *pg.Node_UnlistenStmt:

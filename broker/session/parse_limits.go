@@ -5,15 +5,16 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// longText is the length in bytes from which parsing is subject to statement_timeout, and from
-// which the syntax tree and the plan are charged to the statement's memory.
-const longText = 64 << 10
+// longText is the length in bytes from which parsing is subject to statement_timeout and
+// memory_limit, and from which a statement is listed as running while it is parsed and planned.
+const longText = 16 << 10
 
-// treeFactor estimates the bytes of syntax tree and plan per byte of SQL.
-const treeFactor = 64
+// minPlanningBytes is the memory that planning may use even if memory_limit is lower.
+const minPlanningBytes = 16 << 20
 
 // parseResult is the outcome of parsing a text.
 type parseResult struct {
@@ -21,63 +22,61 @@ type parseResult struct {
 	err   error
 }
 
-// parse parses SQL. The parser cannot be interrupted, so a long text is parsed on another
-// goroutine. After a timeout that goroutine runs on, for a time bounded by the maximum text size.
+// parse parses SQL. PostgreSQL's grammar cannot be interrupted, so a long text is parsed on another
+// goroutine. After a timeout that goroutine finishes its pass over the text, which takes linear time.
 func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
 	if len(text) < longText {
 		return sql.Parse(text, pinot)
 	}
-	ctx, done, err := s.beginPlanning(context.Background(), text)
-	if err != nil {
-		return nil, err
-	}
+	ctx, done := s.beginPlanning(context.Background(), text)
+	defer done()
+	// The syntax tree has its own account, because the goroutine can outlive this call.
+	memory := s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), s.MemoryLimit(), *s.cancelPlanning.Load())
 	result := make(chan parseResult, 1)
 	var stmts []sql.Statement
-	safego.Go(nil, func() (err error) {
-		stmts, err = sql.Parse(text, pinot)
+	safego.Go(nil, func() error {
+		defer memory.Close()
+		err := memory.Reserve(sql.TreeBytes(text))
+		if err == nil {
+			stmts, err = sql.ParseUntil(text, pinot, ctx.Canceled)
+		}
 		return err
-	}, func(err error) {
-		result <- parseResult{stmts, err}
-		done()
-	})
+	}, func(err error) { result <- parseResult{stmts, err} })
 	select {
 	case p := <-result:
 		return p.stmts, p.err
 	case <-ctx.Done():
-		return nil, s.FnContext(ctx).Canceled()
+		return nil, ctx.Canceled()
 	}
 }
 
 // beginPlanning returns the context for parsing or planning the given SQL. The context is subject
-// to cancel requests and to statement_timeout, because constant folding can be expensive even for a
-// short statement. Long SQL is also listed as a running statement and charged to the statement's
-// memory. The caller must call done.
-func (s *Session) beginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error) {
-	limit := s.eng.cfg.MaxStatementTime
+// to cancel requests, statement_timeout and memory_limit, because even a short statement can expand
+// views or fold constants without end. The caller must call done.
+func (s *Session) beginPlanning(ctx context.Context, text string) (_ *fn.Context, done func()) {
+	timeout, memoryLimit := s.eng.cfg.MaxStatementTime, s.MemoryLimit()
 	if t := s.settings.Parsed().Timeout; t > 0 {
-		limit = min(limit, t)
+		timeout = min(timeout, t)
 	}
-	ctx, stop := context.WithTimeoutCause(ctx, limit, errTimeout)
+	if memoryLimit > 0 {
+		memoryLimit = max(memoryLimit, minPlanningBytes)
+	}
+	ctx, stop := context.WithTimeoutCause(ctx, timeout, errTimeout)
 	ctx, cancel := context.WithCancelCause(ctx)
-	if len(text) < longText {
-		outer := s.cancelPlanning.Swap(&cancel)
-		return ctx, func() {
-			s.cancelPlanning.Store(outer)
-			stop()
-		}, nil
+	planning := s.FnContext(ctx)
+	planning.Memory = s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), memoryLimit, cancel)
+	outer := s.cancelPlanning.Swap(&cancel)
+	var q *stmt.Running
+	if len(text) >= longText && s.running.Load() == nil {
+		q = &stmt.Running{ID: s.newID(), Text: text, Start: s.eng.now(), Cancel: cancel}
+		s.eng.begin(s, q)
 	}
-	memory := s.eng.cfg.Memory.Open(ctx.Done(), s.MemoryLimit(), cancel)
-	q := &stmt.Running{ID: s.newID(), Text: text, Start: s.eng.now(), Cancel: cancel}
-	s.eng.begin(s, q)
-	done = func() {
+	return planning, func() {
+		if q != nil {
+			s.eng.end(s, q)
+		}
+		s.cancelPlanning.Store(outer)
+		planning.Memory.Close()
 		stop()
-		cancel(nil)
-		memory.Close()
-		s.eng.end(s, q)
 	}
-	if err := memory.Reserve(int64(len(text)) * treeFactor); err != nil {
-		done()
-		return nil, nil, err
-	}
-	return ctx, done, nil
 }

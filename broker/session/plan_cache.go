@@ -63,7 +63,7 @@ func putPlan(c *planCache, k planKey, q *compiler.Query) {
 		return
 	}
 	k.text = strings.Clone(k.text) // copy the substring, so that the cache does not retain the whole script
-	c.put(k, q)
+	c.put(k, q, q.Bytes+int64(len(k.text)+len(k.types)+len(k.searchPath)+len(k.zone)+len(k.past)+len(k.privileges)))
 }
 
 // textKey is everything that parsing depends on.
@@ -75,6 +75,8 @@ type textKey struct {
 // textCache caches parsed statements, which are immutable.
 type textCache = lruCache[textKey, []sql.Statement]
 
+func putText(c *textCache, k textKey, stmts []sql.Statement) { c.put(k, stmts, sql.TreeBytes(k.text)) }
+
 // maxTexts is the capacity of the textCache.
 const maxTexts = 256
 
@@ -82,21 +84,24 @@ const maxTexts = 256
 // larger than its text.
 const maxParsedText = 4 << 10
 
-// lruCache is a least-recently-used cache. It is safe for concurrent use.
+// lruCache is a least-recently-used cache that limits both the number and the size of its entries. It
+// is safe for concurrent use.
 type lruCache[K comparable, V any] struct {
-	mu    sync.Mutex
-	limit int
-	order *list.List // elements are *lruEntry, most recently used first
-	byKey map[K]*list.Element
+	mu              sync.Mutex
+	limit           int
+	bytes, maxBytes int64
+	order           *list.List // elements are *lruEntry, most recently used first
+	byKey           map[K]*list.Element
 }
 
 type lruEntry[K comparable, V any] struct {
 	key   K
 	value V
+	bytes int64
 }
 
-func newLRU[K comparable, V any](limit int) *lruCache[K, V] {
-	return &lruCache[K, V]{limit: limit, order: list.New(), byKey: map[K]*list.Element{}}
+func newLRU[K comparable, V any](limit int, maxBytes int64) *lruCache[K, V] {
+	return &lruCache[K, V]{limit: limit, maxBytes: maxBytes, order: list.New(), byKey: map[K]*list.Element{}}
 }
 
 // get returns the value of a key, or the zero value if the key is not cached.
@@ -111,17 +116,24 @@ func (c *lruCache[K, V]) get(k K) (v V) {
 	return el.Value.(*lruEntry[K, V]).value
 }
 
-func (c *lruCache[K, V]) put(k K, v V) {
+// put replaces the entry of a key. It does not cache a value that would displace many others.
+func (c *lruCache[K, V]) put(k K, v V, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if el := c.byKey[k]; el != nil {
-		el.Value.(*lruEntry[K, V]).value = v
+		c.remove(el)
+	}
+	if bytes > c.maxBytes/4 {
 		return
 	}
-	c.byKey[k] = c.order.PushFront(&lruEntry[K, V]{k, v})
-	if c.order.Len() > c.limit {
-		last := c.order.Back()
-		delete(c.byKey, last.Value.(*lruEntry[K, V]).key)
-		c.order.Remove(last)
+	c.byKey[k] = c.order.PushFront(&lruEntry[K, V]{k, v, bytes})
+	for c.bytes += bytes; c.order.Len() > c.limit || c.bytes > c.maxBytes; {
+		c.remove(c.order.Back())
 	}
+}
+
+func (c *lruCache[K, V]) remove(el *list.Element) {
+	e := c.order.Remove(el).(*lruEntry[K, V])
+	delete(c.byKey, e.key)
+	c.bytes -= e.bytes
 }

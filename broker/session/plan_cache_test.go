@@ -12,17 +12,17 @@ import (
 )
 
 func TestPlanCacheEvictsLRU(t *testing.T) {
-	c := newLRU[planKey, *compiler.Query](2)
+	c := newLRU[planKey, *compiler.Query](2, 1<<20)
 	key := func(text string) planKey { return planKey{text: text} }
 	a, b := &compiler.Query{}, &compiler.Query{}
-	c.put(key("a"), a)
-	c.put(key("b"), b)
+	c.put(key("a"), a, 1)
+	c.put(key("b"), b, 1)
 	c.get(key("a"))
-	c.put(key("c"), &compiler.Query{})
+	c.put(key("c"), &compiler.Query{}, 1)
 	if c.get(key("a")) != a || c.get(key("b")) != nil {
 		t.Error("the least recently used plan was not evicted")
 	}
-	c.put(key("a"), b)
+	c.put(key("a"), b, 1)
 	if c.get(key("a")) != b || c.order.Len() != 2 || len(c.byKey) != 2 {
 		t.Error("a plan was not replaced")
 	}
@@ -32,6 +32,17 @@ func TestPlanCacheEvictsLRU(t *testing.T) {
 	}
 	if c.get(planKey{text: "a", zone: "Asia/Tokyo"}) != nil {
 		t.Error("the plan was reused for another time zone")
+	}
+}
+
+func TestCacheLimitsBytes(t *testing.T) {
+	c := newLRU[int, bool](1000, 100)
+	for i := range 10 {
+		c.put(i, true, 20)
+	}
+	c.put(10, true, 60)
+	if c.get(4) || !c.get(5) || c.get(10) || c.bytes != 100 {
+		t.Errorf("the cache holds %d entries with %d bytes", c.order.Len(), c.bytes)
 	}
 }
 

@@ -35,12 +35,15 @@ func (s *Session) Parse(text string) ([]sql.Statement, error) {
 		return stmts, nil
 	}
 	stmts, err := s.parse(text, key.pinot)
+	if err == nil && len(text) > maxParsedText {
+		err = s.resize(&s.memory.tree, sql.TreeBytes(text))
+	}
 	if err != nil {
 		s.eng.metrics.failed(err)
 		return nil, err
 	}
 	if len(text) <= maxParsedText && len(stmts) == 1 {
-		s.eng.texts.put(key, stmts)
+		putText(s.eng.texts, key, stmts)
 	}
 	return stmts, nil
 }
@@ -50,6 +53,9 @@ func (s *Session) Parse(text string) ([]sql.Statement, error) {
 func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
 	start := s.eng.now()
 	p, err := s.prepareWithCatchUp(ctx, parsed, types)
+	if err == nil {
+		err = s.resize(&s.memory.plan, p.PlanBytes)
+	}
 	if err != nil {
 		err = s.explainRowType(ctx, err)
 		s.eng.metrics.failed(err)
@@ -60,7 +66,17 @@ func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []sc
 	return p, nil
 }
 
-func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (_ *stmt.Prepared, err error) {
+func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
+	before := s.env.PlannedBytes
+	p, err := s.prepareByKind(ctx, parsed, types)
+	if err != nil {
+		return nil, err
+	}
+	p.PlanBytes = s.env.PlannedBytes - before
+	return p, nil
+}
+
+func (s *Session) prepareByKind(ctx context.Context, parsed *sql.Statement, types []schema.Type) (_ *stmt.Prepared, err error) {
 	if s.block.failed && !syntax.EndsFailedBlock(parsed.Node) {
 		return nil, inFailedBlock()
 	}
@@ -185,6 +201,7 @@ func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.
 	p.CatalogVersion, p.SystemTime = key.catalog, key.past
 	if q := s.eng.plans.get(key); q != nil && !q.Stale(s.eng.cfg.Statistics) {
 		s.eng.metrics.planHits.Inc()
+		s.env.PlannedBytes += q.Bytes
 		p.Query = q
 	} else {
 		s.eng.metrics.planMiss.Inc()
@@ -232,9 +249,27 @@ func (s *Session) Store(ctx context.Context, name string, parsed *sql.Statement,
 	if err != nil {
 		return err
 	}
+	// The statement takes over the syntax tree and the plan from the request, but keeps the text of
+	// the whole request alive.
+	tree := sql.TreeBytes(parsed.Text[parsed.Offset:parsed.End])
+	s.memory.tree, s.memory.plan = max(s.memory.tree-tree, 0), 0
+	p.TreeBytes = tree + int64(len(parsed.Text)-(parsed.End-parsed.Offset))
+	return s.store(name, p)
+}
+
+func (s *Session) store(name string, p *stmt.Prepared) error {
 	p.StoredAt = s.eng.now()
+	p.TreeBytes += entryBytes + int64(len(name))
+	if name != "" {
+		p.Charged = p.Bytes()
+	}
 	s.stored[name] = p
-	return nil
+	s.memory.statements += p.Charged
+	err := s.reserve(0)
+	if err != nil {
+		s.DropPrepared(name)
+	}
+	return err
 }
 
 // StoreEmpty stores the empty statement under a name.
@@ -242,8 +277,7 @@ func (s *Session) StoreEmpty(name string) error {
 	if err := s.checkCanStore(name); err != nil {
 		return err
 	}
-	s.stored[name] = &stmt.Prepared{StoredAt: s.eng.now()}
-	return nil
+	return s.store(name, &stmt.Prepared{})
 }
 
 // checkCanStore checks the name and the limit for a new prepared statement. It drops the previous
@@ -280,7 +314,19 @@ func (s *Session) Stored(name string) (*stmt.Prepared, error) {
 }
 
 // DropPrepared drops a prepared statement, if it exists.
-func (s *Session) DropPrepared(name string) { delete(s.stored, name) }
+func (s *Session) DropPrepared(name string) {
+	if p := s.stored[name]; p != nil {
+		s.memory.statements -= p.Charged
+		p.Charged = 0
+		delete(s.stored, name)
+	}
+}
+
+func (s *Session) dropAllPrepared() {
+	for name := range s.stored {
+		s.DropPrepared(name)
+	}
+}
 
 // prepareWithCatchUp prepares a statement. After an unknown name or a permission error, it waits
 // for this broker to catch up with the replicated log and retries, because the relevant DDL may

@@ -23,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -55,6 +56,10 @@ func ask(s *session.Session, text string) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
+	return askParsed(s, stmts)
+}
+
+func askParsed(s *session.Session, stmts []sql.Statement) (*answer, error) {
 	var a *answer
 	for i := range stmts {
 		p, err := s.Prepare(ctx, &stmts[i], nil)

@@ -210,6 +210,8 @@ func (r *Result) Close() {
 		r.session.eng.end(r.session, r.exec.Running)
 	}
 	r.session.record(r)
+	r.session.recharge(r.exec.Prepared)
+	r.session.settle()
 }
 
 func joinLimited(items []string, limit int) string {

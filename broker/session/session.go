@@ -65,16 +65,18 @@ type Session struct {
 	sequences *sessionSequences
 	audit     *auditLogger
 
-	block   blockState
-	stored  map[string]*stmt.Prepared
-	cursors *cursor.Set
-	inbox   inbox
-	changed map[string]bool // reported settings that changed since the last ParamChanges
-	running atomic.Pointer[stmt.Running]
-	// cancelPlanning cancels the planning of a short statement, which is not yet listed as running.
-	// It is nil at other times.
+	block    blockState
+	stored   map[string]*stmt.Prepared
+	cursors  *cursor.Set
+	inbox    inbox
+	channels map[string]struct{} // the channels that the session listens to
+	memory   sessionMemory
+	changed  map[string]bool // reported settings that changed since the last ParamChanges
+	running  atomic.Pointer[stmt.Running]
+	// cancelPlanning cancels the parsing or planning of a statement, which may not be listed as running
+	// yet. It is nil at other times.
 	cancelPlanning atomic.Pointer[context.CancelCauseFunc]
-	onTerminate    atomic.Pointer[func()] // ends the client's connection
+	onTerminate    atomic.Pointer[func(error)] // ends the client's connection
 	idle           idleState
 
 	// partial is the last value of the status parameter alluvium.partial that was sent to the
@@ -102,6 +104,10 @@ func (s *Session) Close() {
 	}
 	s.txn.Close()
 	s.eng.notifier.listen(s, listenChange{})
+	s.dropAllPrepared() // a stored result can keep the session reachable
+	s.inbox.close()
+	s.memory.reservation.Account.Close()
+	s.memory = sessionMemory{}
 	s.eng.unregister(s)
 }
 
@@ -182,6 +188,9 @@ func (s *Session) ReportedParams() []settings.ParamStatus {
 // clients.
 func (s *Session) set(name, value string) error {
 	if err := s.checkTransactionMode(name, value); err != nil {
+		return err
+	}
+	if err := s.reserve(settingsCopies * settings.EntryBytes(name, value)); err != nil {
 		return err
 	}
 	if err := s.settings.Set(name, value, "session"); err != nil {

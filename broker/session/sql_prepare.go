@@ -70,11 +70,12 @@ func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.Ex
 	if len(e.Params) == 0 {
 		return nil, nil
 	}
-	values, err := s.env.Evaluate(ctx, parsed, e.Params)
+	fctx, done := s.beginPlanning(ctx, "")
+	defer done()
+	values, err := s.env.Evaluate(fctx, parsed, e.Params)
 	if err != nil {
 		return nil, err
 	}
-	fctx := s.FnContext(ctx)
 	for i := range values {
 		if values[i], err = castfn.CastValue(fctx, values[i], named.ParamTypes[i]); err != nil {
 			return nil, err
@@ -95,12 +96,12 @@ func (s *Session) resolveExecute(ctx context.Context, parsed *sql.Statement, e *
 
 func (s *Session) deallocate(d *pg.DeallocateStmt) (string, error) {
 	if d.Isall || d.Name == "" {
-		clear(s.stored)
+		s.dropAllPrepared()
 		return "DEALLOCATE ALL", nil
 	}
 	if s.stored[d.Name] == nil {
 		return "", sqlerr.New(sqlerr.InvalidStatementName, "prepared statement %q does not exist", d.Name)
 	}
-	delete(s.stored, d.Name)
+	s.DropPrepared(d.Name)
 	return "DEALLOCATE", nil
 }

@@ -2,6 +2,8 @@ package session
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -41,6 +43,17 @@ type savepoint struct {
 	listens  int // number of pending subscription changes
 	locks    int // number of table locks and advisory locks acquired before the savepoint
 	deferred txn.DeferredChecks
+	bytes    int64 // memory of this savepoint and the earlier ones
+}
+
+// bytes estimates the memory of the savepoints and the pending notifications.
+func (s *blockState) bytes() int64 { return s.savepointBytes() + s.notificationBytes }
+
+func (s *blockState) savepointBytes() int64 {
+	if len(s.saves) == 0 {
+		return 0
+	}
+	return s.saves[len(s.saves)-1].bytes
 }
 
 // now returns the value of now() in Unix µs: the start of the open transaction, or the current
@@ -225,8 +238,12 @@ func (s *Session) savepoint(ctx context.Context, name string) error {
 	if err := s.txn.FlushWrites(ctx); err != nil {
 		return err
 	}
-	s.block.saves = append(s.block.saves, savepoint{name, s.settings.Clone(), s.block.onCommit.Clone(),
-		s.txn.Savepoint(), len(s.block.notes), len(s.block.on), s.txn.Locks.Load().Savepoint(), s.txn.Deferred})
+	size := entryBytes + s.settings.Bytes() + s.block.onCommit.Bytes()
+	if err := s.reserve(size); err != nil {
+		return err
+	}
+	s.block.saves = append(s.block.saves, savepoint{strings.Clone(name), s.settings.Clone(), s.block.onCommit.Clone(),
+		s.txn.Savepoint(), len(s.block.notes), len(s.block.on), s.txn.Locks.Load().Savepoint(), s.txn.Deferred, s.block.savepointBytes() + size})
 	return nil
 }
 
@@ -247,7 +264,7 @@ func (s *Session) release(name string) error {
 	if err != nil {
 		return err
 	}
-	s.block.saves = s.block.saves[:i]
+	s.block.saves = slices.Delete(s.block.saves, i, len(s.block.saves))
 	s.cursors.ReleaseSavepoint(i)
 	return nil
 }
@@ -258,7 +275,7 @@ func (s *Session) rollbackTo(name string) error {
 		return err
 	}
 	sp := s.block.saves[i]
-	s.block.saves = s.block.saves[:i+1]
+	s.block.saves = slices.Delete(s.block.saves, i+1, len(s.block.saves))
 	s.cursors.RollbackTo(i)
 	s.restore(sp.settings.Clone())
 	s.block.onCommit = sp.onCommit.Clone()

@@ -95,7 +95,7 @@ func (s *Session) discard(d *pg.DiscardStmt) (string, error) {
 		if s.txn.IsOpen() {
 			return "", sqlerr.New(sqlerr.ActiveTransaction, "DISCARD ALL cannot run inside a transaction block")
 		}
-		clear(s.stored)
+		s.dropAllPrepared()
 		s.cursors.Close("")
 		s.resetAll()
 		s.txn.Temps.Close()

@@ -56,6 +56,8 @@ type Env struct {
 	// internal names that user SQL cannot refer to. It is nil outside such a statement.
 	CTERelations func() map[string]*plan.Relation
 	Spare        ReusableBatch
+	// PlannedBytes is the total size of all plans that the session has built or found in the cache.
+	PlannedBytes int64
 
 	lookups map[lookupID]*KeyLookup
 }
@@ -81,7 +83,7 @@ type Host interface {
 	// Begin lists a statement as running, and gives it an ID, a deadline and a memory account.
 	Begin(ctx context.Context, ex *Execution, text string)
 	// BeginPlanning makes planning subject to cancellation and limits, until done is called.
-	BeginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error)
+	BeginPlanning(ctx context.Context, text string) (_ *fn.Context, done func())
 	// AcquireLock acquires a lock for the session by calling request. If wait is false, request
 	// receives a nil *locks.Wait, so it does not block on a busy lock.
 	AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error)

@@ -38,11 +38,6 @@ func (env *Env) planWith(
 	names plan.Catalog, stats plan.StatisticsOf,
 ) (*compiler.Query, error) {
 	start := env.Now()
-	ctx, done, err := env.BeginPlanning(ctx, parsed.Text[parsed.Offset:parsed.End])
-	if err != nil {
-		return nil, err
-	}
-	defer done()
 	q, err := env.compileWithTags(ctx, parsed, plan.Options{
 		Catalog: names, Dialect: env.Settings.Dialect(), SearchPath: env.Settings.SearchPath(),
 		ParamTypes: types, DefaultLimit: env.DefaultLimit(), Statistics: stats, KeepSubqueries: keepSubqueries,
@@ -50,11 +45,6 @@ func (env *Env) planWith(
 		DisabledRules: env.Settings.Parsed().DisabledRules, TableAtSnapshot: env.tableAtSnapshotFunc(parsed),
 	})
 	env.PlanSeconds.Observe(env.Now().Sub(start).Seconds())
-	// Check for cancellation explicitly, because constant folding swallows all errors, including
-	// cancellation.
-	if ctx.Err() != nil {
-		return nil, env.FnContext(ctx).Canceled()
-	}
 	return q, err
 }
 
@@ -74,7 +64,21 @@ func (env *Env) compileWithTags(ctx context.Context, parsed *sql.Statement, opt 
 
 // Compile plans a query.
 func (env *Env) Compile(ctx context.Context, parsed *sql.Statement, opt plan.Options) (*compiler.Query, error) {
-	return compiler.Prepare(env.FnContext(ctx), parsed, opt)
+	planning, done := env.BeginPlanning(ctx, parsed.Text[parsed.Offset:parsed.End])
+	defer done()
+	q, err := compiler.Prepare(planning, parsed, opt)
+	if err != nil {
+		return nil, err
+	}
+	env.PlannedBytes += q.Bytes
+	return q, nil
+}
+
+// CompileRule plans a row-level security predicate or a mask; see compiler.PrepareRule.
+func (env *Env) CompileRule(ctx context.Context, table *plan.Relation, x *plan.Restriction, masked uint32, guard plan.Guard) (*compiler.Query, error) {
+	planning, done := env.BeginPlanning(ctx, "")
+	defer done()
+	return compiler.PrepareRule(planning, table, x, masked, guard)
 }
 
 // Replan plans a query again if the catalog, the role, system_time or the table sizes have changed.
@@ -99,6 +103,7 @@ func (env *Env) ReplanWith(p *Prepared, planInto func(next *Prepared) error) err
 	}
 	p.Parsed, p.Query, p.CatalogVersion, p.SystemTime, p.Constants, p.locking = next.Parsed, next.Query,
 		next.CatalogVersion, next.SystemTime, next.Constants, next.locking
+	p.PlanBytes = next.Query.Bytes
 	return nil
 }
 

@@ -70,6 +70,11 @@ type Prepared struct {
 	// Inner is the statement within this one: the query of a cursor or of a COPY.
 	Inner *Prepared
 
+	// TreeBytes and PlanBytes estimate the memory of the syntax tree and of the plans. TreeBytes is
+	// set only for a stored statement. Charged is the part of the session's budget that a named
+	// statement holds.
+	TreeBytes, PlanBytes, Charged int64
+
 	StoredAt time.Time
 	FromSQL  bool // created by the SQL command PREPARE
 	// keyLookup marks an internal key lookup, for which RunPlan does not flush the transaction's
@@ -78,6 +83,14 @@ type Prepared struct {
 	// RedactsRows is true if the session may not read every row and column of the target table, so
 	// error messages must not include row values.
 	RedactsRows bool
+}
+
+// Bytes estimates the memory of a stored statement.
+func (p *Prepared) Bytes() int64 {
+	if p.Inner != nil { // the inner statement can be planned again on its own
+		return p.TreeBytes + max(p.PlanBytes, p.Inner.PlanBytes)
+	}
+	return p.TreeBytes + p.PlanBytes
 }
 
 // SameShape reports whether two statements have the same parameter types and result columns.
@@ -197,7 +210,7 @@ func (env *Env) Reprepare(ctx context.Context, p *Prepared) error {
 	if !SameShape(p, next) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
-	next.StoredAt, next.FromSQL = p.StoredAt, p.FromSQL
+	next.StoredAt, next.FromSQL, next.TreeBytes, next.Charged = p.StoredAt, p.FromSQL, p.TreeBytes, p.Charged
 	*p = *next
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -258,10 +259,10 @@ func (env *Env) firstRowOf(ex *Execution, q *Prepared) (*column.Batch, error) {
 }
 
 // Evaluate evaluates expressions that contain no column references.
-func (env *Env) Evaluate(ctx context.Context, parsed *sql.Statement, exprs []*pg.Node) ([]column.Value, error) {
+func (env *Env) Evaluate(ctx *fn.Context, parsed *sql.Statement, exprs []*pg.Node) ([]column.Value, error) {
 	alone := *parsed
 	alone.Node = sql.Select{Columns: exprs}.Node()
-	q, err := env.Plan(ctx, &alone, nil, true)
+	q, err := env.Plan(ctx.Context, &alone, nil, true)
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +272,7 @@ func (env *Env) Evaluate(ctx context.Context, parsed *sql.Statement, exprs []*pg
 	if q.ReadsTables() {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "a subquery in an EXECUTE parameter cannot read tables")
 	}
-	ex := &Execution{Ctx: ctx, FnCtx: env.FnContext(ctx)}
+	ex := &Execution{Ctx: ctx.Context, FnCtx: ctx}
 	root, err := q.Bind(ex.FnCtx, nil)
 	if err != nil {
 		return nil, err

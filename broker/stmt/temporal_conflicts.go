@@ -36,11 +36,9 @@ func (env *Env) SearchKeys(ctx context.Context, t *schema.Table, keys *column.Ba
 		return false, err
 	}
 	// BeginPlanning makes the search subject to cancellation and the statement timeout.
-	ctx, done, err := env.BeginPlanning(ctx, "")
-	if err != nil {
-		return false, err
-	}
+	limited, done := env.BeginPlanning(ctx, "")
 	defer done()
+	ctx = limited.Context
 	ex := &Execution{Ctx: ctx, FnCtx: env.FnContext(ctx)}
 	ex.Runner = env.NewRunner(leaf.Options{QueryID: env.Txn.NewID(), User: env.Authz.User, NoExchange: true})
 	root, err := q.Bind(ex.FnCtx, nil)

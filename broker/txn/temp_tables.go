@@ -30,10 +30,11 @@ type TempSpace struct {
 // TempTable is a temporary table. Its fields are copy-on-write, so that a rollback can restore them
 // from a shallow copy.
 type TempTable struct {
-	Table    *schema.Table
-	oid      uint32
-	Blocks   []TempBlock
-	onCommit pg.OnCommitAction
+	Table       *schema.Table
+	schemaBytes int64 // estimated memory of Table
+	oid         uint32
+	Blocks      []TempBlock
+	onCommit    pg.OnCommitAction
 	// Indexes holds the names of the table's indexes, for DROP INDEX. No index is actually built.
 	// The slice is copy-on-write.
 	Indexes []string
@@ -151,20 +152,60 @@ func (t *TempSpace) Rows(x *TempTable) func() (*column.Batch, error) {
 	}
 }
 
-// Add appends rows to x and takes ownership of them.
-func (t *TempSpace) Add(spill *resource.Spill, x *TempTable, rows *column.Batch) error {
+// TempBytes estimates the memory of the temporary objects, or that of their versions in the open
+// transaction if that is more.
+func (tx *Txn) TempBytes() int64 {
+	n := tx.Temps.memoryBytes
+	for _, x := range tx.Temps.tables {
+		n += x.definitionBytes() + int64(len(x.Blocks))*tempEntryBytes
+	}
+	for _, o := range tx.Temps.views {
+		n += viewBytes(o)
+	}
+	return max(n, tx.undoBytes)
+}
+
+// tempEntryBytes is the estimated memory of a TempTable, a TempBlock or the name of an index.
+const tempEntryBytes = 128
+
+func (x *TempTable) definitionBytes() int64 {
+	return x.schemaBytes + int64(len(x.Indexes))*tempEntryBytes
+}
+
+func (tx *Txn) setDefinition(x *TempTable, t *schema.Table) {
+	const tableBytes, columnBytes = 4 << 10, 1 << 10 // including their entries in the session's catalog
+	x.Table, x.schemaBytes = t, tableBytes
+	for i := range t.Schema.Fields {
+		x.schemaBytes += int64(columnBytes + len(t.Schema.Fields[i].Default))
+	}
+	for _, c := range t.Schema.Checks {
+		x.schemaBytes += int64(columnBytes + len(c.Expression))
+	}
+	tx.keepForUndo(x.schemaBytes)
+}
+
+// keepForUndo records that a new version of a temporary object may stay in memory until the
+// transaction ends, even if a later statement replaces it.
+func (tx *Txn) keepForUndo(bytes int64) {
+	if tx.open {
+		tx.undoBytes += bytes
+	}
+}
+
+// AddTempRows appends rows to x and takes ownership of them.
+func (tx *Txn) AddTempRows(x *TempTable, rows *column.Batch) error {
 	if rows.N == 0 {
 		return nil
 	}
-	size := BatchSize(rows)
+	t, size := &tx.Temps, BatchSize(rows)
 	b := TempBlock{rows: rows, n: rows.N, size: size}
-	if spill != nil && t.memoryBytes+size > tempMemoryBytes {
+	if tx.Spill != nil && (max(t.memoryBytes, tx.undoBytes)+size > tempMemoryBytes || tx.Reserve(size) != nil) {
 		data, err := batchcodec.Encode(rows)
 		if err != nil {
 			return err
 		}
 		if t.file == nil {
-			if t.file, err = spill.Create("temporary tables"); err != nil {
+			if t.file, err = tx.Spill.Create("temporary tables"); err != nil {
 				return err
 			}
 		}
@@ -173,9 +214,18 @@ func (t *TempSpace) Add(spill *resource.Spill, x *TempTable, rows *column.Batch)
 			return err
 		}
 	} else {
+		if err := tx.Reserve(size); err != nil {
+			return err
+		}
 		t.memoryBytes += size
+		tx.keepForUndo(size)
 	}
-	x.Blocks = append(x.Blocks[:len(x.Blocks):len(x.Blocks)], b)
+	// Versions of the table share the array of blocks. Copy it only if another version has used the
+	// next element, or else each INSERT of a transaction would keep its own copy.
+	if n := len(x.Blocks); n < cap(x.Blocks) && x.Blocks[:n+1][n].n > 0 {
+		x.Blocks = slices.Clip(x.Blocks)
+	}
+	x.Blocks = append(x.Blocks, b)
 	return nil
 }
 
@@ -218,6 +268,7 @@ func (tx *Txn) SaveTemps() {
 	if !tx.open {
 		return
 	}
+	tx.keepForUndo(int64(1+len(tx.Temps.tables)+len(tx.Temps.views)) * tempEntryBytes)
 	before := make([]TempTable, len(tx.Temps.tables))
 	tables, views := slices.Clone(tx.Temps.tables), tx.Temps.views
 	for i, x := range tables {
@@ -252,8 +303,8 @@ func (tx *Txn) AddTempTable(t *ddl.Table, onCommit pg.OnCommitAction) {
 	own := t.Schema.Clone()
 	own.AssignIDs()
 	tx.Temps.made++
-	x := &TempTable{oid: catalog.FirstTempOID + 8*tx.Temps.made, onCommit: onCommit,
-		Table: &schema.Table{Name: t.Schema.Name, Type: schema.Offline, Schema: own, Config: &schema.TableConfig{UniqueKey: t.UniqueKey()}}}
+	x := &TempTable{oid: catalog.FirstTempOID + 8*tx.Temps.made, onCommit: onCommit}
+	tx.setDefinition(x, &schema.Table{Name: t.Schema.Name, Type: schema.Offline, Schema: own, Config: &schema.TableConfig{UniqueKey: t.UniqueKey()}})
 	tx.Temps.tables = append(slices.Clone(tx.Temps.tables), x)
 	tx.Temps.version++
 }
@@ -264,7 +315,8 @@ func (tx *Txn) RedefineTemporary(x *TempTable, t *ddl.Table, blocks []TempBlock)
 	t.Schema.AssignIDs()
 	table := *x.Table
 	table.Name, table.Schema, table.Config = t.Schema.Name, t.Schema, &schema.TableConfig{UniqueKey: t.UniqueKey()}
-	x.Table, x.Blocks = &table, blocks
+	tx.setDefinition(x, &table)
+	x.Blocks = blocks
 	tx.Temps.version++
 }
 
@@ -301,7 +353,7 @@ func (tx *Txn) DeleteTempRows(draft *TempTable, deleted *RowSet) error {
 		}
 		kept := b.Where(func(i int) bool { return !numbers.ContainsInt(row + i) })
 		row += b.N
-		if err := tx.Temps.Add(tx.Spill, &next, kept); err != nil {
+		if err := tx.AddTempRows(&next, kept); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,7 @@ func (tx *Txn) ApplyTempViewDDL(cmds []*pb.Command) []*pb.Command {
 		case space == catalog.TempSchema:
 			tx.SaveTemps()
 			tx.Temps.putView(o)
+			tx.keepForUndo(viewBytes(o))
 		case id >= catalog.FirstTempID:
 			tx.SaveTemps()
 			tx.Temps.dropView(id)
@@ -33,6 +34,10 @@ func (tx *Txn) ApplyTempViewDDL(cmds []*pb.Command) []*pb.Command {
 	}
 	return others
 }
+
+// viewBytes estimates the memory of a view. The session's catalog keeps its syntax tree, which can
+// have a token for every byte.
+func viewBytes(o *pb.SQLObject) int64 { return 4<<10 + 256*int64(len(o.Definition)) }
 
 // putView adds a view, or replaces the one with its id.
 func (t *TempSpace) putView(o *pb.SQLObject) {

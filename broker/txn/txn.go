@@ -30,6 +30,8 @@ type Config struct {
 	User       string          // the author of commits
 	ReadsOnly  bool            // reject all writes
 	NewID      func() string   // returns an ID that is unique on this broker
+	// Reserve fails unless the budget of the session has room for that many more bytes.
+	Reserve func(bytes int64) error
 }
 
 // Txn holds the uncommitted work of one session, and is reused for its successive transactions.
@@ -58,9 +60,11 @@ type Txn struct {
 
 // current is the per-transaction part of Txn. It is reset when the transaction ends.
 type current struct {
-	open   bool
-	Scope  Scope
-	Writes WriteSet
+	// undoBytes bounds the memory that undoing the changes to temporary objects keeps alive.
+	undoBytes int64
+	open      bool
+	Scope     Scope
+	Writes    WriteSet
 	// buffers holds, for each table, the written rows that have not been staged yet.
 	// Buffered rows are newer than all changes in Writes.
 	buffers []*writeBuffer

@@ -5,7 +5,7 @@ import "strings"
 // Matcher evaluates a query against strings. It reuses buffers and is not safe for concurrent use.
 type Matcher struct {
 	query *Query
-	stop func() error
+	stop  func() error
 	words []string
 	seen  map[string]bool
 }

@@ -34,8 +34,8 @@ func Parse(s string) (*Query, error) {
 }
 
 type parser struct {
-	s   string
-	pos int
+	s        string
+	pos      int
 	patterns saferegexp.Compiler
 }
 

@@ -13,7 +13,8 @@ import (
 // cached data does so, releases the memory and retries. Others return the error (SQLSTATE 53200).
 type Account struct {
 	pool  *Pool
-	limit int64 // 0: limited only by the pool
+	user  string // "" if no user is responsible
+	limit int64  // 0: limited only by the pool
 	used  atomic.Int64
 	peak  atomic.Int64
 	// end cancels the statement when the pool is exhausted and picks this statement to free memory.

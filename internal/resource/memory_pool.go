@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,7 +13,8 @@ import (
 // is unlimited.
 //
 // When the pool is exhausted, the largest statement is canceled, not the one that happens to
-// allocate. Smaller statements wait for its memory.
+// allocate. Smaller statements wait for its memory. The largest statement is chosen among those of
+// the user who holds the most, so that a user cannot displace others with many small statements.
 type Pool struct {
 	size int64
 	used atomic.Int64
@@ -37,7 +39,12 @@ func NewPool(size int64) *Pool {
 // it. end must cancel the statement; the pool calls it, from any goroutine, to reclaim the
 // statement's memory. Closing done aborts a wait for memory.
 func (p *Pool) Open(done <-chan struct{}, limit int64, end func(error)) *Account {
-	a := &Account{pool: p, limit: limit, end: end, done: done}
+	return p.OpenFor("", done, limit, end)
+}
+
+// OpenFor is like Open, for memory that a user is responsible for.
+func (p *Pool) OpenFor(user string, done <-chan struct{}, limit int64, end func(error)) *Account {
+	a := &Account{pool: p, user: user, limit: limit, end: end, done: done}
 	if p != nil {
 		p.mu.Lock()
 		p.accounts[a] = struct{}{}
@@ -104,13 +111,21 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 	}
 }
 
-// largest returns a channel that is closed at the next release, and the largest account.
+// largest returns a channel that is closed at the next release, and the largest account of the user
+// who holds the most.
 func (p *Pool) largest() (<-chan struct{}, *Account) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	byUser := map[string]int64{}
+	for a := range p.accounts {
+		if a.user != "" {
+			byUser[a.user] += a.Used()
+		}
+	}
+	share := func(a *Account) int64 { return cmp.Or(byUser[a.user], a.Used()) }
 	var most *Account
 	for a := range p.accounts {
-		if most == nil || a.Used() > most.Used() {
+		if most == nil || cmp.Or(cmp.Compare(share(a), share(most)), cmp.Compare(a.Used(), most.Used())) > 0 {
 			most = a
 		}
 	}

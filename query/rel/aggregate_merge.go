@@ -156,7 +156,7 @@ func (m *mergeAgg) merger() partialMerger {
 	n := m.node
 	if n.GroupingSets == nil {
 		x := reduce.NewMerger(n.Groups, m.types, n.Aggs)
-		p := partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes, 
+		p := partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes,
 			finish: func() (*column.Batch, error) { return x.Finish(m.rt.Check) }}
 		if n.Groups > 0 {
 			p.find = x.Find

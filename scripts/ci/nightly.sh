@@ -76,6 +76,7 @@ run "optimizer oracle (30 minutes, fresh seeds)" scripts/compat/compare-postgres
 suite cluster
 run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
 run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration,grpcnotrace -count=1 -timeout 90m ./test/clustertest -long
+run "hostile statements under a memory limit of 1 GiB (one hour, fresh seed)" go test -tags integration,grpcnotrace -count=1 -timeout 90m -v ./test/clustertest -run TestHostileUser -hostile-time 1h
 
 suite services
 run "raw sketches and H3 cells compared with the Java libraries" scripts/compat/sketches/run.sh

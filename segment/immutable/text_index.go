@@ -57,4 +57,6 @@ type brokenText struct{ err error }
 
 func (b brokenText) Terms(*fulltext.Query) int { return 0 }
 
-func (b brokenText) Match(*fulltext.Query, func() error) (*roaring.Bitmap, bool, error) { return nil, false, b.err }
+func (b brokenText) Match(*fulltext.Query, func() error) (*roaring.Bitmap, bool, error) {
+	return nil, false, b.err
+}

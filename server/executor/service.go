@@ -158,7 +158,7 @@ func (s *Service) runLeaf(
 	s.sealed.Hot.Record(leaf, time.Now())
 	fctx := f.Context()
 	fctx.Context = ctx
-	fctx.Memory = s.cfg.Memory.Open(ctx.Done(), f.MemoryLimit, end)
+	fctx.Memory = s.cfg.Memory.OpenFor(f.User, ctx.Done(), f.MemoryLimit, end)
 	defer fctx.Memory.Close()
 	if err := buildJoinTables(fctx, leaf, f.BuildSides); err != nil {
 		return stats.Leaf{}, err

@@ -66,6 +66,7 @@ type standalone struct {
 	t        *testing.T
 	dir      string
 	basePort int
+	env      []string // additional environment variables
 	cmd      *exec.Cmd
 	conn     *pgconn.PgConn
 }
@@ -94,7 +95,7 @@ func (s *standalone) start() {
 		args = append(args, "--"+flag+"-addr="+s.addr(flag))
 	}
 	s.cmd = exec.Command(s.program(), args...)
-	s.cmd.Env, s.cmd.Stderr = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+Password), s.t.Output()
+	s.cmd.Env, s.cmd.Stderr = slices.Concat(os.Environ(), s.env, []string{"ALLUVIUM_ADMIN_PASSWORD=" + Password}), s.t.Output()
 	must(s.t, s.cmd.Start())
 	until(s.t, "the process accepts connections", func() (err error) {
 		s.conn, err = pgconn.Connect(s.t.Context(), fmt.Sprintf("postgres://admin:%s@%s/alluvium?sslmode=disable", Password, s.addr("pg")))

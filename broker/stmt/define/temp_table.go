@@ -182,7 +182,7 @@ func reshape(env *stmt.Env, x *txn.TempTable, fields []schema.Field) ([]txn.Temp
 			}
 			out.Cols = append(out.Cols, column.NewConst(v, b.N).Flatten())
 		}
-		if err := env.Txn.Temps.Add(env.Spill, &next, out); err != nil {
+		if err := env.Txn.AddTempRows(&next, out); err != nil {
 			return nil, err
 		}
 	}

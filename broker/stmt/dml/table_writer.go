@@ -228,7 +228,7 @@ func (w *tableWriter) stage() error {
 	}
 	w.rows, w.borrowed = nil, false
 	if w.temp != nil {
-		return w.env.Txn.Temps.Add(w.env.Spill, w.temp, rows)
+		return w.env.Txn.AddTempRows(w.temp, rows)
 	}
 	if w.op != schema.OpPut {
 		rows.Cols = append(rows.Cols, column.NewConst(column.IntValue(schema.Int32, int64(w.op)), rows.N))

@@ -17,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -175,7 +174,7 @@ func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access
 		}
 		x = &plan.Restriction{Masks: map[uint32]*plan.RowRule{masked: rule}}
 	}
-	_, err = compiler.PrepareRule(env.FnContext(ctx), &plan.Relation{Table: t}, x, masked, nil)
+	_, err = env.CompileRule(ctx, &plan.Relation{Table: t}, x, masked, nil)
 	return err
 }
 

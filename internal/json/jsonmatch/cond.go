@@ -72,7 +72,9 @@ func (Exists) Match([]byte, func() error) bool { return true }
 func (e *Equals) Match(text []byte, _ func() error) bool { return e.Values[string(text)] != e.Not }
 
 // Match implements Test.
-func (m *Matches) Match(text []byte, stop func() error) bool { return m.Pattern.Match(text, stop) != m.Not }
+func (m *Matches) Match(text []byte, stop func() error) bool {
+	return m.Pattern.Match(text, stop) != m.Not
+}
 
 // Match implements Test.
 func (r *Range) Match(text []byte, _ func() error) bool {

@@ -47,9 +47,9 @@ func Parse(s string) (*Cond, error) {
 
 // parser is a recursive-descent parser with one token of lookahead.
 type parser struct {
-	lex   lexer
-	tok   token
-	depth int
+	lex      lexer
+	tok      token
+	depth    int
 	patterns saferegexp.Compiler
 }
 

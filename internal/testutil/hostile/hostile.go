@@ -43,6 +43,17 @@ const (
 	hangTimeout = 5 * time.Minute
 )
 
+// Duration returns the value of -hostile-time.
+func Duration() time.Duration { return *duration }
+
+// Seed returns the value of -hostile-seed, or a fresh seed if only -hostile-time is set.
+func Seed() uint64 {
+	if *duration > 0 && *firstSeed == 0 {
+		return rand.Uint64()
+	}
+	return *firstSeed
+}
+
 // Round is one test pass over all entries of a registry of functions or decoders.
 type Round struct {
 	t      *testing.T
@@ -59,10 +70,7 @@ func Rounds(t *testing.T, run func(*Round)) {
 		t.Skip("the race detector changes how much is allocated")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	r := &Round{t: t, seed: *firstSeed, maxGap: maxGapFixed, failed: map[string]bool{}}
-	if *duration > 0 && r.seed == 0 {
-		r.seed = rand.Uint64()
-	}
+	r := &Round{t: t, seed: Seed(), maxGap: maxGapFixed, failed: map[string]bool{}}
 	if r.seed != 0 {
 		r.maxGap = maxGapFresh
 	}

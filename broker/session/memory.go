@@ -1,0 +1,132 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// sessionMemory is the budget for what a session holds outside its running statements. It is an
+// account in the same pool as theirs, so the pool can end the session to reclaim its memory.
+//
+// Each component of the session reports its current size, and nothing releases memory explicitly.
+// Rollbacks, DISCARD and errors therefore need no bookkeeping.
+type sessionMemory struct {
+	reservation resource.Reservation
+
+	// The current request: the client's message, its syntax tree, and the latest plan.
+	message, tree, plan int64
+	statements          int64 // named prepared statements
+	frontEnd            int64 // see Retain
+}
+
+const (
+	// freeBytes is the size up to which neither a request nor the rest of a session is charged. A
+	// session whose budget is exhausted can therefore still run DEALLOCATE.
+	freeBytes = 32 << 10
+	// entryBytes is the estimated memory of a small entry in a list or a map, such as a savepoint.
+	entryBytes = 512
+	// settingsCopies is the number of copies of the settings that a transaction keeps.
+	settingsCopies = 3
+	// releaseTimeout is how long a statement may keep its memory after the pool has canceled it.
+	releaseTimeout = 2 * time.Second
+)
+
+// openMemory opens the session's account. Its limit equals the default memory_limit.
+func (s *Session) openMemory() {
+	pool := s.eng.cfg.Memory
+	s.memory.reservation.Account = pool.OpenFor(s.opt.User, nil, pool.Size()/2, s.abort)
+	s.inbox.memory = s.memory.reservation.Account
+}
+
+// reserve ensures that the budget covers what the session holds now, and n more bytes that the
+// caller is about to add.
+func (s *Session) reserve(n int64) error {
+	m := &s.memory
+	request := m.message + m.tree + m.plan
+	if unnamed := s.stored[""]; unnamed != nil {
+		request += unnamed.Bytes()
+	}
+	state := n + m.statements + m.frontEnd + s.cursors.Bytes() + s.txn.TempBytes() + int64(len(s.channels))*entryBytes + s.block.bytes() +
+		settingsCopies*max(s.settings.Bytes(), s.block.before.Bytes(), s.block.onCommit.Bytes())
+	need := max(request-freeBytes, 0) + max(state-freeBytes, 0)
+	err := m.reservation.Set(need)
+	if limit := m.reservation.Account.Limit(); err != nil && need > limit {
+		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the session needs %s, but its limit is %s", resource.Bytes(need), resource.Bytes(limit)).
+			WithDetail("The limit covers the current request, prepared statements, cursors, settings, notifications and temporary objects.").
+			WithHint("Send shorter statements, or free memory with DEALLOCATE, CLOSE or DISCARD.")
+	}
+	return err
+}
+
+// resize sets one of the sizes in s.memory to n bytes. On failure, the size is unchanged.
+func (s *Session) resize(size *int64, n int64) error {
+	old := *size
+	*size = n
+	if n <= old {
+		s.settle()
+		return nil
+	}
+	err := s.reserve(0)
+	if err != nil {
+		*size = old
+	}
+	return err
+}
+
+// settle adjusts the reservation after the session has changed. Some growth is known only afterward,
+// such as that of a prepared statement that was planned again. If it does not fit, the session ends.
+func (s *Session) settle() {
+	if err := s.reserve(0); err != nil {
+		s.abort(err)
+	}
+}
+
+// recharge records the current size of a named prepared statement, and ignores other statements.
+func (s *Session) recharge(p *stmt.Prepared) {
+	if p.Charged > 0 {
+		s.memory.statements += p.Bytes() - p.Charged
+		p.Charged = p.Bytes()
+	}
+}
+
+// ReserveMessage charges the session for the client's message that the front end is about to read,
+// instead of the previous one.
+func (s *Session) ReserveMessage(bytes int64) error { return s.resize(&s.memory.message, bytes) }
+
+// Retain charges the session for memory that the front end holds, such as a portal.
+func (s *Session) Retain(bytes int64) error {
+	return s.resize(&s.memory.frontEnd, s.memory.frontEnd+bytes)
+}
+
+// Release undoes Retain.
+func (s *Session) Release(bytes int64) { s.memory.frontEnd -= bytes }
+
+// ParameterContext is like FnContext, but limits allocations to the session's budget. It is for
+// decoding the parameters of a statement that has not started yet.
+func (s *Session) ParameterContext(ctx context.Context) *fn.Context {
+	c := s.FnContext(ctx)
+	c.Memory = s.memory.reservation.Account
+	return c
+}
+
+// evict cancels a statement whose memory the pool needs. Only the session's goroutine can release that
+// memory, and the client can delay it by leaving a cursor open or by not reading rows. The session
+// then ends.
+func (s *Session) evict(q *stmt.Running, paused bool, why error) {
+	q.Cancel(why)
+	abortIfOpen := func() {
+		if s.eng.isRunning(q) {
+			s.abort(why)
+		}
+	}
+	if paused && s.running.Load() != q {
+		abortIfOpen()
+	} else {
+		time.AfterFunc(releaseTimeout, abortIfOpen)
+	}
+}

@@ -1,0 +1,77 @@
+package session_test
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
+)
+
+func TestSessionBudget(t *testing.T) {
+	for _, shape := range hostile.SessionShapes {
+		t.Run(shape.Name, func(t *testing.T) {
+			pool := resource.NewPool(4 << 20)
+			s := openSession(t, testengine.NewWritable(t, session.Config{Memory: pool}), session.Options{})
+			var err, ended error
+			s.OnTermination(func(why error) { ended = why })
+			text, runs := shape.Text(shape.Size/16), 0
+			for ; err == nil && ended == nil && runs < 1000; runs++ {
+				_, err = ask(s, strings.ReplaceAll(text, "@", strconv.Itoa(runs)))
+			}
+			if sqlerr.Code(err) != sqlerr.OutOfMemory && sqlerr.Code(ended) != sqlerr.OutOfMemory {
+				t.Fatalf("after %d runs: %v, want SQLSTATE 53200", runs, err)
+			}
+			if s.Close(); pool.Used() != 0 {
+				t.Errorf("%d bytes are still charged", pool.Used())
+			}
+		})
+	}
+}
+
+// fill prepares statements in s until its budget is exhausted.
+func fill(t *testing.T, s *session.Session) {
+	t.Helper()
+	for i := range 1000 {
+		if _, err := ask(s, fmt.Sprintf("PREPARE s%d AS SELECT repeat('x', 50000)", i)); err != nil {
+			return
+		}
+	}
+	t.Fatal("the budget is not exhausted")
+}
+
+func TestExhaustedSessionRecovers(t *testing.T) {
+	pool := resource.NewPool(4 << 20)
+	s := openSession(t, testengine.New(t).Engine(session.Config{Memory: pool}), session.Options{})
+	fill(t, s)
+	if mustAsk(t, s, "DEALLOCATE ALL; PREPARE p AS SELECT 1; EXECUTE p"); pool.Used() != 0 {
+		t.Errorf("%d bytes are still charged", pool.Used())
+	}
+}
+
+// The pool must reclaim memory from idle sessions, and from those of the user who holds the most.
+func TestPoolEndsIdleSessions(t *testing.T) {
+	for name, hold := range map[string]string{
+		"prepared statements": "PREPARE p AS SELECT " + strings.Repeat("repeat('x', 50000), ", 10) + "1",
+		"open cursors":        "BEGIN; DECLARE c NO SCROLL CURSOR FOR SELECT repeat('x', 1000) || i FROM generate_series(1, 200) i ORDER BY 1; MOVE c",
+	} {
+		t.Run(name, func(t *testing.T) {
+			pool := resource.NewPool(16 << 20)
+			e := testengine.New(t).Engine(session.Config{Memory: pool})
+			for i := 0; pool.Used() < 13<<20; i++ {
+				if i == 1000 {
+					t.Fatalf("the sessions hold only %d bytes", pool.Used())
+				}
+				s := openSession(t, e, session.Options{User: "guest"})
+				mustAsk(t, s, hold)
+				s.OnTermination(func(error) { s.Close() })
+			}
+			mustAsk(t, openSession(t, e, session.Options{}), "SELECT length(repeat('x', 1000000 + n::int)) FROM generate_series(1, 1) n")
+		})
+	}
+}

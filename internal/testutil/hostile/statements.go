@@ -1,0 +1,116 @@
+package hostile
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+)
+
+// Shape is a family of SQL texts whose cost grows with a size n, usually faster than their length.
+// The texts need no privileges, except that some read a table numbers(n bigint).
+type Shape struct {
+	Name string
+	// Size is the largest n worth trying.
+	Size int
+	Text func(n int) string
+}
+
+// Random returns the text for a size between a sixteenth of s.Size and s.Size.
+func (s Shape) Random(rng *rand.Rand) string { return s.Text(max(s.Size>>rng.IntN(5), 2)) }
+
+// each joins n copies of item with sep. In copy i, # stands for i and ¤ for i-1.
+func each(n int, item, sep string) string {
+	parts := make([]string, n)
+	for i := range parts {
+		parts[i] = strings.ReplaceAll(strings.ReplaceAll(item, "#", strconv.Itoa(i+1)), "¤", strconv.Itoa(i))
+	}
+	return strings.Join(parts, sep)
+}
+
+// repeated returns the shape whose text is format, with each %s replaced by n copies of an item. The
+// arguments after format are pairs of an item and a separator, as for each.
+func repeated(name string, size int, format string, items ...string) Shape {
+	return Shape{name, size, func(n int) string {
+		var args []any
+		for i := 0; i < len(items); i += 2 {
+			args = append(args, each(n, items[i], items[i+1]))
+		}
+		return fmt.Sprintf(format, args...)
+	}}
+}
+
+// sized returns the shape in whose text # stands for n.
+func sized(name string, size int, text string) Shape {
+	return Shape{name, size, func(n int) string { return strings.ReplaceAll(text, "#", strconv.Itoa(n)) }}
+}
+
+// PlanningShapes are expensive to parse or to plan.
+var PlanningShapes = []Shape{
+	repeated("wide join", 5000, "SELECT 1 FROM numbers t0, %s WHERE %s", "numbers t#", ",", "t#.n = t¤.n", " AND "),
+	repeated("cross join", 10_000, "SELECT * FROM %s", "generate_series(1, 2) t#", ","),
+	repeated("outer joins", 1900, "SELECT 1 FROM numbers t0 %s", "LEFT JOIN numbers t# USING (n)", " "),
+	repeated("join predicates", 20_000, "SELECT 1 FROM numbers a, numbers b WHERE a.n = b.n AND %s", "a.n > #", " AND "),
+	repeated("common conjuncts", 15_000, "SELECT 1 FROM numbers WHERE %[1]s OR %[1]s", "n <> #::int", " AND "),
+	repeated("chain of CTEs", 10_000, "WITH c0 AS (TABLE numbers), %s TABLE c1", "c# AS (SELECT max(a.n) n FROM c¤ a, c¤ b)", ","),
+	{"inlined depth", 200, func(n int) string {
+		return fmt.Sprintf("WITH c0 AS (TABLE numbers), %s TABLE c%d", each(n, "c# AS (SELECT n"+strings.Repeat("+1", 500)+" n FROM c¤)", ","), n)
+	}},
+	{"inlined chain", 20_000, func(n int) string {
+		return fmt.Sprintf("WITH c0 AS (TABLE numbers), %s TABLE c%d", each(n, "c# AS (TABLE c¤ LIMIT 1)", ","), n)
+	}},
+	repeated("recursive CTEs", 10_000, "WITH RECURSIVE %s SELECT 1", "c# AS (SELECT 1)", ","),
+	repeated("doubling columns", 60, "SELECT 1 FROM %s numbers %s", "(SELECT *, * FROM", " ", ") t", " "),
+	repeated("doubling views", 60, "CREATE TEMP VIEW v0 AS SELECT 1 x; %s", "CREATE TEMP VIEW v# AS SELECT a.x FROM v¤ a, v¤ b", ";"),
+	repeated("doubling expressions", 100, "SELECT %s n %s FROM numbers", "coalesce(nullif(", "", ", 1), 2)", ""),
+	repeated("nested subqueries", 120, "SELECT 1 FROM numbers t0 WHERE %s true %s", "EXISTS (SELECT FROM numbers t# WHERE t#.n = t¤.n OR", " ", ")", ""),
+	repeated("many subqueries", 5000, "SELECT %s FROM numbers a", "(SELECT max(n + #) FROM numbers WHERE n = a.n)", ","),
+	repeated("pushed predicates", 1900, "SELECT 1 FROM (%s) u WHERE %s", "TABLE numbers", " UNION ALL ", "n + 1 + 2 + 3 > #", " AND "),
+	repeated("group keys", 20_000, "SELECT DISTINCT %[1]s FROM numbers GROUP BY %[1]s", "n + #", ","),
+	repeated("windows", 10_000, "SELECT %s FROM numbers", "rank() OVER (ORDER BY n + #)", ","),
+	repeated("set functions", 10_000, "SELECT %s", "generate_series(#, #)", ","),
+	repeated("folded constants", 20_000, "SELECT ARRAY[%s]", "repeat('#', 12000)", ","),
+	repeated("slow constants", 10_000, "SELECT ARRAY[%s]", "sqrt(#e100000) > 0", ","),
+	repeated("dense tokens", 200_000, "SELECT ARRAY[%s] FROM numbers", "n+n", ","),
+	repeated("deep nesting", 100_000, "SELECT %s 1 %s", "(", "", ")", ""),
+	repeated("many commands", 30_000, "%s", "SHOW SNAPSHOT", ";"),
+	repeated("time clauses", 10_000, "SELECT 1 FROM %s", "numbers FOR SYSTEM_TIME AS OF VERSION #", ","),
+}
+
+// ExecutionShapes are short, but expensive to run.
+var ExecutionShapes = []Shape{
+	sized("JSON descent", 1_000_000,
+		`SET dialect = pinot; SELECT jsonPathExists(concat(repeat('{"k":', #), '1', repeat('}', #)), '$..absent')`),
+	sized("JSON_MATCH pattern", 1_000_000, `SELECT json_match('{"a":"' || repeat('a', #) || '"}', $$REGEXP_LIKE("$.a", '$$ || repeat('a*', 10000) || $$b')$$)`),
+	sized("JSON_MATCH negations", 30,
+		`SELECT json_match('{"a":[1,2,3]}', repeat('NOT ("$.a[*]" = 1 AND "$.a[*]" = 2 OR NOT ', #) || '"$.b" = 1' || repeat(')', #))`),
+	sized("TEXT_MATCH pattern", 1_000_000, "SELECT text_match(repeat('a', #), '/' || repeat('a*', 10000) || 'b/')"),
+	sized("TEXT_MATCH phrase", 400_000, `SELECT text_match(repeat('a ', 2 * #), '"' || repeat('a ', #) || 'b"')`),
+	sized("geometries", 30_000, "SELECT st_equals(g, g) FROM (SELECT st_geomfromtext('LINESTRING(' || string_agg(i || ' ' || i, ',') || ')') g "+
+		"FROM generate_series(1, #) i) s"),
+	sized("final values", 100_000, "SELECT count(s) FROM (SELECT stddev(1e60000 * i) s FROM generate_series(1, #) i GROUP BY i / 2) g"),
+	sized("window values", 100_000, "SELECT count(s) FROM (SELECT stddev(1e60000 * i) OVER (ORDER BY i ROWS 1 PRECEDING) s FROM generate_series(1, #) i) g"),
+	sized("slow rows", 100_000, "SELECT count(sqrt(i * 1e100000)) FROM generate_series(1, #) i"),
+	sized("cached patterns", 1000, "SELECT count(*) FROM generate_series(1, #) i WHERE 'a' ~ (repeat('a{250}', 300) || i)"),
+	sized("EXECUTE argument", 1<<40, "PREPARE p(bigint) AS SELECT $1; EXECUTE p((SELECT count(*) FROM generate_series(1, #)))"),
+	sized("wide aggregate", 100_000, "SELECT length(string_agg(repeat('x', 100000), '')) FROM generate_series(1, #)"),
+	sized("wide sort", 100_000, "SELECT count(x) FROM (SELECT repeat('x', 100000) || i x FROM generate_series(1, #) i ORDER BY 1 OFFSET 1) s"),
+	sized("wide window", 100_000, "SELECT max(length(m)) FROM (SELECT max(repeat('x', 1000000 / i / i)) OVER (ORDER BY i) m FROM generate_series(1, #) i) s"),
+	sized("subquery cache", 20_000,
+		"SELECT sum(length((SELECT repeat('a', 300000) || j FROM generate_series(i, i + 1) j ORDER BY j LIMIT 1))) FROM generate_series(1, #) i"),
+}
+
+// SessionShapes leave memory behind in the session. A client can run each text many times, with a
+// different number in place of @.
+var SessionShapes = []Shape{
+	{"prepared statements", 1_000_000, func(n int) string { return "PREPARE s@ AS SELECT '" + strings.Repeat("a", n) + "'" }},
+	repeated("prepared plans", 100, "PREPARE s@ AS SELECT %s", "repeat('#', 20000)", ","),
+	repeated("cursors", 100, "DECLARE c@ CURSOR WITH HOLD FOR SELECT %s", "repeat('#', 2000)", ","),
+	sized("open queries", 1000, "BEGIN; DECLARE c@ CURSOR FOR SELECT repeat('x', 10000) || i FROM generate_series(1, #) i ORDER BY 1; MOVE c@"),
+	sized("settings", 1000, "SELECT count(set_config('s@.n' || i, repeat('x', 10000), false)) FROM generate_series(1, #) i"),
+	sized("savepoints", 1_000_000, "BEGIN; SELECT set_config('a.b', repeat('x', #), false) IS NULL; SAVEPOINT s"),
+	sized("notifications", 1000, "BEGIN; SELECT count(pg_notify('c@', repeat('x', 7000) || i)) FROM generate_series(1, #) i"),
+	repeated("channels", 2000, "%s", "LISTEN c@_#", ";"),
+	repeated("temporary tables", 1000, "CREATE TEMP TABLE t@ (%s)", "c# int", ","),
+	{"temporary views", 20_000, func(n int) string { return "CREATE TEMP VIEW v@ AS SELECT '" + strings.Repeat("a", n) + "' a" }},
+}

@@ -1,0 +1,161 @@
+//go:build integration
+
+package clustertest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
+)
+
+const (
+	// containerBytes is the memory at which a container's kernel would kill the process.
+	containerBytes = 1 << 30
+	// stallTimeout is how long a statement with a timeout of a second may take on a busy machine.
+	stallTimeout = time.Minute
+)
+
+// TestHostileUser lets a user without privileges attack a process from several connections, while
+// another user runs small queries. It runs only with -hostile-time.
+func TestHostileUser(t *testing.T) {
+	if hostile.Duration() == 0 {
+		t.Skip("needs -hostile-time")
+	}
+	// In a container, the process gives nine tenths of the limit to the Go runtime.
+	s := &standalone{t: t, dir: t.TempDir(), basePort: reservePorts(t), env: []string{fmt.Sprint("GOMEMLIMIT=", containerBytes*9/10)}}
+	must(t, os.MkdirAll(s.files(), 0o750))
+	t.Cleanup(s.kill)
+	s.start()
+	for _, sql := range []string{
+		"CREATE TABLE numbers (n bigint)", "INSERT INTO numbers SELECT generate_series(1, 10000)", "GRANT SELECT ON numbers TO PUBLIC",
+		"CREATE USER guest PASSWORD '" + Password + "'", "CREATE USER customer PASSWORD '" + Password + "'",
+		"ALTER ROLE guest SET statement_timeout = '1s'",
+	} {
+		_, err := s.ask(t.Context(), sql)
+		must(t, err)
+	}
+
+	seed := hostile.Seed()
+	t.Logf("replay with -hostile-seed %d", seed)
+	a := &attack{standalone: s, running: map[int]string{}}
+	work := []func(context.Context){a.watchMemory, a.runSmallQueries}
+	for i := range 4 {
+		work = append(work, func(ctx context.Context) { a.runShapes(ctx, i, rand.New(rand.NewPCG(seed, uint64(i)))) })
+	}
+	stop := background(t, work...)
+	for start := time.Now(); time.Since(start) < hostile.Duration() && !t.Failed(); {
+		time.Sleep(100 * time.Millisecond)
+	}
+	stop()
+	t.Logf("%d attacks, %d small queries, at most %d MiB", a.attacks, a.queries, a.peakBytes>>20)
+}
+
+// attack is the state of TestHostileUser.
+type attack struct {
+	*standalone
+	queries, peakBytes int // each is written by one goroutine
+
+	mu      sync.Mutex
+	running map[int]string // the shape that each attacker is running
+	attacks int
+}
+
+// fail reports an error, unless it is due to the end of the test.
+func (a *attack) fail(ctx context.Context, format string, args ...any) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if ctx.Err() == nil {
+		a.t.Errorf("%.500s\n\trunning: %v", fmt.Sprintf(format, args...), a.running)
+	}
+}
+
+func (a *attack) login(ctx context.Context, user string) (*pgconn.PgConn, error) {
+	return pgconn.Connect(ctx, fmt.Sprintf("postgres://%s:%s@%s/alluvium?sslmode=disable", user, Password, a.addr("pg")))
+}
+
+func (a *attack) watchMemory(ctx context.Context) {
+	for retry.Sleep(ctx, 20*time.Millisecond) {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", a.cmd.Process.Pid))
+		_, rest, alive := strings.Cut(string(status), "RssAnon:")
+		var kilobytes int
+		if _, scanErr := fmt.Sscan(rest, &kilobytes); !alive || scanErr != nil {
+			a.fail(ctx, "the process has ended: %v", cmp.Or(err, scanErr))
+			return
+		}
+		if a.peakBytes = max(a.peakBytes, kilobytes<<10); a.peakBytes > containerBytes {
+			a.fail(ctx, "the process uses %d MiB", a.peakBytes>>20)
+			return
+		}
+	}
+}
+
+func (a *attack) runSmallQueries(ctx context.Context) {
+	conn, err := a.login(ctx, "customer")
+	for err == nil && retry.Sleep(ctx, 20*time.Millisecond) {
+		a.queries++
+		err = execWithin(ctx, conn, fmt.Sprintf("SELECT n %% 10, count(*) FROM numbers WHERE n > %d GROUP BY 1 ORDER BY 1", a.queries%5000))
+	}
+	a.fail(ctx, "another user's query failed: %v", err)
+}
+
+func execWithin(ctx context.Context, conn *pgconn.PgConn, sql string) error {
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
+	defer cancel()
+	return conn.Exec(ctx, sql).Close()
+}
+
+// runShapes runs random shapes. It keeps the connections open, so that their sessions fill the memory
+// that all sessions share.
+func (a *attack) runShapes(ctx context.Context, attacker int, rng *rand.Rand) {
+	const maxIdle = 20
+	shapes := slices.Concat(hostile.PlanningShapes, hostile.ExecutionShapes, hostile.SessionShapes)
+	for n, idle := 0, [maxIdle]*pgconn.PgConn{}; ctx.Err() == nil; n++ {
+		conn, err := a.login(ctx, "guest")
+		if err != nil {
+			a.fail(ctx, "login: %v", err)
+			return
+		}
+		if old := idle[n%maxIdle]; old != nil {
+			old.Close(ctx)
+		}
+		idle[n%maxIdle] = conn
+		shape := shapes[rng.IntN(len(shapes))]
+		text := shape.Random(rng)
+		a.mu.Lock()
+		a.running[attacker] = fmt.Sprintf("%s (%d bytes)", shape.Name, len(text))
+		a.attacks++
+		a.mu.Unlock()
+		if err := runShape(ctx, conn, text); err != nil {
+			a.fail(ctx, "%s: %v", shape.Name, err)
+		}
+	}
+}
+
+// runShape runs a text once, or repeatedly for a second if it has a placeholder for a number. The
+// process may reject the text or end the session, but must respond, and must not report a bug.
+func runShape(ctx context.Context, conn *pgconn.PgConn, text string) error {
+	err := execWithin(ctx, conn, strings.ReplaceAll(text, "@", "0"))
+	for i, start := 1, time.Now(); err == nil && strings.Contains(text, "@") && time.Since(start) < time.Second; i++ {
+		err = execWithin(ctx, conn, strings.ReplaceAll(text, "@", strconv.Itoa(i)))
+	}
+	var rejected *pgconn.PgError
+	if errors.As(err, &rejected) && (rejected.Code == sqlerr.InternalError || rejected.Code == sqlerr.SyntaxError) || pgconn.Timeout(err) {
+		return err
+	}
+	return nil
+}

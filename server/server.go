@@ -74,6 +74,8 @@ type Server struct {
 	// wiped is the number of the last wipe job (erasure of purged rows from disk) that this server
 	// has completed.
 	wiped atomic.Uint64
+	// hasLeader is true if a leader answered the last heartbeat.
+	hasLeader atomic.Bool
 
 	// The fields below are owned by Start and then by the reconcile loop.
 	clusterID string
@@ -89,12 +91,18 @@ func New(cfg Config) (*Server, error) {
 	}
 	cfg.setDefaults()
 	view := clusterview.New(cfg.Instance.Id, cfg.Logger)
-	cfg.FS = crypt.FS(cfg.Keys, cfg.FS, encryptionRule(cfg.DataDir, view))
+	arenaDir := ""
+	if cfg.FS == vfs.OS && cfg.Keys == nil {
+		// Spill to files only on the plain OS file system. Arena files bypass cfg.FS, so they would
+		// not be encrypted.
+		arenaDir = cfg.DataDir
+	}
+	cfg.FS = crypt.FS(cfg.Keys, cfg.Disk.FS(cfg.FS), encryptionRule(cfg.DataDir, view))
 	ctx, cancel := context.WithCancel(context.Background())
 	encoding.SetStringCacheLimit(stringCacheBytes(cfg.engine(nil).CacheBytes))
 	scheduler := resource.NewCPUScheduler(resource.Cores())
 	env := instance.NewEnv(ctx, instance.Config{
-		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
+		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Disk: cfg.Disk, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
 		Meter: cfg.Meter, View: view, Log: cfg.Logger.With("instance", cfg.Instance.Id),
 	}, metrics.New(cfg.Registerer))
 	s := &Server{
@@ -110,11 +118,7 @@ func New(cfg Config) (*Server, error) {
 
 	s.segments = segstore.NewSet()
 	s.segments.Memory.Limit.Store(cfg.MaxConsumingBytes)
-	arenaDir := ""
-	if cfg.FS == vfs.OS {
-		// Spill to files only on the plain OS file system. Arena files bypass cfg.FS, so they would
-		// not be encrypted.
-		arenaDir = cfg.DataDir
+	if arenaDir != "" {
 		s.segments.Memory.Arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: arenaDir}
 	}
 	s.peers = peer.NewPool(env, api.DialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))
@@ -199,6 +203,13 @@ func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 
 // Cancel cancels the running fragments of a query and reports whether there were any.
 func (s *Server) Cancel(queryID string) bool { return s.fragments.Cancel(queryID) }
+
+// Progress reports how current this server's stream partitions and cluster state are. It never fails.
+func (s *Server) Progress(context.Context) (*pb.ProgressResponse, error) {
+	res := &pb.ProgressResponse{HasLeader: s.hasLeader.Load(), AppliedIndex: s.env.View.State().Index}
+	res.Lagging, res.Fed = s.consumers.Progress()
+	return res, nil
+}
 
 // StreamOffsets resolves positions in a table's stream for the controllers.
 func (s *Server) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {

@@ -241,6 +241,14 @@ func ConstantBytes(cols []*column.Vector) (n int) {
 	return n
 }
 
+// ValueBytes estimates the size of the variable-length data and array elements of v.
+func ValueBytes(v column.Value) int {
+	if v.List != nil {
+		return 8*v.List.N + ResultBytes(v.List)
+	}
+	return len(v.B)
+}
+
 // TrackGrowth accounts for a vector that is being built, doubling the reservation whenever the vector
 // outgrows it.
 func (c *Call) TrackGrowth(list *column.Vector) error {

@@ -43,8 +43,10 @@ func retryChange(ctx context.Context, env *stmt.Env, ex *stmt.Execution, once fu
 			return err
 		}
 		// The controller can report a conflict before this broker has received the other change.
-		if env.CatchUp != nil && env.CatchUp(stmt.CatchUpDefinitions) != nil {
-			return err
+		if env.CatchUp != nil {
+			if _, failure := env.CatchUp(stmt.CatchUpDefinitions); failure != nil {
+				return err
+			}
 		}
 		if env.Txn.SharedVersion() != version && lostRaces < maxLostRaces {
 			lostRaces++

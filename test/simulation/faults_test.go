@@ -134,8 +134,9 @@ func (c *cluster) slowDisk(m *machine, delay func(isSync bool) time.Duration, ha
 	began, end := time.Now(), m.disk.slowDown(delay)
 	return func() {
 		defer end()
-		if health, ready := m.node.Health(); hangs && ready && time.Since(began) > diskDetectionTime {
-			c.t.Errorf("%s is ready although its disk has hung for %v; health: %q", m.name, time.Since(began), health)
+		health, ready := m.node.Health()
+		if reported := health[m.role+": disk"] != ""; hangs && (ready || !reported) && time.Since(began) > diskDetectionTime {
+			c.t.Errorf("the disk of %s has hung for %v, but its readiness is %t and its health %q", m.name, time.Since(began), ready, health)
 		}
 	}
 }

@@ -144,3 +144,32 @@ func TestBoundaryUnderPolicies(t *testing.T) {
 		t.Errorf("a boundary under a policy: %s", got)
 	}
 }
+
+// A dump reads masks as security labels. Executing them again must hide the same values.
+func TestMasksSurviveDump(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	admin := login(t, n, "admin")
+	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'", `CREATE ROLE "Audit"`,
+		"CREATE TABLE pay AS SELECT 0 AS gone, 4711 AS old, 'secret' AS note, 5 AS pin", "GRANT SELECT ON pay TO ann",
+		`CREATE MASK "Thousands" ON pay (old) TO ann EXCEPT "Audit" AS (old / 1000)`, "CREATE MASK short ON pay (note) AS TRUNCATE 2",
+		"CREATE MASK hidden ON pay (pin) AS NULL", "ALTER TABLE pay RENAME old TO amount", "ALTER TABLE pay DROP gone")
+	const dump = `SELECT string_agg(format('SECURITY LABEL FOR %I ON COLUMN pay.%I IS %L', provider, attname, label), '; ' ORDER BY provider)
+		FROM pg_seclabels JOIN pg_attribute ON attrelid = objoid AND attnum = objsubid`
+	labels := answer(admin, dump)
+	run(t, admin, `DROP MASK "Thousands" ON pay`, "DROP MASK short ON pay", "DROP MASK hidden ON pay", labels)
+	if again := answer(admin, dump); again != labels {
+		t.Errorf("dumped %s, and after restoring that %s", labels, again)
+	}
+	ann := login(t, n, "ann")
+	awaitAnswer(t, ann, "SELECT concat(amount, note, pin) FROM pay", "4se")
+	for statement, want := range map[string]string{
+		`SECURITY LABEL FOR "mask:m" ON COLUMN pay.pin IS 'AS NULL'`:                 "ERROR 42501",
+		`SECURITY LABEL FOR "mask:m" ON COLUMN pay.pin IS 'AS NULL; DROP TABLE pay'`: "ERROR 22023",
+		`SECURITY LABEL FOR selinux ON TABLE pay IS 'x'`:                             "ERROR 0A000",
+	} {
+		if got := answer(ann, statement); got != want {
+			t.Errorf("%s: got %s, want %s", statement, got, want)
+		}
+	}
+}

@@ -52,8 +52,8 @@ var emptyRelations = []struct{ reason, pgCatalog, informationSchema string }{
 		pgCatalog: "pg_prepared_xacts",
 	},
 	{
-		reason:    "Alluvium has no security labels.",
-		pgCatalog: "pg_seclabel pg_seclabels pg_shseclabel",
+		reason:    "Roles, databases and tablespaces cannot have security labels.",
+		pgCatalog: "pg_shseclabel",
 	},
 	{
 		reason:    "Roles, databases and tablespaces cannot have comments.",

@@ -48,6 +48,8 @@ var tableRelations = map[string]func(*Catalog, *snapshot, *relationDef) *column.
 	"pg_catalog.pg_default_acl":     defaultACLRows,
 	"pg_catalog.pg_policy":          policyRows,
 	"pg_catalog.pg_policies":        policiesRows,
+	"pg_catalog.pg_seclabel":        maskLabelRows,
+	"pg_catalog.pg_seclabels":       maskLabelRows,
 	"system.masks":                  maskRows,
 
 	"pg_catalog.pg_opclass":           operatorClassRows,

@@ -110,3 +110,42 @@ func maskRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	})
 	return r.Done(nil)
 }
+
+// MaskProviderPrefix, followed by the name of a mask, is the provider of the security label as which the
+// catalog lists the mask. The label is the part of CREATE MASK that follows the column. Without these labels,
+// a dump would restore the grants on a column but not its masks.
+const MaskProviderPrefix = "mask:"
+
+// maskLabelRows fills pg_seclabel and pg_seclabels.
+func maskLabelRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	columns := []string{"objoid", "classoid", "objsubid", "provider", "label", "objtype", "objnamespace", "objname"}
+	if d.Name == "pg_seclabel" {
+		columns = columns[:5]
+	}
+	r := newRowset(d, columns...)
+	s.eachPolicy(true, func(e *entry, p *access.Policy) {
+		i := e.table.Schema.IndexID(p.Mask.Column)
+		if i < 0 {
+			return // the column has been dropped
+		}
+		mask := *p.Mask
+		mask.SQL = s.policySQL(p, mask.SQL, e.table, nil)
+		label := roleClause("TO", p.Roles) + roleClause("EXCEPT", p.Except) + "AS " + mask.String()
+		namespace, _ := s.namespaceOID(e.namespace)
+		name := visibleName(e.namespace, e.name, []string{schema.PublicSchema}) + "." + e.table.Schema.Fields[i].Name
+		r.Add([]any{e.oid, oidPgClass, i + 1, MaskProviderPrefix + p.Name, label, "column", namespace, name}[:len(columns)]...)
+	})
+	return r.Done(nil)
+}
+
+// roleClause returns a keyword, a list of roles and a space, or "" if there are no roles.
+func roleClause(keyword string, roles []string) string {
+	if len(roles) == 0 {
+		return ""
+	}
+	quoted := make([]string, len(roles))
+	for i, role := range roles {
+		quoted[i] = pgtype.QuoteIdent(role)
+	}
+	return keyword + " " + strings.Join(quoted, ", ") + " "
+}

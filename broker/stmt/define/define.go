@@ -78,6 +78,8 @@ func HandlerOf(n *pg.Node) Handler {
 		return grant.CreatePolicy
 	case *pg.Node_AlterPolicyStmt:
 		return grant.AlterPolicy
+	case *pg.Node_SecLabelStmt:
+		return grant.SecurityLabel
 	}
 	return nil
 }

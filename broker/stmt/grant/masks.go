@@ -2,6 +2,7 @@ package grant
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,12 +11,14 @@ import (
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/security/access"
 )
@@ -35,12 +38,35 @@ func (m maskCommand) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execut
 	if ex.Tag = m.Name; m.Name == "DROP MASK" {
 		return dropMask(env, ex, m.Command)
 	}
-	return createMask(env, ex, m.Command)
+	return createMask(ex.Ctx, env, ex, m.Command)
+}
+
+// SecurityLabel executes SECURITY LABEL. The only labels are masks, in the form in which pg_dump reads them
+// from the catalog (see catalog.MaskProviderPrefix).
+func SecurityLabel(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "SECURITY LABEL"
+	label := p.Parsed.Node.GetSecLabelStmt()
+	name, isMask := strings.CutPrefix(label.Provider, catalog.MaskProviderPrefix)
+	if !isMask || label.Objtype != pg.ObjectType_OBJECT_COLUMN {
+		return tag, sqlerr.Unsupported("a security label other than a column mask")
+	}
+	parts := syntax.NameParts(label.Object)
+	if len(parts) < 2 {
+		return tag, sqlerr.New(sqlerr.SyntaxError, "column name must be qualified")
+	}
+	text := fmt.Sprintf("CREATE MASK %s ON t (%s) %s", pgtype.QuoteIdent(name), pgtype.QuoteIdent(parts[len(parts)-1]), label.Label)
+	parsed, err := sql.Parse(text, false)
+	if err != nil || len(parsed) != 1 || parsed[0].Command == nil {
+		return tag, sqlerr.New(sqlerr.InvalidParameter, "%q is not a valid mask", label.Label).
+			WithHint("The label is the part of CREATE MASK that follows the column. To remove a mask, use DROP MASK.")
+	}
+	parsed[0].Command.Table = syntax.RangeVarOf(parts[:len(parts)-1])
+	return tag, createMask(ctx, env, ex, parsed[0].Command)
 }
 
 // createMask executes CREATE MASK.
-func createMask(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
-	t, err := findPolicyTable(ex.Ctx, env, c.Table)
+func createMask(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
+	t, err := findPolicyTable(ctx, env, c.Table)
 	if err != nil {
 		return err
 	}
@@ -65,7 +91,7 @@ func createMask(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if p.Mask.Kind == access.MaskHash {
 		p.Mask.Salt = newSalt(env)
 	}
-	return putPolicy(ex.Ctx, env, ex, t, nil, &catalog.PolicyDefinition{Policy: p}, authz.MaskText(&p, t.table, true))
+	return putPolicy(ctx, env, ex, t, nil, &catalog.PolicyDefinition{Policy: p}, authz.MaskText(&p, t.table, true))
 }
 
 // newSalt returns the salt for a hash mask. Masks that administrators create share one salt, so

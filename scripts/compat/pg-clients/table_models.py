@@ -65,7 +65,7 @@ def summarize(conn):
 
 
 def definitions(conn):
-    return [conn.execute(f"SHOW CREATE TABLE {table}").fetchall() for table in TABLES]
+    return [conn.execute(query).fetchall() for query in ["TABLE system.masks", *(f"SHOW CREATE TABLE {table}" for table in TABLES)]]
 
 
 def create_tables(conn, work):
@@ -81,6 +81,7 @@ def create_tables(conn, work):
     conn.execute("CREATE TABLE model_loaded (id int, v text)")
     subprocess.run([binary, "ingest", "--controller", f"http://127.0.0.1:{controller}", "--table", "model_loaded", csv], check=True, capture_output=True)
     conn.execute("INSERT INTO model_loaded VALUES (-1, 'written')")
+    conn.execute("CREATE MASK short ON model_loaded (v) AS TRUNCATE 2")
     (pages,) = conn.execute("SELECT relpages FROM pg_class WHERE relname = 'model_loaded'").fetchone()
     assert pages >= PARALLEL_PAGES, f"the loaded table has only {pages} pages"
 

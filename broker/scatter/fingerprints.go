@@ -4,16 +4,17 @@ import (
 	"bufio"
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"hash/maphash"
 	"io"
 	"math"
 	"slices"
 	"sort"
+	"strconv"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // fingerprint is a 128-bit hash of a row. Even among billions of rows, a collision is far less likely
@@ -39,8 +40,8 @@ func (h *rowHasher) of(b *column.Batch, i int) fingerprint {
 	return fingerprint{maphash.Bytes(fingerprintSeeds[0], h.row), maphash.Bytes(fingerprintSeeds[1], h.row)}
 }
 
-// appendIdentity is like kernel.AppendKey, but also tells apart values that are equal and print
-// differently, such as 1.0 and 1.00.
+// appendIdentity appends a self-delimiting encoding of row i of v. Unlike a grouping key, it tells apart
+// values that are equal but print differently, such as 1.0 and 1.00.
 func appendIdentity(dst []byte, v *column.Vector, i int) []byte {
 	if v.Const {
 		i = 0
@@ -48,30 +49,42 @@ func appendIdentity(dst []byte, v *column.Vector, i int) []byte {
 	if v.Nulls.Get(i) {
 		return append(dst, 0)
 	}
+	dst = append(dst, 1)
 	switch v.Kind() {
-	case schema.KindBytes:
-		return append(binary.AppendUvarint(append(dst, 1), uint64(len(v.Bytes(i)))), v.Bytes(i)...)
+	case schema.KindBool:
+		return strconv.AppendBool(dst, v.Bools[i])
+	case schema.KindInt32:
+		return appendWords(dst, uint64(v.Int32s[i]))
+	case schema.KindInt64:
+		return appendWords(dst, uint64(v.Int64s[i]))
+	case schema.KindFloat32:
+		return appendWords(dst, uint64(math.Float32bits(v.Float32s[i])))
+	case schema.KindFloat64:
+		return appendWords(dst, math.Float64bits(v.Float64s[i]))
+	case schema.KindDecimal:
+		if d := v.Decimals[i]; !d.IsWide() {
+			return appendWords(append(dst, 0, d.Scale), uint64(d.Coef.Hi), d.Coef.Lo)
+		}
+		n := v.Numeric(i)
+		return fmt.Appendf(append(dst, 1), "%x %d %d;", n.Coef, n.Scale, n.Infinity)
+	case schema.KindInterval:
+		x := v.Intervals[i]
+		return appendWords(dst, uint64(x.Months), uint64(x.Days), uint64(x.Micros))
 	case schema.KindList:
-		dst = binary.AppendUvarint(append(dst, 1), uint64(v.Offsets[i+1]-v.Offsets[i]))
+		dst = appendWords(dst, uint64(v.Offsets[i+1]-v.Offsets[i]))
 		for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
 			dst = appendIdentity(dst, v.Elems, int(k))
 		}
 		return dst
-	case schema.KindFloat32:
-		return binary.LittleEndian.AppendUint32(append(dst, 1), math.Float32bits(v.Float32s[i]))
-	case schema.KindFloat64:
-		return binary.LittleEndian.AppendUint64(append(dst, 1), math.Float64bits(v.Float64s[i]))
-	case schema.KindDecimal:
-		scale := int(v.Decimals[i].Scale)
-		if v.Decimals[i].IsWide() {
-			scale = v.Numeric(i).Scale
-		}
-		return binary.AppendVarint(kernel.AppendKey(dst, v, i), int64(scale))
-	case schema.KindInterval:
-		dst = binary.AppendVarint(kernel.AppendKey(dst, v, i), int64(v.Intervals[i].Months))
-		return binary.AppendVarint(dst, int64(v.Intervals[i].Days))
 	}
-	return kernel.AppendKey(dst, v, i)
+	return append(appendWords(dst, uint64(len(v.Bytes(i)))), v.Bytes(i)...)
+}
+
+func appendWords(dst []byte, words ...uint64) []byte {
+	for _, w := range words {
+		dst = binary.LittleEndian.AppendUint64(dst, w)
+	}
+	return dst
 }
 
 // fingerprintLog is a list of fingerprints that needs little memory until it is loaded.
@@ -86,7 +99,7 @@ func (l *fingerprintLog) add(b *column.Batch) error {
 	l.log.tail = slices.Grow(l.log.tail, b.N*fingerprintBytes)
 	for i := range b.N {
 		f := l.of(b, i)
-		l.log.tail = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(l.log.tail, f[0]), f[1])
+		l.log.tail = appendWords(l.log.tail, f[0], f[1])
 	}
 	l.n += b.N
 	return l.log.spillIfFull()

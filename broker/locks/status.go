@@ -69,3 +69,11 @@ func modeOf(l *pb.Lock) clusterstate.TableLockMode {
 	}
 	return clusterstate.Exclusive
 }
+
+// Count returns the number of table locks and advisory locks that the session holds. h may be nil.
+func (h *Holder) Count() int {
+	if h == nil || h.listed.Load() == nil {
+		return 0
+	}
+	return len(h.listed.Load().held)
+}

@@ -212,6 +212,10 @@ func addPlanDetails(env *stmt.Env, ex *stmt.Execution, ep *explainPlan, extra pl
 // setResult formats a plan as the rows of ex.
 func (ep *explainPlan) setResult(ex *stmt.Execution, p *stmt.Prepared, tree *planprint.Explained, tail []string) error {
 	ex.Tag, ex.Columns = "EXPLAIN", p.Columns
+	const bytesPerLevel = 128 // JSON indents several lines per operator, and the text is copied
+	if err := ex.Memory.Reserve(bytesPerLevel * tree.Indentation(0)); err != nil {
+		return err
+	}
 	text, err := ep.print(tree, tail)
 	if err != nil {
 		return err

@@ -266,6 +266,9 @@ func (f sessionFuncs) AdvisoryLock(ctx context.Context, l fn.AdvisoryLock, wait 
 		return false, sqlerr.Unsupported("a session-level advisory lock over HTTP").
 			WithHint("An HTTP session ends with its request. Use pg_advisory_xact_lock, or connect with the PostgreSQL protocol.")
 	}
+	if err := f.s.reserve(entryBytes); err != nil {
+		return false, err
+	}
 	return f.s.acquireLock(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) {
 		return h.LockAdvisory(ctx, advisoryOf(l), l.Transaction, w)
 	})

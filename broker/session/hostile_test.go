@@ -54,7 +54,8 @@ func TestHostileStatements(t *testing.T) {
 			if hostile.Duration() > 0 {
 				size, timeout = shape.Size, "1s" // long enough to reach the later passes
 			}
-			stmts, err := s.Parse(shape.Text(size)) // without the timeout, which would end most shapes here
+			mustAsk(t, s, "SET statement_timeout = '1s'") // the short timeout would end most shapes in the parser
+			stmts, err := s.Parse(shape.Text(size))
 			start := testutil.CPUTime()
 			if mustAsk(t, s, "SET statement_timeout = '"+timeout+"'"); err == nil {
 				_, err = askParsed(s, stmts)

@@ -51,7 +51,8 @@ func (s *Session) reserve(n int64) error {
 	if unnamed := s.stored[""]; unnamed != nil {
 		request += unnamed.Bytes()
 	}
-	state := n + m.statements + m.frontEnd + s.cursors.Bytes() + s.txn.TempBytes() + int64(len(s.channels))*entryBytes + s.block.bytes() +
+	state := n + m.statements + m.frontEnd + s.cursors.Bytes() + s.txn.TempBytes() + s.block.bytes() +
+		entryBytes*int64(len(s.channels)+s.txn.Locks.Load().Count()) +
 		settingsCopies*max(s.settings.Bytes(), s.block.before.Bytes(), s.block.onCommit.Bytes())
 	need := max(request-freeBytes, 0) + max(state-freeBytes, 0)
 	err := m.reservation.Set(need)

@@ -131,6 +131,9 @@ func (b *builder) CompileAll(exprs []plan.Expr) ([]*eval.Program, error) {
 
 // Build creates the operator for n, instrumented if Env.OnDone is set.
 func (b *builder) Build(n plan.Node) (operator, error) {
+	if err := b.q.Check(); err != nil { // building a deep plan takes quadratic time
+		return nil, err
+	}
 	if b.replays(n) {
 		return b.replay(n)
 	}

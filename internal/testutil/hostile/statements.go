@@ -49,8 +49,9 @@ func sized(name string, size int, text string) Shape {
 var PlanningShapes = []Shape{
 	repeated("wide join", 5000, "SELECT 1 FROM numbers t0, %s WHERE %s", "numbers t#", ",", "t#.n = t¤.n", " AND "),
 	repeated("cross join", 10_000, "SELECT * FROM %s", "generate_series(1, 2) t#", ","),
+	repeated("deep EXPLAIN", 1900, "EXPLAIN (FORMAT json) %s", "SELECT # FROM numbers", " EXCEPT "),
 	repeated("outer joins", 1900, "SELECT 1 FROM numbers t0 %s", "LEFT JOIN numbers t# USING (n)", " "),
-	repeated("join predicates", 20_000, "SELECT 1 FROM numbers a, numbers b WHERE a.n = b.n AND %s", "a.n > #", " AND "),
+	repeated("join predicates", 20_000, "SELECT 1 FROM numbers a, numbers b WHERE a.n = b.n AND %s", "(a.n > #)", " AND "),
 	repeated("common conjuncts", 15_000, "SELECT 1 FROM numbers WHERE %[1]s OR %[1]s", "n <> #::int", " AND "),
 	repeated("chain of CTEs", 10_000, "WITH c0 AS (TABLE numbers), %s TABLE c1", "c# AS (SELECT max(a.n) n FROM c¤ a, c¤ b)", ","),
 	{"inlined depth", 200, func(n int) string {
@@ -93,6 +94,7 @@ var ExecutionShapes = []Shape{
 	sized("slow rows", 100_000, "SELECT count(sqrt(i * 1e100000)) FROM generate_series(1, #) i"),
 	sized("cached patterns", 1000, "SELECT count(*) FROM generate_series(1, #) i WHERE 'a' ~ (repeat('a{250}', 300) || i)"),
 	sized("EXECUTE argument", 1<<40, "PREPARE p(bigint) AS SELECT $1; EXECUTE p((SELECT count(*) FROM generate_series(1, #)))"),
+	sized("search path", 10_000_000, "SELECT set_config('search_path', repeat('a,', #), false) IS NULL; TABLE missing"),
 	sized("wide aggregate", 100_000, "SELECT length(string_agg(repeat('x', 100000), '')) FROM generate_series(1, #)"),
 	sized("wide sort", 100_000, "SELECT count(x) FROM (SELECT repeat('x', 100000) || i x FROM generate_series(1, #) i ORDER BY 1 OFFSET 1) s"),
 	sized("wide window", 100_000, "SELECT max(length(m)) FROM (SELECT max(repeat('x', 1000000 / i / i)) OVER (ORDER BY i) m FROM generate_series(1, #) i) s"),

@@ -49,6 +49,16 @@ type Explained struct {
 	rows    bool // print only the row estimate of Cost
 }
 
+// Indentation returns the sum of the depths of all lines, if e is at the given depth. The printed size
+// of a deep plan is proportional to it.
+func (e *Explained) Indentation(depth int64) int64 {
+	sum := depth * int64(1+len(e.Details))
+	for _, in := range e.Inputs {
+		sum += in.Indentation(depth + 1)
+	}
+	return sum
+}
+
 // ExplainTree describes a plan.
 func ExplainTree(root plan.Node, opt ExplainOptions) *Explained {
 	ex := explainer{opt: opt, seen: map[*plan.CTE]bool{}}

@@ -27,7 +27,7 @@ import (
 
 var (
 	routesAllModels = flag.Bool("routes-all-models", false, "TestRoutesAgree sends each format into every table model instead of one")
-	routesMutations = flag.Int("routes-mutations", 60, "the number of randomly damaged values in TestRoutesAgree")
+	routesMutations = flag.Int("routes-mutations", 60, "the number of randomly damaged values in TestRoutesAgree; at most 1000")
 	routesSeed      = flag.Uint64("routes-seed", 1, "the seed of those values")
 )
 
@@ -258,10 +258,10 @@ func (r *routeTest) compare(table string, samples []sample) {
 	}
 }
 
-// awaitAll waits until each sample is either a row or in the log of rejected records.
-func (r *routeTest) awaitAll(table string, samples []sample) {
+// awaitAll waits until each record is either a row or in the log of rejected records.
+func (r *routeTest) awaitAll(table string, records int) {
 	awaitAnswer(r, r.conn, fmt.Sprintf("SELECT (SELECT count(*) FROM %s) + (SELECT count(DISTINCT offset_text) FROM system.ingestion_errors "+
-		"WHERE table_name = '%[1]s')", table), fmt.Sprint(len(samples)))
+		"WHERE table_name = '%[1]s')", table), fmt.Sprint(records))
 }
 
 // samplesFor returns the samples that a format can carry as text. Except in CSV, a string for a JSON
@@ -342,6 +342,7 @@ func TestRoutesAgree(t *testing.T) {
 		route, format, _ := strings.Cut(reload, "_")
 		r.create("again_"+reload, "append", "")
 		r.load(route, "again_"+reload, format, r.export("inserted", format))
+		r.awaitAll("again_"+reload, len(r.want))
 		r.compare("again_"+reload, r.samples)
 	}
 }
@@ -365,11 +366,11 @@ func (r *routeTest) send(route, format, model string) {
 			records = append(records, kgo.SliceRecord(recordEncoders[format](s)))
 		}
 		produce(records...)
-		r.awaitAll(table, samples)
+		r.awaitAll(table, len(samples))
 	default:
 		r.create(table, model, "")
 		r.load(route, table, format, encodeFile(r.T, format, samples))
-		r.awaitAll(table, samples)
+		r.awaitAll(table, len(samples))
 	}
 	r.compare(table, samples)
 }
@@ -382,13 +383,15 @@ func TestRoutesDecideAlike(t *testing.T) {
 	r := &routeTest{T: t, n: n, conn: login(t, n, "admin")}
 	address, produce := startKafkaTopics(t, "tickets")
 	records := []string{
-		`{"id":1,"seen":1798444800.25}`, `{"ID":2,"status":null,"other":1}`, `{"id":3,"n":null}`, `{"id":4,"at":1798444800}`, `{"id":5,"at":1798444800000}`, `{}`,
+		`{"id":1,"seen":1798444800.25}`, `{"ID":2,"status":null,"other":1}`, `{"id":3,"n":null}`,
+		`{"id":4,"at":1798444800}`, `{"id":5,"at":1798444800000}`, `{}`,
 	}
 	const definition = ` (id int, status text DEFAULT 'open', n int NOT NULL DEFAULT 7, seen timestamptz, at timestamptz, extra jsonb)
 		WITH (unknown_fields = extra, time_formats = 'seen = EPOCH|SECONDS'`
 	for _, route := range []string{"stream", "http", "file"} {
 		if route == "stream" {
-			script(t, r.conn, "CREATE TABLE stream"+definition+", stream = kafka, stream.topic = tickets, stream.start = smallest, stream.brokers = '"+address+"')")
+			script(t, r.conn, "CREATE TABLE stream"+definition+", stream = kafka, stream.topic = tickets, "+
+				"stream.start = smallest, stream.brokers = '"+address+"')")
 			for _, record := range records {
 				produce(kgo.StringRecord(record))
 			}
@@ -406,12 +409,37 @@ func TestRoutesDecideAlike(t *testing.T) {
 	r.load("http", "http", "csv", "id,at,seen,other\n6,\"Mar 1, 2024\",1,x")
 	r.load("file", "file", "csv", "id,other\n6,x")
 	expectAnswer(t, r.conn, "SELECT at::date, seen::date FROM http WHERE id = 6", "2024-03-01|1970-01-02")
-	expectAnswer(t, r.conn, "SELECT status, extra FROM file WHERE id = 6", `open|{"other": "x"}`)
+	awaitAnswer(t, r.conn, "SELECT status, extra FROM file WHERE id = 6", `open|{"other": "x"}`)
 
 	script(t, r.conn, "CREATE TABLE docs (doc jsonb)")
 	r.load("file", "docs", "json", `{"page":1}`)
+	awaitAnswer(t, r.conn, "SELECT doc FROM docs", `{"page": 1}`)
 	script(t, r.conn, "ALTER TABLE docs ADD COLUMN received timestamptz DEFAULT now()")
 	r.load("http", "docs", "json", `{"page":2}`)
 	r.load("file", "docs", "parquet", r.export("docs", "parquet"))
-	expectAnswer(t, r.conn, "SELECT doc, count(received) FROM docs GROUP BY 1 ORDER BY 1", `{"page": 1}|2, {"page": 2}|2`)
+	awaitAnswer(t, r.conn, "SELECT doc->>'page', count(received) FROM docs GROUP BY 1 ORDER BY 1", "1|2\n2|2")
+}
+
+func TestHTTPRejectionsAreLogged(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	conn := login(t, n, "admin")
+	script(t, conn, "CREATE TABLE requests (status int PRIMARY KEY CHECK (status > 0)) WITH (buckets = 2)",
+		`CREATE TABLE people (name text CHECK (name = ''), zip text) WITH (config = '{"ingestionConfig": {
+			"privacyConfigs": [{"columnName": "zip", "treatment": "TRUNCATE", "length": 2}]}}')`)
+	const logged = "SELECT offset_text, encode(record, 'escape') FROM system.ingestion_errors WHERE table_name = 'requests' ORDER BY 1"
+
+	rowsRequest{table: "requests", body: `{"status":"-"}`}.expect(t, n, "422 ")
+	awaitAnswer(t, conn, logged, `HTTP, line 1|{"status":"-"}`)
+	for range 2 { // the retry logs nothing
+		rowsRequest{table: "requests", key: "k", body: `{"status":200}{"status":404}{"status":0}`}.expect(t, n, "200 ")
+	}
+	rowsRequest{table: "people", body: `{"name":"Ann"}`}.expect(t, n, "422 ")
+	expectAnswer(t, conn, "SELECT count(*), bool_or(reason || encode(record, 'escape') LIKE '%Ann%') "+
+		"FROM system.ingestion_errors WHERE table_name = 'people'", "1|f")
+	_, metrics := get(t, "http://"+n.Addr("broker-addr")+"/metrics")
+	if !strings.Contains(metrics, `alluvium_records_rejected_total{partition="http",table="requests"} 2`) {
+		t.Error("the metric does not count two records")
+	}
+	awaitAnswer(t, login(t, restart(t, n), "admin"), logged, `HTTP, line 1|{"status":"-"}`+"\n"+`HTTP, line 3|{"status":0}`)
 }

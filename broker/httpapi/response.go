@@ -170,7 +170,7 @@ func appendValue(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 		i = 0
 	}
 	if v.Type.List || v.Kind() == schema.KindList {
-		return appendList(dst, ctx, v, i)
+		return appendList(dst, ctx, v, i, appendValue)
 	}
 	switch v.Type.ID {
 	case schema.TypeBool:
@@ -198,13 +198,13 @@ func appendValue(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	return appendString(dst, textio.FormatText(nil, ctx, v, i))
 }
 
-func appendList(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
+func appendList(dst []byte, ctx *fn.Context, v *column.Vector, i int, appendElement func([]byte, *fn.Context, *column.Vector, int) []byte) []byte {
 	dst = append(dst, '[')
 	for j := v.Offsets[i]; j < v.Offsets[i+1]; j++ {
 		if j > v.Offsets[i] {
 			dst = append(dst, ',')
 		}
-		dst = appendValue(dst, ctx, v.Elems, int(j))
+		dst = appendElement(dst, ctx, v.Elems, int(j))
 	}
 	return append(dst, ']')
 }

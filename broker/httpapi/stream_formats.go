@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"mime"
@@ -10,8 +11,10 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/columnar"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -184,7 +187,7 @@ func (j *jsonLines) add(b *column.Batch) error {
 	j.buf = j.buf[:0]
 	for i := range b.N {
 		for k, v := range b.Cols {
-			j.buf = appendValue(append(j.buf, j.names[k]...), j.ctx, v, i)
+			j.buf = appendExact(append(j.buf, j.names[k]...), j.ctx, v, i)
 		}
 		if len(b.Cols) == 0 {
 			j.buf = append(j.buf, '{')
@@ -194,5 +197,28 @@ func (j *jsonLines) add(b *column.Batch) error {
 	_, err := j.w.Write(j.buf)
 	return err
 }
+
+// appendExact is like appendValue, except for the types that Pinot's JSON shortens or makes ambiguous.
+// The output can therefore be ingested again without a change.
+func appendExact(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
+	if v.IsNull(i) {
+		return append(dst, "null"...)
+	}
+	if v.Const {
+		i = 0
+	}
+	switch id := v.Type.ID; {
+	case v.Kind() == schema.KindList:
+		return appendList(dst, ctx, v, i, appendExact)
+	case id == schema.TypeBytea, id == schema.TypeTimestamp, id == schema.TypeTimestampTZ:
+		return appendString(dst, textio.FormatText(nil, nil, v, i))
+	case (id == schema.TypeJSON || id == schema.TypeJSONB) && json.Valid(v.Bytes(i)):
+		return append(dst, lineBreaks.Replace(string(v.Bytes(i)))...)
+	}
+	return appendValue(dst, ctx, v, i)
+}
+
+// lineBreaks keeps the whitespace of a json value from ending the line.
+var lineBreaks = strings.NewReplacer("\n", " ", "\r", " ")
 
 func (j *jsonLines) end() error { return nil }

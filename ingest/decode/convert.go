@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
@@ -205,6 +206,9 @@ func (t *target) fromJSON(raw []byte) string {
 	if t.typ.ID == schema.TypeJSONB || t.verbatim {
 		return t.putJSON(raw)
 	}
+	if t.typ.ID == schema.TypeNested && raw[0] == '[' {
+		return t.parse(appendArrayLiteral(nil, raw, &jsonscan.Scanner{MaxDepth: t.maxDepth}))
+	}
 	if t.op != opText && t.op != opJSON {
 		what := "object"
 		if raw[0] == '[' {
@@ -223,6 +227,28 @@ func (t *target) fromJSON(raw []byte) string {
 	v.Data = v.Data[:start]
 	// text still sits just past the end of v.Data, so putText copies it onto itself.
 	return t.putText(text)
+}
+
+var literalEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+// appendArrayLiteral appends a valid JSON value as an array literal, such as {{1,2},{3,4}}, or as an
+// element of one.
+func appendArrayLiteral(dst, value []byte, s *jsonscan.Scanner) []byte {
+	switch value[0] {
+	case 'n':
+		return append(dst, "NULL"...)
+	case '[':
+		dst = append(dst, '{')
+		first := len(dst)
+		s.EachElement(value, func(element []byte) string {
+			dst = appendArrayLiteral(AppendComma(dst, len(dst) > first), element, s)
+			return ""
+		})
+		return append(dst, '}')
+	case '"':
+		value = jsonscan.Unescape(nil, value[1:len(value)-1])
+	}
+	return append(append(append(dst, '"'), literalEscapes.Replace(string(value))...), '"')
 }
 
 // fromNumber appends a JSON number. Text columns store it verbatim.

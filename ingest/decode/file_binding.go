@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // fileBinding is an ingest.FileInfo resolved against the columns of a decoder.
@@ -188,4 +189,19 @@ func (d *jsonDecoder) parseTyped(s []byte, typ schema.Type) *column.Vector {
 		return nil
 	}
 	return &d.typedValue
+}
+
+// AppendExtremeTime appends a date, time or timestamp that ISO 8601 cannot express, such as infinity or
+// 24:00:00, as a JSON string in PostgreSQL's format. x is in days for a date, and otherwise in µs. For
+// any other value, it appends nothing and returns false.
+func AppendExtremeTime(dst []byte, typ schema.Type, x int64) ([]byte, bool) {
+	const firstDay, lastDay = -719_162, 2_932_896 // the years 1 to 9999
+	day := x
+	if typ != schema.Date {
+		day = floorDiv(x, microsPerDay)
+	}
+	if typ == schema.Time && x != microsPerDay || typ != schema.Time && firstDay <= day && day <= lastDay {
+		return dst, false
+	}
+	return AppendQuoted(dst, []byte(textio.FormatValue(nil, column.IntValue(typ, x)))), true
 }

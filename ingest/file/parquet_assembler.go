@@ -253,7 +253,14 @@ func (a *parquetAssembler) appendNext(dst []byte, c *leafCursor) ([]byte, error)
 	return decode.AppendQuoted(dst, b), nil
 }
 
+var storedTimeTypes = [logicalUUID + 1]schema.Type{logicalDate: schema.Date, logicalTime: schema.Time, logicalTimestamp: schema.Timestamp}
+
 func appendInt(dst []byte, l *logicalType, x int64, unsigned uint64) []byte {
+	if typ := storedTimeTypes[l.Kind]; typ.ID != schema.TypeInvalid && (l.Nanos == 1000 || typ == schema.Date && x == int64(int32(x))) {
+		if dst, ok := decode.AppendExtremeTime(dst, typ, x); ok {
+			return dst
+		}
+	}
 	switch l.Kind {
 	case logicalUnsigned:
 		return strconv.AppendUint(dst, unsigned, 10)

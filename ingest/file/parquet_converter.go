@@ -115,7 +115,7 @@ func (c *parquetConverter) fastPath() func(*column.Vector) (*column.Vector, bool
 		if (t.ID == schema.TypeText || t.ID == schema.TypeSymbol) && c.field.MaxLength == 0 {
 			return c.text
 		}
-		if t.ID == schema.TypeBytea {
+		if t.ID == schema.TypeBytea && (l.Logical.Kind == logicalBinary || !c.opt.PostgresInput) {
 			return c.relabel
 		}
 	case logicalDecimal:

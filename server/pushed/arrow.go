@@ -16,6 +16,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
 
@@ -168,6 +169,11 @@ func appendItems(out []byte, brackets string, from, to int64, appendItem func([]
 }
 
 func appendScalar(out []byte, a arrow.Array, i int) []byte {
+	if typ, x, ok := storedTime(a, i); ok {
+		if out, ok := decode.AppendExtremeTime(out, typ, x); ok {
+			return out
+		}
+	}
 	const date, timeOfDay = `"2006-01-02"`, `"15:04:05.999999999"`
 	switch a := a.(type) {
 	case interface{ Value(int) string }:
@@ -192,6 +198,19 @@ func appendScalar(out []byte, a arrow.Array, i int) []byte {
 		return append(a.Value(i).ToTime(a.DataType().(*arrow.TimestampType).Unit).AppendFormat(append(out, '"'), time.RFC3339Nano), '"')
 	}
 	return append(out, a.ValueStr(i)...) // an integer or a boolean
+}
+
+// storedTime returns a[i] if it is a date or time in the unit that tables store and exports use.
+func storedTime(a arrow.Array, i int) (_ schema.Type, x int64, ok bool) {
+	switch a := a.(type) {
+	case *array.Date32:
+		return schema.Date, int64(a.Value(i)), true
+	case *array.Time64:
+		return schema.Time, int64(a.Value(i)), a.DataType().(*arrow.Time64Type).Unit == arrow.Microsecond
+	case *array.Timestamp:
+		return schema.Timestamp, int64(a.Value(i)), a.DataType().(*arrow.TimestampType).Unit == arrow.Microsecond
+	}
+	return schema.Type{}, 0, false
 }
 
 func appendFloat(out []byte, f float64, bits int) []byte {

@@ -113,7 +113,7 @@ var columnTypes = []*columnType{
 	enumerate(columnType{name: "time", hasMinMax: true}, "00:00:00", "10:00:00.5", "24:00:00"),
 	enumerate(columnType{name: "timetz"}, "01:00:00+00", "10:00:00+01", "23:00:00-05"),
 	enumerate(columnType{name: "interval", hasMinMax: true}, "-00:00:01", "00:00:00", "1 day|24:00:00", "1 mon|30 days"),
-	enumerate(columnType{name: "bytea", toJSON: func(v string) string { return strconv.Quote(v[2:]) }}, `\x`, `\x00`, `\x0001`, `\xff`),
+	enumerate(columnType{name: "bytea", toJSON: strconv.Quote}, `\x`, `\x00`, `\x0001`, `\xff`),
 	enumerate(columnType{name: "uuid", toJSON: strconv.Quote}, "00000000-0000-0000-0000-000000000001",
 		"7fffffff-0000-0000-0000-000000000000", "80000000-0000-0000-0000-000000000000"),
 	enumerate(columnType{name: "inet", castDiffers: true}, "9.0.0.1", "10.0.0.1/8", "10.0.0.1", "::1"),

@@ -63,7 +63,7 @@ const maxLineErrors = 100
 // reject adds a record to the report and to the next block of rows.
 func (c *CopyIn) reject(r *RecordsReport, line int32, reason string, record []byte) {
 	next := c.writer.Rejected()
-	if next.Count++; len(r.logged) < maxLineErrors {
+	if next.Count++; len(r.logged) < maxLogged {
 		entry := rejectedRecord(c.table, line, reason, record)
 		r.logged, next.List = append(r.logged, entry), append(next.List, entry)
 	}

@@ -15,6 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
+// maxLogged limits the logged records of a request, and the pending ones of a table. A segment keeps no more.
+const maxLogged = 1000
+
 // RejectedLog is a broker's part of the log of rejected records. The log is stored in segments, and a
 // record gets there in a block of rows. If a request leaves no block to carry its rejected records, they
 // wait here for the next request that writes to the table. A RejectedLog is safe for concurrent use.
@@ -69,7 +72,7 @@ func (l *RejectedLog) keep(t *schema.Table, r blockstore.Rejected) {
 	defer l.mu.Unlock()
 	old := l.pending[t.ID]
 	list := slices.Concat(old.List, r.List)
-	l.pending[t.ID] = blockstore.Rejected{Count: old.Count + r.Count, List: slices.Clone(list[max(len(list)-maxLineErrors, 0):])}
+	l.pending[t.ID] = blockstore.Rejected{Count: old.Count + r.Count, List: slices.Clone(list[max(len(list)-maxLogged, 0):])}
 }
 
 // redacted removes the content of a record if the table has privacy rules, which it may have gained

@@ -193,6 +193,7 @@ func New(cfg Config) *Broker {
 	b.rejected = bulk.NewRejectedLog(cfg.Registerer)
 	queries := httpapi.New(httpapi.Config{
 		Engine:        b.engine,
+		Memory:        cfg.Memory,
 		BrokerID:      cfg.Instance.Id,
 		Database:      Database,
 		Logger:        cfg.Logger,

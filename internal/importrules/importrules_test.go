@@ -47,6 +47,7 @@ var rules = []rule{
 	{"internal/editdist", nil},
 	{"internal/plural", nil},
 	{"internal/retry", nil},
+	{"internal/saferegexp", nil},
 	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
@@ -63,7 +64,7 @@ var rules = []rule{
 	{"security/identity/identitytest", []string{"security/certs"}},
 	{"security/identity", []string{"security/auth", "security/certs"}},
 	{"security/access", []string{"api/pb", "security/auth"}},
-	{"internal/column", []string{"internal/schema"}},
+	{"internal/column", []string{"internal/schema", "internal/resource", "internal/sqlerr"}},
 	{"internal/json/jsonb", []string{"internal/schema", "internal/column", "internal/json/jsontext"}},
 	{"internal/rowblock", []string{"internal/schema", "internal/column"}},
 	{"internal/awsconf", nil},
@@ -96,7 +97,7 @@ var rules = []rule{
 	{"segment/", []string{
 		"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsonb", "internal/json/jsontext",
 		"internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column",
-		"internal/simd", "internal/vfs", "internal/invariants",
+		"internal/simd", "internal/vfs", "internal/invariants", "internal/timetext",
 	}},
 
 	{"internal/hive", nil},
@@ -152,7 +153,9 @@ var rules = []rule{
 }
 
 // universal lists the small libraries that every package may import.
-var universal = []string{"internal/crc32c", "internal/editdist", "internal/plural", "internal/retry", "internal/safego", "internal/sqlquote"}
+var universal = []string{
+	"internal/crc32c", "internal/editdist", "internal/plural", "internal/retry", "internal/safego", "internal/saferegexp", "internal/sqlquote",
+}
 
 // exempt lists the directory trees that may import any package, because they wire together or test
 // the whole system.

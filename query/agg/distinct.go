@@ -22,7 +22,6 @@ import (
 // encoding of 64-bit kinds.
 type distinct struct {
 	spec  *Spec
-	inner Spec
 	pairs groupWords
 	n     []uint32 // number of distinct values in each group
 	// fresh is true during UpdateFresh if the incoming values can be appended without checking for
@@ -43,8 +42,7 @@ type distinct struct {
 const maxListedWords = 1 << 20
 
 func newDistinct(s *Spec) *distinct {
-	a := &distinct{spec: s, inner: *s}
-	a.inner.Distinct = false
+	a := &distinct{spec: s}
 	if !a.fitsInWord() {
 		a.intern = kernel.NewKeyTable()
 		for _, t := range s.Args {
@@ -387,13 +385,18 @@ func (a *distinct) decode(b []byte, args []*column.Vector) error {
 }
 
 func (a *distinct) Final(from, to int, dst *column.Vector) error {
+	return a.final(from, to, dst, func() error { return nil })
+}
+
+func (a *distinct) final(from, to int, dst *column.Vector, stop func() error) error {
 	if a.spec.ID == idCount {
 		a.finalCount(from, to, dst)
 		return nil
 	}
 	words, starts := a.members(from, to)
 	vals := a.values(words)
-	acc := a.inner.New()
+	inner := a.spec.WithoutDistinct()
+	acc := inner.New()
 	acc.Grow(to - from)
 	groups := make([]uint32, len(words))
 	for g := range to - from {
@@ -407,7 +410,7 @@ func (a *distinct) Final(from, to int, dst *column.Vector) error {
 	if err := acc.Update(groups, len(words), vals); err != nil {
 		return err
 	}
-	return acc.Final(0, to-from, dst)
+	return inner.Final(acc, 0, to-from, dst, stop)
 }
 
 func (a *distinct) finalCount(from, to int, dst *column.Vector) {

@@ -226,9 +226,27 @@ func ParsedBytes(b []byte) int {
 func ResultBytes(v *column.Vector) int {
 	n := len(v.Data)
 	if v.Elems != nil {
-		n += 8*v.Elems.N + len(v.Elems.Data)
+		n += 8*v.Elems.N + ResultBytes(v.Elems)
 	}
 	return n
+}
+
+// ConstantBytes returns the ResultBytes of one row of the constant vectors among cols.
+func ConstantBytes(cols []*column.Vector) (n int) {
+	for _, v := range cols {
+		if v.Const {
+			n += ResultBytes(v)
+		}
+	}
+	return n
+}
+
+// ValueBytes estimates the size of the variable-length data and array elements of v.
+func ValueBytes(v column.Value) int {
+	if v.List != nil {
+		return 8*v.List.N + ResultBytes(v.List)
+	}
+	return len(v.B)
 }
 
 // TrackGrowth accounts for a vector that is being built, doubling the reservation whenever the vector

@@ -25,7 +25,7 @@ func genericAggregate(r *run, f *frames, args []*column.Vector) (*column.Vector,
 			grows = s.lo[i] == s.lo[i-1] || s.lo[i] >= s.hi[i-1]
 		}
 	}
-	fa := frameAggregator{run: r, f: f, args: args, out: column.New(r.Type, f.n)}
+	fa := frameAggregator{run: r, f: f, args: args, out: r.emptyResult(f.n)}
 	switch {
 	case total <= f.n*shortFrame, r.Agg.OrderSensitive() && !grows:
 		return fa.out, fa.all()
@@ -102,7 +102,7 @@ func (fa *frameAggregator) all() error {
 		if err := fa.checkLimits(acc); err != nil {
 			return err
 		}
-		if err := acc.Final(0, to-from, fa.out); err != nil {
+		if err := fa.Agg.Final(acc, 0, to-from, fa.out, fa.limits.Check); err != nil {
 			return err
 		}
 		from = to
@@ -137,7 +137,7 @@ func (fa *frameAggregator) growing() error {
 				return err
 			}
 		}
-		if err := acc.Final(0, 1, fa.out); err != nil {
+		if err := fa.Agg.Final(acc, 0, 1, fa.out, fa.limits.Check); err != nil {
 			return err
 		}
 	}

@@ -32,6 +32,8 @@ type Config struct {
 	// StarTrees compiles the aggregations of the table's star-trees; it is
 	// needed only for tables that have some.
 	StarTrees segment.StarTreeCompiler
+	// QueriedPaths get sub-columns before other JSON paths. A build from segments adds those of its inputs.
+	QueriedPaths []segment.QueriedPath
 	// Workers, if set, encodes columns in parallel, with memory for one column per worker. It does not
 	// change the output. The source and the callbacks must then be safe for concurrent use.
 	Workers Workers
@@ -66,6 +68,7 @@ func Segment(ctx context.Context, fsys vfs.FS, path string, src segment.Segment,
 	if cfg.Meta == nil {
 		cfg.Meta = src.Metadata()
 	}
+	cfg.inheritQueriedPaths(MergeInput{Segment: src})
 	return write(ctx, fsys, path, segmentSource{src, cfg.Yield}, cfg)
 }
 
@@ -194,7 +197,9 @@ func (b *builder) finishMeta() {
 		c.Meta = &m.Columns[i]
 	}
 	t := m.Column(m.TimeColumn)
-	if m.TimeColumn == 0 || t == nil || !t.HasRange {
+	// Rows from before the table had a time column can be NULL in it. A range of the other rows could
+	// make retention delete them too early.
+	if m.TimeColumn == 0 || t == nil || !t.HasRange || t.Nulls > 0 {
 		return
 	}
 	switch t.Type.Kind() {

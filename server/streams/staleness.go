@@ -78,7 +78,7 @@ func (t *StalenessTracker) beginFetch(conn ingest.Reader) {
 	defer t.mu.Unlock()
 	t.fetching = conn
 	if t.next >= t.goal {
-		t.currentAt, t.goalAt = Latest(t.currentAt, t.goalAt), time.Time{}
+		t.currentAt, t.goalAt = latest(t.currentAt, t.goalAt), time.Time{}
 	}
 }
 
@@ -117,10 +117,10 @@ func (t *StalenessTracker) observeIdle(heard time.Time) {
 		return
 	}
 	if heard.After(t.unproven) {
-		t.currentAt, t.unproven = Latest(t.currentAt, t.unproven), heard
+		t.currentAt, t.unproven = latest(t.currentAt, t.unproven), heard
 	}
 	if heard.Sub(t.currentAt) < maxResponseGap+t.grace {
-		t.currentAt = Latest(t.currentAt, heard)
+		t.currentAt = latest(t.currentAt, heard)
 	}
 }
 

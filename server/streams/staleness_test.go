@@ -40,8 +40,8 @@ func TestStalenessTracker(t *testing.T) {
 		const tick = 500 * time.Millisecond
 		stream, tracker := &scriptedStream{batches: make(chan *ingest.RawBatch)}, &StalenessTracker{currentAt: time.Now()}
 		stream.heard.Store(&time.Time{})
-		r := Reader{Tracker: tracker}
-		if err := r.Open(t.Context(), stream, 0, ingest.Position{Offset: "0"}); err != nil {
+		r := Reader{Tracker: tracker, src: &Conn{Source: stream}}
+		if err := r.Open(t.Context(), ingest.Position{Offset: "0"}); err != nil {
 			t.Fatal(err)
 		}
 		go func() {

@@ -13,7 +13,6 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"runtime/debug"
-	"runtime/metrics"
 	"sync"
 	"testing"
 	"time"
@@ -43,6 +42,17 @@ const (
 	hangTimeout = 5 * time.Minute
 )
 
+// Duration returns the value of -hostile-time.
+func Duration() time.Duration { return *duration }
+
+// Seed returns the value of -hostile-seed, or a fresh seed if only -hostile-time is set.
+func Seed() uint64 {
+	if *duration > 0 && *firstSeed == 0 {
+		return rand.Uint64()
+	}
+	return *firstSeed
+}
+
 // Round is one test pass over all entries of a registry of functions or decoders.
 type Round struct {
 	t      *testing.T
@@ -59,10 +69,7 @@ func Rounds(t *testing.T, run func(*Round)) {
 		t.Skip("the race detector changes how much is allocated")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	r := &Round{t: t, seed: *firstSeed, maxGap: maxGapFixed, failed: map[string]bool{}}
-	if *duration > 0 && r.seed == 0 {
-		r.seed = rand.Uint64()
-	}
+	r := &Round{t: t, seed: Seed(), maxGap: maxGapFixed, failed: map[string]bool{}}
 	if r.seed != 0 {
 		r.maxGap = maxGapFresh
 	}
@@ -99,9 +106,9 @@ func (r *Round) Check(entry string, input fmt.Stringer, maxBytes uint64, run fun
 	ctx := newWatchedContext(r.t.Context(), r.seed != 0)
 	defer ctx.cancel()
 
-	before := allocatedBytes()
+	before := testutil.AllocatedBytes()
 	crash, err := catchPanic(ctx, run)
-	allocated := allocatedBytes() - before
+	allocated := uint64(testutil.AllocatedBytes() - before)
 	gap := ctx.finish()
 
 	var finding string
@@ -137,12 +144,6 @@ func catchPanic(ctx context.Context, run func(context.Context) error) (crash str
 		}
 	}()
 	return "", run(ctx)
-}
-
-func allocatedBytes() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
 }
 
 // watchedContext measures the CPU time between the checks of a context, and cancels the context

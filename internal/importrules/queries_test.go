@@ -44,8 +44,8 @@ func TestOneWayToRunAQuery(t *testing.T) {
 	want := map[string][]string{
 		"compiler.Prepare": {"Compile"},
 		"rel.Run":          {"RunPlan"},
-		// These parse the text of a client's statement, view, function or index.
-		"sql.Parse":  {"copyIndexes", "parse", "readSelect"},
+		// These parse the text of a client's statement, view, function, index or mask.
+		"sql.Parse":  {"SecurityLabel", "copyIndexes", "parse", "readSelect"},
 		"s.parse":    {"Parse", "planParameterized", "reparse"},
 		"readSelect": {"createFunction", "defineView"},
 	}

@@ -144,7 +144,7 @@ func TestDebeziumAvro(t *testing.T) {
 		framed(w, avro(1, 1, 2, 0, "db", 102, "d", 0)),
 		framed(w, avro(0, 0, "db", 103, "t", 0)),
 		framed(w, avro(0, 0, "db", 104, "d", 0)),
-		framed(&ingest.WriterSchema{ID: 2, Format: formatJSON}, []byte(`{"after":{"id":2},"op":"r","source":{"ts_ms":5}}`))),
+		framed(&ingest.WriterSchema{ID: 2, Format: formatJSON, Text: "{}"}, []byte(`{"after":{"id":2},"op":"r","source":{"ts_ms":5}}`))),
 		"1,1970-01-02,false,c,100", "1,1970-01-03,false,u,101", "1,1970-01-03,true,d,102", "NULL,NULL,true,t,103",
 		"2,NULL,false,r,5", "#4 the change event has no row in field before")
 }
@@ -261,7 +261,8 @@ func TestCSVRecords(t *testing.T) {
 	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), `1,x,"a,""b""",1;2`, `2,,"",`, "3,,\\N,\n4,,\"\n\",5",
 		"5,,,\n6,,,1;x", "7", `8,,"a`, `9,,"a"b,`, "10,,\xff,"),
 		`1,a,"b",[1|2]`, "2,,NULL", "3,NULL,NULL", "4,\n,[5]",
-		`#3 tags: invalid input syntax for type integer: "x"`, "#4 malformed CSV: found 1 fields, but the header has 4", "#5 malformed CSV: unterminated quoted field",
+		`#3 tags: invalid input syntax for type integer: "x"`,
+		"#4 malformed CSV: found 1 fields, but the header has 4", "#5 malformed CSV: unterminated quoted field",
 		"#6 malformed CSV: unexpected text after the closing quote of a field", "#7 state: text is not valid UTF-8")
 }
 

@@ -64,7 +64,7 @@ var rules = []rule{
 	{"security/identity/identitytest", []string{"security/certs"}},
 	{"security/identity", []string{"security/auth", "security/certs"}},
 	{"security/access", []string{"api/pb", "security/auth"}},
-	{"internal/column", []string{"internal/schema"}},
+	{"internal/column", []string{"internal/schema", "internal/resource", "internal/sqlerr"}},
 	{"internal/json/jsonb", []string{"internal/schema", "internal/column", "internal/json/jsontext"}},
 	{"internal/rowblock", []string{"internal/schema", "internal/column"}},
 	{"internal/awsconf", nil},
@@ -97,7 +97,7 @@ var rules = []rule{
 	{"segment/", []string{
 		"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsonb", "internal/json/jsontext",
 		"internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column",
-		"internal/simd", "internal/vfs", "internal/invariants",
+		"internal/simd", "internal/vfs", "internal/invariants", "internal/timetext",
 	}},
 
 	{"internal/hive", nil},

@@ -22,7 +22,6 @@ import (
 // encoding of 64-bit kinds.
 type distinct struct {
 	spec  *Spec
-	inner Spec
 	pairs groupWords
 	n     []uint32 // number of distinct values in each group
 	// fresh is true during UpdateFresh if the incoming values can be appended without checking for
@@ -43,8 +42,7 @@ type distinct struct {
 const maxListedWords = 1 << 20
 
 func newDistinct(s *Spec) *distinct {
-	a := &distinct{spec: s, inner: *s}
-	a.inner.Distinct = false
+	a := &distinct{spec: s}
 	if !a.fitsInWord() {
 		a.intern = kernel.NewKeyTable()
 		for _, t := range s.Args {
@@ -397,7 +395,8 @@ func (a *distinct) final(from, to int, dst *column.Vector, stop func() error) er
 	}
 	words, starts := a.members(from, to)
 	vals := a.values(words)
-	acc := a.inner.New()
+	inner := a.spec.WithoutDistinct()
+	acc := inner.New()
 	acc.Grow(to - from)
 	groups := make([]uint32, len(words))
 	for g := range to - from {
@@ -411,7 +410,7 @@ func (a *distinct) final(from, to int, dst *column.Vector, stop func() error) er
 	if err := acc.Update(groups, len(words), vals); err != nil {
 		return err
 	}
-	return a.inner.Final(acc, 0, to-from, dst, stop)
+	return inner.Final(acc, 0, to-from, dst, stop)
 }
 
 func (a *distinct) finalCount(from, to int, dst *column.Vector) {

@@ -36,7 +36,8 @@ func (s *Spec) Final(acc accum.Accumulator, from, to int, dst *column.Vector, st
 		return d.final(from, to, dst, stop)
 	}
 	step := to - from
-	if len(s.Args) == 1 && s.Args[0].ID == schema.TypeNumeric {
+	// A DISTINCT aggregate reads all of its sets for any range, and only once if they have spilled.
+	if !s.Distinct && len(s.Args) == 1 && s.Args[0].ID == schema.TypeNumeric {
 		switch s.ID {
 		case idAvg:
 			step = 256

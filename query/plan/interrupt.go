@@ -14,7 +14,7 @@ import (
 
 // Dozens of loops in the planner take quadratic time or more for some statement, and few of them can
 // return an error. What they have in common is that they walk or compare trees. The walks therefore
-// call Poll, which ends planning by panicking, as PostgreSQL's tree walkers do with longjmp.
+// call Poll, which ends planning with sqlerr.Abort, as PostgreSQL's tree walkers do with longjmp.
 //
 // The walks have no context parameter, which would have to pass through nearly every function of the
 // planner and the executor. Poll finds the context by the ID of the goroutine instead. That is slow,
@@ -39,9 +39,6 @@ var (
 	// slowPlanners counts the calls of Interruptible that have run for longer than slowPlanning.
 	slowPlanners atomic.Int32
 )
-
-// interruption is the value with which Poll and Charge panic.
-type interruption struct{ err error }
 
 // Interruptible runs passes, and ends them early if ctx is canceled, if they recurse too deeply or
 // if Charge fails. It returns any other panic as an internal error. Planning holds no shared state,
@@ -69,11 +66,7 @@ func Interruptible(ctx *fn.Context, passes func() error) (err error) {
 
 // Recover stores a panic in *err, as Interruptible does. It must be deferred.
 func Recover(err *error) {
-	switch p := recover().(type) {
-	case nil:
-	case interruption:
-		*err = p.err
-	default:
+	if p := recover(); p != nil {
 		*err = sqlerr.Panic(p)
 	}
 }
@@ -96,7 +89,7 @@ func pollSample() {
 	}
 	interruptIf(ctx.(*fn.Context).Canceled())
 	if runtime.Callers(maxStackFrames, make([]uintptr, 1)) > 0 {
-		interruptIf(sqlerr.New(sqlerr.StatementTooComplex, "stack depth limit exceeded").
+		sqlerr.Abort(sqlerr.New(sqlerr.StatementTooComplex, "stack depth limit exceeded").
 			WithDetail("The statement is nested too deeply once its views, functions and common table expressions are expanded."))
 	}
 }
@@ -120,7 +113,7 @@ func ChargeNode(ctx *fn.Context, e Expr) {
 
 func interruptIf(err error) {
 	if err != nil {
-		panic(interruption{err})
+		sqlerr.Abort(err)
 	}
 }
 

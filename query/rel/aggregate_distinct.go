@@ -123,7 +123,7 @@ func (d *distinctSets) write(groups []uint32, n int, args []*column.Vector) erro
 // Final implements accum.Accumulator. It may be called only once.
 func (d *distinctSets) Final(from, to int, dst *column.Vector) error {
 	if d.parts == nil {
-		return d.Evicter.Final(from, to, dst)
+		return d.spec.Final(d.Evicter, from, to, dst, d.rt.Check)
 	}
 	if err := d.parts.Flush(); err != nil {
 		return err
@@ -149,7 +149,7 @@ func (d *distinctSets) Final(from, to int, dst *column.Vector) error {
 	if err != nil {
 		return err
 	}
-	return acc.Final(from, to, dst)
+	return d.spec.WithoutDistinct().Final(acc, from, to, dst, d.rt.Check)
 }
 
 // valuesInsteadOfSets returns another input for n, in which each aggregate with DISTINCT has its

@@ -97,6 +97,7 @@ var ExecutionShapes = []Shape{
 	sized("search path", 10_000_000, "SELECT set_config('search_path', repeat('a,', #), false) IS NULL; TABLE missing"),
 	sized("wide aggregate", 100_000, "SELECT length(string_agg(repeat('x', 100000), '')) FROM generate_series(1, #)"),
 	sized("wide sort", 100_000, "SELECT count(x) FROM (SELECT repeat('x', 100000) || i x FROM generate_series(1, #) i ORDER BY 1 OFFSET 1) s"),
+	sized("wide cross join", 100_000, "SELECT max(length(x || i)) FROM (SELECT repeat('x', 1000000) x OFFSET 0) w, generate_series(1, #) i"),
 	sized("wide window", 100_000, "SELECT max(length(m)) FROM (SELECT max(repeat('x', 1000000 / i / i)) OVER (ORDER BY i) m FROM generate_series(1, #) i) s"),
 	sized("subquery cache", 20_000,
 		"SELECT sum(length((SELECT repeat('a', 300000) || j FROM generate_series(i, i + 1) j ORDER BY j LIMIT 1))) FROM generate_series(1, #) i"),

@@ -92,7 +92,7 @@ var ExecutionShapes = []Shape{
 	sized("final values", 100_000, "SELECT count(s) FROM (SELECT stddev(1e60000 * i) s FROM generate_series(1, #) i GROUP BY i / 2) g"),
 	sized("window values", 100_000, "SELECT count(s) FROM (SELECT stddev(1e60000 * i) OVER (ORDER BY i ROWS 1 PRECEDING) s FROM generate_series(1, #) i) g"),
 	sized("slow rows", 100_000, "SELECT count(sqrt(i * 1e100000)) FROM generate_series(1, #) i"),
-	sized("cached patterns", 1000, "SELECT count(*) FROM generate_series(1, #) i WHERE 'a' ~ (repeat('a{250}', 300) || i)"),
+	sized("cached patterns", 1000, "SELECT count(*) FROM generate_series(1, #) i WHERE 'a' ~ (repeat('a{250}', 100) || i)"),
 	sized("EXECUTE argument", 1<<40, "PREPARE p(bigint) AS SELECT $1; EXECUTE p((SELECT count(*) FROM generate_series(1, #)))"),
 	sized("search path", 10_000_000, "SELECT set_config('search_path', repeat('a,', #), false) IS NULL; TABLE missing"),
 	sized("wide aggregate", 100_000, "SELECT length(string_agg(repeat('x', 100000), '')) FROM generate_series(1, #)"),

@@ -77,3 +77,11 @@ func TestInfer(t *testing.T) {
 	f("c.json", []byte(`{"a":1,"b":[1,2],"c":{"x":1},"d":null,"e":[{}],"f":1}`+"\n"+`{"a":1.5,"b":null,"d":"2024-01-01","f":[1]}`),
 		"t: a double precision MET, b bigint[] DIM, c jsonb DIM, d date DAT, e jsonb DIM, f jsonb DIM; time , sorted , inverted ")
 }
+
+func TestOffsetsNeedTimeZone(t *testing.T) {
+	for text, want := range map[string]schema.Type{"2024-05-06T07:08:09Z": schema.Timestamp, "2024-05-06T07:08:09-05:00": schema.TimestampTZ} {
+		if got := (cellShape([]byte(text)) | shapeDate).typ(); got != want {
+			t.Errorf("%s is inferred as %s, want %s", text, got, want)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/apache/arrow/go/v17/parquet"
 
@@ -23,6 +24,7 @@ const (
 	shapeBool
 	shapeDate
 	shapeTimestamp
+	shapeOffset // a timestamp with an offset from UTC, which the type timestamp would ignore
 	shapeText
 	shapeJSON
 )
@@ -114,6 +116,9 @@ func timeShape(t []byte) shape {
 		return shapeDate
 	}
 	if _, ok := timetext.ParseTimestamp(t, nil); ok {
+		if bytes.ContainsAny(t[len(time.DateOnly):], "+-") {
+			return shapeOffset
+		}
 		return shapeTimestamp
 	}
 	return shapeText
@@ -182,6 +187,8 @@ func (s shape) typ() schema.Type {
 		return schema.Date
 	case s&^(shapeDate|shapeTimestamp) == 0:
 		return schema.Timestamp
+	case s&^(shapeDate|shapeTimestamp|shapeOffset) == 0:
+		return schema.TimestampTZ
 	case s == shapeJSON:
 		return schema.JSONB
 	}

@@ -94,9 +94,11 @@ func TestWideValueInManyRows(t *testing.T) {
 			}
 			value, source := wideValues[k%len(wideValues)], wideSources[k/len(wideValues)]
 			text := strings.NewReplacer("$value", value, "$rows", "generate_series(1, 8000) i").Replace(source + " " + operator)
-			if err := runWithinLimit(text, newSpill(t, 1<<30)); err != nil {
-				t.Errorf("%s: %v", text, err)
-			}
+			t.Run(fmt.Sprintf("%d/%d", i, k), func(t *testing.T) {
+				if err := runWithinLimit(text, newSpill(t, 1<<30)); err != nil {
+					t.Errorf("%s: %v", text, err)
+				}
+			})
 		}
 	}
 }

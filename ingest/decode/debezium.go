@@ -157,7 +157,12 @@ func (dbz *debezium) fillMetadata(op []byte) (reason string) {
 	fill(changeDeleted, func(f *Filler) string { return f.Bool(removes) })
 	fill(changeKind, func(f *Filler) string { return f.Cell(op) })
 	if millis, known := dbz.source.commitMillis(); known {
-		fill(changeTime, func(f *Filler) string { return f.Int(millis) })
+		fill(changeTime, func(f *Filler) string {
+			if f.e.op == opInstant { // the unit is known, so any instant is plausible
+				return f.Instant(millis * 1000)
+			}
+			return f.Int(millis)
+		})
 	}
 	return reason
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"mime"
@@ -10,8 +11,11 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/columnar"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -106,13 +110,38 @@ func (f *rowFormat) writer(w io.Writer, ctx *fn.Context, cols []plan.OutCol) (ro
 	}
 	if f.mediaType == "application/vnd.apache.parquet" {
 		p, err := columnar.NewParquet(w, named, groupRows)
-		return columnarWriter{p}, err
+		return columnarWriter{&rowGroups{ParquetWriter: p, memory: ctx.Memory}}, err
 	}
 	return columnarWriter{columnar.NewArrow(w, named)}, nil
 }
 
-// groupRows is the number of rows per Parquet row group.
-const groupRows = 1 << 17
+// groupRows and groupBytes limit a Parquet row group, which is buffered until it is complete.
+const groupRows, groupBytes = 1 << 17, 32 << 20
+
+// rowGroups ends the row groups of a Parquet file by their uncompressed size, and charges the
+// statement for the largest one.
+type rowGroups struct {
+	*columnar.ParquetWriter
+	memory   *resource.Account
+	charge   *resource.Charge
+	buffered int64 // at least the bytes of the current row group
+}
+
+func (g *rowGroups) Add(cols []*column.Vector, rows int) (err error) {
+	for _, v := range cols {
+		g.buffered += int64(fn.TextBytes(v, 0, rows))
+	}
+	if more := g.buffered - g.charge.Total(); more > 0 {
+		if g.charge, err = g.memory.Charge(g.charge, resource.Growth{Added: more}); err != nil {
+			return err
+		}
+	}
+	if g.buffered < groupBytes && !g.memory.UnderPressure(g.buffered) {
+		return g.ParquetWriter.Add(cols, rows)
+	}
+	g.buffered = 0
+	return g.Group(cols, rows)
+}
 
 // columnarWriter is an Arrow stream or a Parquet file.
 type columnarWriter struct {
@@ -184,7 +213,7 @@ func (j *jsonLines) add(b *column.Batch) error {
 	j.buf = j.buf[:0]
 	for i := range b.N {
 		for k, v := range b.Cols {
-			j.buf = appendValue(append(j.buf, j.names[k]...), j.ctx, v, i)
+			j.buf = appendExact(append(j.buf, j.names[k]...), j.ctx, v, i)
 		}
 		if len(b.Cols) == 0 {
 			j.buf = append(j.buf, '{')
@@ -194,5 +223,28 @@ func (j *jsonLines) add(b *column.Batch) error {
 	_, err := j.w.Write(j.buf)
 	return err
 }
+
+// appendExact is like appendValue, except for the types that Pinot's JSON shortens or makes ambiguous.
+// The output can therefore be ingested again without a change.
+func appendExact(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
+	if v.IsNull(i) {
+		return append(dst, "null"...)
+	}
+	if v.Const {
+		i = 0
+	}
+	switch id := v.Type.ID; {
+	case v.Kind() == schema.KindList:
+		return appendList(dst, ctx, v, i, appendExact)
+	case id == schema.TypeBytea, id == schema.TypeTimestamp, id == schema.TypeTimestampTZ:
+		return appendString(dst, textio.FormatText(nil, nil, v, i))
+	case (id == schema.TypeJSON || id == schema.TypeJSONB) && json.Valid(v.Bytes(i)):
+		return append(dst, lineBreaks.Replace(string(v.Bytes(i)))...)
+	}
+	return appendValue(dst, ctx, v, i)
+}
+
+// lineBreaks keeps the whitespace of a json value from ending the line.
+var lineBreaks = strings.NewReplacer("\n", " ", "\r", " ")
 
 func (j *jsonLines) end() error { return nil }

@@ -1,6 +1,10 @@
 package resource
 
 import (
+	"cmp"
+	"maps"
+	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,10 +16,13 @@ import (
 // is unlimited.
 //
 // When the pool is exhausted, the largest statement is canceled, not the one that happens to
-// allocate. Smaller statements wait for its memory.
+// allocate. Smaller statements wait for its memory. The largest statement is chosen among those of
+// the user who holds the most, so that a user cannot displace others with many small statements.
 type Pool struct {
 	size int64
 	used atomic.Int64
+	// charged is the part of used that is due to charges, some of which may be garbage.
+	charged atomic.Int64
 
 	mu       sync.Mutex
 	accounts map[*Account]struct{}
@@ -37,7 +44,12 @@ func NewPool(size int64) *Pool {
 // it. end must cancel the statement; the pool calls it, from any goroutine, to reclaim the
 // statement's memory. Closing done aborts a wait for memory.
 func (p *Pool) Open(done <-chan struct{}, limit int64, end func(error)) *Account {
-	a := &Account{pool: p, limit: limit, end: end, done: done}
+	return p.OpenFor("", done, limit, end)
+}
+
+// OpenFor is like Open, for memory that a user is responsible for.
+func (p *Pool) OpenFor(user string, done <-chan struct{}, limit int64, end func(error)) *Account {
+	a := &Account{pool: p, user: user, limit: limit, end: end, done: done}
 	if p != nil {
 		p.mu.Lock()
 		p.accounts[a] = struct{}{}
@@ -75,7 +87,13 @@ func (p *Pool) reserve(a *Account, n int64) error {
 
 // reclaim cancels the largest statement and waits for its memory. It fails if a is the largest.
 func (p *Pool) reclaim(a *Account, n int64) error {
-	if a.Used() > p.size { // a.Used() already includes n
+	if n > p.size || a.reserved() > p.size { // the account already includes n
+		return p.overPool(a.Used())
+	}
+	if p.charged.Load() > 0 {
+		p.collectGarbage(n)
+	}
+	if a.Used() > p.size {
 		return p.overPool(a.Used())
 	}
 	p.waiting.Add(1)
@@ -104,13 +122,38 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 	}
 }
 
-// largest returns a channel that is closed at the next release, and the largest account.
+// collectGarbage ends unreachable charges. It forces a garbage collection if n more bytes do not fit
+// otherwise.
+func (p *Pool) collectGarbage(n int64) {
+	p.mu.Lock()
+	accounts := slices.Collect(maps.Keys(p.accounts))
+	p.mu.Unlock()
+	sweep := func() {
+		for _, a := range accounts {
+			a.endUnreachableCharges()
+		}
+	}
+	if sweep(); p.used.Load()+n > p.size {
+		runtime.GC()
+		sweep()
+	}
+}
+
+// largest returns a channel that is closed at the next release, and the largest account of the user
+// who holds the most.
 func (p *Pool) largest() (<-chan struct{}, *Account) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	byUser := map[string]int64{}
+	for a := range p.accounts {
+		if a.user != "" {
+			byUser[a.user] += a.Used()
+		}
+	}
+	share := func(a *Account) int64 { return cmp.Or(byUser[a.user], a.Used()) }
 	var most *Account
 	for a := range p.accounts {
-		if most == nil || a.Used() > most.Used() {
+		if most == nil || cmp.Or(cmp.Compare(share(a), share(most)), cmp.Compare(a.Used(), most.Used())) > 0 {
 			most = a
 		}
 	}

@@ -28,11 +28,17 @@ type Call struct {
 	steps int
 }
 
+const (
+	stepsPerCheck = 1 << 16
+	// stepsPerRow makes Rowwise check for cancellation every 16 rows. A row with small arguments can
+	// still take milliseconds, such as the square root of 1e100000.
+	stepsPerRow = stepsPerCheck / 16
+)
+
 // CountSteps records n steps of work and periodically checks for cancellation, returning an error
 // if the statement was canceled. Call it from loops whose cost is superlinear in the argument size.
 // It does nothing if c is nil.
 func (c *Call) CountSteps(n int) error {
-	const stepsPerCheck = 1 << 16
 	if c == nil {
 		return nil
 	}
@@ -62,6 +68,10 @@ func (c *Call) CancelCheck() func() error {
 // RowFunc computes row i. Unless it fails, it must append exactly one value to c.Out.
 type RowFunc func(c *Call, i int) error
 
+// settleRows is the number of rows after which Rowwise charges for what a function has appended to
+// Out.Data directly. Without GrowOutput, a row is small.
+const settleRows = 256
+
 // Rowwise adapts a row function to Func.Eval. It skips rows that are not selected or that pass NULL
 // to a strict function, evaluates constant arguments once, and reserves memory for large arguments.
 func Rowwise(fn *Func, f RowFunc) EvalFunc {
@@ -78,6 +88,9 @@ func Rowwise(fn *Func, f RowFunc) EvalFunc {
 				c.SkipRow()
 				continue
 			}
+			if err := c.CountSteps(stepsPerRow); err != nil {
+				return err
+			}
 			if every > 0 {
 				if quiet == 0 {
 					if err := c.reserveForRow(i); err != nil {
@@ -91,6 +104,11 @@ func Rowwise(fn *Func, f RowFunc) EvalFunc {
 				return err
 			}
 			c.Release()
+			if i%settleRows == settleRows-1 {
+				if err := out.Settle(); err != nil {
+					return err
+				}
+			}
 		}
 		return nil
 	}

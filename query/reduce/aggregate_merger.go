@@ -29,10 +29,15 @@ type Merger struct {
 // NewMerger returns a merger of rows with the given number of leading group
 // columns and their types.
 func NewMerger(groups int, groupTypes []schema.Type, aggs []plan.AggCall) *Merger {
+	return NewMergerWith(groups, groupTypes, aggs, (*agg.Spec).New)
+}
+
+// NewMergerWith is like NewMerger, but gets its accumulators from newAccumulator.
+func NewMergerWith(groups int, groupTypes []schema.Type, aggs []plan.AggCall, newAccumulator func(*agg.Spec) accum.Accumulator) *Merger {
 	m := &Merger{types: groupTypes[:groups], table: kernel.NewRowTable(groupTypes[:groups])}
 	for i := range aggs {
 		m.specs = append(m.specs, aggs[i].Spec)
-		m.accs = append(m.accs, aggs[i].Spec.New())
+		m.accs = append(m.accs, newAccumulator(aggs[i].Spec))
 	}
 	if groups == 0 {
 		m.n = 1
@@ -156,12 +161,13 @@ func (m *Merger) grow() {
 }
 
 // Finish returns the groups with their results, in order of appearance. Without
-// group columns it is exactly one row. The merger must not be used afterwards.
-func (m *Merger) Finish() (*column.Batch, error) {
+// group columns it is exactly one row. The merger must not be used afterwards. Finish ends early
+// with the error of stop.
+func (m *Merger) Finish(stop func() error) (*column.Batch, error) {
 	out := &column.Batch{N: m.n, Cols: m.table.Rows()}
 	for i, a := range m.accs {
 		v := column.New(m.specs[i].ResultType(), m.n)
-		if err := a.Final(0, m.n, v); err != nil {
+		if err := m.specs[i].Final(a, 0, m.n, v, stop); err != nil {
 			return nil, err
 		}
 		out.Cols = append(out.Cols, v)

@@ -48,11 +48,7 @@ func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, 
 	if err != nil {
 		return nil, err
 	}
-	if count > 0 {
-		if err := w.rt.Mem.Check(vectorBytes(results) / int64(count) * int64(in.N)); err != nil {
-			return nil, err
-		}
-	}
+	results.SetAccount(w.rt.Ctx.Memory)
 	out := &column.Vector{}
 	kernel.Gather(results, ids, out)
 	return out, w.hold(out)
@@ -69,7 +65,7 @@ func (c *windowCall) aggregatePartitions(w *windows, batches []*column.Batch, id
 		}
 	}
 	results := column.New(c.node.Typ, count)
-	return results, acc.Final(0, count, results)
+	return results, c.node.Agg.Spec.Final(acc, 0, count, results, w.rt.Check)
 }
 
 // accumulate adds a batch of rows to acc. ids[i] is the partition ID of row i.

@@ -128,8 +128,8 @@ func (r *run) finish(states []*column.Vector, n int) (*column.Vector, error) {
 	if err := acc.Merge(upTo(n), n, states); err != nil {
 		return nil, err
 	}
-	out := column.New(r.Type, n)
-	return out, acc.Final(0, n, out)
+	out := r.emptyResult(n)
+	return out, r.Agg.Final(acc, 0, n, out, r.limits.Check)
 }
 
 // exactSums computes sum and avg of integers and decimals from prefix sums.
@@ -240,7 +240,7 @@ func extremes(r *run, f *frames, args []*column.Vector) (*column.Vector, error) 
 	if err := acc.Update(upTo(f.n), f.n, []*column.Vector{out}); err != nil {
 		return nil, err
 	}
-	out = column.New(r.Type, f.n)
+	out = r.emptyResult(f.n)
 	return out, acc.Final(0, f.n, out)
 }
 

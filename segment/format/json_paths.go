@@ -6,6 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
+const flagQueriedPath = 1
+
 func appendJSONPaths(d *shred.Directory) []byte {
 	var w writer
 	w.uvarint(uint64(d.Shapes))
@@ -15,6 +17,11 @@ func appendJSONPaths(d *shred.Directory) []byte {
 		p := &d.Paths[i]
 		w.byte(byte(len(p.Keys)))
 		w.string(p.Key())
+		var flags byte
+		if p.Queried {
+			flags = flagQueriedPath
+		}
+		w.byte(flags)
 		for t, count := range p.Counts {
 			w.uvarint(uint64(count))
 			if count > 0 && segment.JSONType(t) != segment.JSONObject {
@@ -25,6 +32,10 @@ func appendJSONPaths(d *shred.Directory) []byte {
 			w.uvarint(uint64(p.Floats))
 			w.uvarint(uint64(p.Scales))
 		}
+		if p.Counts[segment.JSONString] > 0 {
+			w.uvarint(uint64(p.Times))
+			w.byte(byte(p.Zones))
+		}
 	}
 	return w.b
 }
@@ -34,7 +45,7 @@ func readJSONPaths(r *reader, c *segment.ColumnMeta) *shred.Directory {
 	if c.Type == schema.JSON {
 		d.Verbatim = c.ID
 	}
-	n := r.count(2 + uint64(segment.NumJSONTypes))
+	n := r.count(3 + uint64(segment.NumJSONTypes))
 	if n == 0 || n > shred.MaxPaths {
 		r.fail("invalid number of JSON paths")
 	}
@@ -44,6 +55,7 @@ func readJSONPaths(r *reader, c *segment.ColumnMeta) *shred.Directory {
 			r.fail("the parent of a JSON path is missing from the path list")
 			break
 		}
+		p.Queried = r.byte()&flagQueriedPath != 0
 		for t := range segment.NumJSONTypes {
 			if p.Counts[t] = r.uint32v(); p.Counts[t] > 0 && t != segment.JSONObject {
 				p.Columns[t] = r.uint32v()
@@ -51,6 +63,9 @@ func readJSONPaths(r *reader, c *segment.ColumnMeta) *shred.Directory {
 		}
 		if p.Counts[segment.JSONNumber] > 0 {
 			p.Floats, p.Scales = r.uint32v(), r.uint32v()
+		}
+		if p.Counts[segment.JSONString] > 0 {
+			p.Times, p.Zones = r.uint32v(), segment.ZoneSet(r.byte())
 		}
 	}
 	return d
@@ -70,6 +85,9 @@ func validSubColumns(c *segment.ColumnMeta, byID map[uint32]*segment.ColumnMeta)
 	}
 	for i := range d.Paths {
 		if p := &d.Paths[i]; p.Floats|p.Scales != 0 && (!valid(p.Floats, schema.Float64) || !valid(p.Scales, schema.Int64)) {
+			return false
+		}
+		if id := d.Paths[i].Times; id != 0 && !valid(id, schema.TimestampTZ) {
 			return false
 		}
 		for t := range segment.JSONObject {

@@ -123,7 +123,7 @@ func (a *appender) appendRows() error {
 }
 
 // blockRejections returns the rejected records listed in the last decoded write block. Only blocks
-// from transactional stream ingestion list any.
+// from HTTP and transactional stream ingestion list any.
 func (a *appender) blockRejections() writelog.RejectedRecords {
 	if d, ok := a.dec.(*writelog.Decoder); ok {
 		return d.Rejected

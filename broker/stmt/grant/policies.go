@@ -17,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -113,7 +112,11 @@ func AlterPolicy(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	if using+check == "" {
 		return tag, putPolicy(ctx, env, ex, t, old, def)
 	}
-	def.Using, def.Check, def.Reads, def.Refs = cmp.Or(using, def.Using), cmp.Or(check, def.Check), nil, nil
+	// The expression that stays is resolved again, so it must use the current names.
+	def.ID = old.Id
+	def.Using = cmp.Or(using, env.Catalog().PolicySQL(&def.Policy, def.Using, t.table))
+	def.Check = cmp.Or(check, env.Catalog().PolicySQL(&def.Policy, def.Check, t.table))
+	def.Reads, def.Refs = nil, nil
 	return tag, putPolicy(ctx, env, ex, t, old, def, def.Using, def.Check)
 }
 
@@ -175,7 +178,7 @@ func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access
 		}
 		x = &plan.Restriction{Masks: map[uint32]*plan.RowRule{masked: rule}}
 	}
-	_, err = compiler.PrepareRule(env.FnContext(ctx), &plan.Relation{Table: t}, x, masked, nil)
+	_, err = env.CompileRule(ctx, &plan.Relation{Table: t}, x, masked, nil)
 	return err
 }
 

@@ -11,17 +11,12 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // startWithOfflineTable returns a controller with one server and an OFFLINE table.
-func startWithOfflineTable(t *testing.T) (*testNode, *pb.Table) {
-	deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := startSingleNode(t, func(c *Config) { c.DeepStore = deep })
+func startWithOfflineTable(t *testing.T, configure func(*Config)) (*testNode, *pb.Table) {
+	n := startSingleNode(t, configure)
 	in := serverInstance("Server_a_1", 1)
 	register(t, n, in)
 	if _, err := n.EnsureTable(t.Context(), []byte(testSchema), []byte(`{"tableName":"events","tableType":"OFFLINE"}`)); err != nil {
@@ -38,7 +33,7 @@ func TestLargeManifest(t *testing.T) {
 }
 
 func testLargeManifest(t *testing.T) {
-	n, tab := startWithOfflineTable(t)
+	n, tab := startWithOfflineTable(t, func(c *Config) { c.DeepStore = newObservedStore(t) })
 	must := func(cmd *pb.Command) uint64 {
 		t.Helper()
 		res, err := n.cluster.Propose(t.Context(), cmd)

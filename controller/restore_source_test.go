@@ -3,12 +3,14 @@ package controller
 import (
 	"errors"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -125,5 +127,45 @@ func TestReturnToOlderDisk(t *testing.T) {
 		n.awaitArchiveHealth(t, "")
 		checkArchived(res.From, "1m")
 		checkArchived(res.Cluster, "2m")
+	})
+}
+
+// Both histories of a forked cluster can have a load with the same ID. The leftovers of one are the
+// files of the other.
+func TestForkedClusterKeepsLeftoversOfLoads(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		ctx, store, dir, older := t.Context(), newObservedStore(t), t.TempDir(), t.TempDir()
+		// abortLoad reports whether a file that an aborted load did not record is kept.
+		abortLoad := func(dir string) (kept bool) {
+			n := startSingleNode(t, func(c *Config) { c.DeepStore, c.DataDir, c.Secret = store, dir, "test" })
+			defer n.stop()
+			tab := n.State().TableByName("events")
+			begin := &pb.BeginLoad{TableId: tab.Id, Key: "k", Mode: pb.LoadMode_LOAD_APPEND}
+			res, err := n.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: begin}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			key := loads.KeyPrefix(tab.Name, res.Index) + "s-00000001.seg"
+			if err := store.Put(ctx, key, strings.NewReader("x"), 1); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := n.loads.Abort(ctx, &pb.AbortLoad{Load: res.Index, Reason: "by test"}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(3 * loads.Period)
+			_, err = store.Head(ctx, key)
+			return err == nil
+		}
+		n, _ := startWithOfflineTable(t, func(c *Config) { c.DeepStore, c.DataDir, c.Secret = store, dir, "test" })
+		n.stop()
+		if err := os.CopyFS(older, os.DirFS(dir)); err != nil {
+			t.Fatal(err)
+		}
+		if abortLoad(dir) {
+			t.Error("the archived history kept a leftover file")
+		}
+		if !abortLoad(older) {
+			t.Error("the forked history deleted a file that it does not know")
+		}
 	})
 }

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 
@@ -132,6 +133,9 @@ func (c *Controller) PublishSegment(ctx context.Context, r *pb.PublishSegmentReq
 func (c *Controller) DurableSegment(ctx context.Context, r *pb.DurableSegmentRequest) (*pb.SegmentResponse, error) {
 	out := &pb.SegmentResponse{}
 	err := c.complete(ctx, r.GetProtocolVersion(), &pb.Command{Body: &pb.Command_DurableSegment{DurableSegment: r}}, out)
+	if errors.Is(err, api.ErrNotFound) && c.archive.Forked() {
+		return out, nil // "not found" would make the server delete a file that the other history may need
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/status"
@@ -44,6 +45,7 @@ type Config struct {
 	Usage      *status.Accountant
 	Boundaries *tables.Boundaries
 	Encryption *tables.KeyMonitor
+	Archive    *recovery.Archive
 
 	Rejected         *prometheus.CounterVec // see obs.RejectedRecords
 	Log              *slog.Logger
@@ -262,12 +264,13 @@ func (mgr *Manager) AbortIdle(ctx context.Context) error {
 }
 
 // DeleteLeftovers deletes the files of finished loads that were uploaded but never recorded, for example
-// because a controller crashed.
+// because a controller crashed. It waits until a load's end is archived. If the controllers were started
+// from older disks, that never happens, and the history in the archive may have a load with the same ID.
 func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 	st := mgr.Cluster.State()
 	var done []uint64
 	for l := range st.Loads() {
-		if l.Status == pb.LoadStatus_LOAD_OPEN || l.Cleaned {
+		if l.Status == pb.LoadStatus_LOAD_OPEN || l.Cleaned || !mgr.Archive.IsArchivedUntil(time.UnixMicro(l.FinishedMicros)) {
 			continue
 		}
 		if err := mgr.deleteLoadLeftovers(ctx, st, l); err != nil {

@@ -114,7 +114,7 @@ func (mgr *Manager) partitionsOf(def *schema.Table, name string, f *Upload) map[
 
 // proposeStaged adds an uploaded segment to the uncommitted load l in the cluster state. If the
 // command is rejected, it deletes the uploaded file at key from the deep store, unless the cluster
-// state refers to that file.
+// state refers to that file or another history of the cluster may.
 func (mgr *Manager) proposeStaged(ctx context.Context, l *pb.Load, seg *pb.Segment, key string) (*pb.Segment, error) {
 	res, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: l.Id, Segment: seg}}})
 	if err == nil {
@@ -122,7 +122,9 @@ func (mgr *Manager) proposeStaged(ctx context.Context, l *pb.Load, seg *pb.Segme
 		return out, proto.Unmarshal(res.Result, out)
 	}
 	var refused *api.Error
-	if st := mgr.Cluster.State(); errors.As(err, &refused) && refused.Code < 500 && st.Segment(seg.Name).GetUri() != seg.Uri && !st.FileRetained(key) {
+	st := mgr.Cluster.State()
+	needed := st.Segment(seg.Name).GetUri() == seg.Uri || st.FileRetained(key) || mgr.Archive.Forked()
+	if errors.As(err, &refused) && refused.Code < 500 && !needed {
 		if derr := mgr.DeepStore.Delete(ctx, key); derr != nil {
 			mgr.Log.Warn("could not delete rejected segment from the deep store", "key", key, "err", derr)
 		}

@@ -124,6 +124,12 @@ func (arc *Archive) IsArchived(index uint64) bool {
 	return index <= archived && !arc.Forked()
 }
 
+// IsArchivedUntil reports whether a restore would include every log entry up to a time.
+func (arc *Archive) IsArchivedUntil(t time.Time) bool {
+	_, archived, _ := arc.recovery.load()
+	return archived.After(t) && !arc.Forked()
+}
+
 // Forked reports whether the leader has found another history of this cluster in the deep store.
 // Files that the current state does not refer to may then belong to that history.
 func (arc *Archive) Forked() bool {

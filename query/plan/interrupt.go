@@ -25,6 +25,8 @@ const (
 	slowPlanning = 50 * time.Millisecond
 	// pollsPerCheck is the mean number of calls of Poll between two checks.
 	pollsPerCheck = 1 << 12
+	// maxCheckPause is the longest time for which Poll skips its checks.
+	maxCheckPause = 20 * time.Millisecond
 	// maxStackFrames limits recursion, because a stack overflow ends the process. The parser limits
 	// the depth of each text, but inlining views, functions and CTEs adds their depths.
 	maxStackFrames = 50_000
@@ -38,6 +40,9 @@ var (
 	planners sync.Map
 	// slowPlanners counts the calls of Interruptible that have run for longer than slowPlanning.
 	slowPlanners atomic.Int32
+	// nextCheck is the time since clockStart before which Poll skips its checks.
+	nextCheck  atomic.Int64
+	clockStart = time.Now()
 )
 
 // Interruptible runs passes, and ends them early if ctx is canceled, if they recurse too deeply or
@@ -83,6 +88,15 @@ func pollSample() {
 	if rand.Uint32()%pollsPerCheck != 0 {
 		return
 	}
+	start := time.Since(clockStart)
+	if start < time.Duration(nextCheck.Load()) {
+		return
+	}
+	defer func() {
+		// A check takes time proportional to the depth of the stack, so pause for longer after a slow one.
+		end := time.Since(clockStart)
+		nextCheck.Store(int64(end + min(20*(end-start), maxCheckPause)))
+	}()
 	ctx, ok := planners.Load(goroutineID())
 	if !ok {
 		return

@@ -76,6 +76,9 @@ func registerArraySearch(r *fn.Registry) {
 		}
 		l := c.List(0, i)
 		for k := range l.N {
+			if err := c.CountSteps(c.ArgSize(1, i)); err != nil {
+				return err
+			}
 			if pgtype.SameElement(l, k, c.Args[1], i) {
 				return c.PutInt32(int32(k) + firstIndex(c.Args[0].Type))
 			}
@@ -91,6 +94,9 @@ func registerArraySearch(r *fn.Registry) {
 		}
 		l, first := c.List(0, i), int(firstIndex(c.Args[0].Type))
 		for k := max(int(c.Int32(2, i))-first, 0); k < l.N; k++ {
+			if err := c.CountSteps(c.ArgSize(1, i)); err != nil {
+				return err
+			}
 			if pgtype.SameElement(l, k, c.Args[1], i) {
 				return c.PutInt32(int32(k + first))
 			}
@@ -125,6 +131,9 @@ func registerArrayShape(r *fn.Registry) {
 		}
 		l := c.List(0, i)
 		for k := range l.N {
+			if err := c.CountSteps(c.ArgSize(1, i)); err != nil {
+				return err
+			}
 			if pgtype.SameElement(l, k, c.Args[1], i) {
 				c.Out.Elems.Append(column.IntValue(schema.Int32, int64(k)+int64(firstIndex(c.Args[0].Type))))
 			}
@@ -231,6 +240,9 @@ func registerArrayBuild(r *fn.Registry) {
 		}
 		l := c.List(0, i)
 		for k := range l.N {
+			if err := c.CountSteps(c.ArgSize(1, i)); err != nil {
+				return err
+			}
 			if !pgtype.SameElement(l, k, c.Args[1], i) {
 				c.Out.Elems.AppendFrom(l, k)
 			}
@@ -243,6 +255,9 @@ func registerArrayBuild(r *fn.Registry) {
 		}
 		l := c.List(0, i)
 		for k := range l.N {
+			if err := c.CountSteps(c.ArgSize(1, i)); err != nil {
+				return err
+			}
 			if pgtype.SameElement(l, k, c.Args[1], i) {
 				c.Out.Elems.AppendFrom(c.Args[2], i)
 				if err := c.TrackGrowth(c.Out.Elems); err != nil {

@@ -255,8 +255,9 @@ func joinElements(c *fn.Call, i int) error {
 // valueIn implements VALUEIN(array, v1, v2, …), which keeps the array elements that equal one of
 // the values.
 func valueIn(c *fn.Call, i int) error {
+	steps := len(c.Args) + c.TotalArgSize(i) - c.ArgSize(0, i)
 	for v, j, to := c.ElementRange(0, i); j < to; j++ {
-		if err := c.CountSteps(len(c.Args)); err != nil {
+		if err := c.CountSteps(steps); err != nil {
 			return err
 		}
 		if !v.IsNull(j) && slices.ContainsFunc(c.Args[1:], func(a *column.Vector) bool { return pgtype.SameElement(v, j, a, fn.RowIndex(a, i)) }) {

@@ -122,6 +122,8 @@ DROP TAG 'rates_first'
 > DROP TAG
 -- Permanent errors are not reported as serialization failures, and unknown options are rejected.
 ALTER TABLE stays SET (time_column = arrival)
+> ALTER TABLE
+ALTER TABLE stays SET (time_column = guest)
 > ERROR 0A000
 ALTER TABLE stays SET (autovacuum_enable = off)
 > ERROR 22023

@@ -371,6 +371,10 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	if info.Status != "ABORTED" || !strings.Contains(info.Reason, "24h") || l.State().Segment("a") != nil {
 		t.Errorf("%+v", info)
 	}
+	l.now.Add(time.Second.Microseconds())
+	eventually(t, "the end of the load is archived", func() bool {
+		return l.archive.IsArchivedUntil(time.UnixMicro(l.State().Load(load.ID).FinishedMicros))
+	})
 	keep()
 	if objects := l.objects(); len(objects) != 1 || !strings.Contains(objects[0], "/a-") {
 		t.Errorf("remaining objects: %v, want only the file that the restore window retains", objects)

@@ -26,7 +26,7 @@ func TestModelsAnswerAlike(t *testing.T) {
 		{"upserted", ", PRIMARY KEY (k)) WITH (mode = upsert, " + stream + ")", false, true},
 		{"deduplicated", ", PRIMARY KEY (k)) WITH (mode = dedup, " + stream + ")", false, true},
 		{"mixed", ", PRIMARY KEY (k)) WITH (mode = partial_upsert, compare_by = at, stream.writable = true, " + stream + ")", true, true},
-		{"versioned", ", KEY (k)) WITH SYSTEM VERSIONING WITH (" + stream + ")", true, false},
+		{"versioned", ", KEY (k)) WITH SYSTEM VERSIONING WITH (" + stream + ")", true, true},
 	} {
 		script(t, conn, "CREATE TABLE "+table.name+" (k int, v text DEFAULT 'none', at bigint DEFAULT 5"+table.definition)
 		inserts := answer(conn, "INSERT INTO "+table.name+" VALUES (1, 'a', 1)") == "INSERT 0 1"
@@ -36,7 +36,8 @@ func TestModelsAnswerAlike(t *testing.T) {
 		}
 		groups := answer(conn, "SELECT v FROM "+table.name+" GROUP BY k") != "ERROR 42803"
 		listed = one[bool](t, conn, "SELECT count(*) = 1 FROM pg_constraint WHERE contype = 'p' AND conrelid = '"+table.name+"'::regclass")
-		if groups != table.hasKey || listed != table.hasKey {
+		// The key of a temporal table is unique only among its current rows, so GROUP BY cannot rely on it.
+		if groups != (table.hasKey && table.name != "versioned") || listed != table.hasKey {
 			t.Errorf("%s: GROUP BY finds a primary key: %t, pg_constraint: %t, want %t", table.name, groups, listed, table.hasKey)
 		}
 	}

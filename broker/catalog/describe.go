@@ -84,6 +84,9 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 	for _, con := range s.allKeyConstraints(e) {
 		text := con.text(nil)
 		if con.kind == "p" {
+			if e.table.Temporal() != nil {
+				continue // the option config declares the key
+			}
 			text = "PRIMARY KEY (" + identList(e.table.Schema.PrimaryKey) + ")"
 		}
 		elements = append(elements, "CONSTRAINT "+pgtype.QuoteIdent(con.name)+" "+text)

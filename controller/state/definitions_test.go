@@ -39,7 +39,7 @@ func TestRecordedDefinitions(t *testing.T) {
 		t.Fatalf("after ALTER VIEW: %v", c)
 	}
 	put("newer")
-	h.must(h.archive(2, ""))
+	h.must(h.archive(2, "commits/c/0"))
 	for _, body := range []string{"after archiving", "after a snapshot"} {
 		if c := put(body); len(c.Definitions) != 1 {
 			t.Errorf("%s: %v", body, c)

@@ -320,3 +320,12 @@ func measureAll(g *Geometry) {
 	_, _ = Contains(g, g, testutil.NeverStop)
 	_, _ = Equal(g, g, testutil.NeverStop)
 }
+
+// Comparing two shapes takes quadratic time.
+func TestDistanceCanBeStopped(t *testing.T) {
+	line := &Geometry{Kind: KindLineString, Points: make([]Point, 40_000)}
+	stopped := errors.New("stopped")
+	if _, _, err := Distance(line, line, func() error { return stopped }); !errors.Is(err, stopped) {
+		t.Errorf("got %v", err)
+	}
+}

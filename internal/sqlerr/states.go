@@ -157,6 +157,7 @@ var States = []State{
 	{"53400", "configuration_limit_exceeded", "A limit or quota has been reached.", "The message names the limit or quota."},
 	{"54000", "program_limit_exceeded", "A value or result is too large.", ""},
 	{"54001", "statement_too_complex", "The statement is too long or too deeply nested.", "Put long lists in a table, or pass them as an array."},
+	{"54011", "too_many_columns", "A select list has too many entries.", ""},
 	{"54023", "too_many_arguments", "A function call has too many arguments.", ""},
 	{"55000", "object_not_in_prerequisite_state", "The object's state does not allow this operation.", "The message gives the reason."},
 	{"55006", "object_in_use", "The object is in use.", "Retry later."},

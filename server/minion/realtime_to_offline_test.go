@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -40,6 +42,7 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 		view:    clusterview.New("m", slog.New(slog.DiscardHandler)),
 		cfg:     Config{Dir: t.TempDir(), DeepStore: store},
 		metrics: newMetrics(nil),
+		merging: semaphore.NewWeighted(mergeLimit()),
 	}
 	realtime := hybridTable(1, "REALTIME",
 		`,"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"localhost:9092"}}`)

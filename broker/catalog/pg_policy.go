@@ -111,7 +111,7 @@ func maskRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	return r.Done(nil)
 }
 
-// MaskProviderPrefix, followed by the name of a mask, is the provider of the security label as which the
+// MaskProviderPrefix precedes the name of a mask in the provider of the security label as which the
 // catalog lists the mask. The label is the part of CREATE MASK that follows the column. Without these labels,
 // a dump would restore the grants on a column but not its masks.
 const MaskProviderPrefix = "mask:"

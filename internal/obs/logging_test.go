@@ -7,10 +7,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestHangingLogDropsRecords(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		r, w := io.Pipe()
 		log, began := newLogger(w, "text"), time.Now()
 		for range 4 {

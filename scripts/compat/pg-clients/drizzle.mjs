@@ -53,8 +53,9 @@ assert.equal(tables['cinema.tickets'].columns.id.identity.type, 'always')
 const models = await rows(`select tablename, exists (select from pg_index where indrelid = tablename::regclass and indisprimary) from pg_tables where tablename ~ '^model_'`)
 assert.ok(models.length > 0, 'table_models.py has not run')
 for (const [name, keyed] of models) {
-  const { id, v } = tables[`public.${name}`].columns
-  assert.deepEqual([name, id.type, id.primaryKey, v.type], [name, 'integer', keyed, 'text'])
+  const { columns: { id, v }, compositePrimaryKeys } = tables[`public.${name}`]
+  const inKey = id.primaryKey || Object.values(compositePrimaryKeys).some((key) => key.columns.includes('id'))
+  assert.deepEqual([name, id.type, inKey, v.type], [name, 'integer', keyed, 'text'])
 }
 await db.query('drop schema cinema cascade')
 await db.end()

@@ -243,7 +243,7 @@ test("a record is told to be rejected, superseded or expired", async () => {
   await ui.check("rejected");
   await look("e2e_wrong", "campaign = NONE", "A record with these values was rejected");
   await look("e2e_wrong", '{"campaign": "NONE", "color": "mauve"}', "Ingestion rejects this record");
-  await look("e2e_latest", '{"campaign": "NONE", "creationTimestamp": "01/01/2026 10:05"}', "Ingestion rejects this record");
+  await look("e2e_latest", '{"campaign": "NONE", "creationTimestamp": "31/31/2026 10:05"}', "Ingestion rejects this record");
   await look("e2e_latest", "campaign = NONE, creationTimestamp = soon", "Inconclusive");
   await look("e2e_latest", '{"campaign": "NONE", "price": 1, "creationTimestamp": "2001-01-01 00:00:00"}', "may have been superseded", "may have expired");
   await ui.sql("DROP TABLE e2e_wrong, e2e_latest");

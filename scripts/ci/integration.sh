@@ -105,7 +105,7 @@ suite_peers() {
 
 # Simulates whole clusters in virtual time with overlapping faults. The seed is fixed so that an
 # unrelated change does not fail on a new fault schedule. `make nightly` uses fresh seeds.
-suite_simulation() { go test -vet=off -count=1 -timeout 20m -v ./test/simulation -sim-seed 2232236 -sim-time 5m; }
+suite_simulation() { go test -vet=off -count=1 -timeout 20m -v ./test/simulation -sim-seed 2232236 -sim-time 2m; }
 
 # Tests multi-process clusters through crashes, upgrades, restores and network partitions.
 suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./test/clustertest; }

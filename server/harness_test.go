@@ -372,7 +372,9 @@ func (c *cluster) tryStart() error {
 	if err := s.Start(); err != nil {
 		return err
 	}
+	srvMu.Lock()
 	c.srv = s
+	srvMu.Unlock()
 	c.t.Cleanup(func() {
 		if c.t.Failed() && s.env.Ctx.Err() == nil {
 			c.t.Log(describeServer(s))
@@ -647,3 +649,7 @@ func (c *cluster) awaitDurable(n int) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%d durable segments", n), func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)) >= n })
 }
+
+// srvMu orders a restart with the background goroutines of a broker, which read cluster.srv. It is not a
+// field of cluster, because tests copy clusters.
+var srvMu sync.Mutex

@@ -109,6 +109,8 @@ func (*writeSteps) Ping(context.Context, *clusterview.State, string) error { ret
 func (w *writeSteps) Server(*clusterview.State, string) (scatter.Server, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	srvMu.Lock()
+	defer srvMu.Unlock()
 	return w.c.srv, nil
 }
 

@@ -211,8 +211,9 @@ func testFragmentsEnd(t *testing.T) {
 		}()
 		return ask(t.Context(), time.Minute)
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
+	// A deadline would also reach the server, whose answer could then arrive before the disconnect.
+	ctx, cancel := context.WithCancel(t.Context())
+	time.AfterFunc(50*time.Millisecond, cancel)
 	if _, err := ask(ctx, time.Minute); err == nil {
 		t.Error("no error after the client disconnected")
 	}

@@ -262,7 +262,7 @@ func (r *Reader) Fetch(ctx context.Context) (b *ingest.RawBatch, err error) {
 	}
 	if r.Tracker != nil {
 		r.Tracker.beginFetch(r.open)
-		defer func() { r.Tracker.endFetch(b, isIdle(ctx, err)) }()
+		defer func() { r.Tracker.endFetch(r.open, b, isIdle(ctx, err)) }()
 	}
 	return r.open.Fetch(ctx)
 }

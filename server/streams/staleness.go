@@ -82,11 +82,12 @@ func (t *StalenessTracker) beginFetch(conn ingest.Reader) {
 	}
 }
 
-// endFetch records the outcome of a fetch. b is nil if the fetch was idle or has failed.
-func (t *StalenessTracker) endFetch(b *ingest.RawBatch, idle bool) {
+// endFetch records the outcome of a fetch on conn. b is nil if the fetch was idle or has failed. Fetches
+// can overlap while the consumers of two segments read the partition.
+func (t *StalenessTracker) endFetch(conn ingest.Reader, b *ingest.RawBatch, idle bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	heard := lastResponse(t.fetching)
+	heard := lastResponse(conn)
 	t.fetching = nil
 	if idle {
 		t.observeIdle(heard)

@@ -87,3 +87,17 @@ func TestStalenessTracker(t *testing.T) {
 		check("a lag in time", 100*time.Millisecond)
 	})
 }
+
+// The consumers of two consecutive segments share a tracker, and can both be fetching.
+func TestOverlappingFetches(t *testing.T) {
+	stream, tracker, now := &scriptedStream{}, &StalenessTracker{}, time.Now()
+	stream.heard.Store(&now)
+	tracker.beginFetch(stream)
+	tracker.beginFetch(stream)
+	tracker.endFetch(stream, nil, true)
+	tracker.endFetch(stream, &ingest.RawBatch{Next: "1"}, false)
+	tracker.beginFetch(stream)
+	if staleness := tracker.Staleness(); staleness > time.Since(now) {
+		t.Errorf("the partition is %v behind", staleness)
+	}
+}

@@ -81,7 +81,8 @@ func TestFormatsOverKafka(t *testing.T) {
 	}
 	table("proto", "id bigint, city text, price float8, tags text[]", "stream.decoder = protobuf, "+registered, append(orders, orders[0][:9])...)
 
-	table("cells", "id int, city text, tags int[]", `stream.decoder = csv, "stream.kafka.decoder.prop.header" = 'id,city,tags'`,
+	table("cells", "id int, city text, tags int[]",
+		`stream.decoder = csv, "stream.kafka.decoder.prop.header" = 'id,city,tags', "stream.kafka.decoder.prop.multiValueDelimiter" = ';'`,
 		[]byte(`1,"a,b",1;2`), []byte("x,c,3"), []byte("2,c,3\n3,,4"), []byte("4"))
 
 	change := func(op string, id int64, city string) []byte {

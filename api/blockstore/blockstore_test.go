@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/blockstore"
@@ -297,6 +298,7 @@ func TestOnlyHeldObjectsAreRenewed(t *testing.T) {
 		f := newFixture(t, 0, nil)
 		renewedDuringLease := func() []string {
 			time.Sleep(clusterstate.UploadLeaseTime)
+			synctest.Wait() // for the renewal that is due at the same instant
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			renewed := f.renewed

@@ -417,8 +417,9 @@ func (dbz *debezium) plain(b []byte, n *node) string {
 func (dbz *debezium) fields(b []byte, typ *connectType, n *node) (reason string) {
 	d := dbz.d
 	d.objects++
-	object := d.objects
+	object, members := d.objects, 0
 	d.Members(b, 0, func(key, value []byte) bool {
+		members++
 		kid := d.lookup(n, key)
 		if kid != nil {
 			if kid.exactIn = object; kid.foreign {
@@ -434,8 +435,37 @@ func (dbz *debezium) fields(b []byte, typ *connectType, n *node) (reason string)
 		}
 		return reason == ""
 	})
+	if reason == "" && n == &d.root && typ != nil && members < len(typ.Fields) {
+		return dbz.fillOmitted(b, typ, object)
+	}
 	return reason
 }
+
+// fillOmitted reads null for the fields that the schema of a row declares and the row b lacks. The
+// converter of the AWS Glue Schema Registry omits null fields, whose columns must not get their DEFAULT.
+func (dbz *debezium) fillOmitted(b []byte, typ *connectType, object uint64) string {
+	d := dbz.d
+	for _, f := range typ.Fields {
+		if f == nil {
+			continue
+		}
+		kid := d.lookup(&d.root, []byte(f.Field))
+		if kid == nil || kid.exactIn == object {
+			continue
+		}
+		if kid.foreign {
+			kid = d.aliased(kid, object, b, 0)
+		}
+		if kid != nil && len(kid.targets) > 0 {
+			if reason := dbz.plain(jsonNull, kid); reason != "" {
+				return reason
+			}
+		}
+	}
+	return ""
+}
+
+var jsonNull = []byte("null")
 
 // fill appends a valid JSON value to a column, converted according to its type.
 func (dbz *debezium) fill(f *Filler, b []byte, typ *connectType) string {

@@ -182,6 +182,17 @@ func TestDebeziumJSONSchema(t *testing.T) {
 	expect(t, decodeRecords(d, framed(envelope, []byte(`{"op":"c","after":`+value+`}`)), framed(flattened, []byte(value))), want, want)
 }
 
+func TestDebeziumOmittedFieldOfSchemaIsNull(t *testing.T) {
+	opt := registered
+	opt.DefaultsOmitted = func(*schema.Field) bool { return true }
+	withDefault := func(name string) schema.Field {
+		return schema.Field{Name: name, Type: schema.Int32, HasDefault: true, Default: "7"}
+	}
+	d := decoderOf(t, "debezium", opt, withDefault("id"), withDefault("stock"), withDefault("local"))
+	w := &ingest.WriterSchema{ID: 1, Format: formatJSON, Text: `{"type":"object","properties":{"id":{"type":"integer"},"Stock":{"type":"integer"}}}`}
+	expect(t, decodeRecords(d, framed(w, []byte(`{"id":1}`)), framed(w, []byte(`{"id":2,"Stock":3}`))), "1,NULL,7", "2,3,7")
+}
+
 func TestDebeziumMongoDB(t *testing.T) {
 	const document = `{"_id": {"$oid": "65f1"},"n": {"$numberLong": "12"},"at": {"$date": 1709294400123},
 		"u": {"$binary": "oO68mZwLTvi7bWu5vTgKEQ==","$type": "04"},

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/big"
 	"slices"
@@ -119,8 +120,8 @@ func (s *jsonSchema) connectType() *connectType {
 	if s.Items != nil {
 		t.Items = s.Items.connectType()
 	}
-	for name, property := range s.Properties {
-		field := property.connectType()
+	for _, name := range slices.Sorted(maps.Keys(s.Properties)) { // all replicas must read the fields in the same order
+		field := s.Properties[name].connectType()
 		field.Field, t.Fields = name, append(t.Fields, field)
 	}
 	return t

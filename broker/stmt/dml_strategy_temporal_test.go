@@ -60,6 +60,21 @@ func TestForwardTableResumesAfterPortion(t *testing.T) {
 	`)
 }
 
+func TestDumpRejectsGapsOfForwardTable(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int, f date, key (k), valid_time forward (f)) with system versioning
+		insert into t values (1, '2020-01-01'), (2, '2021-01-01')
+		put into t values (1, '2022-01-01')
+		set application_name = pg_dump
+		select count(*) from only t => 3
+		delete from t for portion of valid_time from '2023-01-01' to '2024-01-01' where k = 2
+		select k, f from only t => 0A000
+		copy t to stdout => 0A000
+		reset application_name
+		select count(*) from only t => 4
+	`)
+}
+
 func TestSystemVersionedWrites(t *testing.T) {
 	testengine.RunScript(t, `
 		create table t (k int primary key, v int) with system versioning

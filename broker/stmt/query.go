@@ -146,6 +146,9 @@ func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params
 		return err
 	}
 	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	if err := env.checkDumpable(ex, p); err != nil {
+		return err
+	}
 	reads, err := p.locking.lockTemporal(env, ex)
 	if err != nil {
 		return err

@@ -1,0 +1,49 @@
+package stmt
+
+import (
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// checkDumpable fails if p is pg_dump's query for the rows of a FORWARD table that has gaps, which are
+// periods in which a key has no row. A dump holds only rows, and the restored row before a gap would
+// be valid throughout it.
+func (env *Env) checkDumpable(ex *Execution, p *Prepared) error {
+	if env.Settings.Parsed().Application != "pg_dump" {
+		return nil
+	}
+	from := p.Parsed.Node.GetSelectStmt().GetFromClause()
+	if len(from) != 1 || from[0].GetRangeVar() == nil {
+		return nil
+	}
+	r := from[0].GetRangeVar()
+	rel, err := env.Catalog().Find(ex.Ctx, env.Settings.SearchPath(), r.Schemaname, r.Relname)
+	if err != nil || rel == nil || rel.Table == nil || rel.Table.Temporal() == nil || !rel.Table.Temporal().Forward {
+		return err
+	}
+	t := rel.Table
+	var key []*pg.Node
+	for _, name := range t.Temporal().Key {
+		key = append(key, sql.Column(name))
+	}
+	var b sql.Builder
+	end, next, start := b.Alias("end"), b.Alias("next"), t.Temporal().ValidFrom
+	periods := sql.Select{
+		Columns: []*pg.Node{sql.As(sql.Column("_valid_to"), end), sql.As(sql.Over(sql.Call("lead", sql.Column(start)), key, sql.Column(start)), next)},
+		From:    sql.From(env.TableRef(t, "")),
+	}
+	gap, err := env.FirstRow(ex, b.Statement(sql.Select{
+		Columns: []*pg.Node{sql.Column(end)},
+		From:    []*pg.Node{periods.As(b.Alias("periods"))},
+		Where:   []*pg.Node{sql.Call("isfinite", sql.Column(end)), sql.Distinct(sql.Column(end), sql.Column(next))},
+		Limit:   sql.Int(1),
+	}.Node()))
+	if err != nil || gap == nil {
+		return err
+	}
+	return sqlerr.New(sqlerr.FeatureNotSupported, "a dump cannot represent the gaps in the valid time of table %q", catalog.BaseName(t.Name)).
+		WithHint("Leave its rows out with --exclude-table-data, and copy the table with \"alluvium backup create\".")
+}

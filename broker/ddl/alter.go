@@ -466,12 +466,16 @@ func (t *Table) RenameColumn(old, now string) error {
 	if err != nil {
 		return err
 	}
-	was := t.Schema.Fields[i].Name
+	was, path := t.Schema.Fields[i].Name, t.Schema.Fields[i].Path
 	if at := t.Schema.Index(now); at >= 0 && at != i {
 		return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", now, t.Schema.Name)
 	}
 	if err := pinotconf.RenameColumn(t.Schema, i, now, storedexpr.RenameColumns); err != nil {
 		return err
+	}
+	if t.Schema.PostgresInput && t.Type != schema.Realtime {
+		// Only a stream goes on sending the old name. Files and HTTP requests use the current name, as COPY does.
+		t.Schema.Fields[i].Path = path
 	}
 	if err := t.checkNames(); err != nil {
 		return err
@@ -487,7 +491,7 @@ func (t *Table) reset(list []*pg.Node) error {
 		switch name {
 		case "retention", "tiers", "encryption", "encryption_key", "kms_key":
 			err = t.setOption(name, "")
-		case "sorted_by", "unknown_fields", "avro_reader_schema":
+		case "sorted_by", "metrics", "unknown_fields", "avro_reader_schema":
 			err = t.setOption(name, "")
 		case "auto_column_limit", "avro_aliases":
 			err = t.setOption(name, "0")

@@ -47,19 +47,10 @@ var options = withListOptions(map[string]func(t *Table, value string) error{
 		t.config.Buckets = n
 		return nil
 	},
-	"tenant":        func(t *Table, v string) error { t.config.ServerTenant, t.config.BrokerTenant = v, v; return nil },
-	"server_tenant": func(t *Table, v string) error { t.config.ServerTenant = v; return nil },
-	"broker_tenant": func(t *Table, v string) error { t.config.BrokerTenant = v; return nil },
-	"metrics": func(t *Table, v string) error {
-		for _, name := range split(v) {
-			i, err := t.Find(name)
-			if err != nil {
-				return err
-			}
-			t.Schema.Fields[i].Role = schema.Metric
-		}
-		return nil
-	},
+	"tenant":             func(t *Table, v string) error { t.config.ServerTenant, t.config.BrokerTenant = v, v; return nil },
+	"server_tenant":      func(t *Table, v string) error { t.config.ServerTenant = v; return nil },
+	"broker_tenant":      func(t *Table, v string) error { t.config.BrokerTenant = v; return nil },
+	"metrics":            (*Table).setMetrics,
 	"sorted_by":          (*Table).setSortedBy,
 	"stream":             (*Table).setStream,
 	"paths":              (*Table).setPaths,
@@ -128,6 +119,22 @@ func split(v string) (out []string) {
 		}
 	}
 	return out
+}
+
+// setMetrics makes the listed columns the table's only metrics.
+func (t *Table) setMetrics(list string) error {
+	names, err := t.columnList(list)
+	if err != nil {
+		return err
+	}
+	for i := range t.Schema.Fields {
+		if f := &t.Schema.Fields[i]; slices.Contains(names, f.Name) {
+			f.Role = schema.Metric
+		} else if f.Role == schema.Metric {
+			f.Role = schema.Dimension
+		}
+	}
+	return nil
 }
 
 // columnList resolves a comma-separated list of columns.

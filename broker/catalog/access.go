@@ -244,7 +244,7 @@ func (c *Catalog) Rule(p *access.Policy, text string, t *schema.Table) (*plan.Ro
 	if err != nil {
 		return nil, err
 	}
-	rule.What, rule.Reads, rule.Catalog = PolicyTitle(p), p.Reads, &boundCatalog{c, o.Refs}
+	rule.What, rule.Reads, rule.Qualifier, rule.Catalog = PolicyTitle(p), p.Reads, p.Qualifier, &boundCatalog{c, o.Refs}
 	o.rules.Store(text, rule)
 	return rule, nil
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -51,11 +52,13 @@ func (s *snapshot) policySQL(p *access.Policy, text string, t *schema.Table, pat
 			}
 		}
 	}
-	if now, err := storedexpr.RenameColumns(text, schema.ColumnExpression, renamed); err == nil && (simple || len(renamed) == 0) {
+	table := BaseName(cmp.Or(p.Qualifier, t.Name))
+	now, err := storedexpr.RenameColumns(text, schema.ColumnExpression, renamed)
+	if err == nil && (simple || len(renamed) == 0) && (table == BaseName(t.Name) || !rls.Qualifies(rule, table)) {
 		return now
 	}
 	// A name in a subquery can belong to another table, so keep the names and supply the row under them.
-	return "(SELECT " + text + " FROM (SELECT " + strings.Join(columns, ", ") + ") AS " + pgtype.QuoteIdent(BaseName(t.Name)) + ")"
+	return "(SELECT " + text + " FROM (SELECT " + strings.Join(columns, ", ") + ") AS " + pgtype.QuoteIdent(table) + ")"
 }
 
 // parenthesized returns an expression as PostgreSQL prints it, or nil for "". A dump feeds the result to

@@ -105,3 +105,24 @@ func TestPolicyTextFollowsRenames(t *testing.T) {
 		select z from t => 1
 	`)
 }
+
+func TestPolicySurvivesRenameOfItsTable(t *testing.T) {
+	testengine.RunScript(t, `
+		create table allowed as select 1 x
+		create table t (x int)
+		insert into t values (1), (2)
+		create user u
+		grant select on t, allowed to u
+		alter table t enable row level security
+		create policy named on t using (exists (select from allowed a where a.x = t.x))
+		create policy unnamed on t as restrictive using (x > 0)
+		alter table t rename to renamed
+		set role u
+		select x from renamed => 1
+		reset role
+		select polqual from pg_policy where polname = 'unnamed' => (x > 0)
+		alter policy named on renamed with check (true)
+		set role u
+		select x from renamed => 1
+	`)
+}

@@ -65,6 +65,9 @@ type RowRule struct {
 	Catalog Catalog
 	// Reads maps the IDs of the columns that the rule may reference to their names.
 	Reads map[uint32]string
+	// Qualifier is the name by which the rule refers to its table. If it is empty, that is the table's
+	// current name.
+	Qualifier string
 	// Own is true if the requesting user wrote the rule. Such a rule is as untrusted as the
 	// statement: it must not raise errors for rows that other rules hide, because an error could
 	// leak their values.

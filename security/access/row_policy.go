@@ -29,6 +29,9 @@ type Policy struct {
 	Mask  *Mask  `json:"mask,omitempty"`
 	// Reads maps the IDs of referenced columns to their names when the SQL was written.
 	Reads map[uint32]string `json:"reads,omitempty"`
+	// Qualifier is the stored name of the table when the SQL was written, which the SQL may use to
+	// qualify columns.
+	Qualifier string `json:"qualifier,omitempty"`
 
 	// ID is the ID of the stored policy object, and Table is the ID of the table that it protects.
 	ID    uint32 `json:"-"`

@@ -170,6 +170,7 @@ func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access
 		p.Reads = map[uint32]string{}
 	}
 	maps.Copy(p.Reads, rule.Reads)
+	p.Qualifier = t.Name
 	rule.What, rule.Catalog, rule.Reads = catalog.PolicyTitle(p), names, p.Reads
 	x, masked := &plan.Restriction{Rows: [][]*plan.RowRule{{rule}}}, uint32(0)
 	if p.Mask != nil {

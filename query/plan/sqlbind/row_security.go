@@ -1,6 +1,7 @@
 package sqlbind
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -239,8 +240,9 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 // bindRule binds a policy or mask independently of the session. It uses PostgreSQL's dialect and
 // UTC, sees stored NULLs, and reads the current state of other tables.
 func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*exprBinder, *pg.Node) (plan.Expr, error)) (out plan.Expr, err error) {
-	space, name := schema.SplitSchema(rel.Table.Definition().Name)
-	row := &scopeItem{Name: name, Schema: space, RelVisible: true, ColsVisible: true}
+	_, name := schema.SplitSchema(rel.Table.Definition().Name)
+	row := &scopeItem{RelVisible: true, ColsVisible: true}
+	row.Schema, row.Name = schema.SplitSchema(cmp.Or(rule.Qualifier, rel.Table.Definition().Name))
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		i := rel.Table.Definition().Schema.IndexID(id)
 		if i < 0 {

@@ -32,8 +32,15 @@ var errDecimal = errors.New("the decimal has more than 38 digits")
 
 // BigEndianDecimal decodes a big-endian two's complement decimal, as used by Avro and Parquet.
 func BigEndianDecimal(b []byte, scale uint8) (column.Decimal, error) {
-	if len(b) > 64 {
+	switch {
+	case len(b) > 64:
 		return column.Decimal{}, errDecimal
+	case len(b) > 0 && len(b) <= 8: // the usual case, which needs no allocation
+		x := int64(int8(b[0]))
+		for _, digit := range b[1:] {
+			x = x<<8 | int64(digit)
+		}
+		return column.DecimalFromInt64(x, scale), nil
 	}
 	x := new(big.Int).SetBytes(b)
 	if len(b) > 0 && b[0]&0x80 != 0 {

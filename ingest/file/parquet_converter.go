@@ -162,7 +162,23 @@ func (c *parquetConverter) scaled(v *column.Vector) (*column.Vector, bool) {
 	case schema.KindInt64:
 		return c.relabel(v)
 	}
-	return nil, false
+	return c.scaledFromBytes(v)
+}
+
+// scaledFromBytes converts decimals that are stored as big-endian integers, as Arrow writes them. It
+// returns false if a value has more digits than the column.
+func (c *parquetConverter) scaledFromBytes(v *column.Vector) (*column.Vector, bool) {
+	out := column.New(c.elem, 0)
+	out.Resize(v.N)
+	out.Nulls = nil
+	for i := range v.N {
+		d, err := decode.BigEndianDecimal(v.Bytes(i), 0)
+		if err != nil || d.Coef.DigitCount() > int(c.elem.Precision) {
+			return nil, false
+		}
+		out.Int64s[i] = int64(d.Coef.Lo)
+	}
+	return out, true
 }
 
 // instants scales timestamps to microseconds in place. It returns false on overflow.

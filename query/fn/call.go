@@ -49,6 +49,22 @@ func (c *Call) CountSteps(n int) error {
 	return c.Ctx.Canceled()
 }
 
+// FindElement returns the first position in [from, to) at which list equals row i of v, or -1. NULL
+// equals NULL. It counts the sizes of both values as steps, because comparing two documents reads both.
+func (c *Call) FindElement(list *column.Vector, from, to int, v *column.Vector, i int) (int, error) {
+	i = RowIndex(v, i)
+	steps := 1 + rowSize(v, i)
+	for k := from; k < to; k++ {
+		if err := c.CountSteps(steps + rowSize(list, k)); err != nil {
+			return -1, err
+		}
+		if pgtype.SameElement(list, k, v, i) {
+			return k, nil
+		}
+	}
+	return -1, nil
+}
+
 // ScratchInts returns n uninitialized ints, which are valid until the next call.
 func (c *Call) ScratchInts(n int) []int {
 	if cap(c.scratch) < n {

@@ -161,8 +161,10 @@ func (c *Call) TotalArgSize(i int) int {
 // ArgSize returns the size of an argument in bytes, or 0 for a fixed-width type. A numeric with
 // more than 38 digits counts as its number of digits, because printing or comparing it expands
 // them.
-func (c *Call) ArgSize(k, i int) int {
-	v := c.Args[k]
+func (c *Call) ArgSize(k, i int) int { return rowSize(c.Args[k], i) }
+
+// rowSize is like Call.ArgSize, for row i of any vector.
+func rowSize(v *column.Vector, i int) int {
 	switch v.Kind() {
 	case schema.KindBytes:
 		if v.Type.ID == schema.TypeRecord {

@@ -74,16 +74,7 @@ func registerArraySearch(r *fn.Registry) {
 		if c.IsNull(0, i) {
 			return c.PutNull()
 		}
-		l := c.List(0, i)
-		for k := range l.N {
-			if err := c.CountSteps(c.ArgSize(1, i)); err != nil {
-				return err
-			}
-			if pgtype.SameElement(l, k, c.Args[1], i) {
-				return c.PutInt32(int32(k) + firstIndex(c.Args[0].Type))
-			}
-		}
-		return c.PutNull()
+		return putPosition(c, i, 0)
 	})
 	r.Row("array_position(anyarray,anyelement,int4) int4 null", func(c *fn.Call, i int) error {
 		if c.IsNull(0, i) {
@@ -92,16 +83,7 @@ func registerArraySearch(r *fn.Registry) {
 		if c.IsNull(2, i) {
 			return sqlerr.New("22004", "initial position must not be null")
 		}
-		l, first := c.List(0, i), int(firstIndex(c.Args[0].Type))
-		for k := max(int(c.Int32(2, i))-first, 0); k < l.N; k++ {
-			if err := c.CountSteps(c.ArgSize(1, i)); err != nil {
-				return err
-			}
-			if pgtype.SameElement(l, k, c.Args[1], i) {
-				return c.PutInt32(int32(k + first))
-			}
-		}
-		return c.PutNull()
+		return putPosition(c, i, max(int(c.Int32(2, i))-int(firstIndex(c.Args[0].Type)), 0))
 	})
 	r.Row("@>(anyarray,anyarray) bool", func(c *fn.Call, i int) error {
 		return putContainsAll(c, pgtype.Flat(c.List(0, i)), pgtype.Flat(c.List(1, i)))
@@ -112,15 +94,28 @@ func registerArraySearch(r *fn.Registry) {
 	r.Row("&&(anyarray,anyarray) bool", func(c *fn.Call, i int) error {
 		a, b := pgtype.Flat(c.List(0, i)), pgtype.Flat(c.List(1, i))
 		for k := range a.N {
-			if err := c.CountSteps(b.N); err != nil {
+			if found, err := containsElement(c, b, a, k); err != nil {
 				return err
-			}
-			if !a.IsNull(k) && containsElement(b, a, k) {
+			} else if found {
 				return c.PutBool(true)
 			}
 		}
 		return c.PutBool(false)
 	})
+}
+
+// putPosition appends the subscript of argument 1 in the array in argument 0, or NULL. The search skips
+// the first start elements.
+func putPosition(c *fn.Call, i, start int) error {
+	l := c.List(0, i)
+	switch k, err := c.FindElement(l, start, l.N, c.Args[1], i); {
+	case err != nil:
+		return err
+	case k < 0:
+		return c.PutNull()
+	default:
+		return c.PutInt32(int32(k) + firstIndex(c.Args[0].Type))
+	}
 }
 
 // registerArrayShape registers array_positions, trim_array and array_fill.
@@ -169,23 +164,22 @@ func registerArrayShape(r *fn.Registry) {
 	})
 }
 
-func containsElement(list, v *column.Vector, i int) bool {
-	for k := range list.N {
-		if !list.IsNull(k) && pgtype.SameElement(list, k, v, i) {
-			return true
-		}
+// containsElement reports whether list contains row i of v. NULL never matches.
+func containsElement(c *fn.Call, list, v *column.Vector, i int) (bool, error) {
+	if v.IsNull(i) {
+		return false, nil
 	}
-	return false
+	k, err := c.FindElement(list, 0, list.N, v, i)
+	return k >= 0, err
 }
 
 // putContainsAll appends true if the array whole contains every element of the array part, and
 // false otherwise. A NULL element never matches.
 func putContainsAll(c *fn.Call, whole, part *column.Vector) error {
 	for k := range part.N {
-		if err := c.CountSteps(whole.N); err != nil {
+		if found, err := containsElement(c, whole, part, k); err != nil {
 			return err
-		}
-		if part.IsNull(k) || !containsElement(whole, part, k) {
+		} else if !found {
 			return c.PutBool(false)
 		}
 	}

@@ -32,6 +32,10 @@ func TestQuadraticFunctionsCanBeCanceled(t *testing.T) {
 	ones := slices.Repeat([]column.Value{one}, n)
 	twos := hostile.List(schema.Int32.AsList(), slices.Repeat([]column.Value{two}, n)...)
 	document := func(text string) column.Value { return column.BytesValue(schema.JSONB, []byte(text)) }
+	// Few comparisons, each of which reads a wide document.
+	wide := func(last string) column.Value {
+		return hostile.List(schema.JSONB.AsList(), slices.Repeat([]column.Value{document("[" + strings.Repeat("1, ", 20*n) + last + "]")}, 10)...)
+	}
 	for _, c := range []struct {
 		name string
 		a, b column.Value
@@ -39,6 +43,7 @@ func TestQuadraticFunctionsCanBeCanceled(t *testing.T) {
 		{"&&", hostile.List(twos.Type, ones...), twos},
 		{"@>", hostile.List(twos.Type, append(ones, two)...), twos},
 		{"@>", document("[" + strings.Repeat("1, ", n) + "2]"), document("[" + strings.Repeat("2, ", n) + "2]")},
+		{"&&", wide("1"), wide("2")},
 		{"~~", column.TextValue(strings.Repeat("a", 2*n)), column.TextValue("%" + strings.Repeat("_", n) + "b%")},
 	} {
 		f, _, err := Resolve(c.name, []schema.Type{c.a.Type, c.b.Type}, fn.Postgres)

@@ -273,11 +273,14 @@ func mapValue(c *fn.Call, i int) error {
 		return sqlerr.New(sqlerr.DatatypeMismatch, "the third argument of mapValue must be a multi-value column")
 	}
 	v, from, to := c.ElementRange(2, i)
-	j := elementIndex(c, i, 0)
-	if j < 0 || from+j >= to {
+	keys, first, end := c.ElementRange(0, i)
+	at, err := c.FindElement(keys, first, min(end, first+to-from), c.Args[1], i)
+	if err != nil {
+		return err
+	} else if at < 0 {
 		return c.PutNull()
 	}
-	c.Out.AppendFrom(v, from+j)
+	c.Out.AppendFrom(v, from+at-first)
 	return nil
 }
 

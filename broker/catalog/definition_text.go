@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -27,9 +28,9 @@ func (s *snapshot) definitionSQL(o *object, path []string) string {
 // withCurrentNames rewrites the names of tables and functions in text, which is the source of stmt.
 func (s *snapshot) withCurrentNames(text string, stmt *sql.Statement, refs []Ref, path []string) string {
 	var out strings.Builder
-	at := 0
+	at, use := 0, stmt.ColumnUse()
 	for _, r := range stmt.References() {
-		now, ok := s.currentName(refs, &r, path)
+		now, ok := s.currentName(refs, &r, use, path)
 		if !ok || r.Start < at || r.End > len(text) {
 			continue
 		}
@@ -42,9 +43,10 @@ func (s *snapshot) withCurrentNames(text string, stmt *sql.Statement, refs []Ref
 
 // currentName returns the SQL that replaces a table or function name in a stored definition, which
 // reflects any renames since its creation. ok is false if the name stays as written.
-func (s *snapshot) currentName(refs []Ref, r *sql.Reference, path []string) (text string, ok bool) {
+func (s *snapshot) currentName(refs []Ref, r *sql.Reference, use sql.ColumnUse, path []string) (text string, ok bool) {
 	i := slices.IndexFunc(refs, func(x Ref) bool {
-		return strings.EqualFold(x.Schema, r.Schema) && strings.EqualFold(x.Name, r.Name) && x.ID != 0 && r.Function == s.isFunction(x.ID)
+		sameSchema := strings.EqualFold(x.Schema, r.Schema) || r.Qualifier && x.Schema == ""
+		return sameSchema && strings.EqualFold(x.Name, r.Name) && x.ID != 0 && r.Function == s.isFunction(x.ID)
 	})
 	if i < 0 {
 		return "", false
@@ -62,25 +64,75 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, path []string) (tex
 		name += "_" + string(tableType)
 	}
 	text = visibleName(e.namespace, name, path)
-	cols := refs[i].columnsOf(e.table.Schema)
-	if cols != nil {
-		list := make([]string, 0, len(cols))
-		for _, c := range cols {
-			f := fieldByID(e.table.Schema, c.ID)
-			switch {
-			case f == nil:
-			case f.Name == c.Name:
-				list = append(list, pgtype.QuoteIdent(c.Name))
-			default:
-				list = append(list, pgtype.QuoteIdent(f.Name)+" AS "+pgtype.QuoteIdent(c.Name))
-			}
-		}
-		text = "(SELECT " + strings.Join(list, ", ") + " FROM " + text + ")"
+	needsAlias := !strings.EqualFold(name, r.Name)
+	if refs[i].noticesChanges(e.table.Schema, use) {
+		text, needsAlias = "(SELECT "+strings.Join(refs[i].formerColumns(e.table, use), ", ")+" FROM "+text+")", true
 	}
-	if !r.Aliased && (!strings.EqualFold(name, r.Name) || text[0] == '(') {
+	switch {
+	case r.Qualifier && needsAlias: // an alias has no schema
+		return pgtype.QuoteIdent(r.Name), true
+	case r.Qualifier:
+		return pgtype.QuoteIdent(e.namespace) + "." + pgtype.QuoteIdent(name), true
+	case needsAlias && !r.Aliased:
 		text += " " + pgtype.QuoteIdent(r.Name)
 	}
 	return text, true
+}
+
+// noticesChanges reports whether a definition that uses the given columns could mean something else
+// with the table's current columns than with those that it was written for.
+func (r *Ref) noticesChanges(now *schema.Schema, use sql.ColumnUse) bool {
+	if r.columnsOf(now) == nil {
+		return false
+	}
+	return use.All || slices.ContainsFunc(now.Fields, func(f schema.Field) bool {
+		was := r.formerName(f.ID)
+		return was != f.Name && (use.Names(was) || use.Names(f.Name))
+	})
+}
+
+// formerName returns the name that a column had when the definition was written, or "".
+func (r *Ref) formerName(id uint32) string {
+	if i := slices.IndexFunc(r.Columns, func(c RefColumn) bool { return c.ID == id }); i >= 0 {
+		return r.Columns[i].Name
+	}
+	return ""
+}
+
+// formerColumns returns a select list that gives t the columns that it had when the definition was
+// written, and ctid if the definition names it.
+func (r *Ref) formerColumns(t *schema.Table, use sql.ColumnUse) (list []string) {
+	for _, c := range r.Columns {
+		switch f := fieldByID(t.Schema, c.ID); {
+		case f == nil:
+		case f.Name == c.Name:
+			list = append(list, pgtype.QuoteIdent(c.Name))
+		default:
+			list = append(list, pgtype.QuoteIdent(f.Name)+" AS "+pgtype.QuoteIdent(c.Name))
+		}
+	}
+	if use.Names("ctid") && !use.All && t.Schema.Index("ctid") < 0 {
+		list = append(list, "ctid")
+	}
+	return list
+}
+
+// MayUseColumn reports whether the object o, which depends on a table, may depend on the table's column
+// with the given ID. It is false only for a view that certainly does not.
+func (c *Catalog) MayUseColumn(o *pb.SQLObject, table, column uint32) bool {
+	view := c.snapshot().objects[o.Id]
+	if view == nil || o.Kind != KindView {
+		return true
+	}
+	stmt, err := view.statement()
+	if err != nil {
+		return true
+	}
+	use := stmt.ColumnUse()
+	return slices.ContainsFunc(view.Refs, func(r Ref) bool {
+		was := r.formerName(column)
+		return r.ID == table && (len(r.Columns) == 0 || was != "" && (use.All || use.Names(was)))
+	})
 }
 
 func (s *snapshot) isFunction(id uint32) bool {

@@ -431,6 +431,12 @@ func (c *boundCatalog) Relation(ctx context.Context, schemaName, name string, qu
 		if err == nil && rel.Table != nil {
 			rel.Columns = r.columnsOf(rel.Table.Schema)
 		}
+		if written, _ := schema.SplitTableName(name); err == nil && !strings.EqualFold(written, e.name) {
+			// The relation has been renamed, but the definition qualifies its columns with the old name.
+			if rel.Name = foldName(written, quoted); rel.View != nil {
+				rel.View.Name = rel.Name
+			}
+		}
 		if err == nil && rel.View != nil && len(r.Columns) > 0 {
 			// Leave out the columns that CREATE OR REPLACE VIEW has appended since.
 			rel.View.Names = rel.View.Names[:min(len(r.Columns), len(rel.View.Names))]

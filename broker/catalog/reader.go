@@ -64,6 +64,7 @@ type DefinitionReader interface {
 	TableID(raw string) uint32
 	TableOfIndex(space, name string) uint32
 	ObjectNamed(kind, raw string) *pb.SQLObject
+	MayUseColumn(o *pb.SQLObject, table, column uint32) bool
 	Dependents(id uint32) []*pb.SQLObject
 	TableNames(space string) []string
 	TableSummaries() []TableSummary

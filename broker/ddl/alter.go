@@ -154,6 +154,8 @@ func (t *Table) alter(c *pg.AlterTableCmd) error {
 		return nil
 	case pg.AlterTableType_AT_ValidateConstraint:
 		return t.validateConstraint(c.Name)
+	case pg.AlterTableType_AT_AlterConstraint:
+		return sqlerr.Unsupported("ALTER TABLE … ALTER CONSTRAINT").WithHint("Drop the constraint and add it again in one ALTER TABLE.")
 	case pg.AlterTableType_AT_DropConstraint:
 		if t.config.Temporal != nil && c.Name == t.Schema.PrimaryKeyName {
 			return sqlerr.Unsupported("dropping the key of a temporal table")
@@ -192,7 +194,7 @@ func (t *Table) validateConstraint(name string) error {
 		f.NotValid = false
 		return nil
 	}
-	if slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return u.Name == name && !u.Index }) {
+	if name == t.Schema.PrimaryKeyName || slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return u.Name == name && !u.Index }) {
 		return sqlerr.New(sqlerr.WrongObjectType, "constraint %q of relation %q is not a foreign key or check constraint", name, t.Schema.Name)
 	}
 	return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", name, t.Schema.Name)

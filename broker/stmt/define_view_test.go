@@ -54,3 +54,45 @@ func TestReplacedViewKeepsDependents(t *testing.T) {
 		select pg_get_viewdef('starred') ~ 'from .SELECT a FROM inner_view. inner_view' => t
 	`)
 }
+
+func TestViewSurvivesRenameOfItsTable(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t as select 1 id
+		create view qualified as select t.id from t
+		create view whole as select to_jsonb(t)->>'id' id from t
+		create view in_schema as select public.t.id from public.t
+		create view on_view as select qualified.id from qualified
+		alter table t rename to u
+		alter view qualified rename to renamed
+		select * from renamed, whole, in_schema, on_view => 1|1|1|1
+		select pg_get_viewdef('in_schema') = ' select t.id from u t;' => t
+	`)
+}
+
+func TestViewTextChangesOnlyIfItMust(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, b int)
+		create view unaffected as select ctid c, a from t
+		create view affected as select ctid c, b from t
+		create view star as select * from t
+		alter table t rename b to d
+		alter table t add e int
+		select pg_get_viewdef('unaffected') = ' select ctid c, a from t;' => t
+		select pg_get_viewdef('affected') = ' select ctid c, b from (SELECT a, d AS b, ctid FROM t) t;' => t
+		select pg_get_viewdef('star') = ' select * from (SELECT a, d AS b FROM t) t;' => t
+	`)
+}
+
+func TestTypeChangeBesideView(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, b text, c text)
+		insert into t values (1, '2', '3')
+		create view named as select a, c from t
+		alter table t rename c to d
+		alter table t alter b type int using b::int
+		select * from named => 1|3
+		alter table t alter d type int using d::int => 0A000
+		create view whole as select to_jsonb(x) from t x
+		alter table t alter b type text => 0A000
+	`)
+}

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -16,33 +17,80 @@ type Reference struct {
 	Function   bool
 	// Aliased is true if the relation has an alias.
 	Aliased bool
+	// Qualifier is true if the name qualifies a column, as schema.table does in schema.table.column.
+	Qualifier bool
+}
+
+// ColumnUse tells, from the names in a statement alone, which columns it may depend on.
+type ColumnUse struct {
+	// All is true if the statement may use columns without naming them, through *, NATURAL JOIN, a list
+	// of column aliases or a whole row.
+	All   bool
+	names map[string]bool // in lower case
+}
+
+// Names reports whether the statement contains name where a column can appear. It ignores case.
+func (u ColumnUse) Names(name string) bool { return u.names[strings.ToLower(name)] }
+
+// ColumnUse returns the columns that the statement may depend on.
+func (s *Statement) ColumnUse() ColumnUse {
+	f := s.findReferences()
+	f.use.All = f.use.All || slices.ContainsFunc(f.relations, func(name string) bool { return f.unqualified[name] })
+	return f.use
 }
 
 // References returns the referenced relations and functions in source order. It omits CTEs in scope
 // and functions with special syntax.
 func (s *Statement) References() []Reference {
-	f := referenceFinder{s: s}
-	f.visit(s.Node.ProtoReflect(), nil)
-	for _, e := range s.extensions {
-		if e.Condition != nil {
-			f.visit(e.Condition.ProtoReflect(), nil)
-		}
-	}
+	f := s.findReferences()
 	slices.SortFunc(f.found, func(a, b Reference) int { return a.Start - b.Start })
 	// Remove duplicates, which arise because VALID_TIME EVERY copies the bounds of a time clause
 	// into the tree.
 	return slices.Compact(f.found)
 }
 
+func (s *Statement) findReferences() *referenceFinder {
+	f := &referenceFinder{s: s, use: ColumnUse{names: map[string]bool{}}, unqualified: map[string]bool{}}
+	f.visit(s.Node.ProtoReflect(), nil)
+	for _, e := range s.extensions {
+		if e.Condition != nil {
+			f.visit(e.Condition.ProtoReflect(), nil)
+		}
+	}
+	return f
+}
+
 type referenceFinder struct {
 	s     *Statement
 	found []Reference
+	use   ColumnUse
+	// An unqualified column name that is also the name or alias of a relation can mean a whole row.
+	relations   []string
+	unqualified map[string]bool
 }
 
 // visit walks a subtree. with lists the CTE names in scope.
 func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 	switch x := m.Interface().(type) {
+	case *pg.A_Star:
+		f.use.All = true
+	case *pg.JoinExpr:
+		f.use.All = f.use.All || x.IsNatural
+		if x.Alias != nil {
+			f.use.All = f.use.All || len(x.Alias.Colnames) > 0
+			f.relations = append(f.relations, x.Alias.Aliasname)
+		}
+	case *pg.String:
+		f.use.names[strings.ToLower(x.Sval)] = true
+	case *pg.ColumnRef:
+		if len(x.Fields) == 1 {
+			f.unqualified[x.Fields[0].GetString_().GetSval()] = true
+		} else if len(x.Fields) > 2 {
+			f.add(int(x.Location), len(x.Fields)-1, Reference{Qualifier: true})
+		}
 	case *pg.RangeVar:
+		f.use.All = f.use.All || len(x.Alias.GetColnames()) > 0
+		f.relations = append(f.relations, cmp.Or(x.Alias.GetAliasname(), x.Relname))
 		if x.Schemaname != "" || !slices.Contains(with, x.Relname) {
 			f.add(int(x.Location), 0, Reference{Aliased: x.Alias != nil})
 		}
@@ -92,6 +140,9 @@ func (f *referenceFinder) queries(c *pg.WithClause, with []string) []string {
 // add records the name at loc. If parts is not 0, the name must have that many components.
 func (f *referenceFinder) add(loc, parts int, r Reference) {
 	ids := f.s.Idents(loc)
+	if r.Qualifier && len(ids) > parts {
+		ids = ids[:parts]
+	}
 	if len(ids) == 0 || parts > 0 && len(ids) != parts {
 		return
 	}

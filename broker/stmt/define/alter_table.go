@@ -101,10 +101,12 @@ func resolveAlteration(ctx context.Context, env *stmt.Env, ex *stmt.Execution, r
 	if err := cmp.Or(checkKeysRemain(env, rel, t), grant.CheckPolicyColumns(env, rel, t.Fills)); err != nil {
 		return err
 	}
-	converts := slices.ContainsFunc(t.Fills, func(x ddl.Fill) bool { return x.Replaces != 0 })
-	if users := env.Catalog().Dependents(rel.ID); converts && len(users) > 0 {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
-			WithDetail("%s %s depends on table %s", users[0].Kind, users[0].Name, rel.Raw)
+	for _, user := range env.Catalog().Dependents(rel.ID) {
+		uses := func(x ddl.Fill) bool { return x.Replaces != 0 && env.Catalog().MayUseColumn(user, rel.ID, x.Replaces) }
+		if slices.ContainsFunc(t.Fills, uses) {
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
+				WithDetail("%s %s depends on table %s", user.Kind, user.Name, rel.Raw).WithHint("Drop it, change the type, and create it again.")
+		}
 	}
 	if !rel.Table.Config.AllowsMissingValues() {
 		return nil

@@ -72,10 +72,11 @@ func ReadAt(ctx context.Context, store objstore.Store, cluster string, at, now t
 	refusal := &TimeError{At: at, Reason: "the deep store contains the state of several clusters; specify one with --cluster"}
 	var chosen *window
 	if cluster != "" || len(r.clusters) == 0 {
-		if chosen, err = r.openWindow(ctx, cluster, clusterSecret, now); err != nil {
+		if chosen, err = r.openWindow(ctx, cluster, clusterSecret); err != nil {
 			return nil, err
 		}
 		var past *Past
+		chosen.start, chosen.tooEarly = chosen.latest.EarliestRestore(now, at)
 		if past, refusal.Reason, err = chosen.read(ctx, at); err != nil {
 			return nil, err
 		} else if past != nil {
@@ -87,10 +88,11 @@ func ReadAt(ctx context.Context, store objstore.Store, cluster string, at, now t
 	for _, id := range r.clusters {
 		w := chosen
 		if id != cluster {
-			if w, err = r.openWindow(ctx, id, clusterSecret, now); err != nil {
+			if w, err = r.openWindow(ctx, id, clusterSecret); err != nil {
 				continue // asking for this cluster reports the error
 			}
 		}
+		w.start, _ = w.latest.EarliestRestore(now, now)
 		refusal.Spans = append(refusal.Spans, w.spans()...)
 	}
 	return nil, refusal
@@ -128,13 +130,13 @@ type window struct {
 	objects timeline // without those that are known to be damaged
 	head    *object  // may be damaged
 
-	// latest is the newest intact state, and tooEarly explains start. Only openWindow sets them.
+	// latest is the newest intact state, and tooEarly explains start. Only ReadAt uses them.
 	latest   *state.State
 	tooEarly string
 }
 
-// openWindow lists a timeline, and reads its latest state to learn where the window starts.
-func (r *reader) openWindow(ctx context.Context, cluster, clusterSecret string, now time.Time) (*window, error) {
+// openWindow lists a timeline, and reads its latest state, which tells where the window starts.
+func (r *reader) openWindow(ctx context.Context, cluster, clusterSecret string) (*window, error) {
 	// List first, so that the latest state knows every erasure that has affected the listed objects.
 	w := &window{reader: r, cluster: cluster}
 	if err := w.list(ctx); err != nil {
@@ -149,7 +151,6 @@ func (r *reader) openWindow(ctx context.Context, cluster, clusterSecret string, 
 		return nil, err
 	}
 	w.latest = latest
-	w.start, w.tooEarly = latest.EarliestRestore(now)
 	return w, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -76,6 +77,20 @@ func TestBlocksOfDroppedTable(t *testing.T) {
 	m.must(purgeDropped(tab))
 	if m.st.blocks.Len()+m.st.partitions.Len()+m.st.droppedSegments.Len() > 0 || m.st.CheckUpload(tab, object) == nil {
 		t.Error("the purged table has left something behind")
+	}
+}
+
+// A restore cannot undo a move to the OFFLINE table if it takes the REALTIME table from the latest state.
+func TestMoveChangesErasedTable(t *testing.T) {
+	m := newMachine(t)
+	create := bareTable("t")
+	create.GetCreateTable().Table.ConfigJson = []byte(`{"tableName": "t", "tableType": "OFFLINE"}`)
+	m.must(create)
+	tab := m.st.TableByName("t")
+	moved := clone(tab)
+	moved.TaskWatermarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":1}`}
+	if !sameDefinition(tab, tab) || sameDefinition(tab, moved) {
+		t.Error("the watermark of the move does not count as a change")
 	}
 }
 
@@ -204,7 +219,7 @@ func TestRestoreOmitsErasedDroppedTables(t *testing.T) {
 	m.must(purgeDropped(ids["purged"]))
 	begin(&pb.Job{Kind: clusterstate.JobWipe})
 	restored, err := past.WithErasures(m.st, at)
-	if earliest, _ := m.st.EarliestRestore(at); err != nil || earliest.After(at) {
+	if earliest, _ := m.st.EarliestRestore(at, at); err != nil || earliest.After(at) {
 		t.Fatalf("the earliest restore is to %v, want %v (error: %v)", earliest, at, err)
 	}
 
@@ -215,9 +230,112 @@ func TestRestoreOmitsErasedDroppedTables(t *testing.T) {
 			t.Errorf("the wipe covers table %s: %t", name, got)
 		}
 	}
-	if earliest, reason := m.st.EarliestRestore(at); !earliest.After(at) || !strings.Contains(reason, `"erased"`) {
+	if earliest, reason := m.st.EarliestRestore(at, at); !earliest.After(at) || !strings.Contains(reason, `"erased"`) {
 		t.Errorf("the earliest restore is to %v: %s", earliest, reason)
 	}
 	m.st = restored
 	m.expectDropped("kept erased")
+}
+
+// A restore must not leave a file released that a clone of an erased table has got back.
+func TestRestoreKeepsFileOfClone(t *testing.T) {
+	m := newMachine(t)
+	m.must(bareTable("t"))
+	tab := m.st.TableByName("t")
+	m.loadFile(tab)
+	m.must(adoption("twin", m.manifestOf(tab)))
+	past, at := m.st, time.Unix(int64(m.index), 0)
+	m.beginJob(clusterstate.JobPurge, tab.Id)
+	m.deleteAllSegments(m.st.TableByName("twin").Id)
+	m.deleteAllSegments(tab.Id)
+	if len(slices.Collect(m.st.ReleasedFiles())) == 0 {
+		t.Fatal("the file was not released")
+	}
+	restored, err := past.WithErasures(m.st, at)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for file := range restored.ReleasedFiles() {
+		t.Errorf("the restored cluster would delete %s", file.Uri)
+	}
+}
+
+func (m *machine) beginJob(kind string, tableID uint32) {
+	m.must(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{Kind: kind, TableId: tableID}}}})
+}
+
+func (m *machine) deleteAllSegments(tableID uint32) {
+	for seg := range m.st.TableSegments(tableID) {
+		m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tableID, Segments: []string{seg.Name}}}})
+	}
+}
+
+func (m *machine) canRestore(at time.Time) bool {
+	earliest, _ := m.st.EarliestRestore(at, at)
+	return !earliest.After(at)
+}
+
+// An erasure deletes the files that its table had last, which a copy may have had at the restored time.
+func TestRestoreNeedsNoFileOfErasedCopy(t *testing.T) {
+	for name, c := range map[string]struct {
+		steps func(m *machine, tab, twin uint32)
+		want  bool
+	}{
+		"the clone keeps its files": {func(m *machine, tab, twin uint32) { m.beginJob(clusterstate.JobPurge, tab) }, true},
+		"both are purged": {func(m *machine, tab, twin uint32) {
+			m.beginJob(clusterstate.JobPurge, twin)
+			m.beginJob(clusterstate.JobPurge, tab)
+		}, true},
+		"the clone is emptied": {func(m *machine, tab, twin uint32) {
+			m.deleteAllSegments(twin)
+			m.beginJob(clusterstate.JobPurge, tab)
+		}, false},
+		"the backup is deleted": {func(m *machine, tab, twin uint32) {
+			m.must(&pb.Command{Body: &pb.Command_DeleteBackup{DeleteBackup: &pb.DeleteBackup{Name: "b", Uri: "b"}}})
+			m.beginJob(clusterstate.JobPurge, tab)
+		}, false},
+		"a dropped clone is left with the files": {func(m *machine, tab, twin uint32) {
+			m.deleteAllSegments(tab)
+			m.must(purgeDropped(twin))
+			m.beginJob(clusterstate.JobWipe, 0)
+		}, false},
+	} {
+		m := newMachine(t)
+		m.must(bareTable("t"))
+		tab := m.st.TableByName("t")
+		m.loadFile(tab)
+		manifest := m.manifestOf(tab)
+		m.must(adoption("twin", manifest))
+		twin := m.st.TableByName("twin").Id
+		backup := &pb.Backup{Name: "b", Uri: "b", Lineage: clusterstate.Lineage(tab)}
+		m.must(&pb.Command{Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: backup, Files: manifest.Segments}}})
+		if strings.Contains(name, "dropped") {
+			m.must(deleteTable("twin"))
+		}
+		at := time.Unix(int64(m.index), 0)
+		if c.steps(m, tab.Id, twin); m.canRestore(at) != c.want {
+			t.Errorf("%s: a restore is possible: %t", name, !c.want)
+		}
+	}
+}
+
+func TestOtherTablesDoNotLimitRestore(t *testing.T) {
+	m := newMachine(t)
+	create := bareTable("uncommitted")
+	create.GetCreateTable().Table.Pending = &pb.PendingTable{Broker: "b"}
+	m.must(create)
+	past, at := m.st, time.Unix(int64(m.index), 0)
+	m.must(deleteTable("uncommitted"))
+	m.must(bareTable("later"))
+	later := m.st.TableByName("later")
+	m.loadFile(later)
+	m.beginJob(clusterstate.JobPurge, later.Id)
+	m.beginJob(clusterstate.JobWipe, 0)
+	if !m.canRestore(at) || m.canRestore(time.UnixMicro(later.CreatedMicros)) {
+		t.Error("a restore must be possible before the erased table was created, and only then")
+	}
+	past.window.redacted = true
+	if restored, err := past.WithErasures(m.st, at); err != nil || restored.TableByName("uncommitted") != nil {
+		t.Errorf("the uncommitted table was restored (error: %v)", err)
+	}
 }

@@ -32,6 +32,10 @@ func sameDefinition(a, b *pb.Table) bool {
 	if errX != nil || errY != nil || !proto.Equal(fixed(a), fixed(b)) {
 		return false
 	}
+	// The OFFLINE table goes back in time, so a later watermark would skip the rows that were moved since.
+	if a.TaskWatermarks[schema.TaskRealtimeToOffline] != b.TaskWatermarks[schema.TaskRealtimeToOffline] {
+		return false
+	}
 	columns, config := *x.Schema, *x.Config
 	columns.Version = y.Schema.Version // new ingestion rules start a new version
 	config.Ingestion.Privacy, config.Raw = y.Config.Ingestion.Privacy, y.Config.Raw
@@ -71,12 +75,14 @@ func (s *State) erasedUntil(tableID uint32) int64 {
 }
 
 // EarliestRestore returns the earliest time to which a restore can return if s is the latest state, and
-// explains why an earlier time is impossible.
-func (s *State) EarliestRestore(now time.Time) (earliest time.Time, reason string) {
+// explains why an earlier time is impossible. It disregards the tables that did not exist at the time at,
+// so the result holds only for restores up to that time.
+func (s *State) EarliestRestore(now, at time.Time) (earliest time.Time, reason string) {
 	earliest, reason = s.RestoreStart(now), "the time is before the start of the restore window"
 	for tab := range s.KeptTables() {
 		tw := s.window.Table(tab.Id)
-		if tw.GetErasedMicros() == 0 {
+		// A copy counts even before its creation, because it has taken over files of its source.
+		if tw.GetErasedMicros() == 0 || tab.CreatedMicros > at.UnixMicro() && tab.Lineage == "" {
 			continue
 		}
 		changed := tw.ChangedMicros
@@ -92,7 +98,8 @@ func (s *State) EarliestRestore(now time.Time) (earliest time.Time, reason strin
 			}
 		}
 		if limit := time.UnixMicro(min(changed, s.erasedUntil(tab.Id))); limit.After(earliest) {
-			earliest, reason = limit, fmt.Sprintf("an erasure has removed the earlier versions of table %q, which has changed since then", tab.Name)
+			earliest = limit
+			reason = fmt.Sprintf("an erasure has removed the earlier versions of table %q, and the table or a copy of it has changed since then", tab.Name)
 		}
 	}
 	return earliest, reason
@@ -114,9 +121,9 @@ func (s *State) WithErasures(latest *State, at time.Time) (*State, error) {
 			erased[tab.Id] = true
 		}
 	}
-	// A dropped table is lost if the window has been moved past its drop.
+	// A dropped table is lost if the window has been moved past its drop, or if it may hold erased rows.
 	lost := slices.DeleteFunc(slices.Collect(s.DroppedTables()), func(d *pb.DroppedTable) bool {
-		return latest.keptTable(d.Table.Id) != nil || d.TimeMicros > latest.window.startMicros
+		return latest.keptTable(d.Table.Id) != nil || d.TimeMicros > latest.window.startMicros && !latest.erasedCopyOf(d.Table, at)
 	})
 	if len(erased)+len(lost) == 0 && !s.window.redacted {
 		return s, nil
@@ -136,11 +143,14 @@ func (s *State) WithErasures(latest *State, at time.Time) (*State, error) {
 	}
 	t := newTx(merged, latest.Index+1, &pb.Command{TimeMicros: at.UnixMicro()})
 	t.window.redacted = false
+	t.reuseReferencedFiles()
 	for _, d := range lost {
 		t.purgeDropped(d.Table.Id)
 	}
 	for tab := range s.Tables() {
-		if erased[tab.Id] {
+		if tab.Pending != nil && latest.keptTable(tab.Id) == nil { // a wipe may have destroyed its rows
+			t.dropTable(tab, false)
+		} else if erased[tab.Id] {
 			t.hideInserts(tab, s)
 			t.expireSnapshots(tab.Id)
 		}
@@ -152,6 +162,29 @@ func (s *State) WithErasures(latest *State, at time.Time) (*State, error) {
 		}
 	}
 	return &t.State, nil
+}
+
+// erasedCopyOf reports whether a table that may share rows with tab has had an erasure since a time.
+func (s *State) erasedCopyOf(tab *pb.Table, since time.Time) bool {
+	for other := range s.KeptTables() {
+		if since.UnixMicro() < s.erasedUntil(other.Id) && mayShareRows(tab, other) {
+			return true
+		}
+	}
+	return false
+}
+
+// reuseReferencedFiles cancels the release of the files that the state refers to. An erased table may
+// have been the last user of a file that a clone, an original or a backup still had at the restored time.
+func (t *tx) reuseReferencedFiles() {
+	for seg := range t.Segments() {
+		t.window.Reuse(seg.Uri)
+	}
+	for file := range t.ReleasedFiles() { // the map is copy-on-write, so the loop may modify it
+		if t.FileShared(file.Uri) {
+			t.window.Reuse(file.Uri)
+		}
+	}
 }
 
 // tableOf returns the ID of the table whose definition or contents a snapshot record describes, or 0.

@@ -109,6 +109,7 @@ func (s *State) RestoreStart(now time.Time) time.Time {
 // limitWindow records how the changes of a command affect a restore to an earlier time.
 func (t *tx) limitWindow() {
 	now := t.cmd.TimeMicros
+	unshared := map[uint32]bool{} // tables that have given up a file that something else still refers to
 	for i, c := range t.changes {
 		switch e := c.Entity.(type) {
 		case *pb.Change_Setting:
@@ -121,12 +122,19 @@ func (t *tx) limitWindow() {
 				t.noteErasure(e.Job)
 			}
 		case *pb.Change_Table:
-			if t.keptTable(e.Table.Id) == nil {
+			switch old, gone := t.base.Table(e.Table.Id), t.keptTable(e.Table.Id) == nil; {
+			case gone && (old == nil || old.Pending != nil) && e.Table.Lineage == "":
+				// No transaction has committed the table and it has no files of another, so no restore needs it.
+				t.window.tables.Delete(key32(e.Table.Id))
+			case gone:
 				t.noteDrop(e.Table.Id, now)
-			} else if old := t.base.Table(e.Table.Id); !c.Deleted && old != nil && !sameDefinition(old, e.Table) {
+			case !c.Deleted && old != nil && !sameDefinition(old, e.Table):
 				t.window.Edit(old.Id).ChangedMicros = now
 			}
 		case *pb.Change_Segment:
+			if c.Deleted && e.Segment.Uri == "" && t.base.Segment(e.Segment.Name).GetUri() != "" {
+				unshared[e.Segment.TableId] = true
+			}
 			if t.Table(e.Segment.TableId) != nil && t.changesRows(t.before[i], e.Segment, c.Deleted) {
 				t.window.Edit(e.Segment.TableId).ChangedMicros = now
 			}
@@ -143,6 +151,24 @@ func (t *tx) limitWindow() {
 	for _, c := range t.newCommit.GetTables() {
 		if !c.Removal.GetErased() && t.Table(c.TableId) != nil {
 			t.window.Edit(c.TableId).ChangedMicros = now
+		}
+	}
+	for id := range unshared {
+		// A restore takes a table that is being purged from the latest state, and needs none of its earlier files.
+		if tab := t.base.Table(id); tab.GetPending() == nil && !t.base.Purging(id) {
+			t.noteUnsharing(clusterstate.Lineage(tab), id)
+		}
+	}
+}
+
+// noteUnsharing records that a backup, or the table with the given ID, has given up files that other
+// tables of its lineage may still have. The last of them to give up such a file releases it, and an
+// erasure in that table deletes the file at once, although earlier states need it for the first holder.
+// The event therefore counts as a change of those tables.
+func (t *tx) noteUnsharing(lineage string, tableID uint32) {
+	for tab := range t.KeptTables() {
+		if tab.Id != tableID && clusterstate.Lineage(tab) == lineage {
+			t.window.Edit(tab.Id).ChangedMicros = t.cmd.TimeMicros
 		}
 	}
 }
@@ -175,7 +201,8 @@ func (t *tx) noteErasure(job *pb.Job) {
 // dropped. Nobody can purge its rows any more, so a wipe removes them all, and ends the window of the
 // states that had them.
 func (t *tx) noteDrop(tableID uint32, micros int64) {
-	t.window.droppedMicros = max(t.window.droppedMicros, micros)
+	// A dropped table can have been left with the files of other tables; see noteUnsharing.
+	t.window.droppedMicros = max(t.window.droppedMicros, micros, t.window.Table(tableID).GetChangedMicros())
 	if t.hasOpenJob(clusterstate.JobWipe, 0) {
 		t.window.startMicros = max(t.window.startMicros, t.window.droppedMicros)
 	}

@@ -111,6 +111,8 @@ func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
 	}
 	t.backups.Delete(b.Name)
 	t.noteDrop(0, t.cmd.TimeMicros)
+	t.noteUnsharing(b.Lineage, 0)
+	t.noteUnsharing(b.OfflineLineage, 0)
 	for _, file := range b.Files {
 		t.addFileRefs(file, -1)
 	}

@@ -71,6 +71,8 @@ type Config struct {
 	BlockMemoryBytes, BlockDiskBytes int64
 	// DiskBytes returns the usage of a directory's disk; nil means resource.DiskBytes.
 	DiskBytes func(dir string) (used, total uint64)
+	// Mappings returns the usage of memory mappings; nil means vfs.Mappings.
+	Mappings func() (used, limit int64)
 	// Disk monitors the disk of DataDir. It may be nil.
 	Disk *disk.Monitor
 	// Memory is the pool that this process's statements share; nil means unlimited.
@@ -100,6 +102,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.MaxConsumingBytes == 0 {
 		c.MaxConsumingBytes = min(resource.Process().Consuming, 4<<30)
+	}
+	if c.Mappings == nil {
+		c.Mappings = vfs.Mappings
 	}
 	if c.DiskBytes == nil {
 		c.DiskBytes = resource.DiskBytes

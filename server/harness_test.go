@@ -65,6 +65,8 @@ type cluster struct {
 	scrub   time.Duration        // Config.ScrubInterval; 0 means the default
 	// diskUsed is the simulated disk usage, in GiB out of 100.
 	diskUsed *atomic.Uint64
+	// mappingsUsed is the simulated number of memory mappings, out of 100.
+	mappingsUsed *atomic.Int64
 	// stuckAfter sets Config.StuckAfter; 0 means the default.
 	stuckAfter time.Duration
 	tune       func(*Server) // called before Start; may be nil
@@ -279,7 +281,8 @@ func newCluster(t *testing.T, partitions, rows int, more string) *cluster {
 // newController returns a cluster without a server and without a table.
 func newController(t testing.TB, partitions int, options ...func(*cluster, *controller.Config)) *cluster {
 	t.Helper()
-	c := &cluster{t: t, diskUsed: new(atomic.Uint64), dir: t.TempDir(), stream: servertest.NewStream(partitions), id: "Server_test_1"}
+	c := &cluster{t: t, dir: t.TempDir(), stream: servertest.NewStream(partitions), id: "Server_test_1"}
+	c.diskUsed, c.mappingsUsed = new(atomic.Uint64), new(atomic.Int64)
 	c.data, c.disk = filepath.Join(c.dir, "server"), &killableDisk{FS: vfs.OS}
 	var ls [3]net.Listener
 	for i := range ls {
@@ -359,6 +362,7 @@ func (c *cluster) tryStart() error {
 		},
 		StuckAfter: c.stuckAfter, ScrubInterval: c.scrub, ScrubBytes: 1 << 30,
 		DiskBytes:         func(string) (used, total uint64) { return c.diskUsed.Load() << 30, 100 << 30 },
+		Mappings:          func() (used, limit int64) { return c.mappingsUsed.Load(), 100 },
 		DiscoveryInterval: 50 * time.Millisecond, HeartbeatInterval: 50 * time.Millisecond, Secret: testSecret, Logger: quiet(),
 	})
 	if err != nil {

@@ -63,6 +63,7 @@ func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick 
 func (s *Server) reconcile(st *clusterview.State) {
 	// Remove leftover files first, before this pass writes any new ones.
 	s.sealed.Sweep(st)
+	s.sealed.ReportMappings()
 	s.reportDiscarded()
 	for _, t := range st.Tables {
 		if t.Def == nil {

@@ -130,7 +130,7 @@ func New(cfg Config) (*Server, error) {
 		LeaveStream: cfg.LeaveStream,
 	})
 	s.sealed = lifecycle.New(env, s.segments, s.peers, s.keys, s.consumers, s.cache, lifecycle.Config{
-		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes,
+		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes, Mappings: cfg.Mappings,
 		ScrubInterval: cfg.ScrubInterval, ScrubBytes: cfg.ScrubBytes,
 	})
 	engine := exec.New(cfg.engine(scheduler))

@@ -246,6 +246,28 @@ func testFilesWaitForDiskSpace(t *testing.T) {
 	tc.awaitEvents(1000)
 }
 
+func TestFilesWaitForMappings(t *testing.T) { testutil.VirtualTime(t, testFilesWaitForMappings) }
+
+func testFilesWaitForMappings(t *testing.T) {
+	tc := newTiered(t)
+	tc.putTiers("")
+	tc.mappingsUsed.Store(90)
+	tc.restart()
+	eventually(t, "the reason why the files are not used", func() bool {
+		health, ready := tc.srv.Health()
+		return ready && strings.Contains(health["memory mappings"], "vm.max_map_count")
+	})
+	tc.awaitEvents(1000)
+	for _, seg := range tc.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
+		if tc.srv.segments.Get(seg.Name).HasFile() {
+			t.Errorf("segment %s is mapped", seg.Name)
+		}
+	}
+	tc.mappingsUsed.Store(50)
+	tc.awaitTier(false)
+	tc.awaitEvents(1000)
+}
+
 func TestRemoteFailures(t *testing.T) { testutil.VirtualTime(t, testRemoteFailures) }
 
 func testRemoteFailures(t *testing.T) {

@@ -71,6 +71,9 @@ func (osFS) Map(name string) (*Mapping, error) {
 	if st.Size() == 0 || st.Size() > math.MaxInt {
 		return NewMapping(nil, nil), nil
 	}
+	if err := checkMappingLimit(); err != nil {
+		return nil, &os.PathError{Op: "mmap", Path: name, Err: err}
+	}
 	data, err := mmap(f, int(st.Size()))
 	if err != nil {
 		return nil, &os.PathError{Op: "mmap", Path: name, Err: err}

@@ -73,6 +73,9 @@ type Mapping struct {
 
 // NewMapping returns a mapping over data that calls unmap (if not nil) at Unmap.
 func NewMapping(data []byte, unmap func([]byte) error) *Mapping {
+	if unmap != nil {
+		mappings.Add(1)
+	}
 	return &Mapping{Data: data, unmap: unmap}
 }
 
@@ -86,7 +89,10 @@ func (m *Mapping) Holds(addr uintptr) bool {
 func (m *Mapping) Unmap() error {
 	data, unmap := m.Data, m.unmap
 	m.Data, m.unmap = nil, nil
-	if unmap == nil || len(data) == 0 {
+	if unmap == nil {
+		return nil
+	}
+	if mappings.Add(-1); len(data) == 0 {
 		return nil
 	}
 	return unmap(data)

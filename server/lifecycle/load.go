@@ -33,7 +33,7 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	if err != nil {
 		return err
 	}
-	if s.overflowsDisk(t, seg) && s.serveRemote(ctx, t, seg) == nil {
+	if s.overflows(t, seg) && s.serveRemote(ctx, t, seg) == nil {
 		release()
 		return nil
 	}

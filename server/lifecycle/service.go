@@ -34,6 +34,7 @@ type Config struct {
 	Keys           *keyring.Ring
 	DecryptedBytes int64
 	DiskBytes      func(dir string) (used, total uint64)
+	Mappings       func() (used, limit int64)
 	ScrubInterval  time.Duration
 	ScrubBytes     int64
 }

@@ -34,7 +34,7 @@ func (s *Service) tierStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 		return nil
 	case remote && h.HasFile():
 		return s.tierMove(t, seg, func(ctx context.Context) error { return s.toRemote(ctx, t, seg, h) })
-	case !remote && h.RemoteForm() != nil:
+	case !remote && h.RemoteForm() != nil && !s.lacksMappings():
 		return s.tierMove(t, seg, func(ctx context.Context) error { return s.toLocal(ctx, t, seg, h) })
 	}
 	tier := clusterstate.TierOf(t.Def, seg, now)
@@ -141,6 +141,9 @@ func (s *Service) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Se
 
 // toLocal fetches the file of a segment that was read from the deep store.
 func (s *Service) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
+	if s.lacksMappings() { // other segments have taken them since the move was started
+		return nil
+	}
 	if err := s.checkDiskSpace(seg); err != nil {
 		return err
 	}
@@ -172,10 +175,33 @@ func (s *Service) checkDiskSpace(seg *pb.Segment) error {
 	return nil
 }
 
-// overflowsDisk reports whether a segment should be read from the deep store because its file does
-// not fit on the local disk. This fallback is not available to upsert, dedup or temporal tables.
-func (s *Service) overflowsDisk(t *clusterview.Table, seg *pb.Segment) bool {
-	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || t.Def.Model().Versioned() || s.checkDiskSpace(seg) == nil {
+// lacksMappings reports whether the remaining memory mappings must be left to the segments that can
+// only be served from a local file.
+func (s *Service) lacksMappings() bool {
+	used, limit := s.cfg.Mappings()
+	return used >= limit-limit/8
+}
+
+// ReportMappings reports in the server's health whether it has run out of memory mappings.
+func (s *Service) ReportMappings() {
+	const component = "memory mappings"
+	if !s.lacksMappings() {
+		s.env.Health.Remove(component)
+		return
+	}
+	s.env.Health.Set(component, "the server has too many segments to map, so queries read further segments from the deep store; "+
+		"raise vm.max_map_count, merge small segments or add servers")
+}
+
+// overflows reports whether a segment should be read from the deep store because its file does not fit
+// on the local disk or cannot be mapped. This fallback is not available to upsert, dedup or temporal tables.
+func (s *Service) overflows(t *clusterview.Table, seg *pb.Segment) bool {
+	switch {
+	case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || t.Def.Model().Versioned():
+		return false
+	case s.lacksMappings():
+		return true
+	case s.checkDiskSpace(seg) == nil:
 		return false
 	}
 	_, err := s.env.FS.Stat(s.env.SegmentPath(seg.TableId, seg.Name))

@@ -22,15 +22,17 @@ func (s *snapshot) definitionSQL(o *object, path []string) string {
 	if err != nil {
 		return text
 	}
-	return s.withCurrentNames(text, stmt, o.Refs, path)
+	use := stmt.ColumnUse()
+	return replaceReferences(text, stmt, func(r *sql.Reference) (string, bool) { return s.currentName(o.Refs, r, use, path) })
 }
 
-// withCurrentNames rewrites the names of tables and functions in text, which is the source of stmt.
-func (s *snapshot) withCurrentNames(text string, stmt *sql.Statement, refs []Ref, path []string) string {
+// replaceReferences rewrites the names of tables and functions in text, which is the source of stmt.
+// replace returns false for a name that stays.
+func replaceReferences(text string, stmt *sql.Statement, replace func(*sql.Reference) (string, bool)) string {
 	var out strings.Builder
-	at, use := 0, stmt.ColumnUse()
+	at := 0
 	for _, r := range stmt.References() {
-		now, ok := s.currentName(refs, &r, use, path)
+		now, ok := replace(&r)
 		if !ok || r.Start < at || r.End > len(text) {
 			continue
 		}
@@ -45,10 +47,9 @@ func (s *snapshot) withCurrentNames(text string, stmt *sql.Statement, refs []Ref
 // reflects any renames since its creation. ok is false if the name stays as written.
 func (s *snapshot) currentName(refs []Ref, r *sql.Reference, use sql.ColumnUse, path []string) (text string, ok bool) {
 	i := slices.IndexFunc(refs, func(x Ref) bool {
-		sameSchema := strings.EqualFold(x.Schema, r.Schema) || r.Qualifier && x.Schema == ""
-		return sameSchema && strings.EqualFold(x.Name, r.Name) && x.ID != 0 && r.Function == s.isFunction(x.ID)
+		return strings.EqualFold(x.Schema, r.Schema) && strings.EqualFold(x.Name, r.Name) && x.ID != 0 && r.Function == s.isFunction(x.ID)
 	})
-	if i < 0 {
+	if i < 0 || r.Qualifier && r.Schema == "" { // an alias keeps such a qualifier valid
 		return "", false
 	}
 	if r.Function {
@@ -65,12 +66,13 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, use sql.ColumnUse, 
 	}
 	text = visibleName(e.namespace, name, path)
 	needsAlias := !strings.EqualFold(name, r.Name)
-	if refs[i].noticesChanges(e.table.Schema, use) {
+	if refs[i].affectedByChanges(e.table.Schema, use) {
 		text, needsAlias = "(SELECT "+strings.Join(refs[i].formerColumns(e.table, use), ", ")+" FROM "+text+")", true
 	}
 	switch {
-	case r.Qualifier && needsAlias: // an alias has no schema
-		return pgtype.QuoteIdent(r.Name), true
+	case r.Qualifier && needsAlias:
+		// An alias has no schema. If the bare name could mean another relation, leave a text that fails.
+		return pgtype.QuoteIdent(r.Name), !use.Ambiguous(r.Name)
 	case r.Qualifier:
 		return pgtype.QuoteIdent(e.namespace) + "." + pgtype.QuoteIdent(name), true
 	case needsAlias && !r.Aliased:
@@ -79,9 +81,9 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, use sql.ColumnUse, 
 	return text, true
 }
 
-// noticesChanges reports whether a definition that uses the given columns could mean something else
+// affectedByChanges reports whether a definition that uses the given columns could mean something else
 // with the table's current columns than with those that it was written for.
-func (r *Ref) noticesChanges(now *schema.Schema, use sql.ColumnUse) bool {
+func (r *Ref) affectedByChanges(now *schema.Schema, use sql.ColumnUse) bool {
 	if r.columnsOf(now) == nil {
 		return false
 	}

@@ -41,7 +41,6 @@ func (s *snapshot) policySQL(p *access.Policy, text string, t *schema.Table, pat
 	if err != nil {
 		return text
 	}
-	text = s.withCurrentNames(rls.RulePrefix+text, rule.Stmt, o.Refs, path)[len(rls.RulePrefix):]
 	var columns []string
 	renamed := map[string]string{}
 	for _, id := range slices.Sorted(maps.Keys(p.Reads)) {
@@ -52,13 +51,35 @@ func (s *snapshot) policySQL(p *access.Policy, text string, t *schema.Table, pat
 			}
 		}
 	}
-	table := BaseName(cmp.Or(p.Qualifier, t.Name))
-	now, err := storedexpr.RenameColumns(text, schema.ColumnExpression, renamed)
-	if err == nil && (simple || len(renamed) == 0) && (table == BaseName(t.Name) || !rls.Qualifies(rule, table)) {
+	written := cmp.Or(p.Qualifier, t.Name)
+	space, table := schema.SplitSchema(written)
+	namesTable := func(r sql.Reference) bool {
+		return r.Qualifier && strings.EqualFold(r.Name, table) && (r.Schema == "" || strings.EqualFold(r.Schema, cmp.Or(space, schema.PublicSchema)))
+	}
+	stale := len(renamed) > 0 || written != t.Name && slices.ContainsFunc(rule.Stmt.References(), namesTable)
+	const row = "policy_row" // replaces schema.table, which cannot refer to an alias
+	use, usesRow := rule.Stmt.ColumnUse(), false
+	text = replaceReferences(rls.RulePrefix+text, rule.Stmt, func(r *sql.Reference) (string, bool) {
+		switch {
+		case !stale || !namesTable(*r):
+			return s.currentName(o.Refs, r, use, path)
+		case simple:
+			return pgtype.QuoteIdent(BaseName(t.Name)), true
+		}
+		usesRow = usesRow || r.Schema != ""
+		return row, r.Schema != ""
+	})[len(rls.RulePrefix):]
+	if now, err := storedexpr.RenameColumns(text, schema.ColumnExpression, renamed); err == nil && (simple || !stale) {
 		return now
 	}
 	// A name in a subquery can belong to another table, so keep the names and supply the row under them.
-	return "(SELECT " + text + " FROM (SELECT " + strings.Join(columns, ", ") + ") AS " + pgtype.QuoteIdent(table) + ")"
+	over := func(expression, list, alias string) string {
+		return "(SELECT " + expression + " FROM (SELECT " + list + ") AS " + pgtype.QuoteIdent(alias) + ")"
+	}
+	if usesRow {
+		return over(over(text, row+".*", table), strings.Join(columns, ", "), row)
+	}
+	return over(text, strings.Join(columns, ", "), table)
 }
 
 // parenthesized returns an expression as PostgreSQL prints it, or nil for "". A dump feeds the result to

@@ -69,6 +69,19 @@ func TestViewSurvivesRenameOfItsTable(t *testing.T) {
 	`)
 }
 
+func TestViewTextKeepsTablesOfTheSameNameApart(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema s
+		create table t (a int)
+		create table s.t (a int)
+		create view bare as select a from t where exists (select from s.t where s.t.a = 2)
+		select pg_get_viewdef('bare') like '%where s.t.a = 2%' => t
+		create view captured as select a from public.t where exists (select from s.t where s.t.a = public.t.a)
+		alter table t rename to u
+		select pg_get_viewdef('captured') like '%= t.a%' => f
+	`)
+}
+
 func TestViewTextChangesOnlyIfItMust(t *testing.T) {
 	testengine.RunScript(t, `
 		create table t (a int, b int)
@@ -94,5 +107,8 @@ func TestTypeChangeBesideView(t *testing.T) {
 		alter table t alter d type int using d::int => 0A000
 		create view whole as select to_jsonb(x) from t x
 		alter table t alter b type text => 0A000
+		create table "Mixed" (a int, b text)
+		create view other_case as select to_json(mixed) from "Mixed"
+		alter table "Mixed" alter b type int using b::int => 0A000
 	`)
 }

@@ -126,3 +126,30 @@ func TestPolicySurvivesRenameOfItsTable(t *testing.T) {
 		select x from renamed => 1
 	`)
 }
+
+func TestPolicyTextWithSchemaQualifiedColumns(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema s
+		create table t as select 2 a
+		create table s.t (a int, b int)
+		insert into s.t values (2, 3), (3, 2)
+		create user u
+		grant usage on schema s to u
+		grant select on t, s.t to u
+		alter table s.t enable row level security
+		create policy nested on s.t using (exists (select from t where t.a = s.t.a))
+		create policy plain on s.t as restrictive using (s.t.a > 0 and t.b > 0)
+		alter policy nested on s.t with check (true)
+		set role u
+		select a from s.t => 2
+		reset role
+		alter table s.t rename a to c
+		alter table s.t rename b to a
+		alter table s.t rename to moved
+		select polqual from pg_policy where polname = 'plain' => (c > 0 and a > 0)
+		alter policy nested on s.moved with check (true)
+		alter policy plain on s.moved with check (true)
+		set role u
+		select c from s.moved => 2
+	`)
+}

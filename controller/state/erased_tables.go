@@ -75,14 +75,14 @@ func (s *State) erasedUntil(tableID uint32) int64 {
 }
 
 // EarliestRestore returns the earliest time to which a restore can return if s is the latest state, and
-// explains why an earlier time is impossible. It disregards the tables that did not exist at the time at,
-// so the result holds only for restores up to that time.
-func (s *State) EarliestRestore(now, at time.Time) (earliest time.Time, reason string) {
+// explains why an earlier time is impossible. It disregards the tables that were created after target, so
+// the result holds only for restores to that time or earlier.
+func (s *State) EarliestRestore(now, target time.Time) (earliest time.Time, reason string) {
 	earliest, reason = s.RestoreStart(now), "the time is before the start of the restore window"
 	for tab := range s.KeptTables() {
 		tw := s.window.Table(tab.Id)
 		// A copy counts even before its creation, because it has taken over files of its source.
-		if tw.GetErasedMicros() == 0 || tab.CreatedMicros > at.UnixMicro() && tab.Lineage == "" {
+		if tw.GetErasedMicros() == 0 || tab.CreatedMicros > target.UnixMicro() && tab.Lineage == "" {
 			continue
 		}
 		changed := tw.ChangedMicros

@@ -163,8 +163,8 @@ func (t *tx) limitWindow() {
 
 // noteUnsharing records that a backup, or the table with the given ID, has given up files that other
 // tables of its lineage may still have. The last of them to give up such a file releases it, and an
-// erasure in that table deletes the file at once, although earlier states need it for the first holder.
-// The event therefore counts as a change of those tables.
+// erasure in that table deletes the file at once, although earlier states of the other holders still
+// refer to it. The event therefore counts as a change of those tables.
 func (t *tx) noteUnsharing(lineage string, tableID uint32) {
 	for tab := range t.KeptTables() {
 		if tab.Id != tableID && clusterstate.Lineage(tab) == lineage {

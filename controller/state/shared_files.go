@@ -111,10 +111,12 @@ func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
 	}
 	t.backups.Delete(b.Name)
 	t.noteDrop(0, t.cmd.TimeMicros)
-	t.noteUnsharing(b.Lineage, 0)
-	t.noteUnsharing(b.OfflineLineage, 0)
 	for _, file := range b.Files {
 		t.addFileRefs(file, -1)
+	}
+	if len(c.Files) < len(b.Files) || slices.ContainsFunc(c.Files, t.hasFile) { // an unreadable manifest lists no files
+		t.noteUnsharing(b.Lineage, 0)
+		t.noteUnsharing(b.OfflineLineage, 0)
 	}
 	for _, seg := range append(slices.Clip(c.Files), &pb.Segment{Uri: b.Uri}) {
 		if !t.hasFile(seg) {

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -17,7 +16,7 @@ type Reference struct {
 	Function   bool
 	// Aliased is true if the relation has an alias.
 	Aliased bool
-	// Qualifier is true if the name qualifies a column, as schema.table does in schema.table.column.
+	// Qualifier is true if the name qualifies a column, as in table.column or schema.table.column.
 	Qualifier bool
 }
 
@@ -25,8 +24,26 @@ type Reference struct {
 type ColumnUse struct {
 	// All is true if the statement may use columns without naming them, through *, NATURAL JOIN, a list
 	// of column aliases or a whole row.
-	All   bool
-	names map[string]bool // in lower case
+	All bool
+	// The keys are in lower case. relations lists the ways in which each name is given to a relation.
+	names     map[string]bool
+	relations map[string][]relationName
+}
+
+// relationName is an alias, or else the name of a table with the schema that it is written with.
+type relationName struct {
+	alias  bool
+	schema string
+}
+
+// Ambiguous reports whether name, as the qualifier of a column, may refer to different relations in
+// different parts of the statement.
+func (u ColumnUse) Ambiguous(name string) bool { return len(u.relations[strings.ToLower(name)]) > 1 }
+
+func (u ColumnUse) addRelation(name string, as relationName) {
+	if name = strings.ToLower(name); !slices.Contains(u.relations[name], as) {
+		u.relations[name] = append(u.relations[name], as)
+	}
 }
 
 // Names reports whether the statement contains name where a column can appear. It ignores case.
@@ -35,7 +52,10 @@ func (u ColumnUse) Names(name string) bool { return u.names[strings.ToLower(name
 // ColumnUse returns the columns that the statement may depend on.
 func (s *Statement) ColumnUse() ColumnUse {
 	f := s.findReferences()
-	f.use.All = f.use.All || slices.ContainsFunc(f.relations, func(name string) bool { return f.unqualified[name] })
+	for name := range f.use.relations {
+		base := strings.TrimSuffix(strings.TrimSuffix(name, "_offline"), "_realtime")
+		f.use.All = f.use.All || f.unqualified[name] || f.unqualified[base]
+	}
 	return f.use
 }
 
@@ -50,7 +70,8 @@ func (s *Statement) References() []Reference {
 }
 
 func (s *Statement) findReferences() *referenceFinder {
-	f := &referenceFinder{s: s, use: ColumnUse{names: map[string]bool{}}, unqualified: map[string]bool{}}
+	f := &referenceFinder{s: s, unqualified: map[string]bool{}}
+	f.use = ColumnUse{names: map[string]bool{}, relations: map[string][]relationName{}}
 	f.visit(s.Node.ProtoReflect(), nil)
 	for _, e := range s.extensions {
 		if e.Condition != nil {
@@ -64,8 +85,8 @@ type referenceFinder struct {
 	s     *Statement
 	found []Reference
 	use   ColumnUse
-	// An unqualified column name that is also the name or alias of a relation can mean a whole row.
-	relations   []string
+	// unqualified holds the unqualified column names, in lower case. One that is also the name of a
+	// relation can mean a whole row.
 	unqualified map[string]bool
 }
 
@@ -76,21 +97,24 @@ func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 		f.use.All = true
 	case *pg.JoinExpr:
 		f.use.All = f.use.All || x.IsNatural
-		if x.Alias != nil {
-			f.use.All = f.use.All || len(x.Alias.Colnames) > 0
-			f.relations = append(f.relations, x.Alias.Aliasname)
-		}
+		f.use.All = f.use.All || len(x.Alias.GetColnames()) > 0
+	case *pg.Alias:
+		f.use.addRelation(x.Aliasname, relationName{alias: true})
 	case *pg.String:
 		f.use.names[strings.ToLower(x.Sval)] = true
 	case *pg.ColumnRef:
 		if len(x.Fields) == 1 {
-			f.unqualified[x.Fields[0].GetString_().GetSval()] = true
-		} else if len(x.Fields) > 2 {
+			f.unqualified[strings.ToLower(x.Fields[0].GetString_().GetSval())] = true
+		} else {
 			f.add(int(x.Location), len(x.Fields)-1, Reference{Qualifier: true})
 		}
 	case *pg.RangeVar:
 		f.use.All = f.use.All || len(x.Alias.GetColnames()) > 0
-		f.relations = append(f.relations, cmp.Or(x.Alias.GetAliasname(), x.Relname))
+		if x.Alias != nil {
+			f.use.addRelation(x.Alias.Aliasname, relationName{alias: true})
+		} else {
+			f.use.addRelation(x.Relname, relationName{schema: x.Schemaname})
+		}
 		if x.Schemaname != "" || !slices.Contains(with, x.Relname) {
 			f.add(int(x.Location), 0, Reference{Aliased: x.Alias != nil})
 		}

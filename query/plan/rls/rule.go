@@ -41,13 +41,3 @@ func ReadRule(text string, t *schema.Table) (rule *plan.RowRule, simple bool, er
 	})
 	return rule, simple, err
 }
-
-// Qualifies reports whether a rule qualifies any column with the given table name.
-func Qualifies(rule *plan.RowRule, table string) (found bool) {
-	sqltree.Walk(rule.Stmt.Node.ProtoReflect(), func(m protoreflect.Message) {
-		if c, ok := m.Interface().(*pg.ColumnRef); ok && len(c.Fields) > 1 {
-			found = found || c.Fields[len(c.Fields)-2].GetString_().GetSval() == table
-		}
-	})
-	return found
-}

@@ -1,6 +1,7 @@
 package regex
 
 import (
+	"math"
 	"strconv"
 	"strings"
 	"unicode"
@@ -69,11 +70,12 @@ func (p *parser) peekDigits(digits string, limit int) string {
 	return rest[:len(rest)-len(strings.TrimLeft(rest, digits))]
 }
 
-// codePoint reads between least and most hexadecimal digits.
+// codePoint reads between least and most hexadecimal digits. As in PostgreSQL, the value may be beyond
+// Unicode, and then matches nothing.
 func (p *parser) codePoint(least, most int) (rune, error) {
 	digits := p.peekDigits("0123456789abcdefABCDEF", most)
 	c, err := strconv.ParseInt(digits, 16, 32)
-	if err != nil || len(digits) < least || c > unicode.MaxRune {
+	if err != nil || len(digits) < least || c == math.MaxInt32 {
 		return 0, errEscape()
 	}
 	p.pos += len(digits)
@@ -121,7 +123,9 @@ func (p *parser) bracket() (charSet, error) {
 				return nil, invalid("invalid character range")
 			}
 		}
-		chars = append(chars, charRange{lo, hi})
+		if lo <= unicode.MaxRune {
+			chars = append(chars, charRange{lo, min(hi, unicode.MaxRune)})
+		}
 	}
 	if chars = union(chars); p.ignoresCase {
 		chars = chars.withBothCases()

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -211,7 +212,7 @@ func (p *parser) atom(depth int) (_ *node, err error) {
 			return nil, err
 		}
 	case '\\':
-		if c, class, err = p.escape(); class == nil {
+		if c, class, err = p.escape(); class == nil && c <= unicode.MaxRune {
 			return &node{kind: atom, goText: fmt.Sprintf(`\x{%x}`, c)}, err
 		}
 	default:

@@ -56,6 +56,7 @@ func TestFind(t *testing.T) {
 	f(`.\m.`, "ab é", " é")
 	f(`(.)\M(.)`, " ab c", "b |b| ")
 	f("[[:print:]]+", "\tZoë 中\n", "Zoë 中")
+	f(`\x61aaaa|[\x61aaaa]|[b-\x61aaaa]+`, "ab😀", "b😀")
 	f(`\s+`, "a\u00a0\u2003\vb", "\u2003\v")
 	f(`[\W_]+`, "é, _²b", ", _²")
 	f(`[^\S\n]`, "a\n\t", "\t")

@@ -268,7 +268,9 @@ func acceptedDifference(sql string, got, want *Result) bool {
 			// After a subscript has failed in a filter, PostgreSQL takes "last" from the wrong array.
 			want.Error == "22033" && lastBeforeFilter.MatchString(sql)
 	}
-	return false
+	// In a path into a json value, PostgreSQL resolves a negative subscript against the first array at that
+	// depth, even if it is not on the path. The same calls are also compared for jsonb.
+	return strings.HasPrefix(sql, "SELECT json '") && strings.Contains(sql, "#>> '{a,-1}'")
 }
 
 // comparer runs statements on both engines.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -176,6 +177,20 @@ func TestWriteWhileAReplicaIsStopped(t *testing.T) {
 		w.stop(replicas[1])
 		w.start(replicas[0])
 		eventually(t, "the restarted replica is ready", replicas[0].isReady)
+		w.checkCount(2 * rowsPerInsert)
+	})
+}
+
+func TestQueryNamesTheDeepStoreThatItNeeds(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		w := newReplicatedWrites(t, 2)
+		w.servers[0].deep.failReads.Store(true)
+		w.copyRows()
+		if _, err := w.conn.Exec(t.Context(), "SELECT count(*) FROM w"); !strings.Contains(fmt.Sprint(err), "could not read the latest commits") {
+			t.Errorf("a query returned %v", err)
+		}
+		w.servers[0].deep.failReads.Store(false)
+		time.Sleep(time.Minute)
 		w.checkCount(2 * rowsPerInsert)
 	})
 }

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -153,6 +154,9 @@ func (s *Service) laggingError(f *plan.Fragment, partition uint32) error {
 		if h := s.segments.Get(name); h != nil && h.Partition == partition {
 			e.Reason = h.BehindMessage()
 		}
+	}
+	if schema.IsWritePartition(partition) && s.writes.Stalled() >= time.Second {
+		e.Reason = fmt.Sprintf("could not read the latest commits to table %q from the deep store", f.Leaf.Table.Name)
 	}
 	return e
 }

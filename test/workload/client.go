@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -145,11 +146,14 @@ func (c *client) exec(ctx context.Context, format string, args ...any) (Result, 
 }
 
 // read executes a query and also checks availability: the query must succeed as long as at most one
-// node is faulty.
+// node is faulty. The exception is a large write that commits just before the deep store fails, because
+// servers get its rows only from there.
 func (c *client) read(ctx context.Context, format string, args ...any) ([][]int64, error) {
 	before := c.runner.phase.Load()
 	res, err := c.exec(ctx, format, args...)
-	if err != nil && ctx.Err() == nil && before.promisesReads(c.broker) && c.runner.phase.Load().promisesReads(c.broker) {
+	after := c.runner.phase.Load()
+	needsDeepStore := (before.victim == DeepStore || after.victim == DeepStore) && strings.Contains(fmt.Sprint(err), "could not read the latest commits")
+	if err != nil && ctx.Err() == nil && before.promisesReads(c.broker) && after.promisesReads(c.broker) && !needsDeepStore {
 		return nil, violationf("a read failed with at most one faulty node: %v", err)
 	}
 	c.stale = res.Stale

@@ -31,7 +31,7 @@ ALTER TABLE public.orders RENAME TO sales;
 ALTER TABLE public.sales RENAME COLUMN customer TO buyer;
 > ALTER TABLE
 SELECT pg_get_viewdef('public.big'::regclass);
->  SELECT id, public.taxed(price) AS price FROM (SELECT id, buyer AS customer, price, at FROM public.sales) orders WHERE price > 100;
+>  SELECT id, public.taxed(price) AS price FROM public.sales orders WHERE price > 100;
 SELECT pg_get_viewdef('public.named'::regclass);
 >  SELECT * FROM (WITH orders AS (SELECT * FROM (SELECT id, buyer AS customer, price, at FROM public.sales) orders) SELECT o.customer, r.name FROM orders o JOIN far.regions r USING (id)) AS named(a, b);
 RESET search_path;
@@ -44,7 +44,7 @@ SELECT i.indexrelid::regclass, i.indkey, i.indisunique, a.amname, obj_descriptio
 > orders_customer|2|f|btree|NULL
 > orders_price|3|f|range|for the dear ones
 SELECT reloptions FROM pg_class WHERE relname = 'sales';
-> {bloom=id,paths=buyer=customer,"retention=30 days",sorted_by=id,time_column=at}
+> {bloom=id,"retention=30 days",sorted_by=id,time_column=at}
 
 SELECT proname, pronamespace::regnamespace, proargnames, proargmodes, prosrc, pg_get_function_arguments(oid), pg_get_function_result(oid) FROM pg_proc WHERE proname IN ('taxed', 'dear') ORDER BY 1;
 > dear|public|{lowest,id,price}|{i,t,t}|SELECT id, price FROM public.big WHERE price > lowest|lowest numeric|TABLE(id bigint, price numeric)

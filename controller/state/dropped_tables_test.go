@@ -215,16 +215,15 @@ func TestRestoreOmitsErasedDroppedTables(t *testing.T) {
 		m.must(deleteTable(name))
 	}
 	past, at := m.st, time.Unix(int64(m.index), 0)
-	begin := func(job *pb.Job) { m.must(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: job}}}) }
 	m.must(purgeDropped(ids["purged"]))
-	begin(&pb.Job{Kind: clusterstate.JobWipe})
+	m.beginJob(clusterstate.JobWipe, 0)
 	restored, err := past.WithErasures(m.st, at)
 	if earliest, _ := m.st.EarliestRestore(at, at); err != nil || earliest.After(at) {
 		t.Fatalf("the earliest restore is to %v, want %v (error: %v)", earliest, at, err)
 	}
 
 	m.must(undrop(ids["erased"]))
-	begin(&pb.Job{Kind: clusterstate.JobPurge, TableId: ids["erased"]})
+	m.beginJob(clusterstate.JobPurge, ids["erased"])
 	for name, id := range ids {
 		if got := m.st.Erasing()(id); got != (name != "kept") {
 			t.Errorf("the wipe covers table %s: %t", name, got)

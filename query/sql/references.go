@@ -96,8 +96,7 @@ func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 	case *pg.A_Star:
 		f.use.All = true
 	case *pg.JoinExpr:
-		f.use.All = f.use.All || x.IsNatural
-		f.use.All = f.use.All || len(x.Alias.GetColnames()) > 0
+		f.use.All = f.use.All || x.IsNatural || len(x.Alias.GetColnames()) > 0
 	case *pg.Alias:
 		f.use.addRelation(x.Aliasname, relationName{alias: true})
 	case *pg.String:

@@ -49,7 +49,7 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, use sql.ColumnUse, 
 	i := slices.IndexFunc(refs, func(x Ref) bool {
 		return strings.EqualFold(x.Schema, r.Schema) && strings.EqualFold(x.Name, r.Name) && x.ID != 0 && r.Function == s.isFunction(x.ID)
 	})
-	if i < 0 || r.Qualifier && r.Schema == "" { // an alias keeps such a qualifier valid
+	if i < 0 || r.Qualifier && r.Schema == "" { // table.column stays valid, because the old name becomes an alias
 		return "", false
 	}
 	if r.Function {
@@ -71,7 +71,8 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, use sql.ColumnUse, 
 	}
 	switch {
 	case r.Qualifier && needsAlias:
-		// An alias has no schema. If the bare name could mean another relation, leave a text that fails.
+		// An alias cannot be schema-qualified. If the bare name is ambiguous, keep the original text,
+		// so that a restore fails instead of binding the column to another relation.
 		return pgtype.QuoteIdent(r.Name), !use.Ambiguous(r.Name)
 	case r.Qualifier:
 		return pgtype.QuoteIdent(e.namespace) + "." + pgtype.QuoteIdent(name), true

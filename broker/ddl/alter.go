@@ -476,7 +476,7 @@ func (t *Table) RenameColumn(old, now string) error {
 		return err
 	}
 	if t.Schema.PostgresInput && t.Type != schema.Realtime {
-		// Only a stream goes on sending the old name. Files and HTTP requests use the current name, as COPY does.
+		// The old field name is kept only for a stream's producers. Here, files and HTTP requests use the new name, as COPY does.
 		t.Schema.Fields[i].Path = path
 	}
 	if err := t.checkNames(); err != nil {

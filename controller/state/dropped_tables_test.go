@@ -80,7 +80,8 @@ func TestBlocksOfDroppedTable(t *testing.T) {
 	}
 }
 
-// A restore cannot undo a move to the OFFLINE table if it takes the REALTIME table from the latest state.
+// After an erasure, a restore takes a hybrid table's REALTIME part from the latest state. It cannot undo the
+// task that moves rows to the OFFLINE part, so that task's progress must count as a change.
 func TestMoveChangesErasedTable(t *testing.T) {
 	m := newMachine(t)
 	create := bareTable("t")
@@ -236,7 +237,7 @@ func TestRestoreOmitsErasedDroppedTables(t *testing.T) {
 	m.expectDropped("kept erased")
 }
 
-// A restore must not leave a file released that a clone of an erased table has got back.
+// If a restored clone references a file, the file must no longer be scheduled for deletion.
 func TestRestoreKeepsFileOfClone(t *testing.T) {
 	m := newMachine(t)
 	m.must(bareTable("t"))
@@ -274,7 +275,7 @@ func (m *machine) canRestore(at time.Time) bool {
 	return !earliest.After(at)
 }
 
-// An erasure deletes the files that its table had last, which a copy may have had at the restored time.
+// An erasure deletes files that a clone or backup may have referenced at the restored time. Such a restore must fail.
 func TestRestoreNeedsNoFileOfErasedCopy(t *testing.T) {
 	for name, c := range map[string]struct {
 		steps func(m *machine, tab, twin uint32)

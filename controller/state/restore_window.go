@@ -109,7 +109,7 @@ func (s *State) RestoreStart(now time.Time) time.Time {
 // limitWindow records how the changes of a command affect a restore to an earlier time.
 func (t *tx) limitWindow() {
 	now := t.cmd.TimeMicros
-	unshared := map[uint32]bool{} // tables that have given up a file that something else still refers to
+	unshared := map[uint32]bool{} // tables that have dropped their reference to a shared file
 	for i, c := range t.changes {
 		switch e := c.Entity.(type) {
 		case *pb.Change_Setting:
@@ -161,10 +161,10 @@ func (t *tx) limitWindow() {
 	}
 }
 
-// noteUnsharing records that a backup, or the table with the given ID, has given up files that other
-// tables of its lineage may still have. The last of them to give up such a file releases it, and an
-// erasure in that table deletes the file at once, although earlier states of the other holders still
-// refer to it. The event therefore counts as a change of those tables.
+// noteUnsharing records that a backup, or the table with the given ID, has dropped its references to files
+// that other tables of its lineage may share. An erasure in the last table that references such a file
+// deletes the file at once, although a restore of the other tables to an earlier time needs it. The event
+// is therefore recorded as a change of the remaining tables, which makes such a restore fail.
 func (t *tx) noteUnsharing(lineage string, tableID uint32) {
 	for tab := range t.KeptTables() {
 		if tab.Id != tableID && clusterstate.Lineage(tab) == lineage {
@@ -201,7 +201,7 @@ func (t *tx) noteErasure(job *pb.Job) {
 // dropped. Nobody can purge its rows any more, so a wipe removes them all, and ends the window of the
 // states that had them.
 func (t *tx) noteDrop(tableID uint32, micros int64) {
-	// A dropped table can have been left with the files of other tables; see noteUnsharing.
+	// A dropped table may hold the last reference to files that other tables used after its drop; see noteUnsharing.
 	t.window.droppedMicros = max(t.window.droppedMicros, micros, t.window.Table(tableID).GetChangedMicros())
 	if t.hasOpenJob(clusterstate.JobWipe, 0) {
 		t.window.startMicros = max(t.window.startMicros, t.window.droppedMicros)

@@ -49,8 +49,8 @@ func (c *Call) CountSteps(n int) error {
 	return c.Ctx.Canceled()
 }
 
-// FindElement returns the first position in [from, to) at which list equals row i of v, or -1. NULL
-// equals NULL. It counts the sizes of both values as steps, because comparing two documents reads both.
+// FindElement returns the index of the first element of list[from:to] that equals row i of v, or -1. NULL
+// equals NULL. It passes the sizes of both values to CountSteps, because a comparison may read both.
 func (c *Call) FindElement(list *column.Vector, from, to int, v *column.Vector, i int) (int, error) {
 	i = RowIndex(v, i)
 	steps := 1 + rowSize(v, i)

@@ -141,7 +141,7 @@ func (s *Service) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Se
 
 // toLocal fetches the file of a segment that was read from the deep store.
 func (s *Service) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
-	if s.lacksMappings() { // other segments have taken them since the move was started
+	if s.lacksMappings() { // other segments may have been mapped while this task was queued
 		return nil
 	}
 	if err := s.checkDiskSpace(seg); err != nil {
@@ -175,8 +175,8 @@ func (s *Service) checkDiskSpace(seg *pb.Segment) error {
 	return nil
 }
 
-// lacksMappings reports whether the remaining memory mappings must be left to the segments that can
-// only be served from a local file.
+// lacksMappings reports whether the process is close to its limit on memory mappings. The remaining ones
+// are reserved for segments that cannot be read from the deep store, such as those of upsert tables.
 func (s *Service) lacksMappings() bool {
 	used, limit := s.cfg.Mappings()
 	return used >= limit-limit/8

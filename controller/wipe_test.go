@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -23,6 +26,40 @@ func testWipeIgnoresUnstartedInstances(t *testing.T) {
 	n.checkRequests(t, []requestCase{
 		{"POST", "/instances", `{"host":"later","port":1,"type":"SERVER"}`, 200, ""},
 		{"POST", "/v1/wipe", "", 200, `"wipe"`},
+	})
+}
+
+// A wipe deletes the Raft log, from which the journals are written, so it must wait for the archive.
+func TestWipeKeepsTheRestoreWindow(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		store := newObservedStore(t)
+		n := startSingleNode(t, func(c *Config) { c.DeepStore, c.DataDir = store, t.TempDir() })
+		n.awaitArchived(t)
+		store.down.Store(true)
+		n.setGrace(t, "1m")
+		time.Sleep(time.Second)
+		beforeMistake := time.Now()
+		time.Sleep(time.Second)
+		n.setGrace(t, "2m")
+		begun, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: clusterstate.JobWipe, Subject: "cluster"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		store.down.Store(false)
+		testutil.EventuallyWithin(t, gc.WipeTimeout, func() error {
+			if job := n.State().Job(begun.Id); job.GetStatus() != pb.JobStatus_JOB_DONE {
+				return fmt.Errorf("the job is %v", job)
+			}
+			return nil
+		})
+		past, err := archive.ReadAt(t.Context(), store, "", beforeMistake, time.Now(), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := past.State.Setting(settings.ReassignGrace); got != "1m" {
+			t.Errorf("the restored setting is %q", got)
+		}
 	})
 }
 

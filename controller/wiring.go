@@ -44,6 +44,7 @@ func (c *Controller) wireServices() {
 	c.liveness = members.NewTracker(members.Config{
 		Cluster: c.cluster, Log: c.log, ID: cfg.ID, AdvertiseGRPC: cfg.AdvertiseGRPC, Lease: cfg.Lease,
 		ForgetAfter: cfg.ForgetAfter, DeepStoreURI: cfg.DeepStoreURI, Now: cfg.Now,
+		ArchivedIndex: func() uint64 { return c.archive.ArchivedIndex() },
 	})
 	c.members = &members.Voters{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, ID: cfg.ID,

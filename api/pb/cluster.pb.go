@@ -9139,6 +9139,7 @@ type StatusResponse struct {
 	HeartbeatAgeMillis []int64                `protobuf:"varint,5,rep,packed,name=heartbeat_age_millis,json=heartbeatAgeMillis,proto3" json:"heartbeat_age_millis,omitempty"`
 	LeaseMillis        int64                  `protobuf:"varint,6,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`       // time without heartbeats after which an instance is considered dead
 	LeadingMillis      int64                  `protobuf:"varint,7,opt,name=leading_millis,json=leadingMillis,proto3" json:"leading_millis,omitempty"` // time since the election; earlier heartbeats are unknown
+	ArchivedIndex      uint64                 `protobuf:"varint,8,opt,name=archived_index,json=archivedIndex,proto3" json:"archived_index,omitempty"` // the last log entry that a restore from the deep store would include
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -9218,6 +9219,13 @@ func (x *StatusResponse) GetLeaseMillis() int64 {
 func (x *StatusResponse) GetLeadingMillis() int64 {
 	if x != nil {
 		return x.LeadingMillis
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetArchivedIndex() uint64 {
+	if x != nil {
+		return x.ArchivedIndex
 	}
 	return 0
 }
@@ -18680,7 +18688,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\"'\n" +
 	"\rStatusRequest\x12\x16\n" +
-	"\x06latest\x18< \x01(\bR\x06latest\"\xa7\x02\n" +
+	"\x06latest\x18< \x01(\bR\x06latest\"\xce\x02\n" +
 	"\x0eStatusResponse\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\tR\bleaderId\x12\x1f\n" +
 	"\vleader_grpc\x18\x02 \x01(\tR\n" +
@@ -18691,7 +18699,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"heartbeats\x120\n" +
 	"\x14heartbeat_age_millis\x18\x05 \x03(\x03R\x12heartbeatAgeMillis\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12%\n" +
-	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xe7&\n" +
+	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\x12%\n" +
+	"\x0earchived_index\x18\b \x01(\x04R\rarchivedIndex\"\xe7&\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +

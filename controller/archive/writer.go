@@ -39,6 +39,10 @@ const (
 	maxJournals     = 500
 )
 
+// maxIdleEntries is the number of log entries that may wait for the next write (see IsIdle), which is
+// about three days' worth. Raft keeps more entries than that when it compacts its log.
+const maxIdleEntries = 4096
+
 // maxPruned limits the objects that one call of Prune deletes, so that it delays the next write little.
 const maxPruned = 1000
 
@@ -129,7 +133,7 @@ func (w *Writer) Write(ctx context.Context, st *state.State) error {
 // The leader appends those every minute, even to the log of an idle cluster. They can wait for the
 // next Write, because no row and no file depends on them.
 func (w *Writer) IsIdle(st *state.State) bool {
-	if len(w.chain) == 0 || st.Index < w.head.Index {
+	if len(w.chain) == 0 || st.Index < w.head.Index || st.Index-w.head.Index > maxIdleEntries {
 		return false
 	}
 	err := w.log.Commands(max(w.head.Index, w.idleUntil), st.Index, func(_ uint64, raw []byte) error {

@@ -140,8 +140,9 @@ func IsErasing(st *state.State) bool {
 }
 
 // RunLogWiper deletes the old entries of the local Raft log whenever a wipe job runs, because they
-// may contain purged rows. It first rotates the log to a new file, and deletes the old files one
-// jobs.Period later, which gives followers time to replicate their entries. It returns at shutdown.
+// may contain purged rows. It first rotates the log to a new file. It deletes the old files at least
+// one jobs.Period later, which gives followers time to replicate their entries, and only once those
+// are archived, because the restore window would have a hole otherwise. It returns at shutdown.
 func (c *Collector) RunLogWiper() {
 	var sealed struct{ job, index uint64 }
 	for c.Cluster.Sleep(c.Ctx, jobs.Period) {
@@ -152,7 +153,7 @@ func (c *Collector) RunLogWiper() {
 			if sealed.index, err = c.Cluster.Node.Seal(); err == nil {
 				sealed.job = job
 			}
-		default:
+		case c.leaderHasArchived(sealed.index):
 			if err = c.Cluster.Node.Wipe(sealed.index); err == nil {
 				c.wipedLog.Store(sealed.job)
 			}
@@ -161,6 +162,15 @@ func (c *Collector) RunLogWiper() {
 			c.Log.Warn("could not wipe purged data from the Raft log; retrying", "err", err)
 		}
 	}
+}
+
+// leaderHasArchived reports whether the log is archived up to an index. Followers need to know too,
+// because any of them may have to write the next journal.
+func (c *Collector) leaderHasArchived(index uint64) bool {
+	ctx, cancel := context.WithTimeout(c.Ctx, c.Lease)
+	defer cancel()
+	status, err := c.Liveness.Status(ctx)
+	return err == nil && index <= status.ArchivedIndex
 }
 
 // LastLogWipe returns the number of the last wipe job for which this controller has removed purged

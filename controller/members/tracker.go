@@ -24,6 +24,8 @@ type Config struct {
 	DeepStoreURI  string
 	ForgetAfter   time.Duration
 	Now           func() time.Time
+	// ArchivedIndex returns, on the leader, the last log entry that is archived.
+	ArchivedIndex func() uint64
 }
 
 // Tracker receives heartbeats and reports which instances are alive.
@@ -71,7 +73,7 @@ func (t *Tracker) Status(ctx context.Context) (*pb.StatusResponse, error) {
 		return res, api.FromStatus(err)
 	}
 	res := &pb.StatusResponse{LeaderId: t.ID, LeaderGrpc: t.AdvertiseGRPC, Index: t.Cluster.State().Index,
-		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.Leases.TermAge().Milliseconds()}
+		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.Leases.TermAge().Milliseconds(), ArchivedIndex: t.ArchivedIndex()}
 	for id, o := range t.Leases.All() {
 		heartbeat := o.Heartbeat
 		if heartbeat == nil {

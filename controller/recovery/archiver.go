@@ -114,7 +114,7 @@ func (a *archiver) runRound(ctx context.Context) error {
 	if err == nil {
 		if job := clusterstate.RunningWipeJob(st.Jobs()).GetNumber(); !arc.Wiping() && job > arc.wipedArchive.Load() {
 			err = a.beginWipe(ctx, st, job)
-		} else if !a.states.IsIdle(st) {
+		} else if job != 0 || !a.states.IsIdle(st) { // a wipe deletes the log, so no entry can wait
 			err = a.states.Write(ctx, st)
 		}
 	}

@@ -118,10 +118,18 @@ func (r *recoveryPoint) load() (index uint64, t time.Time, problem string) {
 	return r.index, r.time, r.problem
 }
 
+// ArchivedIndex returns the last log entry that a restore would include, or 0 if that is unknown.
+func (arc *Archive) ArchivedIndex() uint64 {
+	if arc.Forked() {
+		return 0
+	}
+	archived, _, _ := arc.recovery.load()
+	return archived
+}
+
 // IsArchived reports whether a restore would include the log entry at an index.
 func (arc *Archive) IsArchived(index uint64) bool {
-	archived, _, _ := arc.recovery.load()
-	return index <= archived && !arc.Forked()
+	return index <= arc.ArchivedIndex() && !arc.Forked()
 }
 
 // IsArchivedUntil reports whether a restore would include every log entry up to a time.

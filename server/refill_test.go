@@ -43,6 +43,13 @@ func newReplicatedWrites(t *testing.T, servers int) *replicatedWrites {
 	w.conn = connectTo(t, w.servers[0].ctl, w)
 	w.copyRows()
 	w.awaitServing(2)
+	// A replica that began with an empty table serves before it has read the first write.
+	for _, c := range w.replicas() {
+		eventually(t, c.id+" has the rows", func() bool {
+			consumer := c.srv.consumers.Consumer(w.segment().Name)
+			return consumer != nil && consumer.Describe().Rows == rowsPerInsert
+		})
+	}
 	return w
 }
 
@@ -182,17 +189,41 @@ func TestWriteWhileAReplicaIsStopped(t *testing.T) {
 }
 
 func TestQueryNamesTheDeepStoreThatItNeeds(t *testing.T) {
-	testutil.VirtualTime(t, func(t *testing.T) {
-		w := newReplicatedWrites(t, 2)
-		w.servers[0].deep.failReads.Store(true)
-		w.copyRows()
-		if _, err := w.conn.Exec(t.Context(), "SELECT count(*) FROM w"); !strings.Contains(fmt.Sprint(err), "could not read the latest commits") {
-			t.Errorf("a query returned %v", err)
-		}
-		w.servers[0].deep.failReads.Store(false)
-		time.Sleep(time.Minute)
-		w.checkCount(2 * rowsPerInsert)
-	})
+	for name, fault := range map[string]func(*replicatedWrites){
+		"unread write": func(*replicatedWrites) {},
+		"lost disks": func(w *replicatedWrites) {
+			for _, c := range w.replicas() {
+				w.stop(c)
+				mustRemove(w.t, c.data)
+				w.start(c)
+			}
+			time.Sleep(time.Second)
+		},
+		"replaced replicas": func(w *replicatedWrites) {
+			testutil.Slow(w.t)
+			for _, c := range w.replicas() {
+				w.stop(c)
+			}
+			time.Sleep(10 * time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				w := newReplicatedWrites(t, 4)
+				w.checkCount(rowsPerInsert)
+				time.Sleep(5 * time.Second) // the heartbeats report how many rows queries have seen
+				w.servers[0].deep.failReads.Store(true)
+				w.copyRows()
+				fault(w)
+				if _, err := w.conn.Exec(t.Context(), "SELECT count(*) FROM w"); !strings.Contains(fmt.Sprint(err), "could not read the latest commits") {
+					t.Errorf("a query returned %v", err)
+				}
+				w.servers[0].deep.failReads.Store(false)
+				time.Sleep(time.Minute)
+				w.checkCount(2 * rowsPerInsert)
+			})
+		})
+	}
 }
 
 func TestQueriesAvoidAReplicaWithoutControllers(t *testing.T) {

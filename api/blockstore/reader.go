@@ -51,6 +51,7 @@ type Reader struct {
 	cached, unread uint64
 	running        int       // number of downloads in progress
 	stalledSince   time.Time // see Stalled; zero unless a download is running or the last one failed
+	failed         bool      // the last download got no answer
 }
 
 // extent is a range of an object, or the whole object if bytes is 0.
@@ -140,6 +141,13 @@ func (r *Reader) Stalled() time.Duration {
 	return time.Since(r.stalledSince)
 }
 
+// Unavailable reports whether the last download failed, or the deep store has been silent for a second.
+func (r *Reader) Unavailable() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failed || !r.stalledSince.IsZero() && time.Since(r.stalledSince) >= time.Second
+}
+
 // isValid rejects the locations that only a forged or damaged cluster state can have.
 func isValid(at *pb.BlockLocation) bool { return at.GetBytes() > 0 && at.Bytes <= maxStoredBytes }
 
@@ -213,7 +221,8 @@ func (r *Reader) finish(f *fetch, err error) {
 	defer r.mu.Unlock()
 	f.err = err
 	close(f.done)
-	if r.running--; err == nil || errors.Is(err, objstore.ErrNotFound) {
+	r.running--
+	if r.failed = err != nil && !errors.Is(err, objstore.ErrNotFound); !r.failed {
 		if r.stalledSince = (time.Time{}); r.running > 0 {
 			r.stalledSince = time.Now()
 		}

@@ -70,12 +70,16 @@ func (s *Service) Progress() (lagging, fed []*pb.PartitionProgress) {
 // another controller.
 const watchMoveTime = 2 * time.Second
 
-// maxDownloadStall is how long the deep store may stay silent before queries turn to another replica.
-const maxDownloadStall = 2 * time.Second
+const (
+	// maxDownloadStall is how long the deep store may stay silent before queries turn to another replica.
+	maxDownloadStall = 2 * time.Second
+	// maxStallWithoutPeer is the same limit if there is no other replica, so that queries fail instead.
+	maxStallWithoutPeer = 20 * time.Second
+)
 
 // ExpectsWrites reports whether a query should keep waiting for the committed rows of a table up to
-// seq. It should not if this server has lost contact with the controllers, or if this replica is
-// not making progress and another one serves the rows.
+// seq. It should not if this server has lost contact with the controllers, if this replica is
+// not making progress and another one serves the rows, or during a long outage of the deep store.
 func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 	bucket := s.env.View.State().Tables[table].Bucket(schema.BucketOfSeq(seq))
 	seg := bucket.Segment()
@@ -84,7 +88,7 @@ func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 		return alone && s.env.View.Stale() < watchMoveTime
 	}
 	if alone {
-		return true
+		return s.writes.Stalled() <= maxStallWithoutPeer
 	}
 	if s.writes.Stalled() > maxDownloadStall || s.env.Disk.Stalled() {
 		return false

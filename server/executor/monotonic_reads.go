@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -38,8 +39,11 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 			ended = s.partitionsAtEnd(f, began.Add(streamDelay))
 		}
 		segs, err := s.acquireWithSuccessors(ctx, f)
-		if err != nil || len(f.ReadWatermarks) == 0 {
-			return segs, nil, err
+		if err != nil {
+			return nil, nil, s.blameDeepStore(f, err)
+		}
+		if len(f.ReadWatermarks) == 0 {
+			return segs, nil, nil
 		}
 		watermarks := partitionEnds(segs, f.ReadWatermarks)
 		short := firstLagging(f.ReadWatermarks, watermarks, ended)
@@ -155,8 +159,21 @@ func (s *Service) laggingError(f *plan.Fragment, partition uint32) error {
 			e.Reason = h.BehindMessage()
 		}
 	}
-	if schema.IsWritePartition(partition) && s.writes.Stalled() >= time.Second {
-		e.Reason = fmt.Sprintf("could not read the latest commits to table %q from the deep store", f.Leaf.Table.Name)
+	return s.blameDeepStore(f, e)
+}
+
+// blameDeepStore names the deep store as the cause of err if err is about a write partition that is
+// catching up, and the deep store does not answer. It returns other errors unchanged.
+func (s *Service) blameDeepStore(f *plan.Fragment, err error) error {
+	missing, ok := errors.AsType[*segstore.MissingError](err)
+	if !ok || !s.writes.Unavailable() {
+		return err
 	}
-	return e
+	for _, name := range missing.Segments {
+		if h := s.segments.Get(name); h != nil && schema.IsWritePartition(h.Partition) && missing.Reason == h.BehindMessage() {
+			reason := fmt.Sprintf("could not read the latest commits to table %q from the deep store", f.Leaf.Table.Name)
+			return &segstore.MissingError{Segments: missing.Segments, Reason: reason}
+		}
+	}
+	return err
 }

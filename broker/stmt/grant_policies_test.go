@@ -127,6 +127,20 @@ func TestPolicySurvivesRenameOfItsTable(t *testing.T) {
 	`)
 }
 
+// The row of a rule has only the columns that the rule names, so the whole row would look empty.
+func TestPolicyCannotReadTheWholeRow(t *testing.T) {
+	testengine.RunScript(t, `
+		create table d (id int, secret bool, note text)
+		create user u
+		create policy p on d using (not to_jsonb(d) @> '{"secret":true}') => 0A000
+		create policy p on d using (to_jsonb(d.*) <> '{}') => 0A000
+		create policy p on d using (exists (select from (select d.*) x where to_jsonb(x) <> '{}')) => 0A000
+		create mask m on d (note) to u as ((d is null)::text) => 0A000
+		create table acl (id int)
+		create policy p on d using (exists (select * from acl where to_jsonb(acl) ->> 'id' = d.id::text))
+	`)
+}
+
 func TestPolicyTextWithSchemaQualifiedColumns(t *testing.T) {
 	testengine.RunScript(t, `
 		create schema s

@@ -133,7 +133,7 @@ func (x *exprBinder) columnRef(c *pg.ColumnRef) (plan.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		return x.wholeRow(it, loc), nil
+		return x.wholeRow(it, loc)
 	} else if n == 1 && c.Fields[0].GetAStar() != nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "row expansion via \"*\" is not supported here").At(loc)
 	}
@@ -171,17 +171,20 @@ func (x *exprBinder) bareColumn(id sql.Ident, loc int) (plan.Expr, error) {
 	if it, err := x.sc.LookupItem("", id, loc); err != nil {
 		return nil, err
 	} else if it != nil {
-		return x.wholeRow(it, loc), nil
+		return x.wholeRow(it, loc)
 	}
 	return nil, x.sc.UndefinedColumn(id, loc)
 }
 
 // wholeRow binds a whole-row reference. For a function with one result column, it returns that
 // column.
-func (x *exprBinder) wholeRow(it *scopeItem, loc int) plan.Expr {
+func (x *exprBinder) wholeRow(it *scopeItem, loc int) (plan.Expr, error) {
+	if err := it.CheckWhole(loc); err != nil {
+		return nil, err
+	}
 	cols := it.Columns(loc)
 	if it.Rel != nil && it.Rel.Call != nil && len(cols) == 1 {
-		return cols[0].Expr
+		return cols[0].Expr, nil
 	}
 	rec := &logical.RecordExpr{Nullable: x.sel != nil && sqltree.HasOuterJoin(x.sel.stmt.FromClause)}
 	if it.Rel != nil {
@@ -191,7 +194,7 @@ func (x *exprBinder) wholeRow(it *scopeItem, loc int) plan.Expr {
 		rec.Names = append(rec.Names, c.Name)
 		rec.Fields = append(rec.Fields, c.Expr)
 	}
-	return rec
+	return rec, nil
 }
 
 // qualifiedItem finds the table of a qualified name: table, schema.table or

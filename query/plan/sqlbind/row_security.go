@@ -241,7 +241,7 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 // UTC, sees stored NULLs, and reads the current state of other tables.
 func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*exprBinder, *pg.Node) (plan.Expr, error)) (out plan.Expr, err error) {
 	_, name := schema.SplitSchema(rel.Table.Definition().Name)
-	row := &scopeItem{RelVisible: true, ColsVisible: true}
+	row := &scopeItem{RelVisible: true, ColsVisible: true, Partial: true}
 	row.Schema, row.Name = schema.SplitSchema(cmp.Or(rule.Qualifier, rel.Table.Definition().Name))
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		i := rel.Table.Definition().Schema.IndexID(id)

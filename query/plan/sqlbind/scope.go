@@ -32,6 +32,16 @@ type scopeItem struct {
 	Cols   []scopeColumn // output columns if the item is a join result, in which case Rel is nil
 	// RelVisible allows qualified references, and ColsVisible allows unqualified ones.
 	RelVisible, ColsVisible bool
+	// Partial is true for the row of a policy or mask, which has only the columns that the rule names.
+	Partial bool
+}
+
+// CheckWhole fails if the item cannot supply all of its columns. loc is the position of the reference.
+func (it *scopeItem) CheckWhole(loc int) error {
+	if it.Partial {
+		return sqlerr.Unsupported("a whole-row reference in a policy or mask").At(loc).WithHint("Name the columns of the table instead.")
+	}
+	return nil
 }
 
 // scopeColumn is a column of a join.

@@ -247,7 +247,7 @@ func (sb *selectBinder) expandColumns(c *pg.ColumnRef) ([]scopeColumn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(out, it.Columns(loc)...), nil
+	return append(out, it.Columns(loc)...), it.CheckWhole(loc)
 }
 
 func (sb *selectBinder) having() error {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -17,7 +18,7 @@ import (
 // definitionSQL returns the SQL of a view or function, with its names rewritten so that they resolve
 // correctly under the given search path.
 func (s *snapshot) definitionSQL(o *object, path []string) string {
-	text := strings.TrimSuffix(strings.TrimSpace(o.SQL), ";")
+	text := sql.TrimEnd(strings.TrimSpace(o.SQL))
 	stmt, err := o.statement()
 	if err != nil {
 		return text
@@ -69,15 +70,21 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, use sql.ColumnUse, 
 	if refs[i].affectedByChanges(e.table.Schema, use) {
 		text, needsAlias = "(SELECT "+strings.Join(refs[i].formerColumns(e.table, use), ", ")+" FROM "+text+")", true
 	}
+	// An alias cannot be schema-qualified, so tables of the same name need different aliases. If a column
+	// needs the old name, no other column has the schema (see sql.Statement.CheckQualifiers).
+	alias := r.Name
+	if use.Ambiguous(r.Name) && !use.Qualifies(r.Name) {
+		for alias = fmt.Sprintf("t%d", refs[i].ID); use.Names(alias); {
+			alias += "_"
+		}
+	}
 	switch {
 	case r.Qualifier && needsAlias:
-		// An alias cannot be schema-qualified. If the bare name is ambiguous, keep the original text,
-		// so that a restore fails instead of binding the column to another relation.
-		return pgtype.QuoteIdent(r.Name), !use.Ambiguous(r.Name)
+		return pgtype.QuoteIdent(alias), true
 	case r.Qualifier:
 		return pgtype.QuoteIdent(e.namespace) + "." + pgtype.QuoteIdent(name), true
 	case needsAlias && !r.Aliased:
-		text += " " + pgtype.QuoteIdent(r.Name)
+		text += " " + pgtype.QuoteIdent(alias)
 	}
 	return text, true
 }

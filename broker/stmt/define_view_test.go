@@ -78,7 +78,15 @@ func TestViewTextKeepsTablesOfTheSameNameApart(t *testing.T) {
 		select pg_get_viewdef('bare') like '%where s.t.a = 2%' => t
 		create view captured as select a from public.t where exists (select from s.t where s.t.a = public.t.a)
 		alter table t rename to u
-		select pg_get_viewdef('captured') like '%= t.a%' => f
+		alter table s.t set schema public
+		select pg_get_viewdef('captured') ~ 'from u t\d+ where exists \(select from t where public.t.a = t\d+.a\)' => t
+		create table s.t (a int)
+		set search_path = s
+		create view mixed as select s.t.a from t => 0A000
+		reset search_path
+		create view mixed as select t.a from public.t where exists (select from s.t where s.t.a = public.t.a) => 0A000
+		create view commented as select a from t -- why
+		select pg_get_viewdef('commented') like '%from t;' => t
 	`)
 }
 

@@ -124,6 +124,16 @@ func Balanced(text string) bool {
 	return closing(toks, 0) == len(toks)-1
 }
 
+// TrimEnd returns text without the spaces, comments and semicolons at its end, so that more text can follow.
+func TrimEnd(text string) string {
+	for _, t := range slices.Backward(tokens(text)) {
+		if text[t.start:t.end] != ";" {
+			return text[:t.end]
+		}
+	}
+	return ""
+}
+
 // Clause returns the parenthesized text after a top-level keyword, such as USING in CREATE POLICY,
 // or "" if there is none.
 func (s *Statement) Clause(word string) string {

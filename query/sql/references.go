@@ -1,11 +1,14 @@
 package sql
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // Reference is a statement's reference to a catalog relation or function.
@@ -27,6 +30,7 @@ type ColumnUse struct {
 	All bool
 	// The keys are in lower case. relations lists the ways in which each name is given to a relation.
 	names     map[string]bool
+	bare      map[string]bool // see Qualifies
 	relations map[string][]relationName
 }
 
@@ -39,6 +43,10 @@ type relationName struct {
 // Ambiguous reports whether name, as the qualifier of a column, may refer to different relations in
 // different parts of the statement.
 func (u ColumnUse) Ambiguous(name string) bool { return len(u.relations[strings.ToLower(name)]) > 1 }
+
+// Qualifies reports whether the statement uses name without a schema to qualify a column or to refer to a
+// whole row. Otherwise a relation of that name can be given any alias.
+func (u ColumnUse) Qualifies(name string) bool { return u.bare[strings.ToLower(name)] }
 
 func (u ColumnUse) addRelation(name string, as relationName) {
 	if name = strings.ToLower(name); !slices.Contains(u.relations[name], as) {
@@ -59,6 +67,25 @@ func (s *Statement) ColumnUse() ColumnUse {
 	return f.use
 }
 
+// CheckQualifiers fails if the statement cannot be stored as a definition, because the names alone do not
+// tell which table a column such as schema.table.column belongs to. The text of a definition must keep its
+// meaning when its tables are replaced by aliases. For a policy, rowSchema and rowTable name its table.
+func (s *Statement) CheckQualifiers(rowSchema, rowTable string) error {
+	f := s.findReferences()
+	for _, r := range f.found {
+		isRow := strings.EqualFold(r.Name, rowTable)
+		if !r.Qualifier || r.Schema == "" || isRow && strings.EqualFold(r.Schema, rowSchema) {
+			continue
+		}
+		listed := slices.ContainsFunc(f.use.relations[strings.ToLower(r.Name)], func(n relationName) bool { return strings.EqualFold(n.schema, r.Schema) })
+		if !listed || f.use.Qualifies(r.Name) && (isRow || f.use.Ambiguous(r.Name)) {
+			return sqlerr.Unsupported(fmt.Sprintf("naming table %q both with and without its schema in a view, function or policy", r.Name)).
+				WithHint("Give the table an alias, and qualify its columns with the alias.")
+		}
+	}
+	return nil
+}
+
 // References returns the referenced relations and functions in source order. It omits CTEs in scope
 // and functions with special syntax.
 func (s *Statement) References() []Reference {
@@ -71,7 +98,7 @@ func (s *Statement) References() []Reference {
 
 func (s *Statement) findReferences() *referenceFinder {
 	f := &referenceFinder{s: s, unqualified: map[string]bool{}}
-	f.use = ColumnUse{names: map[string]bool{}, relations: map[string][]relationName{}}
+	f.use = ColumnUse{names: map[string]bool{}, bare: map[string]bool{}, relations: map[string][]relationName{}}
 	f.visit(s.Node.ProtoReflect(), nil)
 	for _, e := range s.extensions {
 		if e.Condition != nil {
@@ -102,6 +129,9 @@ func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 	case *pg.String:
 		f.use.names[strings.ToLower(x.Sval)] = true
 	case *pg.ColumnRef:
+		if len(x.Fields) <= 2 {
+			f.use.bare[strings.ToLower(x.Fields[0].GetString_().GetSval())] = true
+		}
 		if len(x.Fields) == 1 {
 			f.unqualified[strings.ToLower(x.Fields[0].GetString_().GetSval())] = true
 		} else {

@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"regexp"
@@ -53,7 +54,7 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 	if err := validateFunction(ctx, env, catalog.FunctionOf(at.Base, def, parsed, rec)); err != nil {
 		return tag, err
 	}
-	if err := rec.CheckPermanent(); err != nil {
+	if err := cmp.Or(rec.CheckPermanent(), parsed.CheckQualifiers("", "")); err != nil {
 		return tag, err
 	}
 	def.Refs = rec.Refs

@@ -116,6 +116,9 @@ func defineView(ctx context.Context, env *stmt.Env, text string, names []string)
 	case len(q.ParamTypes) > 0:
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
 	}
+	if err := parsed.CheckQualifiers("", ""); err != nil {
+		return nil, err
+	}
 	out := &viewDefinition{parsed: parsed, query: q, reads: rec, def: catalog.Definition{SQL: text, Refs: rec.Refs, Named: len(names) > 0}}
 	out.def.Columns, err = namedColumns(q.Columns, names)
 	return out, err

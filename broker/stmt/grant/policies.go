@@ -179,8 +179,11 @@ func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access
 		}
 		x = &plan.Restriction{Masks: map[uint32]*plan.RowRule{masked: rule}}
 	}
-	_, err = env.CompileRule(ctx, &plan.Relation{Table: t}, x, masked, nil)
-	return err
+	if _, err = env.CompileRule(ctx, &plan.Relation{Table: t}, x, masked, nil); err != nil {
+		return err
+	}
+	space, name := schema.SplitSchema(t.Name)
+	return rule.Stmt.CheckQualifiers(cmp.Or(space, schema.PublicSchema), name)
 }
 
 // PolicyToDrop returns the command that drops a policy or a mask, or nil if IF EXISTS skips it.

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // tieredStore is a deep store that knows storage classes, and whose ranged reads can be stopped.
@@ -263,9 +264,15 @@ func testFilesWaitForMappings(t *testing.T) {
 			t.Errorf("segment %s is mapped", seg.Name)
 		}
 	}
+	// A new segment is mapped only until it is in the deep store.
+	tc.add(0, 1000, 200)
+	tc.awaitDurableRows(1200)
+	eventually(t, "the new segment is unmapped", func() bool {
+		return !slices.ContainsFunc(tc.srv.segments.All(), (*segstore.Handle).HasFile)
+	})
 	tc.mappingsUsed.Store(50)
 	tc.awaitTier(false)
-	tc.awaitEvents(1000)
+	tc.awaitEvents(1200)
 }
 
 func TestRemoteFailures(t *testing.T) { testutil.VirtualTime(t, testRemoteFailures) }

@@ -65,6 +65,7 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	if _, err := build.Segment(ctx, s.env.FS, path, src, cfg); err != nil {
 		return err
 	}
+	h.Overflows.Store(s.lacksMappings() && !t.Def.Model().Versioned())
 	file, err := immutable.Open(s.env.FS, path, immutable.Options{})
 	if err != nil {
 		return err

@@ -143,6 +143,8 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 		return func(ctx context.Context) error { return s.publish(ctx, t, seg, h, nil) }
 	case seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.shouldUpload(seg):
 		return func(ctx context.Context) error { return s.Upload(ctx, t, seg) }
+	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && h.Overflows.Load() && s.lacksMappings():
+		return s.tierMove(t, seg, func(ctx context.Context) error { return s.toRemote(ctx, t, seg, h) })
 	case s.needsKeyCheck(t, h):
 		return func(ctx context.Context) error { return s.reencrypt(ctx, t, seg, h) }
 	case h.NeedsReindex(t):

@@ -144,6 +144,7 @@ func (s *Service) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	if s.lacksMappings() { // other segments may have been mapped while this task was queued
 		return nil
 	}
+	h.Overflows.Store(false)
 	if err := s.checkDiskSpace(seg); err != nil {
 		return err
 	}

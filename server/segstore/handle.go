@@ -47,6 +47,9 @@ type Handle struct {
 	// Saved and SaveFailed report the outcome of the latest journal write. Both are false until a
 	// new replica's first write.
 	Saved, SaveFailed atomic.Bool
+	// Overflows is true if the segment's file was built when memory mappings were scarce, so that it
+	// must be read from the deep store once it is there.
+	Overflows atomic.Bool
 	// HandedOver applies to a segment that is no longer assigned to this server. It is true once
 	// another server has confirmed that it has a copy.
 	HandedOver atomic.Bool

@@ -167,6 +167,16 @@ func (c *Collector) RunLogWiper() {
 // leaderHasArchived reports whether the log is archived up to an index. Followers need to know too,
 // because any of them may have to write the next journal.
 func (c *Collector) leaderHasArchived(index uint64) bool {
+	// The archive holds only commands, and a quiet log can end in other entries, such as barriers.
+	for ; ; index-- {
+		term, stamped := c.Cluster.Node.Entry(index)
+		if term == 0 {
+			return true // the log has no command up to the index
+		}
+		if !stamped.IsZero() {
+			break
+		}
+	}
 	ctx, cancel := context.WithTimeout(c.Ctx, c.Lease)
 	defer cancel()
 	status, err := c.Liveness.Status(ctx)

@@ -29,6 +29,9 @@ const (
 	readAhead = 16
 	// cacheTime is how long a download stays cached.
 	cacheTime = 30 * time.Second
+	// failureTime is how long a failed download counts as a stall without a retry. It exceeds the
+	// backoff of the callers.
+	failureTime = time.Minute
 )
 
 // ErrDamaged is returned if the object of a block is missing from the deep store, or no longer
@@ -51,7 +54,7 @@ type Reader struct {
 	cached, unread uint64
 	running        int       // number of downloads in progress
 	stalledSince   time.Time // see Stalled; zero unless a download is running or the last one failed
-	failed         bool      // the last download got no answer
+	failedAt       time.Time // when the last download failed; zero if it got an answer
 }
 
 // extent is a range of an object, or the whole object if bytes is 0.
@@ -135,7 +138,7 @@ func (r *Reader) Prefetch(blocks iter.Seq[*pb.WriteBlock]) {
 func (r *Reader) Stalled() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.stalledSince.IsZero() {
+	if r.forgetFailure(); r.stalledSince.IsZero() {
 		return 0
 	}
 	return time.Since(r.stalledSince)
@@ -145,7 +148,16 @@ func (r *Reader) Stalled() time.Duration {
 func (r *Reader) Unavailable() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.failed || !r.stalledSince.IsZero() && time.Since(r.stalledSince) >= time.Second
+	r.forgetFailure()
+	return !r.failedAt.IsZero() || !r.stalledSince.IsZero() && time.Since(r.stalledSince) >= time.Second
+}
+
+// forgetFailure ends a stall whose download nobody retries, such as one for a dropped table. The
+// caller holds mu.
+func (r *Reader) forgetFailure() {
+	if r.running == 0 && time.Since(r.failedAt) > failureTime {
+		r.stalledSince, r.failedAt = time.Time{}, time.Time{}
+	}
 }
 
 // isValid rejects the locations that only a forged or damaged cluster state can have.
@@ -201,6 +213,7 @@ func (r *Reader) start(at *pb.BlockLocation) *fetch {
 	}
 	f := &fetch{extent: e, done: make(chan struct{})}
 	r.fetches[e] = f
+	r.forgetFailure()
 	if r.running++; r.stalledSince.IsZero() {
 		r.stalledSince = time.Now()
 	}
@@ -221,8 +234,9 @@ func (r *Reader) finish(f *fetch, err error) {
 	defer r.mu.Unlock()
 	f.err = err
 	close(f.done)
-	r.running--
-	if r.failed = err != nil && !errors.Is(err, objstore.ErrNotFound); !r.failed {
+	r.failedAt = time.Now()
+	if r.running--; err == nil || errors.Is(err, objstore.ErrNotFound) {
+		r.failedAt = time.Time{}
 		if r.stalledSince = (time.Time{}); r.running > 0 {
 			r.stalledSince = time.Now()
 		}

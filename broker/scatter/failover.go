@@ -86,7 +86,7 @@ func (l *leafRun) failover(ctx *fn.Context, asg routing.Assignment, tried []stri
 // wait backs off until every segment of a failed request has a known server, which may be the one
 // that failed, or until the retry deadline passes.
 func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, asg routing.Assignment, cause error) ([]routing.Assignment, *clusterview.State, error) {
-	for time.Now().Before(l.until) {
+	for until := l.retryDeadline(asg); time.Now().Before(until); {
 		wctx, cancel := context.WithTimeout(ctx, retryBackoff)
 		old := st.Index
 		st, _ = l.r.s.view.WaitFor(wctx, func(s *clusterview.State) bool { return s.Index > old })
@@ -107,6 +107,20 @@ func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, asg routing.Assig
 		}
 	}
 	return nil, st, outage(cause)
+}
+
+// retryDeadline returns when the retries of a failed request end. With a second replica, they last
+// retryTimeout from the first time that all replicas have failed. A busy server can take all of
+// retryTimeout to fail, and must get another chance if the other replica is down.
+func (l *leafRun) retryDeadline(asg routing.Assignment) time.Time {
+	if asg.Replicated {
+		extended := time.Now().Add(retryTimeout)
+		l.extendedUntil.CompareAndSwap(nil, &extended)
+	}
+	if extended := l.extendedUntil.Load(); extended != nil {
+		return *extended
+	}
+	return l.until
 }
 
 // untried returns the assignments whose servers have not been tried yet, and the segments of all

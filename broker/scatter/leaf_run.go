@@ -36,6 +36,8 @@ type leafRun struct {
 	brokeOff atomic.Bool
 	until    time.Time    // retry deadline
 	buffered atomic.Int64 // total bytes buffered from all servers' responses
+	// extendedUntil replaces until once it is set. See retryDeadline.
+	extendedUntil atomic.Pointer[time.Time]
 	// positions is true if the run returns no rows and only fetches how far each consuming
 	// partition has been ingested, in order to take a snapshot.
 	positions bool

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -95,6 +96,26 @@ func TestAllReplicasDown(t *testing.T) {
 		g.place("s1", "a")
 		if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != "s1" {
 			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
+// A busy replica can use up retryTimeout before it fails once. It must still be retried.
+func TestSlowFailureIsRetried(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		g := newRig(t, "a", "b")
+		g.place("s1", "a", "b")
+		var calls atomic.Int32
+		g.servers["a"].execute = refusing
+		g.servers["b"].execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
+			if calls.Add(1) > 1 {
+				return stats.Leaf{}, nil
+			}
+			time.Sleep(retryTimeout)
+			return stats.Leaf{}, sqlerr.New(sqlerr.IOError, "still catching up")
+		}
+		if _, _, err := g.run(t.Context(), leaf.Options{}); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -83,7 +83,7 @@ const (
 func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 	bucket := s.env.View.State().Tables[table].Bucket(schema.BucketOfSeq(seq))
 	seg := bucket.Segment()
-	alone := seg == nil || !s.env.ServedByPeer(seg)
+	alone := seg == nil || !s.env.ServedByReadyPeer(seg)
 	if bucket.NextSeq() < seq {
 		return alone && s.env.View.Stale() < watchMoveTime
 	}

@@ -38,6 +38,13 @@ func (e *Env) ServedByPeer(seg *pb.Segment) bool {
 	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != e.Instance.Id })
 }
 
+// ServedByReadyPeer is like ServedByPeer, but ignores servers that are starting. They stay listed for
+// their segments, even if they have lost their disk.
+func (e *Env) ServedByReadyPeer(seg *pb.Segment) bool {
+	instances := e.View.State().Instances
+	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != e.Instance.Id && !instances[id].GetStarting() })
+}
+
 // ViewLag limits the wait for the view to reflect this server's own proposal.
 const ViewLag = 5 * time.Second
 

@@ -2,7 +2,7 @@
 // and accounting (Budget, Pool, Account), admission control (AdmissionQueue, Rule), quotas (Quota),
 // CPU scheduling (CPUScheduler) and spill files (Spill). It does not depend on plans or segments.
 //
-// Lock order: an Account's list of charges precedes its Pool, and no other mutexes are nested.
+// Lock order: collecting, an Account's list of charges, its Pool. No other mutexes are nested.
 // QuotaLimiter calls its Now and Brokers functions with its mutex held.
 package resource
 

@@ -85,8 +85,9 @@ func (a *Account) Charge(earlier *Charge, g Growth) (*Charge, error) {
 		return earlier, err
 	}
 	a.releaseCharged(g.Copied)
-	if len(l.entries) > 2*l.kept+16 {
+	if len(l.entries) > 2*l.kept+16 && collecting.TryRLock() { // waiting would violate the lock order
 		a.endCharges(chargeEntry.unreachable)
+		collecting.RUnlock()
 		l.kept = len(l.entries)
 	}
 	c := &Charge{earlier: earlier, total: earlier.Total() + g.Added}
@@ -130,7 +131,8 @@ func (a *Account) endProvisionalCharges() {
 	}
 }
 
-// endUnreachableCharges ends the charges that past garbage collections have found unreachable.
+// endUnreachableCharges ends the charges that past garbage collections have found unreachable. The
+// caller holds collecting.
 func (a *Account) endUnreachableCharges() {
 	a.charges.mu.Lock()
 	defer a.charges.mu.Unlock()
@@ -140,14 +142,35 @@ func (a *Account) endUnreachableCharges() {
 // exceedsLimit reports whether the account is over its limit even without its garbage. It forces a
 // garbage collection only if that can change the answer.
 func (a *Account) exceedsLimit() bool {
-	exceeds := func(allowance int64) bool { return a.used.Load()-min(a.charges.bytes.Load(), allowance) > a.limit }
-	if a.reserved() > a.limit {
+	return a.reserved() > a.limit || !fitsWithoutGarbage(func(collected bool) bool {
+		allowance := int64(garbageAllowance)
+		if collected {
+			allowance /= 2
+		}
+		a.endUnreachableCharges()
+		return a.used.Load()-min(a.charges.bytes.Load(), allowance) <= a.limit
+	})
+}
+
+// collecting is held for reading to search for unreachable charges, and for writing to force a garbage
+// collection. Reading a weak pointer during a collection keeps its target alive in that collection, so
+// one worker's search would make all garbage look like memory in use to another worker.
+var collecting sync.RWMutex
+
+// fitsWithoutGarbage calls fits, which may end unreachable charges, until it returns true. It forces a
+// garbage collection before the last call.
+func fitsWithoutGarbage(fits func(collected bool) bool) bool {
+	collecting.RLock()
+	ok := fits(false)
+	collecting.RUnlock()
+	if ok {
 		return true
 	}
-	if a.endUnreachableCharges(); !exceeds(garbageAllowance) {
-		return false
+	collecting.Lock()
+	defer collecting.Unlock()
+	if fits(false) { // another goroutine has collected meanwhile
+		return true
 	}
 	runtime.GC()
-	a.endUnreachableCharges()
-	return exceeds(garbageAllowance / 2)
+	return fits(true)
 }

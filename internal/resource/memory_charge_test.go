@@ -2,6 +2,7 @@ package resource
 
 import (
 	"runtime"
+	"sync"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -43,6 +44,28 @@ func TestChargeLastsWhileReachable(t *testing.T) {
 	f(p.Open(nil, 0, func(err error) { t.Errorf("canceled: %v", err) }))
 	if p.Used() != 0 || p.charged.Load() != 0 {
 		t.Errorf("the pool keeps %d bytes, %d of them charged", p.Used(), p.charged.Load())
+	}
+}
+
+// One worker's search for garbage must not keep that garbage alive in the collection that another
+// worker has forced.
+func TestConcurrentGarbageIsNotCharged(t *testing.T) {
+	const workers, size = 4, garbageAllowance / 8
+	// A worker holds at most the charge that it has just received and the one that it is requesting.
+	const limit = 2 * workers * size
+	for _, a := range []*Account{NewAccount(limit), NewPool(limit).Open(nil, 0, func(error) {})} {
+		var wg sync.WaitGroup
+		for range workers {
+			wg.Go(func() {
+				for range 40 {
+					if _, err := a.Charge(nil, Growth{Added: size}); err != nil {
+						t.Errorf("in a pool: %t: %v", a.pool != nil, err)
+						return
+					}
+				}
+			})
+		}
+		wg.Wait()
 	}
 }
 

@@ -3,7 +3,6 @@ package resource
 import (
 	"cmp"
 	"maps"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -75,14 +74,19 @@ func (p *Pool) Used() int64 {
 }
 
 func (p *Pool) reserve(a *Account, n int64) error {
-	if p == nil {
+	if p == nil || p.tryTake(n) {
 		return nil
 	}
+	return p.reclaim(a, n)
+}
+
+// tryTake takes n bytes if they are free.
+func (p *Pool) tryTake(n int64) bool {
 	if p.used.Add(n) <= p.size {
-		return nil
+		return true
 	}
 	p.used.Add(-n)
-	return p.reclaim(a, n)
+	return false
 }
 
 // reclaim cancels the largest statement and waits for its memory. It fails if a is the largest.
@@ -90,8 +94,8 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 	if n > p.size || a.reserved() > p.size { // the account already includes n
 		return p.overPool(a.Used())
 	}
-	if p.charged.Load() > 0 {
-		p.collectGarbage(n)
+	if p.charged.Load() > 0 && p.takeFromGarbage(n) {
+		return nil
 	}
 	if a.Used() > p.size {
 		return p.overPool(a.Used())
@@ -102,10 +106,9 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 	defer deadline.Stop()
 	for {
 		freed, largest := p.largest()
-		if p.used.Add(n) <= p.size {
+		if p.tryTake(n) {
 			return nil
 		}
-		p.used.Add(-n)
 		if largest == a || largest == nil || a.ended.Load() {
 			return p.overPool(a.Used())
 		}
@@ -122,21 +125,18 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 	}
 }
 
-// collectGarbage ends unreachable charges. It forces a garbage collection if n more bytes do not fit
-// otherwise.
-func (p *Pool) collectGarbage(n int64) {
+// takeFromGarbage ends unreachable charges and takes n bytes if they fit then. It forces a garbage
+// collection if they do not fit otherwise.
+func (p *Pool) takeFromGarbage(n int64) bool {
 	p.mu.Lock()
 	accounts := slices.Collect(maps.Keys(p.accounts))
 	p.mu.Unlock()
-	sweep := func() {
+	return fitsWithoutGarbage(func(bool) bool {
 		for _, a := range accounts {
 			a.endUnreachableCharges()
 		}
-	}
-	if sweep(); p.used.Load()+n > p.size {
-		runtime.GC()
-		sweep()
-	}
+		return p.tryTake(n)
+	})
 }
 
 // largest returns a channel that is closed at the next release, and the largest account of the user

@@ -48,10 +48,13 @@ func fakeKafka(t *testing.T, topics ...kfake.Opt) (*kgo.Client, string) {
 
 func produceValues(t *testing.T, producer *kgo.Client, topic string, values ...string) {
 	t.Helper()
+	var records []*kgo.Record
 	for _, v := range values {
-		if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte(v)}).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
+		records = append(records, &kgo.Record{Topic: topic, Value: []byte(v)})
+	}
+	// Send them together, because a delete waits only half a second for the insert of its key change.
+	if err := producer.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -153,6 +155,7 @@ func testWritableUpsertTable(t *testing.T, buckets int) {
 			if err := cl.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
+			awaitCommitted(c, records)
 			awaitValue(t, conn, shown, f.text())
 		} else {
 			check := func(sql string) {
@@ -180,6 +183,27 @@ func testWritableUpsertTable(t *testing.T, buckets int) {
 	c.restart()
 	conn = c.connect()
 	awaitAnswer(t, conn, shown, f.text())
+}
+
+// awaitCommitted waits until the broker has the commits of records, which were produced for the table
+// facts. A query cannot tell, because a record may change nothing visible and yet override a later write.
+func awaitCommitted(c *batchCluster, records []*kgo.Record) {
+	c.t.Helper()
+	testutil.Eventually(c.t, func() error {
+		st, next := c.controller.State(), map[int32]int64{}
+		for _, at := range st.Partition(st.TableByName("facts").Id, clusterstate.WritePartition).GetStreamPositions() {
+			next[int32(at.Partition)], _ = strconv.ParseInt(at.OffsetText, 10, 64) // an error shows up as a timeout
+		}
+		for _, r := range records {
+			if next[r.Partition] <= r.Offset {
+				return fmt.Errorf("offset %d of partition %d is not committed: %v", r.Offset, r.Partition, next)
+			}
+		}
+		return nil
+	})
+	conn := c.connect()
+	defer conn.Close(c.t.Context())
+	script(c.t, conn, "SET read_consistency = linearizable", "SELECT FROM facts") // the broker catches up
 }
 
 // awaitValue retries a query until it returns want. Unlike awaitAnswer, it fails the test on the

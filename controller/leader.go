@@ -28,6 +28,7 @@ import (
 const (
 	repairPeriod    = time.Second
 	retentionPeriod = time.Minute
+	keyCheckPeriod  = 10 * time.Second // a third of pkindex.sampleRound
 )
 
 // watchLeadership runs Controller.lead whenever this controller is the Raft leader, and stops it
@@ -187,6 +188,8 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 	defer loads.Stop()
 	jobs := time.NewTicker(min(jobs.Period, c.cfg.Lease/4))
 	defer jobs.Stop()
+	keys := time.NewTicker(keyCheckPeriod)
+	defer keys.Stop()
 	c.placement.Reset()
 	c.boundaries.Reset()
 	var lastScanned *state.State
@@ -204,6 +207,8 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 			if err = errors.Join(c.reconcileLoads(ctx), c.tables.DropPending(ctx)); err == nil {
 				lastScanned, err = c.gc.PruneDeleted(ctx, lastScanned)
 			}
+		case <-keys.C:
+			err = c.offsets.PauseIfKeysOverlap(ctx)
 		case <-jobs.C:
 			if err = errors.Join(c.jobs.StepAll(ctx), c.boundaries.Reconcile(ctx)); err == nil && gc.IsErasing(c.State()) {
 				if err = c.gc.DropRetired(ctx); err == nil {

@@ -119,14 +119,19 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 		r.Consumers = append(r.Consumers, c.Describe())
 	}
 	r.Consumers = append(r.Consumers, s.consumers.FeedReports()...)
+	if samples := s.keySamples.Load(); samples != nil {
+		r.KeySamples = *samples
+	}
 	return r
 }
 
-// countSupersededRows periodically counts, for each segment of an upsert or deduplicated table,
-// the rows that queries no longer see. Heartbeats report the counts. The heartbeat goroutine must
+// runKeyStatsLoop periodically samples the keys of upsert and dedup tables, and counts the rows of
+// each segment that queries no longer see. Heartbeats report both. The heartbeat goroutine must
 // not compute them, because a key index can stay locked while it reads from the deep store.
-func (s *Server) countSupersededRows() {
+func (s *Server) runKeyStatsLoop() {
 	for retry.Sleep(s.env.Ctx, s.cfg.HeartbeatInterval*2) {
+		samples := s.keys.SampleKeys(time.Now())
+		s.keySamples.Store(&samples)
 		for _, h := range s.segments.All() {
 			if h.Keys != nil {
 				h.CountSuperseded()

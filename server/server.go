@@ -71,6 +71,8 @@ type Server struct {
 	serving   servingReporter
 	dir       dirIdentity
 	deltas    heartbeatDeltas // delta-encodes heartbeats; owned by the heartbeat loop
+	// keySamples holds the latest samples of the primary-key indexes, for heartbeats.
+	keySamples atomic.Pointer[[]*pb.KeySample]
 	// wiped is the number of the last wipe job (erasure of purged rows from disk) that this server
 	// has completed.
 	wiped atomic.Uint64
@@ -172,7 +174,7 @@ func (s *Server) Start() error {
 	safego.Daemon(&s.env.WG, s.runJournalLoop)
 	safego.Daemon(&s.env.WG, s.runReconcileLoop)
 	safego.Daemon(&s.env.WG, s.sealed.RunScrubLoop)
-	safego.Daemon(&s.env.WG, s.countSupersededRows)
+	safego.Daemon(&s.env.WG, s.runKeyStatsLoop)
 	return nil
 }
 

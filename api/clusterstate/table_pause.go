@@ -33,6 +33,10 @@ func PauseOf(tab *pb.Table) *pb.TablePause { return cmp.Or(tab.GetDisabled(), ta
 // partitions were added to its stream.
 const TableRepartitioned = "PARTITIONS_ADDED"
 
+// TableDuplicateKeys is the pause code of an upsert or dedup table that was paused because a
+// primary key was found in two partitions of its stream.
+const TableDuplicateKeys = "DUPLICATE_KEYS"
+
 // Paused returns a message that explains why a table is paused, disabled or locked.
 func Paused(table string, p *pb.TablePause) string {
 	if p.Code == TableLocked {

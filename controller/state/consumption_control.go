@@ -34,7 +34,8 @@ const (
 )
 
 // pauseTable pauses or resumes consumption. It is idempotent. Quota enforcement never replaces or
-// lifts a manual pause.
+// lifts a manual pause. A pause for duplicate keys replaces no other pause, and is ignored once an
+// operator has resumed the table from such a pause.
 func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
 	tab, err := t.realtimeTable(c.TableId)
 	if err != nil {
@@ -44,10 +45,15 @@ func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
 	if c.Paused && old != nil && (c.Code == PauseByQuota || old.Code == c.Code) || !c.Paused && (old == nil || c.Code != "" && old.Code != c.Code) {
 		return nil, nil
 	}
+	if c.Paused && c.Code == clusterstate.TableDuplicateKeys && (old != nil || tab.DuplicateKeysAccepted) {
+		return nil, nil
+	}
 	tab = clone(tab)
 	tab.Pause = nil
 	if c.Paused {
 		tab.Pause = &pb.TablePause{Reason: c.Reason, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: c.Code}
+	} else if old.Code == clusterstate.TableDuplicateKeys {
+		tab.DuplicateKeysAccepted = true
 	}
 	t.setTable(tab)
 	return nil, nil

@@ -57,6 +57,26 @@ func TestPause(t *testing.T) {
 	}
 }
 
+// The leader can propose a pause for duplicate keys from a state that is older than an operator's request.
+func TestDuplicateKeysPauseYieldsToOperator(t *testing.T) {
+	m := newMachine(t)
+	id := m.table()
+	found, byHand, resume := pauseTable(id, true), pauseTable(id, true), pauseTable(id, false)
+	found.GetPauseTable().Code, byHand.GetPauseTable().Code = clusterstate.TableDuplicateKeys, PauseByHand
+	for i, step := range []struct {
+		cmd  *pb.Command
+		want string
+	}{
+		{byHand, PauseByHand}, {found, PauseByHand}, {resume, ""},
+		{found, clusterstate.TableDuplicateKeys}, {resume, ""}, {found, ""},
+	} {
+		m.must(step.cmd)
+		if got := m.st.Table(id).Pause.GetCode(); got != step.want {
+			t.Fatalf("step %d: the pause code is %q, want %q", i, got, step.want)
+		}
+	}
+}
+
 func TestCommitJobs(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()

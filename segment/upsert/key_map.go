@@ -2,6 +2,7 @@ package upsert
 
 import (
 	"fmt"
+	"iter"
 
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -159,6 +160,25 @@ func (m *keyMap) deleteFunc(match func(row uint64) bool) error {
 		}
 	}
 	return nil
+}
+
+// ascend yields the keys whose hash is at least from, in ascending order, with their current rows.
+func (m *keyMap) ascend(from uint64) iter.Seq2[hash, uint64] {
+	return func(yield func(hash, uint64) bool) {
+		i := m.index(from)
+		at := m.dir[i].home(from)
+		for i < len(m.dir) {
+			s := m.dir[i]
+			for ; at < s.slots+spareSlots; at++ {
+				a, w := s.hashAt(at), s.wordAt(at)
+				if w != 0 && a >= from && !yield(hash{a, uint16(w >> 48)}, m.base+rowOf(w)) {
+					return
+				}
+			}
+			run := 1 << (m.depth - s.depth)
+			i, at = i&^(run-1)+run, 0
+		}
+	}
 }
 
 // bytes returns the memory that the map holds.

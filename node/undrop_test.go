@@ -212,3 +212,17 @@ func TestUndropRestoresRows(t *testing.T) {
 	c.do("GET", "/periodictask/run?taskname=RetentionManager", nil, nil)
 	eventuallyEmpty(t, filepath.Join(c.cfg.DataDir, "deep-store", "segments"))
 }
+
+// ERASE keeps another owner's dropped table of the same name, and reports it.
+func TestEraseReportsDroppedTableOfOtherOwner(t *testing.T) {
+	t.Parallel()
+	conn := login(t, startSecuredNode(t, nil), "admin")
+	const create = "CREATE TABLE rates (id int PRIMARY KEY) WITH SYSTEM VERSIONING"
+	script(t, conn, "CREATE ROLE bob", create, "ALTER TABLE rates OWNER TO bob", "DROP TABLE rates",
+		create, "ALTER TABLE rates RENAME TO rates_backup", "DROP TABLE rates_backup", create)
+	if got := noticesOf(t, conn, "ERASE FROM rates WHERE id = 1"); !strings.Contains(got, "dropped table rates,") || strings.Contains(got, "backup") {
+		t.Errorf("the notices are %q, want one about the dropped table rates", got)
+	}
+	awaitAnswer(t, conn, "SELECT string_agg(table_name, ' ') FROM system.dropped_tables", "rates")
+	awaitAnswer(t, conn, `SELECT count(*) FROM system.jobs WHERE progress::text LIKE '%"dropped table rates"%'`, "1")
+}

@@ -72,7 +72,12 @@ func (c *Collector) Erase(ctx context.Context, r *pb.ApplyDDLRequest, asked *pb.
 	if err != nil {
 		return nil, err
 	}
-	return &pb.ApplyDDLResponse{Index: job.Number, Changes: []*pb.Change{{Entity: &pb.Change_Job{Job: job}}}}, nil
+	res := &pb.ApplyDDLResponse{Index: job.Number, Changes: []*pb.Change{{Entity: &pb.Change_Job{Job: job}}}}
+	for _, name := range c.Cluster.State().SparedDroppedTables(tab) {
+		res.Warnings = append(res.Warnings, fmt.Sprintf(
+			"the rows may remain in dropped table %s, which has another owner: its owner or an administrator can run PURGE DROPPED TABLE", name))
+	}
+	return res, nil
 }
 
 // BeginPreempting starts a job after canceling any automatic tasks that hold locks that the job
@@ -90,10 +95,13 @@ func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, 
 }
 
 // HoldersOf lists the places that may still contain a table's rows after a purge: its backups,
-// clones and branches, and other clusters that share the deep store. Files that any of them refer
-// to are not deleted.
+// clones and branches, other owners' dropped tables that had its name, and other clusters that share
+// the deep store. Files that any of them refer to are not deleted.
 func (c *Collector) HoldersOf(ctx context.Context, st *state.State, tab *pb.Table) []string {
 	holders := recovery.Relatives(st, tab)
+	for _, name := range st.SparedDroppedTables(tab) {
+		holders = append(holders, "dropped table "+name)
+	}
 	others, err := archive.OtherClusters(ctx, c.DeepStore, st.ClusterID)
 	if err != nil {
 		c.Log.Warn("could not list the clusters in the deep store", "err", err)

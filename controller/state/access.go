@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -58,6 +59,25 @@ func (s *State) hasSecurityPolicies(tab *pb.Table) bool {
 		id = min(id, other.Id)
 	}
 	return access.New(s.Users(), s.Objects(), nil).HasRestrictions(id)
+}
+
+// tableOwner returns the owner of a table or a dropped table, or "" if only administrators own it. The
+// table with the lower ID has the ACL of a hybrid table.
+func (s *State) tableOwner(tab *pb.Table) string {
+	id, objects := tab.Id, s.Objects()
+	if parts := s.DroppedParts(id); parts != nil {
+		d := slices.MinFunc(parts, func(a, b *pb.DroppedTable) int { return cmp.Compare(a.Table.Id, b.Table.Id) })
+		id, objects = d.Table.Id, slices.Values(d.Objects)
+	} else if other := s.Counterpart(tab); other != nil {
+		id = min(id, other.Id)
+	}
+	for o := range objects {
+		if o.Id == access.ACLID(id) {
+			acl, _ := access.ReadACL(o) // putObject has rejected unreadable ACLs
+			return acl.Owner
+		}
+	}
+	return ""
 }
 
 // enableRowSecurity enables row-level security without policies (default deny), so that a copy of a

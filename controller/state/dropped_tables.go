@@ -63,9 +63,9 @@ func (s *State) keptTable(id uint32) *pb.Table {
 	return s.Table(id)
 }
 
-// ofDroppedTable reports whether c is a partition or block of a dropped table, which watchers must not see.
+// ofDroppedTable reports whether c is a partition, block or version of a dropped table, which watchers must not see.
 func (s *State) ofDroppedTable(c *pb.Change) bool {
-	id := cmp.Or(c.GetPartition().GetTableId(), c.GetWriteBlock().GetTableId())
+	id := cmp.Or(c.GetPartition().GetTableId(), c.GetWriteBlock().GetTableId(), c.GetTableVersion().GetTableId())
 	if id == 0 {
 		return false
 	}
@@ -178,9 +178,26 @@ func (s *State) addDroppedSegment(seg *pb.Segment) {
 	}
 }
 
-// takeDropped removes a dropped table's record and its references to files, and returns its segments.
+// versionsBeforeRenames returns the last version under each former name of a table. A dropped table keeps
+// them, so that a purge can recognize a predecessor that was renamed and then dropped, as dbt does.
+func (s *State) versionsBeforeRenames(id uint32) (list []*pb.TableVersion) {
+	var last *pb.TableVersion
+	for v := range s.TableVersions(id) {
+		if last != nil && last.Schema.GetName() != v.Schema.GetName() {
+			list = append(list, last)
+		}
+		last = v
+	}
+	return list
+}
+
+// takeDropped removes a dropped table's record, its versions and its references to files, and returns
+// its segments.
 func (t *tx) takeDropped(id uint32) (segments []*pb.Segment) {
 	t.dropped.Delete(key32(id))
+	for key := range entriesWithPrefix(t.versions, key32(id)) {
+		t.versions.Delete(key)
+	}
 	for key, seg := range entriesWithPrefix(t.droppedSegments, key32(id)) {
 		t.droppedSegments.Delete(key)
 		if seg.Uri != "" {

@@ -167,6 +167,54 @@ func TestErasureDeletesDroppedCopies(t *testing.T) {
 	m.expectDropped("other")
 }
 
+// A dropped table that has had the purged table's name is deleted only if the owners are the same.
+func TestErasureDeletesOnlyOwnPredecessors(t *testing.T) {
+	m := newMachine(t)
+	for _, name := range []string{"ann", "bob"} {
+		m.must(&pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: name}}}})
+	}
+	create := func(owner string) *pb.Table {
+		cmd := bareTable("t")
+		cmd.Owner, cmd.GetCreateTable().Table.Schema.Name = owner, "t"
+		m.must(cmd)
+		return m.st.TableByName("t")
+	}
+	for _, owner := range []string{"ann", "bob"} {
+		create(owner)
+		m.must(deleteTable("t"))
+		// dbt renames a table before it drops it.
+		m.must(changeTable(create(owner), renamed(owner+"_backup")))
+		m.must(deleteTable(owner + "_backup"))
+		m.must(changeTable(create(owner), renamed(owner+"_late")))
+	}
+	tab := create("ann")
+	m.must(adoption("clone", m.manifestOf(tab)))
+	m.must(deleteTable("clone"))
+	Interest{}.Entities(m.st, func(c *pb.Change) bool {
+		if v := c.GetTableVersion(); v != nil && m.st.Table(v.TableId) == nil {
+			t.Errorf("a watcher receives %v", c)
+		}
+		return true
+	})
+	var err error
+	if m.st, err = Read(bytes.NewReader(snapshotOf(t, m.st))); err != nil {
+		t.Fatal(err)
+	}
+
+	m.beginJob(clusterstate.JobPurge, tab.Id)
+	m.expectDropped("t bob_backup")
+	m.must(together(deleteTable("ann_late"), deleteTable("bob_late")))
+	m.beginJob(clusterstate.JobWipe, 0)
+	m.expectDropped("t bob_backup bob_late")
+
+	for d := range m.st.DroppedTables() {
+		m.must(purgeDropped(d.Table.Id))
+	}
+	if n := m.st.versions.Len(); n != int(m.st.Table(tab.Id).Version) {
+		t.Errorf("the state has %d table versions, want only those of the live table", n)
+	}
+}
+
 // Each table of a hybrid table keeps the policies, also if the tables are dropped one by one.
 func TestUndropHybridTable(t *testing.T) {
 	for _, types := range [][]string{{""}, {"OFFLINE", "REALTIME"}, {"REALTIME", "OFFLINE"}} {

@@ -123,7 +123,7 @@ func (s *State) WithErasures(latest *State, at time.Time) (*State, error) {
 	}
 	// A dropped table is lost if the window has been moved past its drop, or if it may hold erased rows.
 	lost := slices.DeleteFunc(slices.Collect(s.DroppedTables()), func(d *pb.DroppedTable) bool {
-		return latest.keptTable(d.Table.Id) != nil || d.TimeMicros > latest.window.startMicros && !latest.erasedCopyOf(d.Table, at)
+		return latest.keptTable(d.Table.Id) != nil || d.TimeMicros > latest.window.startMicros && !latest.erasedCopyOf(d.Table, s, at)
 	})
 	if len(erased)+len(lost) == 0 && !s.window.redacted {
 		return s, nil
@@ -164,10 +164,12 @@ func (s *State) WithErasures(latest *State, at time.Time) (*State, error) {
 	return &t.State, nil
 }
 
-// erasedCopyOf reports whether a table that may share rows with tab has had an erasure since a time.
-func (s *State) erasedCopyOf(tab *pb.Table, since time.Time) bool {
+// erasedCopyOf reports whether a table that may share rows with tab has had an erasure between
+// the state past, which has the given time, and s. Owners do not matter here: s no longer has tab, so the
+// erasure may not have reported it.
+func (s *State) erasedCopyOf(tab *pb.Table, past *State, since time.Time) bool {
 	for other := range s.KeptTables() {
-		if since.UnixMicro() < s.erasedUntil(other.Id) && mayShareRows(tab, other) {
+		if since.UnixMicro() < s.erasedUntil(other.Id) && past.mayShareRows(tab, other) {
 			return true
 		}
 	}

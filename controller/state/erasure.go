@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -41,10 +42,36 @@ func (t *tx) fenceBlocks() {
 	}
 }
 
-// mayShareRows reports whether two tables may hold copies of the same rows: one has replaced the
-// other under the same name, or they are related by a clone or a backup.
-func mayShareRows(a, b *pb.Table) bool {
-	return a != nil && b != nil && (strings.EqualFold(a.Name, b.Name) || clusterstate.Lineage(a) == clusterstate.Lineage(b))
+// mayShareRows reports whether tab, which may be dropped, may hold copies of the rows of the table
+// purged: tab has had purged's name, or the two are related by a clone or a backup.
+func (s *State) mayShareRows(tab, purged *pb.Table) bool {
+	if purged == nil {
+		return false
+	}
+	for v := range s.TableVersions(tab.Id) {
+		if strings.EqualFold(v.Schema.GetName(), purged.Name) {
+			return true
+		}
+	}
+	return strings.EqualFold(tab.Name, purged.Name) || clusterstate.Lineage(tab) == clusterstate.Lineage(purged)
+}
+
+// isErasedWith reports whether a purge of the table purged deletes tab once tab is dropped. A common
+// name is not enough for that, because the tables of different owners may have nothing else in common.
+func (s *State) isErasedWith(tab, purged *pb.Table) bool {
+	return s.mayShareRows(tab, purged) && (clusterstate.Lineage(tab) == clusterstate.Lineage(purged) || s.tableOwner(tab) == s.tableOwner(purged))
+}
+
+// SparedDroppedTables returns the names of the dropped tables that may hold rows of tab, but that a purge
+// of tab does not delete because they have another owner. The purge must report them.
+func (s *State) SparedDroppedTables(tab *pb.Table) (names []string) {
+	for d := range s.DroppedTables() {
+		if s.mayShareRows(d.Table, tab) && !s.isErasedWith(d.Table, tab) {
+			names = append(names, d.Table.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // purgeDroppedCopies deletes the dropped tables that may hold the rows that a purge job removes from
@@ -52,7 +79,7 @@ func mayShareRows(a, b *pb.Table) bool {
 func (t *tx) purgeDroppedCopies(purge *pb.Job) {
 	tab := t.keptTable(purge.TableId)
 	for d := range t.DroppedTables() { // the map is copy-on-write, so the loop may modify it
-		if d.Table.Id != purge.TableId && d.Counterpart != purge.TableId && mayShareRows(d.Table, tab) {
+		if d.Table.Id != purge.TableId && d.Counterpart != purge.TableId && t.isErasedWith(d.Table, tab) {
 			t.purgeDropped(d.Table.Id)
 			t.window.startMicros = max(t.window.startMicros, d.TimeMicros) // a restore must not bring the rows back
 		}
@@ -62,7 +89,7 @@ func (t *tx) purgeDroppedCopies(purge *pb.Job) {
 // awaitsPurge reports whether tab may hold rows that an unfinished purge job is to remove.
 func (s *State) awaitsPurge(tab *pb.Table) bool {
 	for job := range s.Jobs() {
-		if job.Kind == clusterstate.JobPurge && JobOpen(job) && mayShareRows(s.Table(job.TableId), tab) {
+		if job.Kind == clusterstate.JobPurge && JobOpen(job) && s.isErasedWith(tab, s.Table(job.TableId)) {
 			return true
 		}
 	}

@@ -174,14 +174,19 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	if t.keepsDropped(c, list) {
 		kept = t.droppedRecords(c, list)
 	}
+	var versions []*pb.TableVersion
 	for _, d := range kept {
 		t.setAsideContents(d)
+		versions = append(versions, t.versionsBeforeRenames(d.Table.Id)...)
 	}
 	for _, tab := range list {
 		t.dropTable(tab, kept != nil)
 	}
 	for _, d := range kept {
 		t.dropped.Set(key32(d.Table.Id), d)
+	}
+	for _, v := range versions {
+		t.versions.Set(versionKey(v), v)
 	}
 	if other := t.Counterpart(list[0]); other.GetBoundary() != nil {
 		t.setBoundary(other, nil)

@@ -104,6 +104,9 @@ func eraseFrom(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if err != nil {
 		return txn.DDLError(err, "55006")
 	}
+	for _, text := range res.Warnings {
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, text)
+	}
 	rows, err := f.Erased(ex.Ctx, res.Index)
 	if err != nil {
 		return err

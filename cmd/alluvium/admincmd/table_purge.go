@@ -32,7 +32,7 @@ func tablePurge(c *rest.Client) *cobra.Command {
 			}
 			if len(res.HeldBy) > 0 {
 				fmt.Fprintf(cli.NoteWriter(cmd), "warning: the rows remain in %s\n"+
-					"Also purge each listed table and delete each listed backup. "+
+					"Also purge each listed table and delete each listed backup. For a dropped table, run PURGE DROPPED TABLE. "+
 					"For a cluster that no longer exists, delete state/CLUSTER_ID/ in the deep store.\n",
 					strings.Join(res.HeldBy, ", "))
 			}

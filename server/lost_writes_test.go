@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -111,6 +113,42 @@ func testLostWrites(t *testing.T) {
 	c.restart()
 	w.mu.Unlock()
 	has(3)
+}
+
+// A sealed segment is abandoned as a whole, so the operator must learn how many rows that drops.
+func TestAbandoningSealedSegmentCountsRows(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newArchivedCluster(t)
+		c.write() // two blocks, of which the inline one stays intact
+		c.exec("DELETE FROM w WHERE id = 0")
+		c.deleteBlockObjects()
+		c.replaceServer()
+		c.exec("ALTER TABLE w ADD COLUMN x int") // seals the segment
+		hint := regexp.MustCompile(`DELETE (/segments/w/\S+\?lost=true)([^;]*)`)
+		var found []string
+		eventually(t, "the server reports the loss", func() bool {
+			health, _ := c.srv.Health()
+			found = hint.FindStringSubmatch(health["segments"])
+			return found != nil
+		})
+		if !strings.Contains(found[2], "all 20000 rows") {
+			t.Errorf("the hint is %q", found[0])
+		}
+
+		r, w := httptest.NewRequest("DELETE", found[1], nil), httptest.NewRecorder()
+		r.SetBasicAuth("admin", "x")
+		c.ctl.Handler().ServeHTTP(w, r)
+		if !strings.Contains(w.Body.String(), "all 20000 rows") {
+			t.Errorf("the response is %d %s", w.Code, w.Body)
+		}
+		var lost []int64
+		for g := range c.ctl.State().Gaps() {
+			lost = append(lost, g.Missing)
+		}
+		if !slices.Equal(lost, []int64{20_001}) {
+			t.Errorf("the gaps have %v rows, want the 20001 rows that were written", lost)
+		}
+	})
 }
 
 // A bucket that stopped at lost rows must not be reported as stopped once its segment has ended.

@@ -22,6 +22,9 @@ func DeletedRowCount(seg *pb.Segment) (n uint64) {
 	return n
 }
 
+// LiveRowCount returns the number of rows of an ended segment that are not marked as deleted.
+func LiveRowCount(seg *pb.Segment) uint64 { return seg.Rows - min(seg.Rows, DeletedRowCount(seg)) }
+
 // ParseDeleteBitmap decodes and validates an untrusted delete bitmap.
 func ParseDeleteBitmap(raw []byte) (*roaring.Bitmap, error) {
 	rows := roaring.New()

@@ -217,7 +217,7 @@ func (t *tx) hideInserts(tab *pb.Table, past *State) {
 		t.addDeleteBitmap(seg, rows)
 		// The range can include purged rows. The count serves only statistics, which must not be negative.
 		if seg.Purged > 0 {
-			kept := seg.Rows - min(seg.Rows, clusterstate.DeletedRowCount(seg))
+			kept := clusterstate.LiveRowCount(seg)
 			seg = clone(t.Segment(seg.Name))
 			seg.DeleteBitmaps[len(seg.DeleteBitmaps)-1].Count = min(to-from, kept)
 			t.setSegment(seg)

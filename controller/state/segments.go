@@ -94,9 +94,13 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 				name, t.Table(c.TableId).GetName())
 		}
 		if c.Lost {
+			missing := seg.Records
+			if schema.IsWritePartition(seg.Partition) { // its records are blocks of rows
+				missing = seg.Rows
+			}
 			t.putGap(&pb.Gap{
 				TableId: seg.TableId, Partition: seg.Partition, Generation: seg.Generation, FromOffset: seg.StartOffset, ToOffset: seg.EndOffset,
-				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(seg.Records), Reason: c.Reason,
+				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(missing), Reason: c.Reason,
 			})
 		}
 		// Allow the batch loads that produced this segment to run again, since their rows are being

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -40,7 +41,11 @@ func (r *replayer) replayError(err error) error {
 
 // abandonHint tells operators how to continue without the segment.
 func abandonHint(t *schema.Table, seg *pb.Segment) string {
-	return fmt.Sprintf("if neither a server nor the deep store has the segment, abandon it with DELETE /segments/%s/%s?lost=true", t.Name, seg.Name)
+	hint := fmt.Sprintf("if neither a server nor the deep store has the segment, abandon it with DELETE /segments/%s/%s?lost=true", t.Name, seg.Name)
+	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+		hint += fmt.Sprintf(" (this drops all %d rows of the segment, including any intact rows)", clusterstate.LiveRowCount(seg))
+	}
+	return hint
 }
 
 // Replayer returns a function that restores the rows of an ended segment of t, along with its

@@ -20,7 +20,7 @@ func newTable(extra []*cobra.Command) *cobra.Command {
 		tablePause(c), tableResume(c), tableSeek(c), tablePurge(c),
 		cli.WithOutput(tableVerify(c)),
 		cli.Destructive("delete table $1 and all of its data", tableDelete(c)),
-		cli.Destructive("permanently abandon the lost rows of segment $2 in table $1", tableGiveUp(c)))
+		cli.Destructive("permanently abandon the lost rows of segment $2 in table $1, or all of its rows if it is sealed", tableGiveUp(c)))
 	return cmd
 }
 
@@ -101,8 +101,9 @@ func tableGiveUp(c *rest.Client) *cobra.Command {
 nor the deep store has its files. You can find the segment's name in query errors and in the
 servers' /health endpoint.
 
-If the segment was still consuming, any of its rows that remain on a server are kept. The loss is
-recorded permanently in system.ingestion_gaps.`,
+If the segment was still consuming, any of its rows that remain on a server are kept. A sealed
+segment loses all of its rows, even if some are intact, and the command prints their number. The loss
+is recorded permanently in system.ingestion_gaps.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return sendAndPrint(cmd, c, "DELETE", "/segments/"+url.PathEscape(args[0])+"/"+url.PathEscape(args[1])+"?lost=true", nil)

@@ -55,6 +55,10 @@ func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if del.Lost && clusterstate.Visible(s) {
+		return httpapi.Changed(fmt.Sprintf("Segment %s deleted: table %s has lost all %d rows of the segment; see system.ingestion_gaps",
+			s.Name, tab.Name, clusterstate.LiveRowCount(s)), nil), nil
+	}
 	return httpapi.Changed("Segment "+s.Name+" deleted", nil), nil
 }
 

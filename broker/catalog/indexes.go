@@ -249,6 +249,11 @@ func (e *entry) options() any {
 	return listOrNull(ddl.TableOptions(e.table, made))
 }
 
+// HasRelation reports whether a schema has a table, view or sequence with the given name.
+func (c *Catalog) HasRelation(space, name string) bool {
+	return c.snapshot().findEntry(schema.JoinSchema(space, name), name != strings.ToLower(name)) != nil
+}
+
 // TableOfIndex returns the ID of the table that has an index or a key with the given name, or 0.
 func (c *Catalog) TableOfIndex(space, name string) uint32 {
 	s := c.snapshot()

@@ -62,6 +62,7 @@ type DefinitionReader interface {
 	Objects() []*pb.SQLObject
 	Object(id uint32) *pb.SQLObject
 	TableID(raw string) uint32
+	HasRelation(space, name string) bool
 	TableOfIndex(space, name string) uint32
 	ObjectNamed(kind, raw string) *pb.SQLObject
 	MayUseColumn(o *pb.SQLObject, table, column uint32) bool

@@ -58,7 +58,7 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 		t.config.Temporal != nil && slices.Equal(key.Columns, TemporalPrimaryKey(t.config.Temporal)):
 		// A dump declares the key again, after the option primary_key or config has set it.
 		t.Schema.PrimaryKeyName = cmp.Or(key.Name, t.Schema.PrimaryKeyName)
-		return nil
+		return t.checkNotRelation(key.Name)
 	case len(t.Schema.PrimaryKey) > 0:
 		return sqlerr.New(invalidDefinition, "multiple primary keys for table %q are not allowed", t.Schema.Name).At(loc)
 	}
@@ -133,7 +133,16 @@ func (t *Table) keyName(declared, columns, label string) (string, error) {
 	case t.hasConstraint(declared):
 		return "", sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", declared, t.Schema.Name)
 	}
-	return declared, nil
+	return declared, t.checkNotRelation(declared)
+}
+
+// checkNotRelation rejects the declared name of a key if a relation has it, because it also names the
+// key's index. The keys of other tables may have the name, because a clone keeps the names of its keys.
+func (t *Table) checkNotRelation(declared string) error {
+	if t.IsRelation != nil && t.IsRelation(declared) {
+		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", declared)
+	}
+	return nil
 }
 
 // unusedKeyName generates a name for a key. That is also the name of its index, so it avoids the

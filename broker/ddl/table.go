@@ -37,9 +37,12 @@ type Table struct {
 	Versioning *sql.Versioning
 	// Temporary is true for a temporary table. It must be set before Create.
 	Temporary bool
-	// NameTaken, if not nil, reports whether the SQL schema has an index with the given name, other
-	// than those of this table's keys.
+	// NameTaken, if not nil, reports whether the SQL schema has a relation or an index with the given
+	// name, other than the indexes of this table's keys.
 	NameTaken func(name string) bool
+	// IsRelation, if not nil, reports whether this table, or another table, view or sequence of the SQL
+	// schema, has the given name.
+	IsRelation func(name string) bool
 	// Fills lists the columns whose values must be written to the existing rows.
 	Fills []Fill
 	// AdoptedIndexes names the unique indexes that USING INDEX has turned into constraints.

@@ -34,6 +34,9 @@ func (t *Table) temporalPrimaryKey(c *pg.Constraint, f *schema.Field) (err error
 		return sqlerr.New(invalidDefinition, "the PRIMARY KEY of a table with valid time must end with %s WITHOUT OVERLAPS", period).At(loc).
 			WithDetail("A temporal table can have several rows per key, for different times.")
 	}
+	if err := t.checkNotRelation(c.Conname); err != nil {
+		return err
+	}
 	t.Schema.PrimaryKeyName = c.Conname
 	t.temporalKey, err = t.keyFields(names, f, "a primary key", loc)
 	return err

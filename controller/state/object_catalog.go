@@ -21,7 +21,7 @@ type objectCatalog struct {
 }
 
 // relationKinds are the object kinds that share a namespace with tables.
-var relationKinds = []string{"view", "materialized view", "sequence"}
+var relationKinds = []string{"view", "materialized view", "sequence", "index"}
 
 // objectChange wraps an object as a change for watchers and snapshots.
 func objectChange(o *pb.SQLObject) *pb.Change {
@@ -57,7 +57,7 @@ func (objs *objectCatalog) Named(kind, name string) *pb.SQLObject {
 	return nil
 }
 
-// CheckRelationName rejects a name used by a view or sequence other than self.
+// CheckRelationName rejects a name used by a view, sequence or index other than self.
 func (objs *objectCatalog) CheckRelationName(name string, self uint32) error {
 	for _, kind := range relationKinds {
 		if o := objs.Named(kind, name); o != nil && o.Id != self {

@@ -17,6 +17,18 @@ func dropObject(id uint32) *pb.Command {
 	return &pb.Command{Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: id}}}
 }
 
+// The state checks the names too, because brokers race and the REST API bypasses them.
+func TestIndexAndTableNamesConflict(t *testing.T) {
+	m := newMachine(t)
+	table := m.table()
+	index := func(name string) *pb.Command {
+		return putObject(&pb.SQLObject{Kind: "index", Name: name, Uses: []uint32{table}}, 0)
+	}
+	m.rejected(api.ErrConflict, `table "t" already exists`, index("t"))
+	m.must(index("i"))
+	m.rejected(api.ErrConflict, `index "i" already exists`, bareTable("i"))
+}
+
 func TestObjects(t *testing.T) {
 	m := newMachine(t)
 	table := m.table()

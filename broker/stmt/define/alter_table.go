@@ -48,7 +48,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 		return err
 	}
 	defer object.ReportNotices(ex, t)
-	t.NameTaken = indexNamesTaken(env, rel.Raw, rel.Table)
+	setTakenNames(env, t, rel.Raw, rel.Table)
 	if err := t.Alter(a.Cmds); err != nil {
 		return err
 	}

@@ -44,7 +44,8 @@ func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	}
 	t := ddl.New(at.Raw)
 	t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
-	t.Versioning, t.NameTaken = p.Parsed.Versioning(), indexNamesTaken(env, at.Raw, nil)
+	t.Versioning = p.Parsed.Versioning()
+	setTakenNames(env, t, at.Raw, nil)
 	if err := t.Create(c, like); err != nil {
 		return tag, err
 	}

@@ -69,6 +69,16 @@ func indexNamed(env *stmt.Env, schemaName, name string) *pb.SQLObject {
 	return nil
 }
 
+// isNameTaken reports whether a schema has an index, table, view or sequence with the given name. As in
+// PostgreSQL, they share one namespace.
+func isNameTaken(env *stmt.Env, space, name string) bool {
+	return env.Catalog().HasRelation(space, name) || env.Catalog().TableOfIndex(space, name) != 0
+}
+
+func duplicateRelationError(name string) error {
+	return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
+}
+
 // createIndex executes CREATE INDEX.
 func createIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	x := p.Parsed.Node.GetIndexStmt()
@@ -103,12 +113,12 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 	if err != nil {
 		return err
 	}
-	if env.Catalog().ObjectNamed(catalog.KindIndex, at.Raw) != nil {
+	if env.Catalog().ObjectNamed(catalog.KindIndex, at.Raw) != nil || isNameTaken(env, space, name) {
 		if x.IfNotExists {
 			ex.NoticeSkipped("relation", name, true)
 			return nil
 		}
-		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
+		return duplicateRelationError(name)
 	}
 	t, err := object.OpenTable(env, rel.Table)
 	if err != nil {
@@ -135,7 +145,7 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 	return env.Txn.Atomically(ctx, func() error {
 		// The controller checks each step together with the earlier ones. The name comes first, so that a
 		// concurrent change of the table is not reported as a duplicate name.
-		if err := object.Create(ctx, env, ex, catalog.KindIndex, at, index, []uint32{rel.ID}, sqlerr.DuplicateObject); err != nil {
+		if err := object.Create(ctx, env, ex, catalog.KindIndex, at, index, []uint32{rel.ID}, sqlerr.DuplicateTable); err != nil {
 			return err
 		}
 		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, offline...); err != nil {
@@ -177,9 +187,7 @@ func indexName(env *stmt.Env, rel *catalog.ResolvedRelation, x *pg.IndexStmt) st
 		}
 		name += "_" + cmp.Or(part, "expr")
 	}
-	return unusedName(name+"_idx", func(name string) bool {
-		return env.Catalog().TableOfIndex(space, name) != 0
-	})
+	return unusedName(name+"_idx", func(name string) bool { return isNameTaken(env, space, name) })
 }
 
 // unusedName returns the first of base, base1, base2, ... that is not taken.

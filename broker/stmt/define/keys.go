@@ -114,13 +114,14 @@ func referencedKeyError(rel *catalog.ResolvedRelation, ref catalog.Referrer) err
 		WithDetail("constraint %s on table %s depends on it", ref.Key.Name, ref.Table.Name).WithHint("Drop that constraint first.")
 }
 
-// indexNamesTaken returns ddl.Table.NameTaken for the table named raw. old is its definition before
+// setTakenNames sets t.NameTaken and t.IsRelation for the table named raw. old is its definition before
 // the statement, or nil. The names of its own keys are free again if the statement drops them.
-func indexNamesTaken(env *stmt.Env, raw string, old *schema.Table) func(string) bool {
-	space, _ := schema.SplitSchema(raw)
-	return func(name string) bool {
+func setTakenNames(env *stmt.Env, t *ddl.Table, raw string, old *schema.Table) {
+	space, table := schema.SplitSchema(raw)
+	t.IsRelation = func(name string) bool { return name == table || env.Catalog().HasRelation(space, name) }
+	t.NameTaken = func(name string) bool {
 		own := old != nil && slices.ContainsFunc(old.Keys(), func(u schema.Unique) bool { return u.Name == name })
-		return !own && env.Catalog().TableOfIndex(space, name) != 0
+		return !own && isNameTaken(env, space, name)
 	}
 }
 

@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -75,6 +77,10 @@ func renameConstraint(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n 
 	}
 	if rel.Table == nil {
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", n.Relation.Relname)
+	}
+	space, _ := schema.SplitSchema(rel.Raw)
+	if slices.Contains(keyNames(rel.Table), n.Subname) && isNameTaken(env, space, n.Newname) {
+		return duplicateRelationError(n.Newname)
 	}
 	return object.EditTable(ctx, env, ex, rel, func(t *ddl.Table) error {
 		if ok, err := t.RenameConstraint(n.Subname, n.Newname); ok || err != nil {
@@ -165,8 +171,12 @@ func renameRelation(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 	}
 	if other, err := env.Catalog().Find(ctx, nil, space, name); err != nil {
 		return err
-	} else if other != nil && other.ID != rel.ID {
-		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
+	} else if other != nil && other.ID != rel.ID || env.Catalog().TableOfIndex(space, name) != 0 {
+		return duplicateRelationError(name)
+	}
+	indexes, err := moveIndexes(env, rel, space)
+	if err != nil {
+		return err
 	}
 	if rel.Object != nil {
 		users, err := renameInExpressions(env, ex, rel.Object, raw)
@@ -177,13 +187,49 @@ func renameRelation(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 		if err != nil {
 			return err
 		}
-		return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, append(users, put)...)
+		return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, slices.Concat(users, indexes, []*pb.Command{put})...)
 	}
 	others, err := editReferencingKeys(env, ex, rel.Raw, func(f *schema.ForeignKey) { f.Table = raw })
 	if err != nil {
 		return err
 	}
+	others = append(others, indexes...)
 	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, append(others, ddl.RenameTableCommand(rel.Table.ID, rel.Table.Version, raw))...)
+}
+
+// moveIndexes returns the commands that move the indexes of a relation to a schema, if the relation is
+// not there yet. It fails if one of their names is taken there.
+func moveIndexes(env *stmt.Env, rel *catalog.ResolvedRelation, space string) (cmds []*pb.Command, err error) {
+	table := cmp.Or(rel.Store, rel.Table)
+	if table == nil || schema.JoinSchema(space, catalog.BaseName(rel.Raw)) == rel.Raw {
+		return nil, nil
+	}
+	names := keyNames(table)
+	for o := range indexesOf(env, table.ID) {
+		name := catalog.BaseName(o.Name)
+		put, err := ddl.PutObjectCommand(ddl.CopyObject(o, schema.JoinSchema(space, name)), json.RawMessage(o.Definition))
+		if err != nil {
+			return nil, err
+		}
+		names, cmds = append(names, name), append(cmds, put)
+	}
+	for _, name := range names {
+		if isNameTaken(env, space, name) {
+			return nil, duplicateRelationError(name)
+		}
+	}
+	return cmds, nil
+}
+
+// keyNames returns the names of a table's primary key and unique keys, which also name their indexes.
+func keyNames(t *schema.Table) (names []string) {
+	if t.Schema.PrimaryKeyName != "" {
+		names = append(names, t.Schema.PrimaryKeyName)
+	}
+	for _, u := range t.Schema.Uniques {
+		names = append(names, u.Name)
+	}
+	return names
 }
 
 func renameIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.RenameStmt) error {
@@ -192,6 +238,9 @@ func renameIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.R
 		return renameKeyIndex(ctx, env, ex, n)
 	}
 	space, old := schema.SplitSchema(o.Name)
+	if isNameTaken(env, space, n.Newname) {
+		return duplicateRelationError(n.Newname)
+	}
 	return env.Txn.Atomically(ctx, func() error {
 		if rel := env.Catalog().ByID(o.Uses[0]); rel != nil && rel.Table != nil {
 			// The name of a unique index is also stored in the table's schema, so rename it there
@@ -211,6 +260,9 @@ func renameKeyIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *p
 	name := n.Relation.Relname
 	for _, space := range searchedSchemas(env, n.Relation.Schemaname) {
 		if rel := env.Catalog().ByID(env.Catalog().TableOfIndex(space, name)); rel != nil && rel.Table != nil {
+			if isNameTaken(env, space, n.Newname) {
+				return duplicateRelationError(n.Newname)
+			}
 			return object.EditTable(ctx, env, ex, rel, func(t *ddl.Table) error { _, err := t.RenameConstraint(name, n.Newname); return err })
 		}
 	}

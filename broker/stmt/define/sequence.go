@@ -251,7 +251,7 @@ func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.N
 			if err != nil {
 				return err
 			}
-			if other == nil {
+			if other == nil && !isNameTaken(env, name.Schema, name.Base) {
 				n.Sequence = name.Raw
 				break
 			}

@@ -63,6 +63,8 @@ func createView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 	switch {
 	case err != nil:
 		return tag, err
+	case old == nil && isNameTaken(env, at.Schema, at.Base):
+		return tag, duplicateRelationError(at.Base)
 	case old == nil:
 		return tag, object.Create(ctx, env, ex, catalog.KindView, at, def, refs, sqlerr.DuplicateTable)
 	case !v.Replace:

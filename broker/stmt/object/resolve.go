@@ -150,7 +150,7 @@ func FindOrSkip(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *pg.
 	return resolved, err
 }
 
-// ResolveUnusedName resolves the name of a new relation, and fails if the relation already exists.
+// ResolveUnusedName resolves the name of a new relation, and fails if a relation or an index has it.
 // With ifNot (IF NOT EXISTS), it instead adds a notice and returns taken = true.
 func ResolveUnusedName(ctx context.Context, env *stmt.Env, ex *stmt.Execution, v *pg.RangeVar, ifNot bool) (at Name, taken bool, err error) {
 	if at, err = ResolveNewName(env, v.Schemaname, v.Relname, int(v.Location)); err != nil {
@@ -158,7 +158,7 @@ func ResolveUnusedName(ctx context.Context, env *stmt.Env, ex *stmt.Execution, v
 	}
 	rel, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
 	switch {
-	case err != nil || rel == nil:
+	case err != nil || rel == nil && env.Catalog().TableOfIndex(at.Schema, at.Base) == 0:
 		return at, false, err
 	case ifNot:
 		ex.NoticeSkipped("relation", at.Base, true)

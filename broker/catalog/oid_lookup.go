@@ -315,5 +315,6 @@ func (c *Catalog) DatabaseBytes() int64 {
 
 // rawName strips the _REALTIME or _OFFLINE suffix.
 func rawName(name string) string {
-	return strings.TrimSuffix(strings.TrimSuffix(name, "_REALTIME"), "_OFFLINE")
+	raw, _ := schema.SplitTableName(name)
+	return raw
 }

@@ -125,7 +125,7 @@ var rules = []rule{
 		"internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/awsconf",
 	}},
 
-	{"query/sql", []string{"internal/sqlerr"}},
+	{"query/sql", []string{"internal/schema", "internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column", "internal/resource"}},
 	{"query/", []string{
 		"query/...", "segment", "segment/indextype", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb",

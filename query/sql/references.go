@@ -8,6 +8,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -61,7 +62,10 @@ func (u ColumnUse) Names(name string) bool { return u.names[strings.ToLower(name
 func (s *Statement) ColumnUse() ColumnUse {
 	f := s.findReferences()
 	for name := range f.use.relations {
-		base := strings.TrimSuffix(strings.TrimSuffix(name, "_offline"), "_realtime")
+		base := name
+		if _, typ := schema.SplitTableName(strings.ToUpper(name)); typ != "" {
+			base = name[:strings.LastIndexByte(name, '_')]
+		}
 		f.use.All = f.use.All || f.unqualified[name] || f.unqualified[base]
 	}
 	return f.use

@@ -10,7 +10,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -38,38 +40,42 @@ var sampleTexts = []struct{ typ, texts string }{
 	{"int", " 12 |007|12.0|1e3|true"},
 	{"bigint", "-9223372036854775808|9223372036854775808"},
 	{"real", "0.1|16777217|1e39|1e-46|-Infinity"},
-	{"double precision", "-0|NaN|1e-320|.5|0x10"},
+	{"double precision", "-0|NaN|1e-320|.5|0x10|1.7976931348623157e308"},
 	{"numeric", "1.50|1e3|NaN|Infinity|0.1234567890123456789012345678901234567890123|1e50"},
 	{"numeric(5,2)", "12.345|-999.994|999.995"},
 	{"numeric(30,3)", "1234567890123456789012.3456|1e27"},
-	{"money", "$1,234.56|12.345|x"},
-	{"text", "|\\N|NULL| a, \"b\"\né |{a}"},
+	{"money", "$1,234.56|12.345|x|-92233720368547758.08"},
+	{"text", "|\\N|NULL| a, \"b\"\né |{a}|\\.|__HIVE_DEFAULT_PARTITION__"},
 	{"varchar(3)", "äöü|abc  |abcd"},
 	{"char(3)", "a|abcd"},
 	{"bytea", `\x00ff|00ff|a\001|\x0|`},
 	{"uuid", "123E4567-e89b-12d3-a456-426614174000|{123e4567e89b12d3a456426614174000}|12-3e4567e89b12d3a456426614174000"},
-	{"date", "2024-02-29|20240301|2026-01-01T23:30:00-05:00|2026-03-01Z|March 1, 2024|2023-02-29|infinity|0044-03-15 BC|19000"},
+	{"date", "2024-02-29|20240301|2026-01-01T23:30:00-05:00|2026-03-01Z|March 1, 2024|2023-02-29|infinity|0044-03-15 BC|19000|5874897-12-31"},
 	{"time", "12:34:56.5|4:05 PM|24:00:00|10:00:00Z|25:00"},
-	{"timetz", "10:00:00+02|x"},
-	{"timestamp", "2024-05-06 07:08:09.1234567|2024-05-06T07:08:09+02:00|20240301|1700000000123|-infinity|12024-01-01"},
+	{"timetz", "10:00:00+02|x|24:00-15:59"},
+	{"timestamp", "2024-05-06 07:08:09.1234567|2024-05-06T07:08:09+02:00|20240301|1700000000123|-infinity|12024-01-01|4713-01-01 BC"},
 	{"timestamptz", "2024-05-06T07:08:09.123456789Z|2024-05-06 07:08|2024-07-01 12:00 Europe/Berlin|epoch|infinity|1700000000"},
 	{"timestamptz(0)", "2024-05-06 07:08:09.5+0530"},
-	{"interval", "1 day 02:03:04|P1Y2M|soon"},
-	{"inet", "10.0.0.1/8|::1|10.0.0.256"},
+	{"interval", "1 day 02:03:04|P1Y2M|soon|-1 mon 2 days -00:00:00.000001|178956970 years 7 mons"},
+	{"inet", "10.0.0.1/8|::1|10.0.0.256|192.168.0.1"},
 	{"cidr", "10.0.0.0/8|10.0.0.1/8"},
 	{"macaddr", "08-00-2B-01-02-03|08"},
 	{"macaddr8", "08:00:2b:01:02:03:04:05"},
 	{"bit(3)", "101|1"},
-	{"varbit(3)", "1|1010"},
-	{"json", `{ "a": 1 }|"text"|12|word`},
-	{"jsonb", `{"b":1,"a":[1e2]}|"5"|5|{"a":"\u0000"}|{`},
+	{"varbit(3)", "1|1010|"},
+	{"json", `{ "a": 1 }|"text"|12|word|null|"[1]"| 1|"\ud800"| {}|` + "[1,\n2]"},
+	{"jsonb", `{"b":1,"a":[1e2]}|"5"|5|{"a":"\u0000"}|{|null|"{}"|[null]`},
 	{"text[]", `{red,blue}|{"a,b",NULL,"NULL",""}|{}|red;blue|red`},
 	{"int[]", "{1, 2}|{1,x}|7"},
 	{"varchar(2)[]", "{ab}|{abc}"},
 	{"timestamptz[]", `{"2024-05-06 07:08:09+02"}`},
 	{"bytea[]", `{"\\x00ff"}`},
-	{"jsonb[]", `{"{\"a\": 1}",2}|{word}`},
-	{"int[][]", "{{1,2},{3,4}}|{{1},{2,3}}"},
+	{"jsonb[]", `{"{\"a\": 1}",2}|{word}|{NULL,"[1]"}|{"null"}`},
+	{"json[][]", `{{"\"1\"","[1]"},{NULL," {}"}}|{{"null"}}`},
+	{"double precision[]", "{NaN,-0,-Infinity,NULL}"},
+	{"numeric[]", "{NaN,1.50,NULL}"},
+	{"date[]", `{-infinity,NULL}|{"0044-03-15 BC"}`},
+	{"int[][]", "{{1,2},{3,4}}|{{1},{2,3}}|{{NULL,1}}|{}"},
 }
 
 // sample is a record with an ID and the text for one other column.
@@ -213,6 +219,7 @@ type routeTest struct {
 	conn    *pgx.Conn
 	samples []sample
 	want    map[string]string // the row that INSERT has stored, by ID
+	exports int               // the number of directories that reload has used
 }
 
 // create creates a table with a column of each type. No record has a value for the last two columns.
@@ -282,28 +289,93 @@ func (r *routeTest) load(route, table, format, body string) {
 	}
 }
 
-// export returns the rows of a table in a format of the HTTP query API, or else as COPY writes CSV.
-func (r *routeTest) export(table, format string) string {
-	var out strings.Builder
-	if format == "csv" {
-		if _, err := r.conn.PgConn().CopyTo(r.Context(), &out, "COPY "+table+" TO STDOUT (FORMAT csv, HEADER)"); err != nil {
-			r.Fatal(err)
-		}
-		return out.String()
-	}
-	req, _ := http.NewRequestWithContext(r.Context(), http.MethodPost, "http://"+r.n.Addr("broker-addr")+"/query/sql",
-		strings.NewReader(`{"sql": "SELECT * FROM `+table+`", "queryOptions": "dialect=postgres"}`))
+// export returns a query's rows in a format of the HTTP query API.
+func (r *routeTest) export(query, format string) (string, error) {
+	request, _ := json.Marshal(map[string]string{"sql": query, "queryOptions": "dialect=postgres"})
+	req, _ := http.NewRequestWithContext(r.Context(), http.MethodPost, "http://"+r.n.Addr("broker-addr")+"/query/sql", bytes.NewReader(request))
 	req.SetBasicAuth("admin", testPassword)
 	req.Header.Set("Accept", mediaTypes[format])
 	res, err := httpClient.Do(req)
 	if err != nil {
-		r.Fatal(err)
+		return "", err
 	}
 	defer res.Body.Close()
-	if _, err := io.Copy(&out, res.Body); err != nil || res.StatusCode != http.StatusOK {
-		r.Fatalf("export as %s: %d %v %s", format, res.StatusCode, err, &out)
+	body, err := io.ReadAll(res.Body)
+	if err == nil && res.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%d %s", res.StatusCode, body)
 	}
-	return out.String()
+	return string(body), err
+}
+
+// reload exports a query's rows and loads them into a table. It returns the error of the export. The
+// routes "copy" and "dir" are COPY through the client and through files. options are added to COPY TO.
+func (r *routeTest) reload(query, table, route, format, options string) error {
+	switch route {
+	case "copy":
+		var data bytes.Buffer
+		if _, err := r.conn.PgConn().CopyTo(r.Context(), &data, "COPY ("+query+") TO STDOUT (FORMAT "+format+")"); err != nil {
+			return err
+		}
+		if _, err := r.conn.PgConn().CopyFrom(r.Context(), &data, "COPY "+table+" FROM STDIN (FORMAT "+format+")"); err != nil {
+			r.Errorf("%s: %v", table, err)
+		}
+	case "dir":
+		r.exports++
+		dir := fmt.Sprintf("file://%s/%d/", r.n.cfg.CopyDir, r.exports)
+		if _, err := r.conn.Exec(r.Context(), "COPY ("+query+") TO '"+dir+"' (FORMAT "+format+options+")"); err != nil {
+			return err
+		}
+		if format == "iceberg" {
+			dir, format = dir+"data/", "parquet"
+		}
+		script(r.T, r.conn, "COPY "+table+" FROM '"+dir+"' (FORMAT "+format+")")
+	default:
+		body, err := r.export(query, format)
+		if err != nil {
+			return err
+		}
+		r.load(route, table, format, body)
+	}
+	return nil
+}
+
+// unrepresentable lists, for each format, the type and a regular expression for the stored values
+// that the format cannot represent. An export of such a value must fail. The JSON of the HTTP API is a query
+// result instead, which embeds these values as they are.
+var unrepresentable = map[string]map[string]string{
+	"json":    {"json": `^(null|\s.*|.*\s|.*\n.*|"(\[1]|\\ud800)")$`, "jsonb": `^(null|"\{}")$`, "jsonb[]": `"null"`, "json[][]": `"null"|" `},
+	"iceberg": {"date": "infinity", "timestamp": "infinity", "timestamptz": "infinity", "date[]": "infinity"},
+}
+
+// checkExport checks that an export of the inserted samples loads unchanged, and that it fails for each
+// value that the format cannot represent.
+func (r *routeTest) checkExport(route, format string) {
+	table := "again_" + route + "_" + format
+	r.create(table, "append", "")
+	var samples []sample
+	var ids []string
+	for _, s := range r.samples {
+		stored, ok := r.want[fmt.Sprint(s.id)]
+		// Iceberg has no JSON type. Its strings hold the JSON text, but a Parquet load takes them for JSON strings.
+		if typ := sampleTexts[s.column].typ; !ok || format == "iceberg" && strings.HasPrefix(typ, "json") && typ != "json[][]" {
+			continue
+		}
+		quoted, _ := strconv.QuotedPrefix(stored[strings.IndexByte(stored, '=')+1:])
+		value, _ := strconv.Unquote(quoted)
+		if pattern := unrepresentable[format][sampleTexts[s.column].typ]; pattern == "" || !regexp.MustCompile(pattern).MatchString(value) {
+			samples, ids = append(samples, s), append(ids, fmt.Sprint(s.id))
+		} else if format == "json" {
+			continue
+		} else if err := r.reload(fmt.Sprint("SELECT * FROM inserted WHERE id = ", s.id), table, route, format, ""); err == nil ||
+			!strings.Contains(err.Error(), "cannot") {
+			r.Errorf("%s: the export of %s %q returns %v", table, sampleTexts[s.column].typ, value, err)
+		}
+	}
+	if err := r.reload("SELECT * FROM inserted WHERE id IN ("+strings.Join(ids, ", ")+")", table, route, format, ""); err != nil {
+		r.Fatalf("%s: %v", table, err)
+	}
+	r.awaitAll(table, len(samples))
+	r.compare(table, samples)
 }
 
 // TestRoutesAgree sends text for every type through every route and format, and requires the row that
@@ -311,7 +383,7 @@ func (r *routeTest) export(table, format string) string {
 func TestRoutesAgree(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	n := startSecuredNode(t, nil)
+	n := startSecuredNode(t, func(c *Config) { c.CopyDir = t.TempDir() })
 	r := &routeTest{T: t, n: n, conn: login(t, n, "admin"), samples: generateSamples()}
 	r.create("inserted", "append", "")
 	for _, s := range r.samples {
@@ -338,12 +410,37 @@ func TestRoutesAgree(t *testing.T) {
 		}
 	}
 
-	for _, reload := range []string{"http_csv", "http_json", "http_arrow", "file_csv", "file_json", "file_parquet"} {
-		route, format, _ := strings.Cut(reload, "_")
-		r.create("again_"+reload, "append", "")
-		r.load(route, "again_"+reload, format, r.export("inserted", format))
-		r.awaitAll("again_"+reload, len(r.want))
-		r.compare("again_"+reload, r.samples)
+	for _, export := range strings.Fields(`copy_text copy_csv copy_binary dir_text dir_csv dir_parquet dir_iceberg
+		http_csv http_json http_arrow file_csv file_json file_parquet`) {
+		route, format, _ := strings.Cut(export, "_")
+		r.checkExport(route, format)
+	}
+}
+
+// TestExportsOfMappedTables loads exports of tables that read records by path, and partitioned exports.
+func TestExportsOfMappedTables(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	n := startSecuredNode(t, func(c *Config) { c.CopyDir = t.TempDir() })
+	r := &routeTest{T: t, n: n, conn: login(t, n, "admin")}
+	const withNames = "dir_parquet http_csv http_arrow file_csv file_parquet"
+	for i, c := range []struct{ definition, rows, exports, options string }{
+		{"(id int, v text) WITH (paths = 'v = a.b')", "(1, 'x')", withNames, ""},
+		{"(id int, extra jsonb) WITH (unknown_fields = extra)", `(1, '{"a": 1}'), (2, NULL)`, withNames, ""},
+		{"(doc jsonb)", `('{"doc": 1}'), ('{}')`, withNames, ""},
+		{"(id int, v text)", "(1, ''), (2, NULL), (3, '__HIVE_DEFAULT_PARTITION__')", "dir_csv dir_parquet", ", PARTITION_BY (v)"},
+	} {
+		source := fmt.Sprint("source", i)
+		script(t, r.conn, "CREATE TABLE "+source+c.definition, "INSERT INTO "+source+" VALUES "+c.rows)
+		for export := range strings.FieldsSeq(c.exports) {
+			route, format, _ := strings.Cut(export, "_")
+			table := fmt.Sprint(export, i)
+			script(t, r.conn, "CREATE TABLE "+table+c.definition)
+			if err := r.reload("SELECT * FROM "+source, table, route, format, c.options); err != nil {
+				t.Fatalf("%s: %v", table, err)
+			}
+			awaitAnswer(t, r.conn, "SELECT * FROM "+table+" ORDER BY 1", answer(r.conn, "SELECT * FROM "+source+" ORDER BY 1"))
+		}
 	}
 }
 
@@ -416,7 +513,9 @@ func TestRoutesDecideAlike(t *testing.T) {
 	awaitAnswer(t, r.conn, "SELECT doc FROM docs", `{"page": 1}`)
 	script(t, r.conn, "ALTER TABLE docs ADD COLUMN received timestamptz DEFAULT now()")
 	r.load("http", "docs", "json", `{"page":2}`)
-	r.load("file", "docs", "parquet", r.export("docs", "parquet"))
+	if err := r.reload("SELECT * FROM docs", "docs", "file", "parquet", ""); err != nil {
+		t.Fatal(err)
+	}
 	awaitAnswer(t, r.conn, "SELECT doc->>'page', count(received) FROM docs GROUP BY 1 ORDER BY 1", "1|2\n2|2")
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"math"
 
 	"github.com/apache/arrow/go/v17/parquet"
@@ -90,7 +91,8 @@ func (f *rowFile) add(b *column.Batch) error {
 // end closes the file and returns its manifest description. The description's path holds only the
 // content hash. The caller uses the hash to find an identical existing file or to name a new one.
 func (f *rowFile) end() (*dataFile, error) {
-	if err := f.w.Close(); err != nil {
+	// The file writer would close the row group too, but would discard the error.
+	if err := errors.Join(f.group.Close(), f.w.Close()); err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(f.out.Bytes())

@@ -32,6 +32,9 @@ type Shape struct {
 	// Partition, if nil, keeps the table's partitioning. A new table is then unpartitioned.
 	Partition []Partition
 	Sort      []int // indexes of the columns that sort each partition
+	// PeriodBounds names the columns that start or end a period of a temporal table. An infinite bound is
+	// exported as NULL, which also means unbounded. Infinity in any other column is an error.
+	PeriodBounds []string
 }
 
 // layout is a Shape resolved to a table's field IDs.

@@ -94,8 +94,8 @@ func widens(from, to string) bool {
 	return from == to || from == "int" && to == "long" || from == "float" && to == "double"
 }
 
-// isInfinite reports whether a value is an infinite date or timestamp. Iceberg cannot represent
-// infinity, so such values are exported as NULL.
+// isInfinite reports whether a value is an infinite date or timestamp, which Iceberg cannot
+// represent. See Shape.PeriodBounds.
 func isInfinite(v *column.Vector, i int) bool {
 	switch v.Type.ID {
 	case schema.TypeDate:

@@ -1,6 +1,8 @@
 package iceberg
 
 import (
+	"slices"
+
 	"github.com/apache/arrow/go/v17/parquet"
 	"github.com/apache/arrow/go/v17/parquet/file"
 
@@ -14,6 +16,20 @@ import (
 // levelsOf returns the Parquet levels of a flat vector, in which infinite values are NULL.
 func levelsOf(v *column.Vector) columnar.Levels {
 	return columnar.LevelsOf(v, func(v *column.Vector, i int) bool { return v.IsNull(i) || isInfinite(v, i) })
+}
+
+// checkFinite returns an error if v, a flat vector of the named column, has an infinite value that must
+// not become NULL.
+func (s *Shape) checkFinite(name string, v *column.Vector) error {
+	if slices.Contains(s.PeriodBounds, name) || !elementOf(v.Type).IsTime() {
+		return nil
+	}
+	l := columnar.LevelsOf(v, (*column.Vector).IsNull)
+	if slices.ContainsFunc(l.At, func(i int) bool { return isInfinite(l.Values, i) }) {
+		return sqlerr.New(sqlerr.DatetimeOverflow, "column %q has an infinite value, which Iceberg cannot represent", name).
+			WithHint("Export a query that replaces the value, for example with NULLIF, or that casts the column to text.")
+	}
+	return nil
 }
 
 // write writes a flat vector to a column chunk.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/columnar"
 )
 
 const (
@@ -87,7 +88,10 @@ func (w *Writer) Size() int64 { return w.size }
 func (w *Writer) Add(ctx context.Context, b *column.Batch) error {
 	flat := &column.Batch{N: b.N, Cols: make([]*column.Vector, len(b.Cols))}
 	for i, v := range b.Cols {
-		flat.Cols[i] = v.Flatten()
+		flat.Cols[i] = columnar.OneDimensional(v.Flatten())
+		if err := w.shape.checkFinite(w.shape.Columns[i].Name, flat.Cols[i]); err != nil {
+			return err
+		}
 	}
 	var key, next []byte
 	size := sizeOf(flat)

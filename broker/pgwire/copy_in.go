@@ -1,13 +1,9 @@
 package pgwire
 
 import (
-	"unicode/utf8"
-
 	"github.com/jackc/pgproto3/v2"
 
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
-	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -15,7 +11,7 @@ import (
 // data.
 func (c *conn) copyIn(p *portal, in *bulk.CopyIn) error {
 	defer in.Close()
-	in.Binary = decodeCopied
+	in.Binary = decodeBinary
 	format := byte(formatText)
 	if in.IsBinary() {
 		format = byte(formatBinary)
@@ -51,13 +47,4 @@ func (c *conn) copyIn(p *portal, in *bulk.CopyIn) error {
 			return protocolError("unexpected message %s during COPY from stdin", messageName(msg))
 		}
 	}
-}
-
-// decodeCopied decodes a binary COPY field. Strings must be valid UTF-8.
-func decodeCopied(raw []byte, t schema.Type) (column.Value, error) {
-	v, err := decodeBinary(raw, t)
-	if err == nil && v.Type.ID != schema.TypeBytea && v.Type.ID != schema.TypeUUID && v.B != nil && !utf8.Valid(v.B) {
-		return v, sqlerr.New("22021", "invalid byte sequence for encoding \"UTF8\"")
-	}
-	return v, err
 }

@@ -3,10 +3,12 @@ package decode
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
@@ -79,11 +81,14 @@ func (t *target) fromCell(s []byte) string {
 			return t.fromJSON(s)
 		}
 	}
-	if !t.pinot {
-		return textio.InvalidJSONError(t.typ.String()).Error()
+	switch {
+	case t.pinot:
+		t.text = AppendQuoted(t.text[:0], s)
+		return t.putJSON(t.text)
+	case utf8.Valid(s) && json.Valid(s): // INSERT accepts deeper nesting than the scanner, and unpaired surrogates in json
+		return t.putJSON(s)
 	}
-	t.text = AppendQuoted(t.text[:0], s)
-	return t.putJSON(t.text)
+	return textio.InvalidJSONError(t.typ.String()).Error()
 }
 
 // elementsFromCell appends the elements of an array that is given as text. That is an array literal
@@ -168,19 +173,27 @@ func firstRunes(s []byte, n int) []byte {
 // putJSONString appends a string to a JSON column. A string that contains a JSON object or array is
 // unwrapped, because events often embed JSON that way.
 func (t *target) putJSONString(s, raw []byte) string {
+	if inner := t.embeddedJSON(s); inner != nil {
+		return t.fromJSON(inner)
+	}
+	return t.putJSON(raw)
+}
+
+// embeddedJSON returns the JSON object or array that the string s contains, or nil.
+func (t *target) embeddedJSON(s []byte) []byte {
 	inner := bytes.TrimSpace(s)
 	if len(inner) > 0 && (inner[0] == '{' || inner[0] == '[') {
 		sub := jsonscan.Scanner{MaxDepth: t.maxDepth}
 		if end := sub.Skip(inner, 0, 0); end == len(inner) {
 			// Keep the surrounding whitespace only if it consists of the characters that JSON
 			// allows.
-			if t.verbatim && len(bytes.Trim(s, " \t\r\n")) == len(inner) {
+			if (t.verbatim || t.typ.ID == schema.TypeNested) && len(bytes.Trim(s, " \t\r\n")) == len(inner) {
 				inner = s
 			}
-			return t.fromJSON(inner)
+			return inner
 		}
 	}
-	return t.putJSON(raw)
+	return nil
 }
 
 // putJSON appends a JSON value: verbatim to a json column, and in canonical form to a jsonb column.
@@ -207,7 +220,7 @@ func (t *target) fromJSON(raw []byte) string {
 		return t.putJSON(raw)
 	}
 	if t.typ.ID == schema.TypeNested && raw[0] == '[' {
-		return t.parse(appendArrayLiteral(nil, raw, &jsonscan.Scanner{MaxDepth: t.maxDepth}))
+		return t.parse(t.appendArrayLiteral(nil, raw, 0))
 	}
 	if t.op != opText && t.op != opJSON {
 		what := "object"
@@ -232,21 +245,28 @@ func (t *target) fromJSON(raw []byte) string {
 var literalEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
 // appendArrayLiteral appends a valid JSON value as an array literal, such as {{1,2},{3,4}}, or as an
-// element of one.
-func appendArrayLiteral(dst, value []byte, s *jsonscan.Scanner) []byte {
-	switch value[0] {
-	case 'n':
+// element of one. depth is the number of enclosing arrays.
+func (t *target) appendArrayLiteral(dst, value []byte, depth int) []byte {
+	array, _ := t.typ.Array()
+	// An element of a JSON array type is a document, which can itself be a string or an array.
+	document := (array.ID == schema.TypeJSON || array.ID == schema.TypeJSONB) && depth > int(array.More)
+	switch {
+	case value[0] == 'n':
 		return append(dst, "NULL"...)
-	case '[':
+	case value[0] == '[' && !document:
 		dst = append(dst, '{')
 		first := len(dst)
-		s.EachElement(value, func(element []byte) string {
-			dst = appendArrayLiteral(AppendComma(dst, len(dst) > first), element, s)
+		(&jsonscan.Scanner{MaxDepth: t.maxDepth}).EachElement(value, func(element []byte) string {
+			dst = t.appendArrayLiteral(AppendComma(dst, len(dst) > first), element, depth+1)
 			return ""
 		})
 		return append(dst, '}')
-	case '"':
-		value = jsonscan.Unescape(nil, value[1:len(value)-1])
+	case value[0] == '"':
+		if s := jsonscan.Unescape(nil, value[1:len(value)-1]); !document || t.source == ingest.DocumentValue {
+			value = s
+		} else if inner := t.embeddedJSON(s); inner != nil {
+			value = inner
+		}
 	}
 	return append(append(append(dst, '"'), literalEscapes.Replace(string(value))...), '"')
 }

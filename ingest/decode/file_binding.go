@@ -70,6 +70,8 @@ func (b *fileBinding) bind(n *node, typ *ingest.ValueType) {
 		}
 		if t.source = typ.Kind; t.elem != nil {
 			t.elem.source = elem.Kind
+		} else if t.typ.ID == schema.TypeNested {
+			t.source = innermost(typ).Kind
 		}
 	}
 	if n.items != nil {
@@ -90,6 +92,15 @@ func (b *fileBinding) bind(n *node, typ *ingest.ValueType) {
 			b.bind(kid, fields[kid])
 		}
 	}
+}
+
+// innermost returns the type of the elements of nested lists, or typ if it is not a list. It stops after
+// schema.MaxDimensions levels, because types can be recursive.
+func innermost(typ *ingest.ValueType) *ingest.ValueType {
+	for i := 0; typ.Elem != nil && i < schema.MaxDimensions; i++ {
+		typ = typ.Elem
+	}
+	return typ
 }
 
 // firstUnreadable returns the error for the first part of a type that the file reader cannot read,
@@ -132,7 +143,7 @@ func (f *Filler) Partition(value []byte) string {
 	switch {
 	case value == nil:
 		return f.Null()
-	case f.List():
+	case f.List() && !f.takesLiteral():
 		return "an array cannot be a partition key"
 	}
 	return f.Cell(value)

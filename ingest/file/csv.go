@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -98,6 +99,7 @@ func (r *csvReader) header() error {
 	if err != nil || names == nil {
 		return err
 	}
+	r.rows.schema = decode.WithOwnColumns(r.rows.schema, names)
 	r.opt.reportUnused(r.rows.schema, columnsOf(names))
 	r.fields = r.rows.bind(names)
 	taken := map[string]bool{}

@@ -5,16 +5,21 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 func open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
 	var r Reader
 	var err error
-	if in.Format == Parquet && NeedsRecords(s) {
-		if s, err = withOwnColumns(ctx, in, s, opt); err != nil {
+	// The column names decide whether the file must be read as records. The other readers call
+	// WithOwnColumns themselves, so that they open the file only once.
+	if in.Format == Parquet && NeedsRecords(s) || in.Format == CSV && s.UnknownFieldsColumn() >= 0 {
+		names, err := readColumnNames(ctx, in, opt)
+		if err != nil {
 			return nil, err
 		}
+		s = decode.WithOwnColumns(s, names)
 	}
 	switch format := in.Format; {
 	case (format == Parquet || format == Avro) && NeedsRecords(s), format == CSV && s.UnknownFieldsColumn() >= 0:
@@ -41,21 +46,20 @@ func open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader,
 	return r, nil
 }
 
-// withOwnColumns returns s, except that a field for whole records or unknown fields reads the Parquet
-// column of its own name if there is one. An export of the table then loads unchanged.
-func withOwnColumns(ctx context.Context, in Input, s *schema.Schema, opt Options) (*schema.Schema, error) {
+// readColumnNames returns the names of the top-level columns of a CSV or Parquet file.
+func readColumnNames(ctx context.Context, in Input, opt Options) ([]string, error) {
+	if in.Format == CSV {
+		r := &csvReader{rows: &rowFiller{in: in}, opt: opt}
+		if err := r.openText(ctx, in); err != nil {
+			return nil, err
+		}
+		defer r.close()
+		return r.names()
+	}
 	p, err := OpenParquet(ctx, in, nil, opt)
 	if err != nil {
 		return nil, err
 	}
 	defer p.Close()
-	s = s.Clone()
-	columns, _ := p.indexColumns(s)
-	for i := range s.Fields {
-		f := &s.Fields[i]
-		if _, own := columns.exact[f.Name]; own && (f.Path == schema.WholeRecordPath || f.Path == schema.UnknownFieldsPath) {
-			f.Path = ""
-		}
-	}
-	return s, nil
+	return p.columnNames(), nil
 }

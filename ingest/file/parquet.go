@@ -64,6 +64,7 @@ func (p *ParquetFile) open(ctx context.Context) error {
 
 // resolve maps each table field to a Parquet column, a partition directory value or a default.
 func (p *ParquetFile) resolve() error {
+	p.schema = decode.WithOwnColumns(p.schema, p.columnNames())
 	if p.opt.Unused != nil {
 		inf := newInferrer(InferOptions{})
 		inf.addParquetColumns(p.file.Root)
@@ -104,6 +105,14 @@ func (p *ParquetFile) resolve() error {
 	return nil
 }
 
+// columnNames returns the names of the top-level columns.
+func (p *ParquetFile) columnNames() (names []string) {
+	for _, n := range p.file.Root.Children {
+		names = append(names, n.name)
+	}
+	return names
+}
+
 // indexColumns returns the nodes of the file and an index of their dotted names.
 func (p *ParquetFile) indexColumns(s *schema.Schema) (*columnIndex, []*parquetNode) {
 	var nodes []*parquetNode
@@ -117,6 +126,7 @@ func (p *ParquetFile) indexColumns(s *schema.Schema) (*columnIndex, []*parquetNo
 
 // HasColumns reports for each field of s whether the file has the column that the field reads.
 func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
+	s = decode.WithOwnColumns(s, p.columnNames())
 	columns, nodes := p.indexColumns(s)
 	has := make([]bool, len(s.Fields))
 	for i, f := range s.Fields {

@@ -22,6 +22,13 @@ func Unused(ctx context.Context, inputs []Input, s *schema.Schema, opt Options) 
 			return nil, err
 		}
 	}
+	if len(inputs) > 0 && (inputs[0].Format == CSV || inputs[0].Format == Parquet) {
+		var names []string
+		for _, c := range inf.cols {
+			names = append(names, c.name)
+		}
+		s = decode.WithOwnColumns(s, names)
+	}
 	return append(unusedOf(s, inf.cols), inf.skipped...), nil
 }
 

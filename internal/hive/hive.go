@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// nullValue stands for NULL and for the empty string in a directory name.
+// nullValue stands for NULL in a directory name.
 const nullValue = "__HIVE_DEFAULT_PARTITION__"
 
 // Partition is a parsed key=value directory. It supplies the value of a column for the files below
@@ -37,12 +37,16 @@ func (p *Partition) GobDecode(data []byte) error {
 	return nil
 }
 
-// DirName returns the name of the directory for a column and its value.
+// DirName returns the name of the directory for a column and its value, which is nil for NULL.
 func DirName(key string, value []byte) string {
-	if len(value) == 0 {
-		return escape(key) + "=" + nullValue
+	text := escape(string(value))
+	switch {
+	case value == nil:
+		text = nullValue
+	case text == nullValue:
+		text = "%5F" + text[1:] // Parse compares with nullValue before it decodes escapes
 	}
-	return escape(key) + "=" + escape(string(value))
+	return escape(key) + "=" + text
 }
 
 func escape(s string) string { return strings.ReplaceAll(url.PathEscape(s), "=", "%3D") }

@@ -11,6 +11,7 @@ func TestParse(t *testing.T) {
 		{"in/a=", "in/a=1/f", `a="1" `},
 		{"", "a=1/b=50%/a=2/f", `b="50%" a="2" `},
 		{"", DirName("k/=", []byte("a b/c=%")) + "/" + DirName("n", nil) + "/f", `k/=="a b/c=%" n=NULL `},
+		{"", DirName("e", []byte{}) + "/" + DirName("n", []byte(nullValue)) + "/f", `e="" n="` + nullValue + `" `},
 	} {
 		got := ""
 		for _, p := range Parse(tc.root, tc.file) {

@@ -66,6 +66,7 @@ var rules = []rule{
 	{"security/access", []string{"api/pb", "security/auth"}},
 	{"internal/column", []string{"internal/schema", "internal/resource", "internal/sqlerr"}},
 	{"internal/json/jsonb", []string{"internal/schema", "internal/column", "internal/json/jsontext"}},
+	{"internal/json/ndjson", []string{"internal/json/jsonb", "internal/json/jsontext"}},
 	{"internal/rowblock", []string{"internal/schema", "internal/column"}},
 	{"internal/awsconf", nil},
 	{"internal/objstore/s3test", nil},

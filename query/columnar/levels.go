@@ -1,6 +1,10 @@
 package columnar
 
-import "github.com/alluviumdb/alluvium/internal/column"
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+)
 
 // Parquet definition levels for optional values and for optional lists of optional elements.
 const (
@@ -16,6 +20,23 @@ type Levels struct {
 	Values *column.Vector
 	// At lists the indexes in Values of the values to write.
 	At []int
+}
+
+// OneDimensional converts multidimensional arrays to their literals, as text, because Levels has one
+// level of repetition. It returns any other flat vector unchanged.
+func OneDimensional(v *column.Vector) *column.Vector {
+	if v.Type.More == 0 {
+		return v
+	}
+	literals := column.New(schema.Text, v.N)
+	for i := range v.N {
+		if v.IsNull(i) {
+			literals.AppendNull()
+		} else {
+			literals.AppendBytes(textio.FormatText(nil, nil, v, i))
+		}
+	}
+	return literals
 }
 
 // LevelsOf returns the levels of a flat vector for an optional column. isNull reports whether a

@@ -23,7 +23,7 @@ func parquetNode(c Column) (pq.Node, error) {
 		repetition = parquet.Repetitions.Required
 	}
 	if c.Type.More > 0 {
-		c.Type = schema.Text // see writeColumn
+		c.Type = schema.Text // see OneDimensional
 	}
 	t := c.Type
 	if t.List {
@@ -76,17 +76,7 @@ func parquetType(t schema.Type) (physical parquet.Type, logical pq.LogicalType, 
 
 // writeColumn appends a flat vector to a column chunk whose type parquetType chose.
 func writeColumn(to file.ColumnChunkWriter, c Column, v *column.Vector) (err error) {
-	if c.Type.More > 0 { // Levels has one level of repetition, so a multidimensional array becomes a literal
-		literals := column.New(schema.Text, v.N)
-		for i := range v.N {
-			if v.IsNull(i) {
-				literals.AppendNull()
-			} else {
-				literals.AppendBytes(textio.FormatText(nil, nil, v, i))
-			}
-		}
-		v = literals
-	}
+	v = OneDimensional(v)
 	l := LevelsOf(v, func(v *column.Vector, i int) bool { return !c.required() && v.IsNull(i) })
 	switch to := to.(type) {
 	case *file.BooleanColumnChunkWriter:

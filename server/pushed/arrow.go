@@ -51,6 +51,18 @@ func (b *batcher) addArrow(body []byte) error {
 	}
 }
 
+// arrowColumnNames returns the column names of a stream, or nil if addArrow will reject its schema.
+func arrowColumnNames(body []byte) (names []string) {
+	rows := arrowRows{body: body}
+	_, _ = rows.next() // reads the schema
+	if rows.types.Row != nil {
+		for _, f := range rows.types.Row.Fields {
+			names = append(names, f.Name)
+		}
+	}
+	return names
+}
+
 // arrowRows iterates over the rows of an untrusted stream.
 type arrowRows struct {
 	body   []byte

@@ -47,6 +47,7 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 	case "firehose":
 		split = func() error { return b.addFirehose(body) }
 	case "arrow":
+		spec.names = arrowColumnNames(body)
 		split = func() error { return b.addArrow(body) }
 	case "csv":
 		length := csvRecordLength(len(body))
@@ -54,8 +55,8 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 		if len(bytes.TrimSpace(header)) == 0 || len(header) > maxHeaderBytes {
 			return nil, invalidBody("CSV must start with a header line of at most %d bytes", maxHeaderBytes)
 		}
-		spec.header = string(header)
-		split = func() error { return b.addCSV(body[len(header):], 1+countLines(header), length, hasOneField(header)) }
+		spec.header, spec.names = string(header), csvFields(header)
+		split = func() error { return b.addCSV(body[len(header):], 1+countLines(header), length, len(spec.names) == 1) }
 	}
 	if b.decoder, err = acquireDecoder(spec); err != nil {
 		return nil, invalidBody("cannot decode rows for table %q: %w", t.Name, err)
@@ -83,13 +84,12 @@ func lineLength(b []byte) int { return cmp.Or(bytes.IndexByte(b, '\n')+1, len(b)
 
 var csvDialect = csvtext.Dialect{Syntax: csvtext.Message, Delimiter: ',', Quote: '"'}
 
-func hasOneField(csvRecord []byte) bool {
-	fields := 0
-	csvtext.NewTokenizer(csvDialect).EachField(csvRecord, func(csvtext.Field) bool {
-		fields++
+func csvFields(record []byte) (fields []string) {
+	csvtext.NewTokenizer(csvDialect).EachField(record, func(f csvtext.Field) bool {
+		fields = append(fields, string(bytes.TrimSpace(f.Text)))
 		return true
 	})
-	return fields == 1
+	return fields
 }
 
 // csvRecordLength returns a function that finds the length of the first CSV record, in which quoted

@@ -19,7 +19,8 @@ type decoderSpec struct {
 	input  *schema.Schema
 	probed []int
 	format string
-	header string // CSV header line
+	header string   // CSV header line
+	names  []string // column names of CSV or Arrow input
 }
 
 // rowDecoder decodes records into the input columns, followed by null probes: extra columns that
@@ -47,7 +48,7 @@ func (s *decoderSpec) pool() *sync.Pool { return &decoderPools[s.table.ID%uint32
 // imply the same config.
 func acquireDecoder(spec decoderSpec) (*rowDecoder, error) {
 	if d, ok := spec.pool().Get().(*rowDecoder); ok && d.table == spec.table && d.format == spec.format && d.header == spec.header &&
-		slices.Equal(d.input.Fields, spec.input.Fields) && slices.Equal(d.probed, spec.probed) {
+		slices.Equal(d.input.Fields, spec.input.Fields) && slices.Equal(d.probed, spec.probed) && slices.Equal(d.names, spec.names) {
 		return d, nil
 	}
 	return newRowDecoder(spec)
@@ -68,6 +69,7 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	case "json", "ndjson", "firehose":
 		read = *t.WithDocumentPath(&read)
 	}
+	read = *decode.WithOwnColumns(&read, spec.names)
 	d := &rowDecoder{decoderSpec: spec}
 	d.storesRecords = slices.ContainsFunc(read.Fields, func(f schema.Field) bool { return f.Path == schema.WholeRecordPath })
 	for _, i := range spec.probed {

@@ -79,6 +79,7 @@ func (f *copyToFiles) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execu
 		prefix:      prefix,
 		open:        map[string]*outputFile{},
 		memory:      resource.Reservation{Account: ex.Memory},
+		text:        []byte{},
 	}
 	n, err := out.writeAll(ex)
 	if err != nil {
@@ -113,7 +114,7 @@ type fileSetWriter struct {
 	size    int64                  // bytes of the rows in all open files
 	memory  resource.Reservation
 	written []string // keys of the uploaded objects
-	text    []byte
+	text    []byte   // scratch buffer; never nil, because hive.DirName takes nil for NULL
 }
 
 // outputFile is a file that is being built in memory.
@@ -190,11 +191,12 @@ func (w *fileSetWriter) add(b *column.Batch) error {
 // dirOf returns the partition directory of a row.
 func (w *fileSetWriter) dirOf(b *column.Batch, i int) (out string) {
 	for _, k := range w.by {
-		w.text = w.text[:0]
+		var value []byte
 		if !b.Cols[k].IsNull(i) {
-			w.text = textio.FormatText(w.text, w.fn, b.Cols[k], i)
+			w.text = textio.FormatText(w.text[:0], w.fn, b.Cols[k], i)
+			value = w.text
 		}
-		out += hive.DirName(w.query.Columns[k].Name, w.text) + "/"
+		out += hive.DirName(w.query.Columns[k].Name, value) + "/"
 	}
 	return out
 }

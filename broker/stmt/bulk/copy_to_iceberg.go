@@ -72,6 +72,9 @@ func (ci *copyToIceberg) shape(t *schema.Table) (*iceberg.Shape, error) {
 	s := &iceberg.Shape{Source: "a query"}
 	if t == nil {
 		for _, x := range ci.query.Columns {
+			if x.Type.More > 0 {
+				x.Type = schema.NestedOf(x.Type)
+			}
 			s.Columns = append(s.Columns, iceberg.Column{Name: x.Name, Type: x.Type, Source: x.Name})
 		}
 	} else {
@@ -80,6 +83,9 @@ func (ci *copyToIceberg) shape(t *schema.Table) (*iceberg.Shape, error) {
 			if ci.columns == nil || slices.Contains(ci.columns, f.Name) {
 				s.Columns = append(s.Columns, iceberg.Column{Name: f.Name, Type: f.Type, Source: "column " + strconv.Itoa(int(f.ID))})
 			}
+		}
+		if x := t.Temporal(); x != nil {
+			s.PeriodBounds = []string{x.ValidFrom, x.ValidTo, validTo, x.RowEnd}
 		}
 		order := t.Schema.PrimaryKey
 		if x := t.Temporal(); x.SystemOnly() {

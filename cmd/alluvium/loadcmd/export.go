@@ -27,7 +27,7 @@ const (
 	exportJSON                            // one object per line
 )
 
-// errExportFormat is returned for an unknown format.
+// errExportFormat is returned for an unknown format, or for a value that the format cannot represent.
 var errExportFormat = errors.New("cannot be written")
 
 // parseExportFormat returns the format of that name.

@@ -3,11 +3,13 @@ package loadcmd
 import (
 	"bufio"
 	"encoding/json"
+	"fmt"
 	"io"
 	"math"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -19,6 +21,7 @@ type jsonWriter struct {
 	// as such a table expects it in a load.
 	documents bool
 	line, buf []byte
+	err       error // why a value of the current row cannot be written
 }
 
 func newJSON(w io.Writer, s *schema.Schema) *jsonWriter {
@@ -31,10 +34,16 @@ func newJSON(w io.Writer, s *schema.Schema) *jsonWriter {
 
 func (j *jsonWriter) block(cols []*column.Vector, rows int) error {
 	for i := range rows {
-		if j.line = j.line[:0]; j.documents {
-			j.value(cols[0], i)
-		} else {
+		switch j.line = j.line[:0]; {
+		case !j.documents:
 			j.object(cols, i)
+		case cols[0].IsNull(i):
+			j.err = ndjson.ErrNotObject
+		default:
+			j.line, j.err = ndjson.AppendRecord(j.line, cols[0].Bytes(i))
+		}
+		if j.err != nil {
+			return fmt.Errorf("%w as JSON: %w; use parquet or csv", errExportFormat, j.err)
 		}
 		j.line = append(j.line, '\n')
 		if _, err := j.w.Write(j.line); err != nil {
@@ -49,7 +58,10 @@ func (j *jsonWriter) object(cols []*column.Vector, i int) {
 	j.line = append(j.line, '{')
 	for k, v := range cols {
 		j.line = append(decode.AppendComma(j.line, k > 0), j.keys[k]...)
-		j.value(v, i)
+		if j.value(v, i); j.err != nil {
+			j.err = fmt.Errorf("column %s %w", j.keys[k], j.err)
+			return
+		}
 	}
 	j.line = append(j.line, '}')
 }
@@ -60,7 +72,7 @@ func (j *jsonWriter) value(v *column.Vector, i int) {
 		return
 	}
 	j.line = append(j.line, '[')
-	for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
+	for k := v.Offsets[i]; k < v.Offsets[i+1] && j.err == nil; k++ {
 		if k > v.Offsets[i] {
 			j.line = append(j.line, ',')
 		}
@@ -73,14 +85,10 @@ func (j *jsonWriter) scalar(v *column.Vector, i int) {
 	switch {
 	case v.IsNull(i):
 		j.line = append(j.line, "null"...)
+	case (v.Type.ID == schema.TypeJSON || v.Type.ID == schema.TypeJSONB) && json.Valid(v.Bytes(i)):
+		j.line, j.err = ndjson.AppendValue(j.line, v.Bytes(i))
 	case isBareJSON(v, i):
-		start := len(j.line)
 		j.line = text(j.line, v, i)
-		for k, c := range j.line[start:] {
-			if c == '\n' || c == '\r' { // whitespace in a json value must not end the line
-				j.line[start+k] = ' '
-			}
-		}
 	default:
 		j.buf = text(j.buf[:0], v, i)
 		j.line = decode.AppendQuoted(j.line, j.buf)
@@ -101,7 +109,7 @@ func isBareJSON(v *column.Vector, i int) bool {
 	case schema.KindInt32, schema.KindInt64:
 		return v.Type.IsNumeric()
 	}
-	return (v.Type.ID == schema.TypeJSON || v.Type.ID == schema.TypeJSONB) && json.Valid(v.Bytes(i))
+	return false
 }
 
 func finite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -209,7 +210,19 @@ func TestExportTextForms(t *testing.T) {
 		}
 	}
 	f(exportCSV, "a,f,d\n\"say \"\"x\"\"\",1.5,\"{\"\"k\"\":\n[1]}\"\n,NaN,\"\"\"text\"\"\"\n")
-	f(exportJSON, "{\"a\":\"say \\\"x\\\"\",\"f\":1.5,\"d\":{\"k\": [1]}}\n{\"a\":null,\"f\":\"NaN\",\"d\":\"text\"}\n")
+	f(exportJSON, "{\"a\":\"say \\\"x\\\"\",\"f\":1.5,\"d\":\"{\\\"k\\\":\\n[1]}\"}\n{\"a\":null,\"f\":\"NaN\",\"d\":\"text\"}\n")
+}
+
+func TestExportRejectsLossyJSON(t *testing.T) {
+	for typ, want := range map[schema.Type]error{schema.JSON: ndjson.ErrNull, schema.JSONB: ndjson.ErrNotObject} {
+		s := &schema.Schema{Name: "t", Version: 1, Fields: []schema.Field{{ID: 1, Name: "doc", Type: typ}}}
+		b := &column.Batch{N: 1, Cols: []*column.Vector{column.New(typ, 0)}}
+		b.Cols[0].AppendString("null")
+		seg := segmentOf(t, schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), b)
+		if err := exportSegment(ctx, io.Discard, exportJSON, seg, s); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", typ, err, want)
+		}
+	}
 }
 
 func TestExportWriteErrors(t *testing.T) {

@@ -166,11 +166,12 @@ func (s *Service) laggingError(f *plan.Fragment, partition uint32) error {
 // catching up, and the deep store does not answer. It returns other errors unchanged.
 func (s *Service) blameDeepStore(f *plan.Fragment, err error) error {
 	missing, ok := errors.AsType[*segstore.MissingError](err)
-	if !ok || !s.writes.Unavailable() {
+	if !ok {
 		return err
 	}
 	for _, name := range missing.Segments {
-		if h := s.segments.Get(name); h != nil && schema.IsWritePartition(h.Partition) && missing.Reason == h.BehindMessage() {
+		h := s.segments.Get(name)
+		if h != nil && schema.IsWritePartition(h.Partition) && missing.Reason == h.BehindMessage() && s.writes.Unavailable() {
 			reason := fmt.Sprintf("could not read the latest commits to table %q from the deep store", f.Leaf.Table.Name)
 			return &segstore.MissingError{Segments: missing.Segments, Reason: reason}
 		}

@@ -301,6 +301,7 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 		old.ReplacedIndex = 0 // the manifest may come from a cluster with another log
 	}
 	tab.Lineage, tab.Ancestors, tab.Horizon, tab.Boundary, tab.TaskWatermarks = from.Lineage, from.Ancestors, from.Horizon, from.Boundary, from.TaskWatermarks
+	tab.DuplicateKeysAccepted = from.DuplicateKeysAccepted
 	if c.Pause != "" && (tab.Type == "REALTIME" || c.Manifest.Offline == nil) {
 		tab.Pause = &pb.TablePause{Reason: c.Pause, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: PauseByHand}
 	}

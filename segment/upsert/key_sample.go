@@ -7,7 +7,8 @@ package upsert
 // samples of a round contain that key with a probability of about n/m, and always if m <= n. The
 // points of consecutive rounds spread evenly over the ring (Fibonacci hashing).
 //
-// Keys whose rows precede First count toward n and m, but are not returned.
+// Keys whose rows precede First count toward n and m, but are not returned. Neither is the key that is
+// all NULL, because producers send records without a key to any partition.
 func (x *Index) SampleKeys(round uint64, n int) []uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -18,7 +19,7 @@ func (x *Index) SampleKeys(round uint64, n int) []uint64 {
 			if n == 0 {
 				return sample
 			}
-			if n--; row >= x.begin {
+			if n--; row >= x.begin && h != x.truncateKey {
 				// The keys of a sample have similar high bits, so h.a alone would collide too easily.
 				sample = append(sample, mix(h.a)^uint64(h.tag))
 			}

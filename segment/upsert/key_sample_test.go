@@ -8,7 +8,7 @@ import (
 
 // indexOfKeys returns an index of the keys from to to-1, in which each key's row is the key itself.
 func indexOfKeys(t *testing.T, from, to uint64) *Index {
-	x := New(Rule{}, 0, nil, nil)
+	x := New(Rule{Key: []uint32{1}}, 0, nil, nil)
 	t.Cleanup(x.Close)
 	x.keys.splitSlots = 1 << 8
 	for key := from; key < to; key++ {
@@ -41,6 +41,16 @@ func TestSampleKeys(t *testing.T) {
 				t.Fatalf("%d keys, round %d: got %x, want %x", keys, round, got, want)
 			}
 		}
+	}
+}
+
+func TestSampleOmitsNullKey(t *testing.T) {
+	x := indexOfKeys(t, 0, 0)
+	if err := x.keys.put(x.keys.find(x.truncateKey), x.truncateKey, 0); err != nil {
+		t.Fatal(err)
+	}
+	if got := x.SampleKeys(0, 64); len(got) > 0 {
+		t.Errorf("got %x", got)
 	}
 }
 

@@ -157,6 +157,9 @@ func (a *Account) exceedsLimit() bool {
 // one worker's search would make all garbage look like memory in use to another worker.
 var collecting sync.RWMutex
 
+// futileCollections counts the forced collections that did not free enough memory for their callers.
+var futileCollections atomic.Uint64
+
 // fitsWithoutGarbage calls fits, which may end unreachable charges, until it returns true. It forces a
 // garbage collection before the last call.
 func fitsWithoutGarbage(fits func(collected bool) bool) bool {
@@ -166,11 +169,20 @@ func fitsWithoutGarbage(fits func(collected bool) bool) bool {
 	if ok {
 		return true
 	}
+	futile := futileCollections.Load()
 	collecting.Lock()
 	defer collecting.Unlock()
 	if fits(false) { // another goroutine has collected meanwhile
 		return true
 	}
+	// If the memory is in use, the waiting workers must not each force a collection. Of two collections
+	// that have ended during the wait, the second also began during it, and has seen the caller's garbage.
+	if futileCollections.Load()-futile >= 2 {
+		return fits(true)
+	}
 	runtime.GC()
-	return fits(true)
+	if ok = fits(true); !ok {
+		futileCollections.Add(1)
+	}
+	return ok
 }

@@ -132,10 +132,15 @@ func (p *Pool) takeFromGarbage(n int64) bool {
 	accounts := slices.Collect(maps.Keys(p.accounts))
 	p.mu.Unlock()
 	return fitsWithoutGarbage(func(bool) bool {
+		p.used.Add(n) // first, so that no other worker takes the bytes that become free
 		for _, a := range accounts {
 			a.endUnreachableCharges()
 		}
-		return p.tryTake(n)
+		fits := p.used.Load() <= p.size
+		if !fits {
+			p.used.Add(-n)
+		}
+		return fits
 	})
 }
 

@@ -65,13 +65,16 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, use sql.ColumnUse, 
 	if tableType := refs[i].tableType(); tableType != "" && e.isTable() {
 		name += "_" + string(tableType)
 	}
-	text = visibleName(e.namespace, name, path)
 	needsAlias := !strings.EqualFold(name, r.Name)
+	if !needsAlias && use.QualifiesWithSchema(r.Name) {
+		path = nil // the columns keep the schema, so FROM must name it too
+	}
+	text = visibleName(e.namespace, name, path)
 	if refs[i].affectedByChanges(e.table.Schema, use) {
 		text, needsAlias = "(SELECT "+strings.Join(refs[i].formerColumns(e.table, use), ", ")+" FROM "+text+")", true
 	}
 	// An alias cannot be schema-qualified, so tables of the same name need different aliases. If a column
-	// needs the old name, no other column has the schema (see sql.Statement.CheckQualifiers).
+	// needs the old name, sql.Statement.CheckQualifiers has made sure that the name alone is unambiguous.
 	alias := r.Name
 	if use.Ambiguous(r.Name) && !use.Qualifies(r.Name) {
 		for alias = fmt.Sprintf("t%d", refs[i].ID); use.Names(alias); {

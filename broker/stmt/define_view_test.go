@@ -79,12 +79,15 @@ func TestViewTextKeepsTablesOfTheSameNameApart(t *testing.T) {
 		create view captured as select a from public.t where exists (select from s.t where s.t.a = public.t.a)
 		alter table t rename to u
 		alter table s.t set schema public
-		select pg_get_viewdef('captured') ~ 'from u t\d+ where exists \(select from t where public.t.a = t\d+.a\)' => t
+		select pg_get_viewdef('captured') ~ 'from u t\d+ where exists \(select from public.t where public.t.a = t\d+.a\)' => t
 		create table s.t (a int)
 		set search_path = s
 		create view mixed as select s.t.a from t => 0A000
 		reset search_path
 		create view mixed as select t.a from public.t where exists (select from s.t where s.t.a = public.t.a) => 0A000
+		create view joined as select public.t.a, "T".a b from public.t join (select public.t.a from public.t) "T" on "T".a = public.t.a
+		create view self_joined as select public.t.a, "T".a b from public.t join public.t "T" on "T".a = public.t.a
+		create view wrapped as select * from (select public.t.a, t.a b from public.t) t
 		create view commented as select a from t -- why
 		select pg_get_viewdef('commented') like '%from t;' => t
 	`)

@@ -32,6 +32,7 @@ type ColumnUse struct {
 	// The keys are in lower case. relations lists the ways in which each name is given to a relation.
 	names     map[string]bool
 	bare      map[string]bool // see Qualifies
+	full      map[string]bool // see QualifiesWithSchema
 	relations map[string][]relationName
 }
 
@@ -45,9 +46,12 @@ type relationName struct {
 // different parts of the statement.
 func (u ColumnUse) Ambiguous(name string) bool { return len(u.relations[strings.ToLower(name)]) > 1 }
 
-// Qualifies reports whether the statement uses name without a schema to qualify a column or to refer to a
-// whole row. Otherwise a relation of that name can be given any alias.
+// Qualifies reports whether the statement may use a table's name without a schema, to qualify a column or to
+// refer to a whole row. Otherwise a table of that name can be given any alias.
 func (u ColumnUse) Qualifies(name string) bool { return u.bare[strings.ToLower(name)] }
+
+// QualifiesWithSchema reports whether the statement contains schema.name.column.
+func (u ColumnUse) QualifiesWithSchema(name string) bool { return u.full[strings.ToLower(name)] }
 
 func (u ColumnUse) addRelation(name string, as relationName) {
 	if name = strings.ToLower(name); !slices.Contains(u.relations[name], as) {
@@ -82,7 +86,7 @@ func (s *Statement) CheckQualifiers(rowSchema, rowTable string) error {
 			continue
 		}
 		listed := slices.ContainsFunc(f.use.relations[strings.ToLower(r.Name)], func(n relationName) bool { return strings.EqualFold(n.schema, r.Schema) })
-		if !listed || f.use.Qualifies(r.Name) && (isRow || f.use.Ambiguous(r.Name)) {
+		if !listed || f.use.Qualifies(r.Name) && (isRow || f.contested[r.Start]) {
 			return sqlerr.Unsupported(fmt.Sprintf("naming table %q both with and without its schema in a view, function or policy", r.Name)).
 				WithHint("Give the table an alias, and qualify its columns with the alias.")
 		}
@@ -101,8 +105,8 @@ func (s *Statement) References() []Reference {
 }
 
 func (s *Statement) findReferences() *referenceFinder {
-	f := &referenceFinder{s: s, unqualified: map[string]bool{}}
-	f.use = ColumnUse{names: map[string]bool{}, bare: map[string]bool{}, relations: map[string][]relationName{}}
+	f := &referenceFinder{s: s, unqualified: map[string]bool{}, contested: map[int]bool{}}
+	f.use = ColumnUse{names: map[string]bool{}, bare: map[string]bool{}, full: map[string]bool{}, relations: map[string][]relationName{}}
 	f.visit(s.Node.ProtoReflect(), nil)
 	for _, e := range s.extensions {
 		if e.Condition != nil {
@@ -119,6 +123,53 @@ type referenceFinder struct {
 	// unqualified holds the unqualified column names, in lower case. One that is also the name of a
 	// relation can mean a whole row.
 	unqualified map[string]bool
+	// scopes holds the FROM items of each enclosing query, outermost first.
+	scopes [][]fromItem
+	// contested holds the positions of the columns written as schema.table.column at which several
+	// FROM items have the table's name.
+	contested map[int]bool
+}
+
+// fromItem is an alias in a FROM clause, or the name of a table without one.
+type fromItem struct {
+	name  string
+	alias bool
+}
+
+// appendFromItems appends the names that an element of a FROM clause introduces.
+func appendFromItems(items []fromItem, m protoreflect.Message) []fromItem {
+	switch x := m.Interface().(type) {
+	case *pg.Alias:
+		return append(items, fromItem{name: x.Aliasname, alias: true})
+	case *pg.SelectStmt:
+		return items
+	case *pg.RangeVar:
+		if x.Alias == nil {
+			return append(items, fromItem{name: x.Relname})
+		}
+	}
+	EachChild(m, func(child protoreflect.Message) { items = appendFromItems(items, child) })
+	return items
+}
+
+// noteQualifier records how a column reference uses the name of a table. A name without a qualifier can
+// be a whole row.
+func (f *referenceFinder) noteQualifier(c *pg.ColumnRef) {
+	name := c.Fields[max(len(c.Fields)-2, 0)].GetString_().GetSval()
+	items, isTable := 0, false
+	for _, scope := range f.scopes {
+		for _, item := range scope {
+			if strings.EqualFold(item.name, name) {
+				items, isTable = items+1, isTable || !item.alias
+			}
+		}
+	}
+	switch {
+	case len(c.Fields) > 2:
+		f.use.full[strings.ToLower(name)], f.contested[int(c.Location)] = true, items > 1
+	case isTable && !slices.Contains(f.scopes[len(f.scopes)-1], fromItem{name: name, alias: true}):
+		f.use.bare[strings.ToLower(name)] = true
+	}
 }
 
 // visit walks a subtree. with lists the CTE names in scope.
@@ -133,9 +184,7 @@ func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 	case *pg.String:
 		f.use.names[strings.ToLower(x.Sval)] = true
 	case *pg.ColumnRef:
-		if len(x.Fields) <= 2 {
-			f.use.bare[strings.ToLower(x.Fields[0].GetString_().GetSval())] = true
-		}
+		f.noteQualifier(x)
 		if len(x.Fields) == 1 {
 			f.unqualified[strings.ToLower(x.Fields[0].GetString_().GetSval())] = true
 		} else {
@@ -162,10 +211,26 @@ func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 		if x.WithClause != nil {
 			with = f.queries(x.WithClause, with)
 		}
+		var items []fromItem
+		for _, n := range x.FromClause {
+			items = appendFromItems(items, n.ProtoReflect())
+		}
+		defer f.enter(append(slices.Clip(f.scopes), items))()
+	case *pg.RangeSubselect:
+		if !x.Lateral && len(f.scopes) > 0 { // the subquery does not see the other items of its FROM clause
+			defer f.enter(f.scopes[:len(f.scopes)-1])()
+		}
 	case *pg.WithClause:
 		return
 	}
 	EachChild(m, func(child protoreflect.Message) { f.visit(child, with) })
+}
+
+// enter replaces f.scopes, and returns a function that restores them.
+func (f *referenceFinder) enter(scopes [][]fromItem) (leave func()) {
+	outer := f.scopes
+	f.scopes = scopes
+	return func() { f.scopes = outer }
 }
 
 // timeClause visits the expressions of a clause, which may be nil.

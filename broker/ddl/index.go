@@ -133,7 +133,7 @@ func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 		}
 		return out, nil
 	case special != nil && t.hasConstraint(name):
-		return nil, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
+		return nil, DuplicateRelationError(name)
 	case special != nil:
 		t.Schema.UniqueIndexes = append(t.Schema.UniqueIndexes[:len(t.Schema.UniqueIndexes):len(t.Schema.UniqueIndexes)], *special)
 		return out, t.checkRules()

@@ -129,18 +129,23 @@ func (t *Table) keyName(declared, columns, label string) (string, error) {
 	case declared == "":
 		return t.unusedKeyName(columns, label), nil
 	case t.isKeyName(declared):
-		return "", sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", declared)
+		return "", DuplicateRelationError(declared)
 	case t.hasConstraint(declared):
 		return "", sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", declared, t.Schema.Name)
 	}
 	return declared, t.checkNotRelation(declared)
 }
 
+// DuplicateRelationError returns the error for a name that a table, view, sequence or index already has.
+func DuplicateRelationError(name string) *sqlerr.Error {
+	return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
+}
+
 // checkNotRelation rejects the declared name of a key if a relation has it, because it also names the
 // key's index. The keys of other tables may have the name, because a clone keeps the names of its keys.
 func (t *Table) checkNotRelation(declared string) error {
 	if t.IsRelation != nil && t.IsRelation(declared) {
-		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", declared)
+		return DuplicateRelationError(declared)
 	}
 	return nil
 }

@@ -129,7 +129,8 @@ func (arc *Archive) ArchivedIndex() uint64 {
 
 // IsArchived reports whether a restore would include the log entry at an index.
 func (arc *Archive) IsArchived(index uint64) bool {
-	return index <= arc.ArchivedIndex() && !arc.Forked()
+	archived, _, _ := arc.recovery.load()
+	return index <= archived && !arc.Forked()
 }
 
 // IsArchivedUntil reports whether a restore would include every log entry up to a time.

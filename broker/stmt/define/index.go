@@ -75,10 +75,6 @@ func isNameTaken(env *stmt.Env, space, name string) bool {
 	return env.Catalog().HasRelation(space, name) || env.Catalog().TableOfIndex(space, name) != 0
 }
 
-func duplicateRelationError(name string) error {
-	return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
-}
-
 // createIndex executes CREATE INDEX.
 func createIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	x := p.Parsed.Node.GetIndexStmt()
@@ -118,7 +114,7 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 			ex.NoticeSkipped("relation", name, true)
 			return nil
 		}
-		return duplicateRelationError(name)
+		return ddl.DuplicateRelationError(name)
 	}
 	t, err := object.OpenTable(env, rel.Table)
 	if err != nil {

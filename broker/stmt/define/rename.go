@@ -80,7 +80,7 @@ func renameConstraint(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n 
 	}
 	space, _ := schema.SplitSchema(rel.Raw)
 	if slices.Contains(keyNames(rel.Table), n.Subname) && isNameTaken(env, space, n.Newname) {
-		return duplicateRelationError(n.Newname)
+		return ddl.DuplicateRelationError(n.Newname)
 	}
 	return object.EditTable(ctx, env, ex, rel, func(t *ddl.Table) error {
 		if ok, err := t.RenameConstraint(n.Subname, n.Newname); ok || err != nil {
@@ -172,7 +172,7 @@ func renameRelation(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 	if other, err := env.Catalog().Find(ctx, nil, space, name); err != nil {
 		return err
 	} else if other != nil && other.ID != rel.ID || env.Catalog().TableOfIndex(space, name) != 0 {
-		return duplicateRelationError(name)
+		return ddl.DuplicateRelationError(name)
 	}
 	indexes, err := moveIndexes(env, rel, space)
 	if err != nil {
@@ -215,7 +215,7 @@ func moveIndexes(env *stmt.Env, rel *catalog.ResolvedRelation, space string) (cm
 	}
 	for _, name := range names {
 		if isNameTaken(env, space, name) {
-			return nil, duplicateRelationError(name)
+			return nil, ddl.DuplicateRelationError(name)
 		}
 	}
 	return cmds, nil
@@ -239,7 +239,7 @@ func renameIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.R
 	}
 	space, old := schema.SplitSchema(o.Name)
 	if isNameTaken(env, space, n.Newname) {
-		return duplicateRelationError(n.Newname)
+		return ddl.DuplicateRelationError(n.Newname)
 	}
 	return env.Txn.Atomically(ctx, func() error {
 		if rel := env.Catalog().ByID(o.Uses[0]); rel != nil && rel.Table != nil {
@@ -261,7 +261,7 @@ func renameKeyIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *p
 	for _, space := range searchedSchemas(env, n.Relation.Schemaname) {
 		if rel := env.Catalog().ByID(env.Catalog().TableOfIndex(space, name)); rel != nil && rel.Table != nil {
 			if isNameTaken(env, space, n.Newname) {
-				return duplicateRelationError(n.Newname)
+				return ddl.DuplicateRelationError(n.Newname)
 			}
 			return object.EditTable(ctx, env, ex, rel, func(t *ddl.Table) error { _, err := t.RenameConstraint(name, n.Newname); return err })
 		}

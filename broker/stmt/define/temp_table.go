@@ -69,7 +69,7 @@ func tempNameTaken(env *stmt.Env, ex *stmt.Execution, v *pg.RangeVar, ifNot bool
 		ex.NoticeSkipped("relation", v.Relname, true)
 		return true, nil
 	}
-	return false, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", v.Relname).At(int(v.Location))
+	return false, ddl.DuplicateRelationError(v.Relname).At(int(v.Location))
 }
 
 // makeTemporary checks the TEMPORARY privilege and creates an empty temporary table. With ON COMMIT
@@ -97,7 +97,7 @@ func renameTemporary(env *stmt.Env, raw string, n *pg.RenameStmt) error {
 	}
 	if n.RenameType != pg.ObjectType_OBJECT_COLUMN {
 		if env.Txn.Temps.Find(n.Newname) != nil {
-			return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", n.Newname)
+			return ddl.DuplicateRelationError(n.Newname)
 		}
 		t.Schema.Name = n.Newname
 		env.Txn.RedefineTemporary(x, t, x.Blocks)

@@ -64,11 +64,11 @@ func createView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 	case err != nil:
 		return tag, err
 	case old == nil && isNameTaken(env, at.Schema, at.Base):
-		return tag, duplicateRelationError(at.Base)
+		return tag, ddl.DuplicateRelationError(at.Base)
 	case old == nil:
 		return tag, object.Create(ctx, env, ex, catalog.KindView, at, def, refs, sqlerr.DuplicateTable)
 	case !v.Replace:
-		return tag, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.Base).At(int(v.View.Location))
+		return tag, ddl.DuplicateRelationError(at.Base).At(int(v.View.Location))
 	case old.Object == nil || old.Object.Kind != catalog.KindView:
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a view", at.Base)
 	}

@@ -164,5 +164,5 @@ func ResolveUnusedName(ctx context.Context, env *stmt.Env, ex *stmt.Execution, v
 		ex.NoticeSkipped("relation", at.Base, true)
 		return at, true, nil
 	}
-	return at, false, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.Base).At(int(v.Location))
+	return at, false, ddl.DuplicateRelationError(at.Base).At(int(v.Location))
 }

@@ -167,7 +167,7 @@ func (c *Collector) RunLogWiper() {
 // leaderHasArchived reports whether the log is archived up to an index. Followers need to know too,
 // because any of them may have to write the next journal.
 func (c *Collector) leaderHasArchived(index uint64) bool {
-	// The archive holds only commands, and a quiet log can end in other entries, such as barriers.
+	// Raft barriers and no-ops are never archived, so wait only for the last command up to the index.
 	for ; ; index-- {
 		term, stamped := c.Cluster.Node.Entry(index)
 		if term == 0 {

@@ -46,8 +46,8 @@ type relationName struct {
 // different parts of the statement.
 func (u ColumnUse) Ambiguous(name string) bool { return len(u.relations[strings.ToLower(name)]) > 1 }
 
-// Qualifies reports whether the statement may use a table's name without a schema, to qualify a column or to
-// refer to a whole row. Otherwise a table of that name can be given any alias.
+// Qualifies reports whether the statement may refer to a table as name.column, or to its whole row as name.
+// If it does not, a rewritten statement can give that table any alias.
 func (u ColumnUse) Qualifies(name string) bool { return u.bare[strings.ToLower(name)] }
 
 // QualifiesWithSchema reports whether the statement contains schema.name.column.
@@ -75,9 +75,9 @@ func (s *Statement) ColumnUse() ColumnUse {
 	return f.use
 }
 
-// CheckQualifiers fails if the statement cannot be stored as a definition, because the names alone do not
-// tell which table a column such as schema.table.column belongs to. The text of a definition must keep its
-// meaning when its tables are replaced by aliases. For a policy, rowSchema and rowTable name its table.
+// CheckQualifiers fails if a view, function or policy writes schema.table.column where the text alone does
+// not show which FROM item is meant. A dump may give a renamed table an alias, and must then rewrite that column.
+// For a policy, rowSchema and rowTable name the table that the policy protects. Otherwise they are empty.
 func (s *Statement) CheckQualifiers(rowSchema, rowTable string) error {
 	f := s.findReferences()
 	for _, r := range f.found {

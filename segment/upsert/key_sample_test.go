@@ -20,7 +20,7 @@ func indexOfKeys(t *testing.T, from, to uint64) *Index {
 	return x
 }
 
-// A sample has the keys that follow the round's point on the ring, across shards and the ring's end.
+// A sample holds the next 64 keys in hash order from the round's starting hash, across shards and wrapping at the end.
 func TestSampleKeys(t *testing.T) {
 	for _, keys := range []uint64{0, 1, 64, 65, 950} {
 		x := indexOfKeys(t, 0, keys)

@@ -73,7 +73,7 @@ const watchMoveTime = 2 * time.Second
 const (
 	// maxDownloadStall is how long the deep store may stay silent before queries turn to another replica.
 	maxDownloadStall = 2 * time.Second
-	// maxStallWithoutPeer is the same limit if there is no other replica, so that queries fail instead.
+	// maxStallWithoutPeer is how long the deep store may stay silent before queries fail, if no other replica is ready.
 	maxStallWithoutPeer = 20 * time.Second
 )
 

@@ -46,7 +46,7 @@ func AppendValue(dst, doc []byte) ([]byte, error) {
 }
 
 // AppendRecord appends the jsonb value doc as a whole line, without the line break, for a table that
-// stores each record in a document column. doc is empty for SQL NULL.
+// stores each record in a document column.
 func AppendRecord(dst, doc []byte) ([]byte, error) {
 	if !bytes.HasPrefix(doc, []byte("{")) {
 		return dst, ErrNotObject

@@ -115,6 +115,8 @@ type Config struct {
 	// BlockMemoryBytes and BlockDiskBytes size the block caches for segments read from the deep
 	// store; see server.Config.
 	BlockMemoryBytes, BlockDiskBytes int64
+	// OpenSegmentBytes limits the memory of a server's open segments; 0 derives it from the machine's. Tests lower it.
+	OpenSegmentBytes int64
 	// SpillDir is the directory for spill files. It defaults to DataDir/spill, or to a temporary
 	// directory without a DataDir. SpillBytes limits its size; 0 means half of the free disk space,
 	// and a negative value disables spilling.

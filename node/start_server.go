@@ -60,7 +60,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 		Instance: inst, DataDir: filepath.Join(n.cfg.DataDir, "server"), Controller: ctl, DeepStore: deep, Dial: n.dialer(),
 		FS: n.cfg.Platform.ServerFS, OpenSource: n.sourceOpener(), LeaveStream: n.references().Deregister,
 		StreamUsage: stream.Usage, ScrubInterval: n.cfg.ScrubInterval, ScrubBytes: n.cfg.ScrubBytes,
-		BlockMemoryBytes: n.cfg.BlockMemoryBytes, BlockDiskBytes: n.cfg.BlockDiskBytes,
+		BlockMemoryBytes: n.cfg.BlockMemoryBytes, BlockDiskBytes: n.cfg.BlockDiskBytes, OpenSegmentBytes: n.cfg.OpenSegmentBytes,
 		Keys: n.keys, DecryptedBytes: n.cfg.Encryption.DecryptedBytes,
 		MaxConsumingBytes: n.cfg.MaxConsumingBytes, Workers: n.cfg.Workers, CacheBytes: n.cfg.CacheBytes, Secret: n.cfg.Secret, Demo: n.cfg.Demo,
 		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "server"), Registerer: n.registerer(),

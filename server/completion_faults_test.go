@@ -109,7 +109,7 @@ func testDifferentBuildIsVisible(t *testing.T) {
 	c.link.cut.Store(&cut)
 	eventually(t, "the conflict is visible", func() bool {
 		h, _ := c.srv.Health()
-		for _, r := range c.srv.heartbeat().Segments {
+		for _, r := range c.srv.allReports() {
 			if r.Name == seg.Name && strings.Contains(r.Error, "committed with checksum") {
 				return strings.Contains(h["segments"], seg.Name)
 			}
@@ -240,7 +240,7 @@ func TestMoveDuringSegmentTaskIsNotAFailure(t *testing.T) {
 			var rejection gate
 			reject := rejection.hold(t)
 			env.Tasks.Clear(seg.Name)
-			env.StartSegmentTask(seg, func(context.Context) error {
+			env.StartSegmentTask("", seg, func(context.Context) error {
 				rejection.RLock()
 				return instance.StepFailed(metrics.StepCommit, api.ErrFenced)
 			})

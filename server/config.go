@@ -71,6 +71,9 @@ type Config struct {
 	BlockMemoryBytes, BlockDiskBytes int64
 	// DiskBytes returns the usage of a directory's disk; nil means resource.DiskBytes.
 	DiskBytes func(dir string) (used, total uint64)
+	// OpenSegmentBytes limits the heap memory of open segments; zero means a sixteenth of the machine's
+	// memory.
+	OpenSegmentBytes int64
 	// Mappings returns the usage of memory mappings; nil means vfs.Mappings.
 	Mappings func() (used, limit int64)
 	// Disk monitors the disk of DataDir. It may be nil.
@@ -102,6 +105,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.MaxConsumingBytes == 0 {
 		c.MaxConsumingBytes = min(resource.Process().Consuming, 4<<30)
+	}
+	if c.OpenSegmentBytes == 0 {
+		c.OpenSegmentBytes = resource.Process().Caches / 2
 	}
 	if c.Mappings == nil {
 		c.Mappings = vfs.Mappings

@@ -58,7 +58,7 @@ func testTransientDiskFailureLosesNothing(t *testing.T) {
 	c.add(0, 50, 300)
 	c.awaitEvents(350)
 	eventually(t, "the error is reported", func() bool {
-		for _, r := range c.srv.heartbeat().Segments {
+		for _, r := range c.srv.allReports() {
 			if r.State == segstore.StateError && r.Error != "" {
 				return true
 			}

@@ -160,7 +160,7 @@ func testScrubReports(t *testing.T) {
 	}
 	eventually(t, "the damage is in the health and in the heartbeat", func() bool {
 		h, _ := c.srv.Health()
-		return strings.Contains(h["segments"], "the object is damaged") && slices.ContainsFunc(c.srv.heartbeat().Segments,
+		return strings.Contains(h["segments"], "the object is damaged") && slices.ContainsFunc(c.srv.allReports(),
 			func(r *pb.SegmentReport) bool {
 				return r.Name == seg.Name && strings.Contains(r.Error, "the segment file is missing")
 			})

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // dirIDFile holds a random ID that is assigned when the data directory is created. Copies of the
@@ -114,7 +114,8 @@ func (s *Server) writeCluster(id string) error {
 
 // persistClusterID stores the cluster ID on first contact, and again when a recovered cluster
 // replaces the old one.
-func (s *Server) persistClusterID(st *clusterview.State) error {
+func (s *Server) persistClusterID(list instance.Worklist) error {
+	st := list.State
 	if s.clusterID == st.ClusterID || st.ClusterID == "" {
 		return nil
 	}
@@ -122,7 +123,7 @@ func (s *Server) persistClusterID(st *clusterview.State) error {
 		if err := s.rollBack(st); err != nil {
 			return fmt.Errorf("could not roll back local data to match the recovered cluster: %w", err)
 		}
-	} else if _, consuming := s.pendingAtStartup(st); consuming > 0 {
+	} else if _, consuming := s.pendingAtStartup(list); consuming > 0 {
 		if err := vfs.WriteFile(s.env.FS, filepath.Join(s.env.DataDir, refillFile), nil); err != nil {
 			return err
 		}

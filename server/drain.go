@@ -70,10 +70,8 @@ func (s *Server) handOver(ctx context.Context) {
 // hasSoleCopies reports whether a committed segment that no other server serves still awaits
 // upload. Failed uploads do not count, so a deep-store outage does not block shutdown.
 func (s *Server) hasSoleCopies() bool {
-	st := s.env.View.State()
-	for _, h := range s.segments.All() {
-		seg := st.Segment(h.TableID, h.Name)
-		if seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.env.Assigned(seg) && !s.env.ServedByPeer(seg) && !s.env.Tasks.Failed(seg.Name) {
+	for _, seg := range s.assigned(s.env.Unsettled.List()) {
+		if seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.segments.Get(seg.Name) != nil && !s.env.ServedByPeer(seg) && !s.env.Tasks.Failed(seg.Name) {
 			return true
 		}
 	}

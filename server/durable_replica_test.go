@@ -35,7 +35,7 @@ func TestReplicaWithFullDiskDoesNotCount(t *testing.T) {
 		if slices.Contains(consuming().Serving, full.id) {
 			t.Error("the replica counts as serving")
 		}
-		if got := full.srv.heartbeat().Segments[0]; got.State != segstore.StateError || got.Error == "" {
+		if got := full.srv.allReports()[0]; got.State != segstore.StateError || got.Error == "" {
 			t.Errorf("the replica reports %v", got)
 		}
 		full.disk.dead.Store(false)

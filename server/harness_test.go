@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -351,6 +353,7 @@ func (c *cluster) tryStart() error {
 	if !c.hidden {
 		inst.GrpcAddr = l.Addr().String()
 	}
+	var s *Server
 	s, err := New(Config{
 		Instance: inst,
 		DataDir:  c.data, FS: c.disk, Disk: c.monitor, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
@@ -362,7 +365,7 @@ func (c *cluster) tryStart() error {
 		},
 		StuckAfter: c.stuckAfter, ScrubInterval: c.scrub, ScrubBytes: 1 << 30,
 		DiskBytes:         func(string) (used, total uint64) { return c.diskUsed.Load() << 30, 100 << 30 },
-		Mappings:          func() (used, limit int64) { return c.mappingsUsed.Load(), 100 },
+		Mappings:          func() (used, limit int64) { return c.mappingsUsed.Load() + int64(len(s.segments.Opened())), 100 },
 		DiscoveryInterval: 50 * time.Millisecond, HeartbeatInterval: 50 * time.Millisecond, Secret: testSecret, Logger: quiet(),
 	})
 	if err != nil {
@@ -593,12 +596,20 @@ func describeController(ctl *controller.Controller) string {
 	return b.String()
 }
 
+// allReports returns the segment reports that a complete heartbeat would carry now, by name.
+func (s *Server) allReports() []*pb.SegmentReport {
+	s.updateReports()
+	s.reports.mu.Lock()
+	defer s.reports.mu.Unlock()
+	return slices.SortedFunc(maps.Values(s.reports.current), func(a, b *pb.SegmentReport) int { return strings.Compare(a.Name, b.Name) })
+}
+
 // describeServer lists the health, the local segments and the consumers of a server.
 func describeServer(s *Server) string {
 	var b strings.Builder
 	heartbeat := s.heartbeat()
 	fmt.Fprintf(&b, "%s at index %d: health %q", s.env.Instance.Id, s.View().State().Index, heartbeat.Health)
-	for _, seg := range heartbeat.Segments {
+	for _, seg := range s.allReports() {
 		fmt.Fprintf(&b, "\n  segment %v, task running %t", seg, s.env.Tasks.Busy(seg.Name))
 	}
 	for _, consumer := range heartbeat.Consumers {

@@ -14,13 +14,11 @@ import (
 
 // missingSegments counts the assigned segments that are not ready for queries, except those that wait
 // for an unreachable stream.
-func (s *Server) missingSegments(st *clusterview.State) int {
+func (s *Server) missingSegments(list instance.Worklist) int {
 	n := 0
-	for _, t := range st.Tables {
-		for _, seg := range t.Segments {
-			if !seg.Staged && s.env.Assigned(seg) && s.isMissing(t, seg) && !s.awaitsStream(seg) {
-				n++
-			}
+	for t, seg := range s.assigned(list) {
+		if !seg.Staged && s.isMissing(t, seg) && !s.awaitsStream(seg) {
+			n++
 		}
 	}
 	return n
@@ -52,8 +50,8 @@ func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
 // cluster state, can serve its assigned segments and can write to its disk. A stream or deep-store
 // outage alone does not make it unready.
 func (s *Server) Health() (components map[string]string, ready bool) {
-	st := s.env.View.State()
-	missing := s.missingSegments(st)
+	list := s.env.Unsettled.List()
+	st, missing := list.State, s.missingSegments(list)
 	registered := st.Instances[s.env.Instance.Id] != nil
 	return s.components(st, missing), st.Synced && registered && missing == 0 && s.env.Disk.Err() == nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // runHeartbeatLoop registers this server and reports its state until it closes.
@@ -61,15 +61,16 @@ func (s *Server) sendHeartbeat(registered *registration) error {
 		}
 		*registered = now
 	}
-	res, err := s.env.Controller.Heartbeat(ctx, s.deltas.encode(s.withDirIdentity(s.heartbeat())))
+	res, err := s.env.Controller.Heartbeat(ctx, s.reports.encode(s.withDirIdentity(s.heartbeat())))
 	if err != nil {
 		return s.notifyIfFenced(err)
 	}
 	registered.known = !res.UnknownInstance
-	s.deltas.acknowledge(res.Acknowledged)
+	s.reports.acknowledge(res.Acknowledged)
 	return nil
 }
 
+// heartbeat returns the next heartbeat without its segment reports, which it brings up to date.
 func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	health, _ := s.Health()
 	r := &pb.HeartbeatRequest{
@@ -79,41 +80,9 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	r.Usage = &pb.Usage{}
 	r.Usage.Cpu, r.Usage.Queue = s.usage.Read()
 	r.Usage.DiskUsed, r.Usage.DiskTotal = resource.DiskBytes(s.env.DataDir)
-	failures := s.failures()
-	var disk, pending float64
-	for _, h := range s.segments.All() {
-		info := h.Info()
-		sr := &pb.SegmentReport{Name: info.Name, State: h.ReportedState(info.State), Bytes: info.Bytes}
-		if info.Meta != nil {
-			sr.Rows = uint64(info.Meta.NumDocs)
-			sr.SupersededRows = h.SupersededRows(sr.Rows)
-		}
-		if info.Err != nil {
-			sr.Error = info.Err.Error()
-		} else if err := failures[info.Name]; err != nil {
-			sr.Error = err.Error()
-		} else if sr.State != info.State && sr.State == segstore.StateError {
-			sr.Error = "could not write the rows to disk; this replica holds them only in memory"
-		}
-		delete(failures, info.Name)
-		if info.Remote {
-			sr.Layout = s.sealed.ReportedLayout(info)
-		}
-		if info.Sealed {
-			sr.Layout = info.Meta.Layout
-			disk += float64(info.Bytes)
-			if seg := s.env.View.State().Segment(info.TableID, info.Name); seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED {
-				pending++
-			}
-		}
-		r.Segments = append(r.Segments, sr)
-	}
-	for name, err := range failures {
-		r.Segments = append(r.Segments, &pb.SegmentReport{Name: name, State: segstore.StateError, Error: err.Error()})
-	}
-	r.Usage.SegmentBytes = uint64(disk)
-	s.env.Metrics.DiskBytes.Set(disk)
-	s.env.Metrics.PendingUploads.Set(pending)
+	r.Usage.SegmentBytes = uint64(s.segments.FileBytes())
+	s.env.Metrics.DiskBytes.Set(float64(r.Usage.SegmentBytes))
+	s.env.Metrics.PendingUploads.Set(float64(s.updateReports()))
 	s.env.Metrics.MemoryHeld.Set(float64(s.segments.Memory.Held.Load()))
 	for _, c := range s.consumers.All() {
 		r.Consumers = append(r.Consumers, c.Describe())
@@ -132,10 +101,6 @@ func (s *Server) runKeyStatsLoop() {
 	for retry.Sleep(s.env.Ctx, s.cfg.HeartbeatInterval*2) {
 		samples := s.keys.SampleKeys(time.Now())
 		s.keySamples.Store(&samples)
-		for _, h := range s.segments.All() {
-			if h.Keys != nil {
-				h.CountSuperseded()
-			}
-		}
+		s.keys.CountSuperseded(func(id instance.SegmentID) { s.reports.invalidate(id) })
 	}
 }

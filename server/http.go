@@ -61,10 +61,7 @@ func (s *Server) serveSegments(w http.ResponseWriter, _ *http.Request) {
 	rows := []row{}
 	for _, h := range s.segments.All() {
 		info := h.Info()
-		r := row{Name: info.Name, Table: info.Table, Partition: info.Partition, State: info.State, Bytes: info.Bytes}
-		if info.Meta != nil {
-			r.Rows = info.Meta.NumDocs
-		}
+		r := row{Name: h.Name, Table: h.Table, Partition: h.Partition, State: info.State, Rows: info.Rows, Bytes: info.Bytes}
 		if info.Err != nil {
 			r.Error = info.Err.Error()
 		}

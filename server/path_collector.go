@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -132,7 +133,7 @@ func (c *pathCollector) countColumn(ctx context.Context, t *clusterview.Table, i
 		if h == nil || !clusterstate.Visible(g) || len(serving) == 0 || serving[0] != self {
 			continue
 		}
-		counts, err := c.countSegment(ctx, h, id)
+		counts, err := c.countSegment(ctx, segments, h, id)
 		if err != nil {
 			return nil, fmt.Errorf("segment %s: %w", g.Name, err)
 		}
@@ -155,10 +156,12 @@ func (c *pathCollector) countColumn(ctx context.Context, t *clusterview.Table, i
 	return total.list, nil
 }
 
-func (c *pathCollector) countSegment(ctx context.Context, h *segstore.Handle, id uint32) ([]pathCount, error) {
-	seg, ok := h.Acquire()
-	if !ok {
+func (c *pathCollector) countSegment(ctx context.Context, segments *segstore.Set, h *segstore.Handle, id uint32) ([]pathCount, error) {
+	seg, err := segments.Open(ctx, h, nil)
+	if missing := (*segstore.MissingError)(nil); errors.As(err, &missing) {
 		return nil, nil
+	} else if err != nil {
+		return nil, err
 	}
 	defer seg.Release()
 	key := cacheKey{segment: h.Name, column: id}
@@ -170,7 +173,7 @@ func (c *pathCollector) countSegment(ctx context.Context, h *segstore.Handle, id
 	}
 	counts := c.cache[key]
 	counts.used = true
-	err := segment.Guard(func() error { return counts.catchUp(ctx, seg, id) })
+	err = segment.Guard(func() error { return counts.catchUp(ctx, seg, id) })
 	return counts.list, err
 }
 

@@ -3,17 +3,37 @@ package server
 import (
 	"cmp"
 	"context"
+	"iter"
+	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// reconcileInterval is how often the reconcile loop runs without a state change, to retry failures.
-const reconcileInterval = time.Second
+const (
+	// reconcileInterval is how often the reconcile loop runs without a state change, to retry failures.
+	reconcileInterval = time.Second
+	// fullPassInterval is how often the loop also examines the settled segments.
+	fullPassInterval = 5 * time.Minute
+	// After a pass, the loop pauses for pausePerSegment for each unsettled segment beyond the first
+	// unpacedSegments. Otherwise it would take a whole core while it loads or moves many segments,
+	// because each finished task asks for a pass.
+	pausePerSegment = 5 * time.Microsecond
+	unpacedSegments = 1000
+)
+
+// reconcileProgress is what the reconcile loop keeps between passes.
+type reconcileProgress struct {
+	last         instance.Worklist // without its state and segments
+	nextPeriodic time.Time
+	nextFull     time.Time
+}
 
 // runReconcileLoop reconciles the server with the cluster state until it closes.
 func (s *Server) runReconcileLoop() {
@@ -22,13 +42,20 @@ func (s *Server) runReconcileLoop() {
 	tick := time.NewTicker(reconcileInterval)
 	defer tick.Stop()
 	for {
-		st := s.env.View.State()
+		if now := time.Now(); !now.Before(s.progress.nextFull) {
+			s.progress.nextFull = now.Add(fullPassInterval)
+			s.env.Unsettled.MarkAll()
+		}
+		list := s.env.Unsettled.List()
+		st := list.State
 		if st.Synced {
-			if err := cmp.Or(s.persistClusterID(st), s.checkEncryption(st)); err != nil {
+			if err := cmp.Or(s.persistClusterID(list), s.checkEncryption(st)); err != nil {
 				s.env.Health.Set("data folder", err.Error())
 			} else {
 				s.env.Health.Set("data folder", "ok")
-				s.reconcile(st)
+				if excess := s.reconcile(list) - unpacedSegments; excess > 0 {
+					retry.Sleep(s.env.Ctx, time.Duration(excess)*pausePerSegment)
+				}
 			}
 		}
 		if !s.awaitWork(st, changed, tick.C) {
@@ -59,102 +86,158 @@ func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick 
 }
 
 // reconcile starts what the cluster state assigns to this server and drops what it does not. Slow
-// work runs in background tasks.
-func (s *Server) reconcile(st *clusterview.State) {
+// work runs in background tasks. It returns the number of segments that remain unsettled.
+func (s *Server) reconcile(list instance.Worklist) (unsettled int) {
+	st := list.State
 	// Remove leftover files first, before this pass writes any new ones.
 	s.sealed.Sweep(st)
-	s.sealed.ReportMappings()
 	s.reportDiscarded()
 	for _, t := range st.Tables {
-		if t.Def == nil {
-			// The table's definition is invalid, which Health reports. Leave its segments as they
-			// are.
-			continue
-		}
-		s.consumers.EnsureTable(t)
-		for _, seg := range t.Segments {
-			if s.env.Assigned(seg) {
-				s.ensureSegment(t, seg)
-			}
+		if t.Def != nil {
+			s.consumers.EnsureTable(t)
 		}
 	}
 	s.consumers.StopDroppedTables(st)
-	s.dropUnassigned(st)
+	settled, changed := s.reconcileSegments(list)
 	s.sealed.RemoveDeleted(st)
-	s.sealed.EvictDecrypted(st)
-	s.temporals.Sweep(st, s.segments.All())
-	s.keys.AccountMemory()
+	// Work that visits every index or open segment runs about once a second, however many passes there are.
+	periodic := !time.Now().Before(s.progress.nextPeriodic)
+	if periodic {
+		s.progress.nextPeriodic = time.Now().Add(reconcileInterval / 2)
+		s.segments.Trim()
+		s.sealed.EvictDecrypted(st)
+		s.keys.AccountMemory()
+	}
+	s.temporals.Sweep(st, s.segments.HasPartition)
 	s.consumers.SealLargest()
-	s.keys.Reconcile(st)
-	s.reconcileServing(st)
-	s.finishStartup(st)
+	s.keys.Reconcile(st, changed, periodic)
+	s.reconcileServing(list)
+	s.finishStartup(list)
 	s.wipe(st)
+	// Heartbeats no longer look at a settled segment, so have its final report sent.
+	s.reports.invalidate(settled...)
+	unsettled = s.env.Unsettled.Settle(list, settled)
+	list.State, list.Segments = nil, nil
+	s.progress.last = list
+	return unsettled
 }
 
-// ensureSegment starts the next step toward a segment's desired state.
-func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment) {
-	h := s.segments.Get(seg.Name)
-	if h == nil && instance.TableLocked(t) {
-		return
-	}
-	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && h != nil && !h.IsSealed() {
-		if c := s.consumers.Consumer(seg.Name); c != nil {
-			c.NotifyEnded(seg)
+// reconcileSegments starts the next step of each unsettled segment. It returns those that have
+// settled, and the partitions whose sealed segments may have changed.
+func (s *Server) reconcileSegments(list instance.Worklist) (settled []instance.SegmentID, changed map[instance.PartitionID]bool) {
+	// Tasks start in this order, and the segments of partial upserts must be rebuilt oldest first.
+	slices.SortFunc(list.Segments, func(a, b instance.WorkItem) int { return cmp.Compare(a.Name, b.Name) })
+	changed = map[instance.PartitionID]bool{}
+	for _, item := range list.Segments {
+		t := list.State.Tables[item.Table]
+		seg, h := t.Segment(item.Name), s.segments.Get(item.Name)
+		if item.MarkedSince(s.progress.last) || seg.GetStatus() != pb.SegmentStatus_SEGMENT_CONSUMING {
+			changed[item.PartitionID] = true
 		}
-		return
+		if h != nil && seg != nil {
+			h.SeenInState = true
+		}
+		switch assigned := seg != nil && s.env.Assigned(seg); {
+		case !assigned && h == nil:
+			settled = append(settled, item.SegmentID)
+		case !assigned:
+			s.dropUnassigned(list.State, seg, h)
+		case t.Def == nil:
+			// The table's definition is invalid, which Health reports. Leave its segments as they are.
+		case s.ensureSegment(t, seg, h) && s.staysSettled(t, seg):
+			settled = append(settled, item.SegmentID)
+		}
 	}
-	if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+	return settled, changed
+}
+
+// assigned iterates over the unsettled segments that are assigned to this server, with their tables.
+func (s *Server) assigned(list instance.Worklist) iter.Seq2[*clusterview.Table, *pb.Segment] {
+	return func(yield func(*clusterview.Table, *pb.Segment) bool) {
+		for _, item := range list.Segments {
+			t := list.State.Tables[item.Table]
+			if seg := t.Segment(item.Name); seg != nil && s.env.Assigned(seg) && !yield(t, seg) {
+				return
+			}
+		}
+	}
+}
+
+// ensureSegment starts the next step toward a segment's desired state. It reports whether the segment
+// is durable and has no step left. h is nil if the segment is not loaded.
+func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) (done bool) {
+	if h != nil {
+		h.HandedOver.Store(false)
+	}
+	switch consuming := seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING; {
+	case h == nil && instance.TableLocked(t):
+		return false
+	case consuming:
 		if h == nil {
 			s.consumers.StartConsumer(t, seg)
 		}
-		return
-	}
-	if h == nil && s.consumers.Consumer(seg.Name) != nil {
-		return // wait for the segment's old consumer to exit, because it still owns the journal
-	}
-	if work := s.sealed.NextStep(t, seg, h); work != nil {
-		s.env.StartSegmentTask(seg, work)
-	} else if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.env.Tasks.Failed(seg.Name) {
-		// No work is pending, so any failed move to another storage tier is no longer wanted. Clear
-		// its error.
-		s.env.Tasks.ClearStep(seg.Name, metrics.StepTier)
-		// Another replica has uploaded the segment, so an earlier upload failure no longer matters.
-		if s.env.Tasks.ClearStep(seg.Name, metrics.StepUpload) {
-			s.env.RecordDeepStoreResult(s.env.Ctx, nil)
+		return false
+	case h != nil && !h.IsSealed():
+		if c := s.consumers.Consumer(seg.Name); c != nil {
+			c.NotifyEnded(seg)
 		}
+		return false
+	case h == nil && s.consumers.Consumer(seg.Name) != nil:
+		return false // wait for the segment's old consumer to exit, because it still owns the journal
+	case s.env.Tasks.Busy(seg.Name) || s.segments.Get(seg.Name) != h:
+		return false // a task is running, or has ended since h was looked up and asks for another pass
 	}
+	if step, work := s.sealed.NextStep(t, seg, h); work != nil {
+		s.env.StartSegmentTask(step, seg, work)
+		return false
+	}
+	if h == nil || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+		return false
+	}
+	h.Durable.Store(true)
+	// No work is pending, so any failed move to another storage tier is no longer wanted. Clear its error.
+	s.env.Tasks.ClearStep(seg.Name, metrics.StepTier)
+	// Another replica has uploaded the segment, so an earlier upload failure no longer matters.
+	if s.env.Tasks.ClearStep(seg.Name, metrics.StepUpload) {
+		s.env.RecordDeepStoreResult(s.env.Ctx, nil)
+	}
+	return !s.env.Tasks.Failed(seg.Name)
 }
 
-// dropUnassigned drops the segments that are no longer assigned to this server. A possible last
-// copy stays until another server or the deep store has the segment.
-func (s *Server) dropUnassigned(st *clusterview.State) {
-	for _, h := range s.segments.All() {
-		seg := st.Segment(h.TableID, h.Name)
-		h.SeenInState = h.SeenInState || seg != nil
-		if seg != nil && s.env.Assigned(seg) {
-			h.HandedOver.Store(false)
-			continue
-		}
-		if s.env.Tasks.Busy(h.Name) || s.aheadOfView(st, h) {
-			continue
-		}
-		if seg != nil && !s.mayDrop(st.Tables[h.TableID], seg, h) {
-			continue
-		}
-		s.consumers.StopConsumer(h.Name)
-		if st.Tables[h.TableID] == nil {
-			s.env.Metrics.DeleteTable(h.Table)
-		}
-		r := h.RemoteForm()
-		s.segments.Remove(h.Name)
-		s.env.Tasks.Clear(h.Name)
-		s.env.StartTask(h.Name, func(ctx context.Context) error {
-			if r != nil {
-				s.cache.Evict(r.Object())
-			}
-			return s.sealed.RemoveFile(h.TableID, h.Name)
-		})
+// staysSettled reports whether a durable segment without a next step needs no attention before the
+// next full pass, unless it changes: brokers know that this server serves it, and it is not about to age
+// into another tier.
+func (s *Server) staysSettled(t *clusterview.Table, seg *pb.Segment) bool {
+	_, good := s.canServe(seg)
+	began, ends := s.progress.nextFull.Add(-fullPassInterval), s.progress.nextFull
+	if clusterstate.TierOf(t.Def, seg, began.UnixMicro()) != clusterstate.TierOf(t.Def, seg, ends.UnixMicro()) {
+		return false
 	}
+	return good && s.env.Serves(seg)
+}
+
+// dropUnassigned drops a segment that is no longer assigned to this server. seg is nil if it has been
+// deleted. A possible last copy stays until another server or the deep store has the segment.
+func (s *Server) dropUnassigned(st *clusterview.State, seg *pb.Segment, h *segstore.Handle) {
+	if s.env.Tasks.Busy(h.Name) || s.aheadOfView(st, h) {
+		return
+	}
+	if seg != nil && !s.mayDrop(st.Tables[h.TableID], seg, h) {
+		return
+	}
+	s.consumers.StopConsumer(h.Name)
+	if st.Tables[h.TableID] == nil {
+		s.env.Metrics.DeleteTable(h.Table)
+	}
+	object := h.RemoteObject()
+	s.segments.Remove(h.Name)
+	s.env.Tasks.Clear(h.Name)
+	s.env.QueueTask(metrics.StepDelete, h.Name, func(context.Context) error {
+		if object != nil {
+			s.cache.Evict(object)
+		}
+		return s.sealed.RemoveFile(h.TableID, h.Name)
+	})
 }
 
 // mayDrop reports whether the local copy of an unassigned segment can be dropped safely. If not, it
@@ -165,9 +248,9 @@ func (s *Server) mayDrop(t *clusterview.Table, seg *pb.Segment, h *segstore.Hand
 	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE || h.HandedOver.Load():
 		return true
 	case len(seg.Serving) > 0:
-		s.env.StartSegmentTask(seg, func(ctx context.Context) error { return s.sealed.EnsureOtherCopy(ctx, t, seg, h) })
+		s.env.StartSegmentTask(metrics.StepLeave, seg, func(ctx context.Context) error { return s.sealed.EnsureOtherCopy(ctx, t, seg, h) })
 	case committed:
-		s.env.StartSegmentTask(seg, func(ctx context.Context) error { return s.sealed.Upload(ctx, t, seg) })
+		s.env.StartSegmentTask(metrics.StepUpload, seg, func(ctx context.Context) error { return s.sealed.Upload(ctx, t, seg) })
 	default:
 		// No replica serves the segment yet, so this may be the only copy.
 	}

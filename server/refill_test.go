@@ -402,7 +402,7 @@ func TestMonotonicReadsAfterRestartBeforeRefill(t *testing.T) {
 		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 150)
 		c.awaitEvents(150)
-		st := c.srv.View().State()
+		list := c.srv.env.Unsettled.List()
 		c.srv.Close()
 		mustRemove(t, c.data)
 		c.stream.Fail(errors.New("stream is unreachable"))
@@ -410,7 +410,7 @@ func TestMonotonicReadsAfterRestartBeforeRefill(t *testing.T) {
 		release := c.link.lag.hold(t)
 		c.start()
 		synctest.Wait()
-		if err := c.srv.persistClusterID(st); err != nil { // the first step of the reconcile loop
+		if err := c.srv.persistClusterID(list); err != nil { // the first step of the reconcile loop
 			t.Fatal(err)
 		}
 		time.AfterFunc(time.Second, release)

@@ -12,20 +12,31 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
+
+// metadata returns the metadata of a segment, which is empty if it has been dropped.
+func (c *cluster) metadata(h *segstore.Handle) *segment.Metadata {
+	seg, err := c.srv.segments.Open(c.t.Context(), h, nil)
+	if err != nil {
+		return &segment.Metadata{}
+	}
+	defer seg.Release()
+	return seg.Metadata()
+}
 
 // indexed returns the number of sealed segments, and how many of them have exactly the named
 // indexes on the column "user".
 func (c *cluster) indexed(names ...string) (sealed, with int) {
 	slices.Sort(names)
 	for _, h := range c.srv.segments.All() {
-		info := h.Info()
-		if !info.Sealed {
+		if !h.HasFile() {
 			continue
 		}
 		sealed++
-		for _, col := range info.Meta.Columns {
+		for _, col := range c.metadata(h).Columns {
 			got := slices.Clone(col.Indexes)
 			slices.Sort(got)
 			if col.Name == "user" && slices.Equal(got, names) {
@@ -92,7 +103,7 @@ func TestIndexesOfALiveTable(t *testing.T) {
 		if err := c.srv.sealed.CheckFile(seg); err != nil {
 			t.Errorf("committed file of %s: %v", seg.Name, err)
 		}
-		if sum := c.srv.segments.Get(seg.Name).Info().Meta.RowSum; sum != seg.RowSum {
+		if sum := c.metadata(c.srv.segments.Get(seg.Name)).RowSum; sum != seg.RowSum {
 			t.Errorf("segment %s has the row sum %x, want %x", seg.Name, sum, seg.RowSum)
 		}
 	}
@@ -184,7 +195,7 @@ func testStarTreeOfALiveTable(t *testing.T) {
 // starTrees counts the segments that serve with a star-tree.
 func (c *cluster) starTrees() (n int) {
 	for _, h := range c.srv.segments.All() {
-		if seg, ok := h.Acquire(); ok {
+		if seg, err := c.srv.segments.Open(c.t.Context(), h, nil); err == nil {
 			if file, ok := seg.(*immutable.Segment); ok && len(file.StarTrees()) == 1 {
 				n++
 			}

@@ -47,9 +47,7 @@ func consumeAll(b *testing.B, servers, rows, segments int) time.Duration {
 				if seg := c.srv.env.View.State().Segment(h.TableID, h.Name); h.HasFile() && seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
 					files++
 				}
-				if m := h.Info().Meta; m != nil {
-					read += int(m.NumDocs)
-				}
+				read += int(h.Info().Rows)
 			}
 			if files < segments || read < rows*(segments+1) {
 				return false

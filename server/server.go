@@ -70,7 +70,7 @@ type Server struct {
 	peerSlots chan struct{} // limits concurrent copies to other servers
 	serving   servingReporter
 	dir       dirIdentity
-	deltas    heartbeatDeltas // delta-encodes heartbeats; owned by the heartbeat loop
+	reports   segmentReports
 	// keySamples holds the latest samples of the primary-key indexes, for heartbeats.
 	keySamples atomic.Pointer[[]*pb.KeySample]
 	// wiped is the number of the last wipe job (erasure of purged rows from disk) that this server
@@ -81,6 +81,7 @@ type Server struct {
 
 	// The fields below are owned by Start and then by the reconcile loop.
 	clusterID string
+	progress  reconcileProgress
 	// nothingDiscarded is true once the directory for files discarded after a quorum loss was found
 	// empty, so that it is not listed again. See quorum_loss_rollback.go.
 	nothingDiscarded bool
@@ -132,9 +133,11 @@ func New(cfg Config) (*Server, error) {
 		LeaveStream: cfg.LeaveStream,
 	})
 	s.sealed = lifecycle.New(env, s.segments, s.peers, s.keys, s.consumers, s.cache, lifecycle.Config{
-		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes, Mappings: cfg.Mappings,
+		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes,
 		ScrubInterval: cfg.ScrubInterval, ScrubBytes: cfg.ScrubBytes,
 	})
+	s.segments.Limits = segstore.OpenLimits{Bytes: cfg.OpenSegmentBytes, Mappings: cfg.Mappings}
+	s.segments.Opener, s.segments.OnChange = s.sealed.OpenClosed, env.Unsettled.Mark
 	engine := exec.New(cfg.engine(scheduler))
 	s.temporals = visibility.NewTemporalCache(env.Log, cfg.temporalBytes(), arenaDir)
 	s.fragments = executor.New(env, s.segments, s.peers, s.writes, s.consumers, s.sealed, executor.Config{

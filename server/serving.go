@@ -27,8 +27,8 @@ const (
 )
 
 // servingReporter holds the state for reporting to the controllers which segment replicas this
-// server can serve. Brokers route queries only to reported replicas. Each reconcile pass compares
-// the cluster state with the local segments, so a lost report is simply sent again.
+// server can serve. Brokers route queries only to reported replicas. A segment stays unsettled
+// until the cluster state lists it, so a lost report is simply sent again.
 type servingReporter struct {
 	busy atomic.Bool // a request is in flight
 	// leaving is true once shutdown has begun.
@@ -53,21 +53,20 @@ func (s *Server) canServe(seg *pb.Segment) (can, good bool) {
 // not report itself as serving before that, because a drain or a rebalance then drops the old one.
 func (s *Server) isOnDisk(seg *pb.Segment) bool {
 	h := s.segments.Get(seg.Name)
-	return h != nil && (h.HasFile() || h.RemoteForm() != nil || h.Saved.Load() && s.env.Disk.Err() == nil)
+	return h != nil && (h.HasFile() || h.RemoteObject() != nil || h.Saved.Load() && s.env.Disk.Err() == nil)
 }
 
 // reconcileServing reports changes in serving status asynchronously. Only the reconcile loop calls
 // it.
-func (s *Server) reconcileServing(st *clusterview.State) {
+func (s *Server) reconcileServing(list instance.Worklist) {
 	c := &s.serving
 	if c.busy.Load() || s.env.Draining.Load() {
 		return
 	}
-	on, off := s.servingChanges(st)
+	on, off := s.servingChanges(list)
 	if len(on)+len(off) == 0 || time.Now().Before(c.retryAt) {
 		return
 	}
-	on, off = on[:min(len(on), maxServingChanges)], off[:min(len(off), maxServingChanges)]
 	c.busy.Store(true)
 	safego.Daemon(&s.env.WG, func() {
 		defer s.env.RequestReconcile()
@@ -84,29 +83,24 @@ func (s *Server) reconcileServing(st *clusterview.State) {
 }
 
 // servingChanges returns the segments to report as serving (on) and as no longer serving (off).
-func (s *Server) servingChanges(st *clusterview.State) (on, off []string) {
+func (s *Server) servingChanges(list instance.Worklist) (on, off []string) {
 	c, now := &s.serving, time.Now()
 	unavailable := map[string]time.Time{}
-	for _, t := range st.Tables {
-		for _, seg := range t.Segments {
-			if !s.env.Assigned(seg) {
-				continue
+	for _, seg := range s.assigned(list) {
+		listed := s.env.Serves(seg)
+		switch can, good := s.canServe(seg); {
+		// During shutdown (leaving), do not report segments that were just handed over to other
+		// replicas.
+		case good && !listed && !c.leaving.Load() && s.isOnDisk(seg):
+			on = append(on, seg.Name)
+		case !can && listed && (!s.env.Starting.Load() || s.env.EmptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
+			since, known := c.unavailable[seg.Name]
+			if !known {
+				since = now
 			}
-			listed := s.env.Serves(seg)
-			switch can, good := s.canServe(seg); {
-			// During shutdown (leaving), do not report segments that were just handed over to other
-			// replicas.
-			case good && !listed && !c.leaving.Load() && s.isOnDisk(seg):
-				on = append(on, seg.Name)
-			case !can && listed && (!s.env.Starting.Load() || s.env.EmptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
-				since, known := c.unavailable[seg.Name]
-				if !known {
-					since = now
-				}
-				unavailable[seg.Name] = since
-				if now.Sub(since) > unavailableGrace {
-					off = append(off, seg.Name)
-				}
+			unavailable[seg.Name] = since
+			if now.Sub(since) > unavailableGrace {
+				off = append(off, seg.Name)
 			}
 		}
 	}
@@ -116,6 +110,17 @@ func (s *Server) servingChanges(st *clusterview.State) (on, off []string) {
 
 // reportServing sends serving changes and waits until the view reflects them.
 func (s *Server) reportServing(ctx context.Context, on, off []string) error {
+	for len(on)+len(off) > 0 {
+		n, m := min(len(on), maxServingChanges), min(len(off), maxServingChanges)
+		if err := s.sendServing(ctx, on[:n], off[:m]); err != nil {
+			return err
+		}
+		on, off = on[n:], off[m:]
+	}
+	return nil
+}
+
+func (s *Server) sendServing(ctx context.Context, on, off []string) error {
 	ctx, cancel := context.WithTimeout(ctx, instance.ViewLag)
 	defer cancel()
 	res, err := s.env.Controller.ServeSegments(ctx, &pb.ServeSegmentsRequest{
@@ -130,12 +135,12 @@ func (s *Server) reportServing(ctx context.Context, on, off []string) error {
 
 // finishStartup ends the starting phase, in which brokers prefer other replicas, once this server
 // serves what it served before. Only the reconcile loop calls it.
-func (s *Server) finishStartup(st *clusterview.State) {
+func (s *Server) finishStartup(list instance.Worklist) {
 	c := &s.serving
 	if !s.env.Starting.Load() {
 		return
 	}
-	sealed, consuming := s.pendingAtStartup(st)
+	sealed, consuming := s.pendingAtStartup(list)
 	switch {
 	case sealed > 0:
 		c.began = time.Time{}
@@ -154,21 +159,16 @@ func (s *Server) finishStartup(st *clusterview.State) {
 
 // pendingAtStartup counts the previously serving replicas that are not ready yet, except those that
 // failed to load.
-func (s *Server) pendingAtStartup(st *clusterview.State) (sealed, consuming int) {
-	for _, t := range st.Tables {
-		if t.Def == nil {
+func (s *Server) pendingAtStartup(list instance.Worklist) (sealed, consuming int) {
+	for t, seg := range s.assigned(list) {
+		_, good := s.canServe(seg)
+		if t.Def == nil || good || !slices.Contains(clusterstate.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
 			continue
 		}
-		for _, seg := range t.Segments {
-			_, good := s.canServe(seg)
-			if good || !slices.Contains(clusterstate.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
-				continue
-			}
-			if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-				consuming++
-			} else {
-				sealed++
-			}
+		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+			consuming++
+		} else {
+			sealed++
 		}
 	}
 	return sealed, consuming

@@ -53,6 +53,7 @@ func testServingStatusIsReported(t *testing.T) {
 		return slices.Contains(a.srv.View().State().Segment(sealed.TableID, sealed.Name).Serving, b.id)
 	}
 	sealed.Behind.Store(true)
+	b.srv.env.Unsettled.Mark(sealed.SegmentID())
 	eventually(t, "the replica stops serving", func() bool { return !serving() })
 	sealed.Behind.Store(false)
 	eventually(t, "the replica serves again", serving)

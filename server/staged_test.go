@@ -23,7 +23,8 @@ func TestLostTaskOutputIsNotRebuilt(t *testing.T) {
 	output.Name, output.Staged, output.Serving = "merged", true, nil
 	output.Uri = c.deep.URI("loads/events/7/merged-00000000.seg")
 
-	err := c.srv.sealed.NextStep(c.srv.View().State().Tables[output.TableId], output, nil)(t.Context())
+	_, load := c.srv.sealed.NextStep(c.srv.View().State().Tables[output.TableId], output, nil)
+	err := load(t.Context())
 	if !errors.Is(err, objstore.ErrNotFound) || instance.StepOf(err) != metrics.StepLoad {
 		t.Errorf("load returned %v, want the deep store's error", err)
 	}

@@ -15,7 +15,7 @@ import (
 func (s *Server) SystemTable(ctx context.Context, name string) (*column.Batch, error) {
 	switch name {
 	case clusterstate.SystemIngestionErrors:
-		return s.consumers.IngestionErrors(), nil
+		return s.consumers.IngestionErrors(ctx)
 	case clusterstate.SystemIngestionFields:
 		return s.consumers.IngestionFields(), nil
 	case clusterstate.SystemConsumers:

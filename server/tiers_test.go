@@ -17,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // tieredStore is a deep store that knows storage classes, and whose ranged reads can be stopped.
@@ -89,7 +88,7 @@ func (tc *tiered) awaitTier(remote bool) {
 		segs := tc.segments(pb.SegmentStatus_SEGMENT_DURABLE)
 		for _, seg := range segs {
 			h := tc.srv.segments.Get(seg.Name)
-			if _, err := os.Stat(tc.srv.env.SegmentPath(seg.TableId, seg.Name)); h == nil || (h.RemoteForm() != nil) != remote || (err != nil) != remote {
+			if _, err := os.Stat(tc.srv.env.SegmentPath(seg.TableId, seg.Name)); h == nil || (h.RemoteObject() != nil) != remote || (err != nil) != remote {
 				return false
 			}
 		}
@@ -247,34 +246,6 @@ func testFilesWaitForDiskSpace(t *testing.T) {
 	tc.awaitEvents(1000)
 }
 
-func TestFilesWaitForMappings(t *testing.T) { testutil.VirtualTime(t, testFilesWaitForMappings) }
-
-func testFilesWaitForMappings(t *testing.T) {
-	tc := newTiered(t)
-	tc.putTiers("")
-	tc.mappingsUsed.Store(90)
-	tc.restart()
-	eventually(t, "the reason why the files are not used", func() bool {
-		health, ready := tc.srv.Health()
-		return ready && strings.Contains(health["memory mappings"], "vm.max_map_count")
-	})
-	tc.awaitEvents(1000)
-	for _, seg := range tc.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
-		if tc.srv.segments.Get(seg.Name).HasFile() {
-			t.Errorf("segment %s is mapped", seg.Name)
-		}
-	}
-	// A new segment is mapped only until it is in the deep store.
-	tc.add(0, 1000, 200)
-	tc.awaitDurableRows(1200)
-	eventually(t, "the new segment is unmapped", func() bool {
-		return !slices.ContainsFunc(tc.srv.segments.All(), (*segstore.Handle).HasFile)
-	})
-	tc.mappingsUsed.Store(50)
-	tc.awaitTier(false)
-	tc.awaitEvents(1200)
-}
-
 func TestRemoteFailures(t *testing.T) { testutil.VirtualTime(t, testRemoteFailures) }
 
 func testRemoteFailures(t *testing.T) {
@@ -289,8 +260,8 @@ func testRemoteFailures(t *testing.T) {
 	tc.deep.failReads.Store(false)
 	tc.awaitTier(true)
 	for _, h := range tc.srv.segments.All() { // empty the cache, so that queries read the deep store
-		if r := h.RemoteForm(); r != nil {
-			tc.srv.cache.Evict(r.Object())
+		if object := h.RemoteObject(); object != nil {
+			tc.srv.cache.Evict(object)
 		}
 	}
 	fails := func(code, text string) {

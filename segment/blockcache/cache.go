@@ -311,6 +311,17 @@ func (c *Cache) Evict(o *Object) {
 	}
 }
 
+// Discard removes pieces from the memory tier, unless they are pinned. The disk tier keeps them.
+func (c *Cache) Discard(pieces []*Piece) {
+	c.mu.Lock()
+	defer c.unlock()
+	for _, p := range pieces {
+		if e := p.entry.Load(); e != nil && e.pins == 0 {
+			c.drop(e)
+		}
+	}
+}
+
 // CachedBytes returns the size of an object's data in memory and on disk.
 func (c *Cache) CachedBytes(o *Object) (memory, disk int64) {
 	c.mu.Lock()

@@ -12,9 +12,9 @@ import (
 )
 
 // Remote is a segment file in an object store. It holds the footer and the layout of the fetchable
-// pieces; each query reads it through its own View. It needs no cleanup and is safe for concurrent
-// use.
+// pieces; each query reads it through its own View. It is safe for concurrent use.
 type Remote struct {
+	cache    *blockcache.Cache
 	object   *blockcache.Object
 	size     uint64
 	footer   *format.Footer
@@ -47,7 +47,7 @@ func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remo
 		s.Cache().StoreTail(o, tail)
 	}
 	r := &Remote{
-		object: o, size: size, footer: f, byID: columnsByID(f), columns: make([]atomic.Pointer[columnPieces], len(f.Columns)),
+		cache: s.Cache(), object: o, size: size, footer: f, byID: columnsByID(f), columns: make([]atomic.Pointer[columnPieces], len(f.Columns)),
 		trees: make([]blockcache.Piece, len(f.StarTrees)), identity: new(segment.Identity),
 	}
 	for i := range f.StarTrees {
@@ -112,6 +112,27 @@ func (r *Remote) Retain() bool { return true }
 
 // Release implements segment.Segment.
 func (r *Remote) Release() {}
+
+// Uncache removes the pieces that r has read from the memory of the block cache. Call it when no further
+// query will use r: no other Remote can find those pieces, and they keep the footer alive. Running
+// queries are not affected.
+func (r *Remote) Uncache() {
+	var all []*blockcache.Piece
+	add := func(pieces []blockcache.Piece) {
+		for i := range pieces {
+			all = append(all, &pieces[i])
+		}
+	}
+	add(r.trees)
+	for i := range r.columns {
+		if p := r.columns[i].Load(); p != nil {
+			add(p.buffers)
+			add(p.stripes)
+			all = appendNonNil(all, p.list, p.head)
+		}
+	}
+	r.cache.Discard(all)
+}
 
 // columnPieces maps the buffers of one column to pieces, the byte ranges that the block cache
 // fetches and caches as a unit.

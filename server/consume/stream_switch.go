@@ -76,8 +76,8 @@ func (c *Consumer) lastSegmentOf(stream string) (last *pb.Segment) {
 	if t == nil || stream == "" {
 		return nil
 	}
-	for _, s := range t.Segments {
-		if s.Partition == c.seg.Partition && s.Stream == stream && len(s.EndOffset) > 0 && (last == nil || s.Sequence > last.Sequence) {
+	for s := range t.From(c.seg.Partition, 0) {
+		if s.Stream == stream && len(s.EndOffset) > 0 && (last == nil || s.Sequence > last.Sequence) {
 			last = s
 		}
 	}

@@ -113,6 +113,12 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	if err != nil {
 		return stats.Leaf{}, err
 	}
+	memory := s.cfg.Memory.OpenFor(f.User, ctx.Done(), f.MemoryLimit, end)
+	defer memory.Close()
+	if err := s.segments.OpenAcquired(ctx, segs, memory); err != nil {
+		segstore.ReleaseAll(segs)
+		return stats.Leaf{}, s.openFailure(ctx, f, err)
+	}
 	reportStart(f, positions, watermarks)
 	if len(f.UncommittedBlocks) > 0 {
 		own, err := s.uncommitted.Segments(ctx, f)
@@ -123,6 +129,7 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 		segs = append(segs, own...)
 	}
 	remote := s.sealed.ViewRemote(ctx, segs)
+	defer s.sealed.EndRemote(remote)
 	if s.sealed.DecryptionLimited() && f.Leaf != nil && f.Leaf.Table != nil {
 		defer s.sealed.ReserveDecrypted(ctx, f, segs)()
 	}
@@ -131,7 +138,7 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	defer s.env.RunningLeaves.Add(-1)
 	var st stats.Leaf
 	err = segment.Guard(func() (err error) {
-		st, err = s.runLeaf(ctx, end, f, segs, emit)
+		st, err = s.runLeaf(ctx, memory, f, segs, emit)
 		return err
 	})
 	st.MinConsumingFreshnessMillis, st.ReadWatermarks, st.Remote = s.consumers.Freshness(segs), watermarks, remote.Stats()
@@ -147,9 +154,24 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	return st, err
 }
 
+// openFailure converts an error from opening a fragment's closed segments to the error of the fragment.
+func (s *Service) openFailure(ctx context.Context, f *plan.Fragment, err error) error {
+	var known *sqlerr.Error
+	switch {
+	case ctx.Err() != nil:
+		return instance.CancellationError(ctx)
+	case errors.As(err, &known):
+		return err
+	}
+	if failure := s.sealed.RemoteFailure(ctx, f.Leaf.Table.ID, err); failure != nil {
+		return failure
+	}
+	return err
+}
+
 // runLeaf runs the leaf of a fragment over its segments.
 func (s *Service) runLeaf(
-	ctx context.Context, end context.CancelCauseFunc, f *plan.Fragment, segs []segment.Segment, emit func(*column.Batch) error,
+	ctx context.Context, memory *resource.Account, f *plan.Fragment, segs []segment.Segment, emit func(*column.Batch) error,
 ) (stats.Leaf, error) {
 	leaf, err := s.resolve(f)
 	if err != nil {
@@ -163,9 +185,7 @@ func (s *Service) runLeaf(
 	s.sealed.Hot.Record(leaf, time.Now())
 	s.env.QueriedPaths.Record(leaf.Table.ID, subcolumn.Paths(ctx, leaf), time.Now())
 	fctx := f.Context()
-	fctx.Context = ctx
-	fctx.Memory = s.cfg.Memory.OpenFor(f.User, ctx.Done(), f.MemoryLimit, end)
-	defer fctx.Memory.Close()
+	fctx.Context, fctx.Memory = ctx, memory
 	if err := buildJoinTables(fctx, leaf, f.BuildSides); err != nil {
 		return stats.Leaf{}, err
 	}

@@ -41,6 +41,8 @@ type Env struct {
 	Metrics *metrics.Metrics
 	Health  HealthBoard
 	Tasks   *TaskSet
+	// Unsettled holds the segments that the reconcile loop examines.
+	Unsettled *Unsettled
 	// QueriedPaths is written by queries and read by consumers.
 	QueriedPaths QueriedPaths
 
@@ -68,7 +70,7 @@ type Env struct {
 // NewEnv returns the environment of a starting server that runs until ctx is canceled.
 func NewEnv(ctx context.Context, cfg Config, m *metrics.Metrics) *Env {
 	e := &Env{
-		Config: cfg, Metrics: m, Tasks: newTaskSet(), Ctx: ctx, WaitForSegments: defaultWait,
+		Config: cfg, Metrics: m, Tasks: newTaskSet(), Unsettled: newUnsettled(cfg.View), Ctx: ctx, WaitForSegments: defaultWait,
 		ReconcileRequests: make(chan struct{}, 1), HeartbeatRequests: make(chan struct{}, 1),
 	}
 	e.Starting.Store(true)

@@ -18,9 +18,20 @@ import (
 // TaskSet allows one background task per name, usually a segment's, at a time. It remembers
 // failures for backoff and reporting. It is safe for concurrent use.
 type TaskSet struct {
-	mu sync.Mutex
-	m  map[string]*task
+	mu     sync.Mutex
+	m      map[string]*task
+	queues map[string]*taskQueue // by step
 }
+
+// taskQueue holds the tasks of one step that have begun but have no goroutine yet. A start, a dropped
+// table or a new index begins a task for every segment, and a goroutine for each would cost too much.
+type taskQueue struct {
+	workers int
+	waiting []func()
+}
+
+// maxWorkers limits the goroutines of each queue. Most of them wait for one of their step's few slots.
+const maxWorkers = 256
 
 // task is a running or failed task. Success removes it.
 type task struct {
@@ -30,7 +41,37 @@ type task struct {
 	err     error
 }
 
-func newTaskSet() *TaskSet { return &TaskSet{m: map[string]*task{}} }
+func newTaskSet() *TaskSet { return &TaskSet{m: map[string]*task{}, queues: map[string]*taskQueue{}} }
+
+// enqueue adds a task to the queue of a step, and reports whether the caller must start a worker.
+func (t *TaskSet) enqueue(step string, run func()) (startWorker bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	q := t.queues[step]
+	if q == nil {
+		q = &taskQueue{}
+		t.queues[step] = q
+	}
+	q.waiting = append(q.waiting, run)
+	if startWorker = q.workers < maxWorkers; startWorker {
+		q.workers++
+	}
+	return startWorker
+}
+
+// dequeue returns a worker's next task, or nil if the worker must end.
+func (t *TaskSet) dequeue(step string) func() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	q := t.queues[step]
+	if len(q.waiting) == 0 {
+		q.workers, q.waiting = q.workers-1, nil
+		return nil
+	}
+	run := q.waiting[0]
+	q.waiting[0], q.waiting = nil, q.waiting[1:]
+	return run
+}
 
 // Begin marks the named task as running. It returns false if that task is already running or is
 // backing off after a failure.
@@ -60,7 +101,9 @@ func (t *TaskSet) End(name string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err == nil {
-		delete(t.m, name)
+		if delete(t.m, name); len(t.m) == 0 {
+			t.m = map[string]*task{} // Failures would keep scanning the capacity of the old map
+		}
 		return
 	}
 	x := t.m[name]
@@ -157,29 +200,41 @@ func StepFailed(step string, err error) error {
 
 // StartTask runs f in the background, unless a task with that name is running or backing off.
 // Success triggers a reconcile pass.
-func (e *Env) StartTask(name string, f func(context.Context) error) {
-	if !e.Tasks.Begin(name) {
+func (e *Env) StartTask(name string, f func(context.Context) error) { e.QueueTask("", name, f) }
+
+// QueueTask is like StartTask, for work of which many tasks can be due at once. The task waits only
+// behind other tasks of the same step.
+func (e *Env) QueueTask(step, name string, f func(context.Context) error) {
+	if !e.Tasks.Begin(name) || !e.Tasks.enqueue(step, func() { e.runTask(name, f) }) {
 		return
 	}
-	work := func() error { return segment.Guard(func() error { return f(e.Ctx) }) }
-	safego.Go(&e.WG, work, func(err error) {
-		e.Tasks.End(name, err)
-		if e.Ctx.Err() != nil {
-			return
+	safego.Daemon(&e.WG, func() {
+		for run := e.Tasks.dequeue(step); run != nil; run = e.Tasks.dequeue(step) {
+			run()
 		}
-		if err != nil {
-			e.TaskFailed(name, err)
-			return
-		}
-		e.RequestReconcile()
 	})
 }
 
-// StartSegmentTask runs f in the background like StartTask, for work that is needed only while the
+func (e *Env) runTask(name string, f func(context.Context) error) {
+	err := safego.Call(func() error { return segment.Guard(func() error { return f(e.Ctx) }) })
+	e.Tasks.End(name, err)
+	switch {
+	case e.Ctx.Err() != nil:
+	case err != nil:
+		e.TaskFailed(name, err)
+	default:
+		e.RequestReconcile()
+	}
+}
+
+// StartSegmentTask runs f in the background like QueueTask, for work that is needed only while the
 // segment exists. DROP TABLE, TRUNCATE or a merge can delete the segment at any step, and the
 // segment can move to other servers. Errors with those causes do not count as failures.
-func (e *Env) StartSegmentTask(seg *pb.Segment, f func(context.Context) error) {
-	e.StartTask(seg.Name, func(ctx context.Context) error {
+func (e *Env) StartSegmentTask(step string, seg *pb.Segment, f func(context.Context) error) {
+	e.QueueTask(step, seg.Name, func(ctx context.Context) error {
+		if err := ctx.Err(); err != nil {
+			return err // the server has closed while the task was queued
+		}
 		err := f(ctx)
 		if err == nil || StepOf(err) == metrics.StepDelete {
 			return err

@@ -1,9 +1,13 @@
 package instance
 
 import (
+	"context"
 	"errors"
 	"io"
+	"strconv"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -46,6 +50,28 @@ func TestTaskBackoff(t *testing.T) {
 		ts.End("a", nil)
 		if len(ts.m) != 0 {
 			t.Error("a finished task is kept")
+		}
+	})
+}
+
+func TestManyTasksShareFewGoroutines(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		env := NewEnv(t.Context(), Config{}, metrics.New(nil))
+		var started atomic.Int64
+		proceed := make(chan struct{})
+		wait := func(context.Context) error { started.Add(1); <-proceed; return nil }
+		for i := range 3 * maxWorkers {
+			env.QueueTask(metrics.StepLoad, strconv.Itoa(i), wait)
+		}
+		env.QueueTask(metrics.StepBuild, "other step", wait)
+		synctest.Wait()
+		if n := started.Load(); n != maxWorkers+1 || !env.Tasks.Busy(strconv.Itoa(3*maxWorkers-1)) {
+			t.Errorf("%d tasks started, or a queued one does not count as busy", n)
+		}
+		close(proceed)
+		env.WG.Wait()
+		if n := started.Load(); n != 3*maxWorkers+1 {
+			t.Errorf("%d tasks ran", n)
 		}
 	})
 }

@@ -65,11 +65,11 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	if _, err := build.Segment(ctx, s.env.FS, path, src, cfg); err != nil {
 		return err
 	}
-	h.Overflows.Store(s.lacksMappings() && !t.Def.Model().Versioned())
 	file, err := immutable.Open(s.env.FS, path, immutable.Options{})
 	if err != nil {
 		return err
 	}
+	bytes := file.SizeBytes()
 	if !h.SetFile(file) {
 		file.Release()
 		return nil
@@ -82,7 +82,7 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	took := time.Since(start)
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepBuild).Observe(took.Seconds())
 	s.env.Meter.Add(t.Def, &pb.UsageCounts{IngestSeconds: (took - throttle.waited).Seconds()})
-	s.env.Log.Info("segment built", "table", t.Name, "segment", seg.Name, "rows", seg.Rows, "bytes", file.SizeBytes(), "took", took)
+	s.env.Log.Info("segment built", "table", t.Name, "segment", seg.Name, "rows", seg.Rows, "bytes", bytes, "took", took)
 	return nil
 }
 
@@ -100,17 +100,19 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 		h.MarkVerified(crc)
 		return nil
 	}
-	info := h.Info()
-	if info.Meta == nil {
-		return nil
+	file, ok := h.Acquire()
+	if !ok {
+		return nil // the segment has been dropped
 	}
+	defer file.Release()
+	meta := file.Metadata()
 	req := &pb.PublishSegmentRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, Segment: seg.Name, Crc: crc, Bytes: size,
-		RowSum: info.Meta.RowSum, HasTime: info.Meta.HasTime, MinTime: info.Meta.MinTime, MaxTime: info.Meta.MaxTime,
-		ColumnStats: segment.EncodeStats(info.Meta, s.partitions(t.Def, h)), TimeMicros: time.Now().UnixMicro(), LostCrc: lostCRC,
+		RowSum: meta.RowSum, HasTime: meta.HasTime, MinTime: meta.MinTime, MaxTime: meta.MaxTime,
+		ColumnStats: segment.EncodeStats(meta, s.partitions(t.Def, file)), TimeMicros: time.Now().UnixMicro(), LostCrc: lostCRC,
 	}
 	if seg.Rereads != "" {
-		req.Rows, req.Records, req.Rejected = uint64(info.Meta.NumDocs), info.Meta.Records, info.Meta.Rejected
+		req.Rows, req.Records, req.Rejected = uint64(meta.NumDocs), meta.Records, meta.Rejected
 	}
 	if _, err := s.env.Controller.PublishSegment(ctx, req); err != nil {
 		return instance.StepFailed(metrics.StepCommit, s.handlePublishError(seg, err))
@@ -148,18 +150,13 @@ func (s *Service) checksum(path string) (uint32, uint64, error) {
 
 // partitions returns the partitions that a built segment's values belong to, which brokers use for
 // pruning. A failure only makes pruning less effective.
-func (s *Service) partitions(t *schema.Table, h *segstore.Handle) map[uint32]*segment.Partitions {
+func (s *Service) partitions(t *schema.Table, seg segment.Segment) map[uint32]*segment.Partitions {
 	if t == nil {
 		return nil
 	}
-	seg, ok := h.Acquire()
-	if !ok {
-		return nil
-	}
-	defer seg.Release()
 	out, err := segment.PartitionsOf(seg, t)
 	if err != nil {
-		s.env.Log.Warn("could not determine segment partitions", "segment", h.Name, "err", err)
+		s.env.Log.Warn("could not determine segment partitions", "segment", seg.Metadata().Name, "err", err)
 	}
 	return out
 }

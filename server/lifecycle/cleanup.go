@@ -25,7 +25,18 @@ func (s *Service) RemoveFile(tableID uint32, name string) error {
 	if err := s.env.FS.Remove(s.env.SegmentPath(tableID, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return instance.StepFailed(metrics.StepDelete, err)
 	}
+	s.removeDirsIfDropped(s.env.View.State(), tableID)
 	return nil
+}
+
+// removeDirsIfDropped removes the directories of a table that no longer exists, once they are empty.
+func (s *Service) removeDirsIfDropped(st *clusterview.State, tableID uint32) {
+	if st.Tables[tableID] != nil {
+		return
+	}
+	for _, root := range []string{s.env.SegmentDir(), s.env.ConsumingDir()} {
+		s.env.FS.Remove(filepath.Join(root, strconv.Itoa(int(tableID)))) // the next sweep retries on failure
+	}
 }
 
 // deletionQueue holds deleted segments whose local files may still have to be removed. The
@@ -63,7 +74,9 @@ func (d *deletionQueue) add(seg *pb.Segment) {
 func (d *deletionQueue) drop(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.m, name)
+	if delete(d.m, name); len(d.m) == 0 {
+		d.m = nil // all would keep scanning its capacity
+	}
 }
 
 func (d *deletionQueue) all() []*pb.Segment {
@@ -115,6 +128,7 @@ func (s *Service) Sweep(st *clusterview.State) {
 		s.sweepSegmentFiles(st, first)
 		s.sweepJournals(st)
 		s.sweepCache(st)
+		s.layouts.sweep(st)
 	}
 }
 
@@ -141,6 +155,7 @@ func (s *Service) sweepSegmentFiles(st *clusterview.State, first bool) {
 				s.env.FS.Remove(path) // the next sweep retries on failure
 			}
 		}
+		s.removeDirsIfDropped(st, uint32(id))
 	}
 }
 
@@ -203,6 +218,7 @@ func (s *Service) sweepJournals(st *clusterview.State) {
 				s.env.RemoveJournal(uint32(id), name) // the next sweep retries on failure
 			}
 		}
+		s.removeDirsIfDropped(st, uint32(id))
 	}
 }
 

@@ -26,9 +26,6 @@ import (
 //     segment. A large scan therefore evicts no decrypted columns.
 //   - When memory runs low, idle segments are reopened, which frees their decrypted columns.
 
-// decryptedIdle is how long a segment must be unused to count as idle.
-const decryptedIdle = time.Minute
-
 // decryptedMemory accounts for the memory of decrypted columns.
 type decryptedMemory struct {
 	// limited is true if the local files would exceed the memory limit if fully decrypted. Otherwise,
@@ -60,14 +57,13 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 	var reserved int64
 	var viewed []segment.Segment
 	var session *blockcache.Session
-	d, now, t := &s.decrypted, time.Now().Unix(), s.env.View.State().Tables[f.Leaf.Table.ID]
+	d, t := &s.decrypted, s.env.View.State().Tables[f.Leaf.Table.ID]
 	for i, seg := range segs {
 		file, ok := seg.(*immutable.Segment)
 		h := s.segments.Get(seg.Metadata().Name)
 		if !ok || !file.Sparse() || h == nil || t == nil || t.Def == nil {
 			continue
 		}
-		h.Encrypted.Used.Store(now)
 		var need int64
 		for c := range f.Leaf.Cols {
 			need += file.MissingBytes(f.Leaf.Cols[c].ID)
@@ -89,6 +85,11 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 		}
 	}
 	return func() {
+		for _, file := range viewed {
+			if h := s.segments.Get(file.Metadata().Name); h != nil && !h.KeepsOpen(file) {
+				h.Encrypted.DropCachedReader()
+			}
+		}
 		segstore.ReleaseAll(viewed)
 		d.held.Add(reserved)
 		d.reserved.Add(-reserved)
@@ -106,14 +107,14 @@ func (s *Service) EvictDecrypted(st *clusterview.State) {
 		held, used int64
 	}
 	var uses []use
-	var held, size int64
-	for _, h := range s.segments.All() {
-		if n, total, ok := h.DecryptedSize(); ok {
-			uses = append(uses, use{h, n, h.Encrypted.Used.Load()})
-			held, size = held+n, size+total
+	var held int64
+	for _, h := range s.segments.Opened() {
+		if n, ok := h.DecryptedSize(); ok {
+			uses = append(uses, use{h, n, h.LastUsed()})
+			held += n
 		}
 	}
-	limit, idle := s.cfg.DecryptedBytes, time.Now().Add(-decryptedIdle).Unix()
+	size, limit, idle := s.segments.FileBytes(), s.cfg.DecryptedBytes, time.Now().Add(-segstore.IdleTime).Unix()
 	s.decrypted.held.Store(held)
 	s.decrypted.limited.Store(size > limit)
 	if size <= limit || held <= limit/8*7 {

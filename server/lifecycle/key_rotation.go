@@ -17,6 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
+// stepKeyCheck names the task queue of reencrypt.
+const stepKeyCheck = "key check"
+
 func (s *Service) keyOf(t *clusterview.Table) string {
 	return cmp.Or(t.Def.Config.Encryption.Key, s.cfg.Keys.ClusterKey())
 }
@@ -82,15 +85,14 @@ func (s *Service) rewriteFile(path string, seg *pb.Segment) error {
 // reopen serves a segment from a new mapping of its file. The last query that uses the old mapping
 // releases it.
 func (s *Service) reopen(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
-	file, err := s.openLocal(seg)
+	file, err := s.openFile(t, seg)
 	if err != nil {
 		return err
 	}
-	file = s.preferDerived(t, seg, file)
 	h.Encrypted.Opened.Store(file.Held())
 	if !h.ReplaceFile(file) {
 		file.Release()
 	}
-	h.InvalidateLayout()
+	s.env.Unsettled.Mark(h.SegmentID()) // the new file may have another layout
 	return nil
 }

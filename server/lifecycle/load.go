@@ -12,8 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
@@ -132,6 +134,60 @@ func (s *Service) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
 		return nil, err
 	}
 	return file, nil
+}
+
+// openFile opens the file to serve for a loaded segment: its reindexed copy or its committed file.
+func (s *Service) openFile(t *clusterview.Table, seg *pb.Segment) (*immutable.Segment, error) {
+	file, err := s.openLocal(seg)
+	if err != nil {
+		return nil, err
+	}
+	return s.preferDerived(t, seg, file), nil
+}
+
+// OpenClosed implements segstore.Opener. If the file is missing or corrupt, the segment is quarantined.
+func (s *Service) OpenClosed(ctx context.Context, h *segstore.Handle, mapped bool) (opened segment.Segment, err error) {
+	t := s.env.View.State().Tables[h.TableID]
+	seg := t.Segment(h.Name)
+	if seg == nil || t.Def == nil || isReplaced(h, seg) {
+		return nil, segstore.ErrNoRows
+	}
+	if object := h.RemoteObject(); object != nil {
+		if opened, err = s.openObject(ctx, seg, object); err != nil {
+			return nil, &blockcache.SourceError{Err: fmt.Errorf("segment %s: %w", seg.Name, err)}
+		}
+		return opened, nil
+	}
+	if mapped {
+		opened, err = s.openFile(t, seg)
+	} else {
+		opened, err = s.openObject(ctx, seg, s.fileObject(seg))
+	}
+	if err != nil {
+		return nil, s.quarantineIfLost(seg, sqlerr.New(sqlerr.IOError, "could not open segment %s: %w", seg.Name, err))
+	}
+	return opened, nil
+}
+
+// fileObject presents a segment's committed file to the block cache. Reading it holds neither a memory
+// mapping nor, between reads, a file descriptor.
+func (s *Service) fileObject(seg *pb.Segment) *blockcache.Object {
+	path := s.env.SegmentPath(seg.TableId, seg.Name)
+	read := func(_ context.Context, off int64, p []byte) error {
+		f, err := s.env.FS.Open(path)
+		if err == nil {
+			defer f.Close()
+			_, err = io.ReadFull(io.NewSectionReader(f, off, int64(len(p))), p)
+		}
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return segment.Corruptf("the file is truncated")
+		}
+		if err != nil { // the SQLSTATE makes the broker reroute, in case the segment was just deleted
+			return sqlerr.New(sqlerr.IOError, "could not read segment file: %w", err)
+		}
+		return nil
+	}
+	return &blockcache.Object{Name: seg.Name, Read: read, Local: true, Counters: new(blockcache.Counters)}
 }
 
 // checkIdentity verifies that the footer metadata m belongs to seg, after completing m from the

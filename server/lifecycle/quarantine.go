@@ -53,7 +53,7 @@ func (s *Service) quarantineFile(seg *pb.Segment, cause error) {
 // it, from another source if the committed file is damaged.
 func (s *Service) quarantine(name string, cause error) {
 	h := s.segments.Get(name)
-	if h == nil || h.RemoteForm() != nil {
+	if h == nil || h.RemoteObject() != nil {
 		return
 	}
 	if !h.HasFile() {
@@ -69,6 +69,14 @@ func (s *Service) quarantine(name string, cause error) {
 	s.segments.Remove(name)
 	s.removeDerived(seg.TableId, name)
 	s.env.RequestReconcile()
+}
+
+// quarantineIfLost quarantines a segment if err shows that its file is corrupt or missing. It returns err.
+func (s *Service) quarantineIfLost(seg *pb.Segment, err error) error {
+	if errors.Is(err, segment.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
+		s.quarantine(seg.Name, err)
+	}
+	return err
 }
 
 // QuarantineCorrupt quarantines the segments in segs that are corrupt. cause is the error from

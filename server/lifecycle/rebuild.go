@@ -70,6 +70,7 @@ func (s *Service) replay(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		return nil, err
 	}
 	h := s.newHandle(t, seg, segstore.StateBuilding)
+	h.Durable.Store(false) // the deep store does not have the file that will be built
 	h.Journal = j
 	h.Account(live.Bytes())
 	h.Seal(live.Snapshot(), "")
@@ -84,8 +85,13 @@ func (s *Service) replaceLostFile(ctx context.Context, t *clusterview.Table, seg
 	if err := s.build(ctx, t, seg, h); err != nil {
 		return instance.StepFailed(metrics.StepBuild, err)
 	}
+	file, ok := h.Acquire()
+	if !ok {
+		return instance.StepFailed(metrics.StepBuild, segstore.ErrNoRows)
+	}
+	defer file.Release()
 	var lostCRC *uint32
-	if h.Info().Meta.RowSum == seg.RowSum {
+	if file.Metadata().RowSum == seg.RowSum {
 		lostCRC = &seg.Crc
 	} else if inheritedFromDeletedRows(t, seg) {
 		s.env.Log.Warn("rebuilt rows lack the values that they had inherited from rows that have been deleted", "segment", seg.Name)

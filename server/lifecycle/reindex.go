@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
@@ -28,6 +30,58 @@ func (s *Service) derivedPath(tableID uint32, name string) string {
 
 // derivedSuffix is appended to a segment's path to name its reindexed file.
 const derivedSuffix = ".derived"
+
+// layoutCache remembers the layouts that tables ask for, because deriving one decodes a definition. It
+// is safe for concurrent use.
+type layoutCache struct {
+	mu      sync.Mutex
+	entries map[layoutKey]layoutEntry
+}
+
+type layoutKey struct{ table, schemaVersion uint32 }
+
+type layoutEntry struct {
+	def    *schema.Table // the current definition when the entry was made
+	layout string
+	known  bool
+}
+
+// desired returns the layout for a file of t: that of the file's own schema version with the current
+// index config. known is false if t has no such schema version.
+func (c *layoutCache) desired(t *clusterview.Table, schemaVersion uint32) (layout string, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	key := layoutKey{t.Def.ID, schemaVersion}
+	e := c.entries[key]
+	if e.def != t.Def {
+		e = layoutEntry{def: t.Def}
+		if def, err := t.At(schemaVersion); err == nil {
+			e.layout, e.known = def.Layout(), true
+		}
+		if c.entries == nil {
+			c.entries = map[layoutKey]layoutEntry{}
+		}
+		c.entries[key] = e
+	}
+	return e.layout, e.known
+}
+
+// isOutdated reports whether a file has another layout than t asks for. A file with an unknown schema
+// version cannot be reindexed, and is not outdated.
+func (c *layoutCache) isOutdated(t *clusterview.Table, stored segstore.Summary) bool {
+	layout, known := c.desired(t, stored.SchemaVersion)
+	return known && layout != stored.Layout
+}
+
+// sweep discards the entries of definitions that are no longer current.
+func (c *layoutCache) sweep(st *clusterview.State) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.entries, func(key layoutKey, e layoutEntry) bool {
+		t := st.Tables[key.table]
+		return t == nil || t.Def != e.def
+	})
+}
 
 // reindex swaps in a file with the configured layout. Running queries keep the old file.
 func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
@@ -56,12 +110,7 @@ func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 // config. It uses the committed file or an existing reindexed copy if either matches, and otherwise
 // builds a reindexed copy.
 func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) (*immutable.Segment, error) {
-	src, ok := h.Acquire()
-	if !ok {
-		return nil, errors.New("cannot reindex the segment: it is not loaded on this server")
-	}
-	defer src.Release()
-	def, err := segstore.DesiredLayout(t, src.Metadata())
+	def, err := t.At(h.Info().SchemaVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -72,27 +121,34 @@ func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		}
 		file.Release()
 	}
-	if file, err := s.openDerived(def, seg); err == nil {
+	if file, err := s.openDerived(def.Layout(), seg); err == nil {
 		return file, nil
 	}
+	src, ok := h.Acquire()
+	if !ok { // the segment is closed
+		if src, err = s.openFile(t, seg); err != nil {
+			return nil, s.quarantineIfLost(seg, err)
+		}
+	}
+	defer src.Release()
 	if _, err := build.Segment(ctx, s.env.FS, s.derivedPath(seg.TableId, seg.Name), src, build.Config{Table: def, StarTrees: startree.Compiler{}}); err != nil {
 		if errors.Is(err, segment.ErrCorrupt) {
 			s.quarantine(seg.Name, err)
 		}
 		return nil, err
 	}
-	return s.openDerived(def, seg)
+	return s.openDerived(def.Layout(), seg)
 }
 
 // openDerived opens a segment's derived file if its rows and layout match.
-func (s *Service) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Segment, error) {
+func (s *Service) openDerived(layout string, seg *pb.Segment) (*immutable.Segment, error) {
 	file, err := immutable.Open(s.env.FS, s.derivedPath(seg.TableId, seg.Name), immutable.Options{})
 	if err != nil {
 		return nil, err
 	}
 	m := file.Metadata()
 	clusterview.CompleteMetadata(m, seg)
-	if m.Name == seg.Name && uint64(m.NumDocs) == seg.Rows && (seg.RowSum == 0 || m.RowSum == seg.RowSum) && m.Layout == def.Layout() {
+	if m.Name == seg.Name && uint64(m.NumDocs) == seg.Rows && (seg.RowSum == 0 || m.RowSum == seg.RowSum) && m.Layout == layout {
 		return file, nil
 	}
 	file.Release()
@@ -102,11 +158,11 @@ func (s *Service) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Se
 // preferDerived returns the file to serve. If file has an outdated index layout and an up-to-date
 // reindexed copy exists, it releases file and returns that copy.
 func (s *Service) preferDerived(t *clusterview.Table, seg *pb.Segment, file *immutable.Segment) *immutable.Segment {
-	def, err := segstore.DesiredLayout(t, file.Metadata())
-	if err != nil || file.Metadata().Layout == def.Layout() {
+	layout, known := s.layouts.desired(t, file.Metadata().SchemaVersion)
+	if !known || file.Metadata().Layout == layout {
 		return file
 	}
-	derived, err := s.openDerived(def, seg)
+	derived, err := s.openDerived(layout, seg)
 	if err != nil {
 		return file // the reconcile loop will reindex it
 	}

@@ -60,6 +60,7 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 	if err != nil {
 		return nil, err
 	}
+	tableID := seg.TableId // read outlives this version of seg
 	read := func(ctx context.Context, off int64, p []byte) error {
 		err := s.env.DeepStore.GetRange(ctx, key, off, p)
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -68,15 +69,22 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 			ctx = context.WithoutCancel(ctx)
 		}
 		s.env.RecordDeepStoreResult(ctx, err)
-		if t := s.env.View.State().Tables[seg.TableId]; t != nil && t.Def != nil && err == nil {
+		if t := s.env.View.State().Tables[tableID]; t != nil && t.Def != nil && err == nil {
 			s.env.Meter.Add(t.Def, &pb.UsageCounts{StoreReads: 1, StoreReadBytes: uint64(len(p))})
 		}
 		return err
 	}
-	object := &blockcache.Object{Name: cacheName(seg), Read: read, Counters: &s.reads.of(seg.TableId).Counters}
+	return s.openObject(ctx, seg, &blockcache.Object{Name: cacheName(seg), Read: read, Counters: &s.reads.of(tableID).Counters})
+}
+
+// openObject reads the footer of object, which holds the file of seg.
+func (s *Service) openObject(ctx context.Context, seg *pb.Segment, object *blockcache.Object) (*immutable.Remote, error) {
 	r, err := immutable.OpenRemote(s.cache.Session(ctx), object, seg.Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", seg.Uri, err)
+		if !object.Local {
+			err = fmt.Errorf("%s: %w", seg.Uri, err)
+		}
+		return nil, err
 	}
 	if err := checkIdentity(r.Metadata(), seg); err != nil {
 		s.cache.Evict(object) // do not cache the mismatched data, because the object may be repaired later
@@ -89,20 +97,42 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 type RemoteQuery struct {
 	session  *blockcache.Session // nil if the fragment has no remote segment
 	segments int64
+	viewed   []*immutable.Remote
 }
 
-// ViewRemote replaces the remote segments in segs with views that read under ctx.
+// ViewRemote replaces the remote segments in segs with views that read under ctx. Call EndRemote after
+// releasing them.
 func (s *Service) ViewRemote(ctx context.Context, segs []segment.Segment) (q RemoteQuery) {
+	var local *blockcache.Session // for files that could not be mapped, whose reads are not remote
 	for i, seg := range segs {
-		if r, ok := seg.(*immutable.Remote); ok {
-			if q.session == nil {
-				q.session = s.cache.Session(ctx)
-			}
-			segs[i] = r.View(q.session)
-			q.segments++
+		r, ok := seg.(*immutable.Remote)
+		if !ok {
+			continue
 		}
+		q.viewed = append(q.viewed, r)
+		if r.Object().Local {
+			if local == nil {
+				local = s.cache.Session(ctx)
+			}
+			segs[i] = r.View(local)
+			continue
+		}
+		if q.session == nil {
+			q.session = s.cache.Session(ctx)
+		}
+		segs[i] = r.View(q.session)
+		q.segments++
 	}
 	return q
+}
+
+// EndRemote frees the cached data of the segments that were open only for the fragment.
+func (s *Service) EndRemote(q RemoteQuery) {
+	for _, r := range q.viewed {
+		if !s.segments.Get(r.Metadata().Name).KeepsOpen(r) {
+			r.Uncache()
+		}
+	}
 }
 
 // Used reports whether the fragment has any remote segment.
@@ -156,7 +186,7 @@ func (s *Service) sweepCache(st *clusterview.State) {
 			}
 			// Also keep segments that are read from the deep store because they do not fit on the
 			// local disk.
-			if h := s.segments.Get(seg.Name); t.Def == nil || clusterstate.IsRemote(t.Def, seg, now) || h == nil || h.RemoteForm() != nil {
+			if h := s.segments.Get(seg.Name); t.Def == nil || clusterstate.IsRemote(t.Def, seg, now) || h == nil || h.RemoteObject() != nil {
 				placed[cacheName(seg)] = true
 			}
 		}
@@ -188,9 +218,9 @@ func (s *Service) remoteTables() []*remoteTable {
 		return nil
 	}
 	for _, h := range s.segments.All() {
-		if r, t := h.RemoteForm(), byID[h.TableID]; r != nil && t != nil {
-			memory, disk := s.cache.CachedBytes(r.Object())
-			t.segments, t.bytes, t.memory, t.disk = t.segments+1, t.bytes+int64(r.SizeBytes()), t.memory+memory, t.disk+disk
+		if object, t := h.RemoteObject(), byID[h.TableID]; object != nil && t != nil {
+			memory, disk := s.cache.CachedBytes(object)
+			t.segments, t.bytes, t.memory, t.disk = t.segments+1, t.bytes+int64(h.Info().Bytes), t.memory+memory, t.disk+disk
 		}
 	}
 	out := make([]*remoteTable, 0, len(byID))

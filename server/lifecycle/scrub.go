@@ -212,7 +212,7 @@ func (sc *scrubber) check(ctx context.Context, t *scrubTarget) {
 	if now := s.env.View.State().Segment(t.seg.TableId, t.seg.Name); now == nil || !s.env.Assigned(now) || ctx.Err() != nil {
 		return // deleted or moved meanwhile
 	}
-	if h := s.segments.Get(t.seg.Name); t.location == placeFile && h != nil && h.RemoteForm() != nil {
+	if h := s.segments.Get(t.seg.Name); t.location == placeFile && h != nil && h.RemoteObject() != nil {
 		return // moved to a remote tier meanwhile
 	}
 	s.env.Metrics.ScrubDamaged.WithLabelValues(t.location).Inc()

@@ -3,7 +3,7 @@
 // remote segment has no local file and is read from the deep store through a block cache. A derived
 // file is a local copy of a segment, rebuilt with the table's current indexes.
 //
-// The reconcile loop calls NextStep for each segment and runs the result as a task. Every step is
+// The reconcile loop calls NextStep for each unsettled segment and runs the result as a task. Every step is
 // derived from the cluster state and the segment's handle, so a failed or interrupted step is
 // simply run again.
 //
@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/security/keyring"
@@ -24,6 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/peer"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -34,7 +36,6 @@ type Config struct {
 	Keys           *keyring.Ring
 	DecryptedBytes int64
 	DiskBytes      func(dir string) (used, total uint64)
-	Mappings       func() (used, limit int64)
 	ScrubInterval  time.Duration
 	ScrubBytes     int64
 }
@@ -72,6 +73,7 @@ type Service struct {
 	reads     remoteReads
 	decrypted decryptedMemory
 	deletions deletionQueue
+	layouts   layoutCache
 	started   time.Time
 	// suspects holds the names of quarantined segments, whose committed file must be verified
 	// before it is served again.
@@ -117,40 +119,40 @@ func (s *Service) newHandle(t *clusterview.Table, seg *pb.Segment, state string)
 	return h
 }
 
-// NextStep returns the next task for an ended segment, or nil. h is nil if the segment is not open
-// on this server.
-func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) func(context.Context) error {
+// NextStep returns the next task for an ended segment, or nil, with the step in whose queue it waits.
+// h is nil if the segment is not loaded on this server.
+func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) (step string, work func(context.Context) error) {
 	ended := seg.Status == pb.SegmentStatus_SEGMENT_ENDED
 	if h != nil && isReplaced(h, seg) {
-		return func(context.Context) error { s.closeReplaced(h); return nil }
+		return metrics.StepOpen, func(context.Context) error { s.closeReplaced(h); return nil }
 	}
-	remote := h != nil && h.RemoteForm() != nil
-	if remote || len(t.Def.Config.Placement.Tiers) > 0 && (h == nil || h.HasFile()) {
+	remote := h != nil && h.RemoteObject() != nil
+	if remote || h != nil && len(t.Def.Config.Placement.Tiers) > 0 && h.HasFile() {
 		if work := s.tierStep(t, seg, h); work != nil || remote {
-			return work
+			return metrics.StepTier, work
 		}
 	}
 	switch {
+	case h == nil && clusterstate.IsRemote(t.Def, seg, time.Now().UnixMicro()):
+		return metrics.StepOpen, func(ctx context.Context) error { return s.loadRemote(ctx, t, seg) }
 	case h == nil && ended && s.awaitsPeerBuild(seg):
-		return nil // another replica is building the file
+		return "", nil // another replica is building the file
 	case h == nil && ended:
-		return func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
+		return metrics.StepRebuild, func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
 	case h == nil:
-		return func(ctx context.Context) error { return s.load(ctx, t, seg) }
+		return metrics.StepLoad, func(ctx context.Context) error { return s.load(ctx, t, seg) }
 	case !h.HasFile():
-		return func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
+		return metrics.StepBuild, func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
 	case ended:
-		return func(ctx context.Context) error { return s.publish(ctx, t, seg, h, nil) }
+		return metrics.StepCommit, func(ctx context.Context) error { return s.publish(ctx, t, seg, h, nil) }
 	case seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.shouldUpload(seg):
-		return func(ctx context.Context) error { return s.Upload(ctx, t, seg) }
-	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && h.Overflows.Load() && s.lacksMappings():
-		return s.tierMove(t, seg, func(ctx context.Context) error { return s.toRemote(ctx, t, seg, h) })
+		return metrics.StepUpload, func(ctx context.Context) error { return s.Upload(ctx, t, seg) }
 	case s.needsKeyCheck(t, h):
-		return func(ctx context.Context) error { return s.reencrypt(ctx, t, seg, h) }
-	case h.NeedsReindex(t):
-		return func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
+		return stepKeyCheck, func(ctx context.Context) error { return s.reencrypt(ctx, t, seg, h) }
+	case s.layouts.isOutdated(t, h.Info().Summary):
+		return metrics.StepReindex, func(ctx context.Context) error { return s.reindex(ctx, t, seg, h) }
 	}
-	return nil
+	return "", nil
 }
 
 // peerBuildWait is how long a replica that lacks the rows of a fully consumed segment waits for

@@ -23,18 +23,14 @@ import (
 // atomically.
 
 // tierStep returns the task that moves a segment to its configured storage tier, or nil if none is
-// needed. h is nil if the segment is not open. Otherwise it must have a local file or be remote.
+// needed. h must have a local file or be remote.
 func (s *Service) tierStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) func(context.Context) error {
 	now := time.Now().UnixMicro()
 	remote := clusterstate.IsRemote(t.Def, seg, now)
 	switch {
-	case h == nil && remote:
-		return func(ctx context.Context) error { return s.loadRemote(ctx, t, seg) }
-	case h == nil:
-		return nil
 	case remote && h.HasFile():
 		return s.tierMove(t, seg, func(ctx context.Context) error { return s.toRemote(ctx, t, seg, h) })
-	case !remote && h.RemoteForm() != nil && !s.lacksMappings():
+	case !remote && h.RemoteObject() != nil:
 		return s.tierMove(t, seg, func(ctx context.Context) error { return s.toLocal(ctx, t, seg, h) })
 	}
 	tier := clusterstate.TierOf(t.Def, seg, now)
@@ -109,6 +105,7 @@ func (s *Service) serveRemote(ctx context.Context, t *clusterview.Table, seg *pb
 	}
 	h := s.newHandle(t, seg, segstore.StateLoading)
 	h.SetRemote(r)
+	h.Close() // until a query needs it
 	s.segments.Add(h)
 	if seg.Staged {
 		s.env.RequestHeartbeat() // a batch load cannot commit until a heartbeat reports the segment
@@ -134,6 +131,7 @@ func (s *Service) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Se
 	if err != nil || !h.SetRemote(r) {
 		return err
 	}
+	h.Close()
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepTier).Observe(time.Since(start).Seconds())
 	s.env.Log.Info("serving segment from the deep store", "table", t.Name, "segment", seg.Name, "took", time.Since(start))
 	return s.RemoveFile(seg.TableId, seg.Name)
@@ -141,10 +139,6 @@ func (s *Service) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Se
 
 // toLocal fetches the file of a segment that was read from the deep store.
 func (s *Service) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
-	if s.lacksMappings() { // other segments may have been mapped while this task was queued
-		return nil
-	}
-	h.Overflows.Store(false)
 	if err := s.checkDiskSpace(seg); err != nil {
 		return err
 	}
@@ -152,12 +146,12 @@ func (s *Service) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	if err != nil {
 		return err
 	}
-	r := h.RemoteForm()
+	object := h.RemoteObject()
 	if !h.SetFile(file) {
 		file.Release()
 		return nil
 	}
-	s.cache.Evict(r.Object())
+	s.cache.Evict(object)
 	s.env.Log.Info("serving segment from local file", "table", t.Name, "segment", seg.Name)
 	return nil
 }
@@ -176,33 +170,10 @@ func (s *Service) checkDiskSpace(seg *pb.Segment) error {
 	return nil
 }
 
-// lacksMappings reports whether the process is close to its limit on memory mappings. The remaining ones
-// are reserved for segments that cannot be read from the deep store, such as those of upsert tables.
-func (s *Service) lacksMappings() bool {
-	used, limit := s.cfg.Mappings()
-	return used >= limit-limit/8
-}
-
-// ReportMappings reports in the server's health whether it has run out of memory mappings.
-func (s *Service) ReportMappings() {
-	const component = "memory mappings"
-	if !s.lacksMappings() {
-		s.env.Health.Remove(component)
-		return
-	}
-	s.env.Health.Set(component, "the server has too many segments to map, so queries read further segments from the deep store; "+
-		"raise vm.max_map_count, merge small segments or add servers")
-}
-
 // overflows reports whether a segment should be read from the deep store because its file does not fit
-// on the local disk or cannot be mapped. This fallback is not available to upsert, dedup or temporal tables.
+// on the local disk. This fallback is not available to upsert, dedup or temporal tables.
 func (s *Service) overflows(t *clusterview.Table, seg *pb.Segment) bool {
-	switch {
-	case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || t.Def.Model().Versioned():
-		return false
-	case s.lacksMappings():
-		return true
-	case s.checkDiskSpace(seg) == nil:
+	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || t.Def.Model().Versioned() || s.checkDiskSpace(seg) == nil {
 		return false
 	}
 	_, err := s.env.FS.Stat(s.env.SegmentPath(seg.TableId, seg.Name))
@@ -236,13 +207,9 @@ func (s *Service) skipsChecksum(t *clusterview.Table, seg *pb.Segment) bool {
 // that is read from the deep store. Such segments are not reindexed, so an outdated layout is
 // reported as clusterstate.LayoutUnchanged, which keeps a table reload from waiting for the
 // segment.
-func (s *Service) ReportedLayout(info segstore.HandleInfo) string {
-	t := s.env.View.State().Tables[info.TableID]
-	if t == nil || t.Def == nil {
-		return info.Meta.Layout
-	}
-	if h := s.segments.Get(info.Name); h != nil && h.RemoteLayoutDiffers(t, info.Meta) {
+func (s *Service) ReportedLayout(t *clusterview.Table, stored segstore.Summary) string {
+	if t != nil && t.Def != nil && s.layouts.isOutdated(t, stored) {
 		return clusterstate.LayoutUnchanged
 	}
-	return info.Meta.Layout
+	return stored.Layout
 }

@@ -169,16 +169,24 @@ func (s *Service) SaveHotColumns(force bool) {
 }
 
 // warm opens a segment's hot columns and then clears its cold flag. Opening a column reads all of
-// it to verify the checksums.
+// it to verify the checksums. The segment is closed instead if it has none, or if there is no room.
 func (s *Service) warm(ctx context.Context, seg *pb.Segment, h *segstore.Handle) {
 	defer s.env.RequestReconcile()
 	defer h.Cold.Store(false)
 	s.fetchHotColumns(ctx, seg, time.Now())
+	hot := s.Hot.Of(h.TableID)
+	if len(hot) == 0 {
+		h.Close()
+		return
+	}
 	release, err := instance.AcquireSlot(ctx, s.warmSlots)
 	if err != nil {
 		return
 	}
 	defer release()
+	if !s.segments.HasSpareRoom() {
+		h.Close() // segments that cannot be closed are still warmed up
+	}
 	if s.env.Starting.Load() && time.Since(s.started) > warmStart {
 		return
 	}
@@ -188,7 +196,7 @@ func (s *Service) warm(ctx context.Context, seg *pb.Segment, h *segstore.Handle)
 	}
 	defer held.Release()
 	end := time.Now().Add(warmTime)
-	for _, id := range withSubColumns(held.Metadata(), s.Hot.Of(h.TableID)) {
+	for _, id := range withSubColumns(held.Metadata(), hot) {
 		if ctx.Err() != nil || time.Now().After(end) {
 			return
 		}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/privacy"
@@ -47,9 +46,6 @@ type Partition struct {
 	// is guarded by work.
 	begin  uint64
 	closed bool // Set.retain has closed the index; guarded by work
-	// seen is the table's cluster state when the partition's segments were last listed, so that the
-	// listing is repeated only after a change. The reconcile loop owns it.
-	seen *clusterview.Table
 
 	// mu guards the fields below. Lock order: Partition.work, the mutex of upsert.Index, mu.
 	mu    sync.Mutex
@@ -144,19 +140,20 @@ func upperPart(parts []keyPart, row uint64) int {
 	return i - 1
 }
 
+func (part *Partition) handles() []*segstore.Handle {
+	return part.owner.segments.OfPartition(instance.PartitionID{Table: part.id.table, Partition: part.id.partition})
+}
+
 // refreshParts lists the partition's local segments. It may run under the index's lock.
 func (part *Partition) refreshParts() {
 	var parts []keyPart
-	for _, h := range part.owner.segments.All() {
-		if h.TableID != part.id.table || h.Partition != part.id.partition {
-			continue
-		}
+	for _, h := range part.handles() {
 		if seg, ok := h.Acquire(); ok {
 			parts = append(parts, keyPart{seg.Metadata().FirstSeq, h})
 			seg.Release()
 		}
 	}
-	slices.SortStableFunc(parts, func(a, b keyPart) int { return cmp.Compare(a.first, b.first) })
+	slices.SortFunc(parts, func(a, b keyPart) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.h.Name, b.h.Name)) })
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	part.parts = parts
@@ -165,12 +162,7 @@ func (part *Partition) refreshParts() {
 // evictDropped evicts the index's cached data for segments that are no longer local.
 func (part *Partition) evictDropped() {
 	part.refreshParts()
-	part.mu.Lock()
-	x, parts := part.x, part.parts
-	part.mu.Unlock()
-	x.PruneMasks(func(name string) bool {
-		return slices.ContainsFunc(parts, func(p keyPart) bool { return p.h.Name == name })
-	})
+	part.Index().PruneMasks(func(name string) bool { return part.owner.segments.Get(name) != nil })
 }
 
 // CatchUp indexes the rows before end, stopping early at a segment that is not local yet. An error

@@ -13,7 +13,6 @@ package pkindex
 import (
 	"context"
 	"fmt"
-	"maps"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -55,17 +54,23 @@ type Set struct {
 	segments  *segstore.Set
 	onCorrupt func([]segment.Segment, error)
 	keySlots  chan struct{} // limits concurrent index tasks
-	crowded   bool          // the indexes use most of the memory limit; owned by the reconcile loop
 
-	mu    sync.Mutex
-	m     map[partitionID]*Partition
-	swept bool // stale checkpoints were removed; owned by the reconcile loop
+	// These fields are owned by the reconcile loop.
+	spans   map[partitionID]keySpan // of the partitions that have a segment assigned to this server
+	crowded bool                    // the indexes use most of the memory limit
+	swept   bool                    // stale checkpoints were removed
+
+	mu sync.Mutex
+	m  map[partitionID]*Partition
 }
 
 // NewSet returns an empty set of indexes over the segments in set. It calls onCorrupt, possibly
 // with a partition's work lock held, when reading a segment fails with segment.ErrCorrupt.
 func NewSet(env *instance.Env, set *segstore.Set, onCorrupt func([]segment.Segment, error)) *Set {
-	return &Set{MaxIndexLagRows: maxIndexLagRows, env: env, segments: set, onCorrupt: onCorrupt, keySlots: make(chan struct{}, resource.Cores())}
+	return &Set{
+		MaxIndexLagRows: maxIndexLagRows, env: env, segments: set, onCorrupt: onCorrupt,
+		keySlots: make(chan struct{}, resource.Cores()), spans: map[partitionID]keySpan{},
+	}
 }
 
 // Attach links a new handle to its partition's index and returns that index, or nil if table t has
@@ -114,32 +119,49 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 	return part
 }
 
-// Reconcile schedules the indexing of local sealed rows and closes the indexes of unassigned
+// Reconcile schedules the work of the indexes of the changed partitions, in which a segment has changed
+// or is not settled. If all is true, it also looks at every other index, and closes those of unassigned
 // partitions. Only the reconcile loop calls it.
-func (s *Set) Reconcile(st *clusterview.State) {
-	wanted := map[partitionID]*Partition{}
-	for _, t := range st.Tables {
-		if !t.Def.Model().HasKeyIndex() {
+func (s *Set) Reconcile(st *clusterview.State, changed map[instance.PartitionID]bool, all bool) {
+	for p := range changed {
+		id, t := partitionID{p.Table, p.Partition}, st.Tables[p.Table]
+		delete(s.spans, id)
+		if t == nil || !t.Def.Model().HasKeyIndex() {
 			continue
 		}
-		for partition, span := range s.spans(t) {
-			part := s.ForPartition(t.Def, partition)
-			if part == nil {
-				continue
-			}
-			wanted[part.id] = part
-			if part.setFirstRow(span.first); part.seen != t {
-				part.seen = t
-				part.evictDropped()
-			}
-			s.scheduleWork(st, part, span, purgedIndex(t, partition))
-			part.reconcileLateRows(t)
+		if span, here := s.span(t, id.partition); here {
+			s.spans[id] = span
+			s.ForPartition(t.Def, id.partition).evictDropped()
+			s.reconcilePartition(st, id, span)
 		}
+	}
+	if !all {
+		return
+	}
+	wanted := make(map[partitionID]*Partition, len(s.spans))
+	for id, span := range s.spans {
+		wanted[id] = s.reconcilePartition(st, id, span)
 	}
 	if gone := s.retain(wanted); st.Synced && (gone || !s.swept) {
 		s.swept = true
 		s.sweepCheckpoints(wanted)
 	}
+}
+
+func (s *Set) reconcilePartition(st *clusterview.State, id partitionID, span keySpan) *Partition {
+	t := st.Tables[id.table]
+	part := s.ForPartition(t.Def, id.partition)
+	part.setFirstRow(span.first)
+	if part.Index().Next() < span.end { // the index may have been reset, so that settled segments cannot be served
+		for seg := range t.From(id.partition, 0) {
+			if !part.Covers(seg) {
+				s.env.Unsettled.Mark(instance.IDOf(seg))
+			}
+		}
+	}
+	s.scheduleWork(st, part, span, purgedIndex(t, id.partition))
+	part.reconcileLateRows(t)
+	return part
 }
 
 // scheduleWork starts an index's next task, if any: replay, rebuild after a purge, or checkpoint.
@@ -163,7 +185,7 @@ func (s *Set) scheduleWork(st *clusterview.State, part *Partition, span keySpan,
 	default:
 		return
 	}
-	s.env.StartTask(fmt.Sprintf("keys of %s, partition %d", part.def.Name, part.id.partition), func(ctx context.Context) error {
+	s.env.QueueTask(metrics.StepPersist, fmt.Sprintf("keys of %s, partition %d", part.def.Name, part.id.partition), func(ctx context.Context) error {
 		release, err := instance.AcquireSlot(ctx, s.keySlots)
 		if err != nil {
 			return err
@@ -178,17 +200,16 @@ func (s *Set) scheduleWork(st *clusterview.State, part *Partition, span keySpan,
 // segment in the cluster.
 type keySpan struct{ first, end, exist uint64 }
 
-// spans returns, for each partition of t with a segment assigned to this server, the range of rows
-// that local sealed segments cover without a gap, starting at the partition's first row.
-func (s *Set) spans(t *clusterview.Table) map[uint32]keySpan {
-	all, here := map[uint32]keySpan{}, map[uint32]bool{}
-	for _, seg := range t.Sorted() {
+// span returns the range of a partition's rows that local sealed segments cover without a gap, starting
+// at its first row. here is true if one of its segments is assigned to this server.
+func (s *Set) span(t *clusterview.Table, partition uint32) (span keySpan, here bool) {
+	known := false
+	for seg := range t.From(partition, 0) {
 		if seg.Staged {
 			continue
 		}
-		span, known := all[seg.Partition]
 		if !known {
-			span = keySpan{seg.FirstSeq, seg.FirstSeq, seg.FirstSeq}
+			span, known = keySpan{seg.FirstSeq, seg.FirstSeq, seg.FirstSeq}, true
 		} else if seg.FirstSeq > span.exist && span.end == span.exist {
 			span.end = seg.FirstSeq // skip the gap left by a lost segment that an operator abandoned
 		}
@@ -198,10 +219,21 @@ func (s *Set) spans(t *clusterview.Table) map[uint32]keySpan {
 		if h := s.segments.Get(seg.Name); h != nil && h.IsSealed() && seg.FirstSeq <= span.end {
 			span.end = max(span.end, seg.FirstSeq+clusterstate.SeqCount(seg))
 		}
-		all[seg.Partition], here[seg.Partition] = span, here[seg.Partition] || s.env.Assigned(seg)
+		here = here || s.env.Assigned(seg)
 	}
-	maps.DeleteFunc(all, func(partition uint32, _ keySpan) bool { return !here[partition] })
-	return all
+	return span, here
+}
+
+// CountSuperseded updates the count of superseded rows of every indexed segment, and calls changed for
+// those whose count has changed. Only one goroutine may call it.
+func (s *Set) CountSuperseded(changed func(instance.SegmentID)) {
+	for _, part := range s.All() {
+		for _, h := range part.handles() {
+			if h.Keys != nil && h.CountSuperseded() {
+				changed(h.SegmentID())
+			}
+		}
+	}
 }
 
 // retain closes the idle, unpinned indexes that are not in wanted, and reports whether it did.

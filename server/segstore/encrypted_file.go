@@ -10,21 +10,21 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// DecryptedSize returns the decrypted and total bytes of the file. ok is false unless the segment
-// is served from an encrypted file.
-func (h *Handle) DecryptedSize() (held, total int64, ok bool) {
+// DecryptedSize returns the bytes of the file that are held decrypted. ok is false unless the
+// segment is served from an open, encrypted file.
+func (h *Handle) DecryptedSize() (held int64, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.file == nil || !h.file.Sparse() {
-		return 0, 0, false
+	file := h.stored.file
+	if file == nil || !file.Sparse() {
+		return 0, false
 	}
-	return h.file.Held(), int64(h.file.SizeBytes()), true
+	return file.Held(), true
 }
 
 // EncryptedFile is the state of a segment's encrypted file.
 type EncryptedFile struct {
-	Key  atomic.Pointer[string] // name of the key that the file is known to be encrypted with
-	Used atomic.Int64           // Unix time of the last query; updated only while memory is tight
+	Key atomic.Pointer[string] // name of the key that the file is known to be encrypted with
 	// Opened is the number of decrypted bytes held right after the file was last reopened.
 	// Reopening it again cannot free that memory.
 	Opened atomic.Int64
@@ -59,8 +59,22 @@ func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutab
 	// If the file is shared with another segment, its footer has that segment's name. Use the
 	// corrected metadata of the open file.
 	*pieces.Metadata() = *meta
-	e.source, e.cached = file, pieces
+	e.setCachedReader(file, pieces)
 	return pieces
+}
+
+// DropCachedReader discards the latest result of ViaBlockCache, and its cached data.
+func (e *EncryptedFile) DropCachedReader() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.setCachedReader(nil, nil)
+}
+
+func (e *EncryptedFile) setCachedReader(source *immutable.Segment, cached *immutable.Remote) {
+	if e.cached != nil {
+		e.cached.Uncache()
+	}
+	e.source, e.cached = source, cached
 }
 
 // isCachedReader reports whether seg is the latest result of ViaBlockCache.

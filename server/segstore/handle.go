@@ -7,12 +7,11 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/segment/upsert"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // Segment states, as reported in heartbeats.
@@ -25,7 +24,8 @@ const (
 )
 
 // Handle is one segment on this server, like Pinot's SegmentDataManager. The segment is consuming,
-// sealed in memory, a local file, or a remote object. It is safe for concurrent use.
+// sealed in memory, a local file, or a remote object. The last two can be closed (open_segments.go).
+// It is safe for concurrent use.
 //
 // INVARIANT: the last three forms have the same rows, and each change of form is atomic, so a query
 // may read whichever form it acquires.
@@ -34,7 +34,8 @@ type Handle struct {
 	Table     string
 	TableID   uint32
 	Partition uint32
-	memory    *Memory
+	set       *Set
+	versioned bool // see schema.Model.Versioned
 	// Behind is true while queries may have seen more rows than this replica has. The segment then
 	// counts as missing.
 	Behind atomic.Bool
@@ -47,9 +48,8 @@ type Handle struct {
 	// Saved and SaveFailed report the outcome of the latest journal write. Both are false until a
 	// new replica's first write.
 	Saved, SaveFailed atomic.Bool
-	// Overflows is true if the segment's file was built when memory mappings were scarce, so that it
-	// must be read from the deep store once it is there.
-	Overflows atomic.Bool
+	// Durable is true once the segment is known to be in the deep store.
+	Durable atomic.Bool
 	// HandedOver applies to a segment that is no longer assigned to this server. It is true once
 	// another server has confirmed that it has a copy.
 	HandedOver atomic.Bool
@@ -71,12 +71,12 @@ type Handle struct {
 	CRC       atomic.Uint32
 	Verified  atomic.Bool
 	Encrypted EncryptedFile
+	lastUsed  atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
 	live    *mutable.Segment
 	view    segment.Segment
-	file    *immutable.Segment
-	remote  *immutable.Remote
+	stored  storedForm
 	class   string // known storage class of the object
 	bytes   int64  // bytes currently charged to the memory budget
 	state   string
@@ -84,12 +84,6 @@ type Handle struct {
 	dropped bool
 	next    string  // name of the successor, or "" if unknown
 	masks   []*mask // cached views of the segment that hide its deleted rows
-	// layoutChecked is the table definition against which the segment's encodings and indexes were
-	// last checked.
-	layoutChecked *schema.Table
-	// otherLayout is true if the segment is remote and its encodings or indexes differ from those
-	// in layoutChecked.
-	otherLayout bool
 }
 
 // KeyIndex is the primary-key index of a segment's partition. Package pkindex implements it.
@@ -98,6 +92,11 @@ type KeyIndex interface {
 	Index() *upsert.Index
 	// Unpin is called once, when the handle is dropped. It must not acquire a lock.
 	Unpin()
+}
+
+// SegmentID returns the ID of the handle's segment.
+func (h *Handle) SegmentID() instance.SegmentID {
+	return instance.SegmentID{PartitionID: instance.PartitionID{Table: h.TableID, Partition: h.Partition}, Name: h.Name}
 }
 
 // SetConsuming gives a new handle its consuming segment. The handle must not be shared yet.
@@ -124,34 +123,44 @@ func (h *Handle) Account(bytes int64) {
 }
 
 func (h *Handle) setBytes(bytes int64) {
-	if h.dropped || h.file != nil {
+	if h.dropped || h.stored.local {
 		bytes = 0
 	}
-	h.memory.Held.Add(bytes - h.bytes)
+	h.set.Memory.Held.Add(bytes - h.bytes)
 	if h.view != nil {
-		h.memory.Pending.Add(bytes - h.bytes)
+		h.set.Memory.Pending.Add(bytes - h.bytes)
 	}
 	h.bytes = bytes
 }
 
-// Acquire returns the segment's current rows, or false if it has none. The caller must release
-// them.
+// Acquire returns the segment's current rows, or false if it has none or is closed (see Set.Open).
+// The caller must release them.
 func (h *Handle) Acquire() (segment.Segment, bool) {
-	seg, _, ok := h.retain()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	seg, _, ok := h.retainLocked()
 	return seg, ok
 }
 
-// retain is like Acquire, and also reports whether the segment is consuming.
-func (h *Handle) retain() (seg segment.Segment, live, ok bool) {
+// retainForQuery is like Acquire, but returns a closedSegment if the segment is closed. It also
+// reports whether the segment is consuming.
+func (h *Handle) retainForQuery() (seg segment.Segment, live, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if form := &h.stored; form.exists() && !form.isOpen() {
+		return &closedSegment{h, segment.Metadata{Name: h.Name, Partition: h.Partition, FirstSeq: form.FirstSeq, NumDocs: form.Rows}}, false, true
+	}
+	return h.retainLocked()
+}
+
+func (h *Handle) retainLocked() (seg segment.Segment, live, ok bool) {
 	switch {
 	case h.dropped:
 		return nil, false, false
-	case h.file != nil:
-		return h.file, false, h.file.Retain()
-	case h.remote != nil:
-		return h.remote, false, true
+	case h.stored.file != nil:
+		return h.stored.file, false, h.stored.file.Retain()
+	case h.stored.remote != nil:
+		return h.stored.remote, false, true
 	case h.view != nil:
 		return h.view, false, h.view.Retain()
 	case h.live != nil:
@@ -176,24 +185,7 @@ func (h *Handle) Seal(view segment.Segment, next string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.view, h.live, h.state, h.next = view, nil, StateBuilding, next
-	h.memory.Pending.Add(h.bytes)
-}
-
-// SetFile atomically replaces the in-memory or remote form with file. If the segment was dropped,
-// it returns false and the caller must release file.
-func (h *Handle) SetFile(file *immutable.Segment) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.dropped {
-		return false
-	}
-	h.setBytes(0)
-	if h.view != nil {
-		h.view.Release()
-	}
-	h.file, h.view, h.live, h.state, h.err, h.masks = file, nil, nil, StateOnline, nil, nil
-	h.remote, h.layoutChecked = nil, nil
-	return true
+	h.set.Memory.Pending.Add(h.bytes)
 }
 
 // MarkVerified records that the file has been read and has the committed checksum crc.
@@ -224,53 +216,40 @@ func (h *Handle) Drop() {
 	if h.view != nil {
 		h.view.Release()
 	}
-	if h.file != nil {
-		h.file.Release()
-	}
-	h.live, h.view, h.file, h.remote = nil, nil, nil, nil
+	h.live, h.view = nil, nil
+	h.setStored(storedForm{})
 }
 
 // Info returns a snapshot of the handle for reports.
 func (h *Handle) Info() HandleInfo {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	info := HandleInfo{Name: h.Name, Table: h.Table, TableID: h.TableID, Partition: h.Partition, State: h.state, Err: h.err}
+	info := HandleInfo{State: h.state, Err: h.err}
 	switch {
-	case h.file != nil:
-		info.Meta, info.Bytes, info.Sealed = h.file.Metadata(), h.file.SizeBytes(), true
-	case h.remote != nil:
-		info.Meta, info.Bytes, info.Remote = h.remote.Metadata(), h.remote.SizeBytes(), true
+	case h.stored.exists():
+		info.Summary, info.Local, info.Remote = h.stored.Summary, h.stored.local, !h.stored.local
 	case h.view != nil:
-		info.Meta = h.view.Metadata()
+		info.Summary = summarize(h.view.Metadata(), 0)
 	case h.live != nil:
-		info.Meta, info.Bytes = h.live.Metadata(), uint64(h.live.Bytes())
+		info.Summary = summarize(h.live.Metadata(), uint64(h.live.Bytes()))
 	}
 	return info
 }
 
-// HandleInfo describes a segment. Meta is nil if the handle has no rows.
+// HandleInfo describes a segment. The Summary is zero if the handle has no rows.
 type HandleInfo struct {
-	Name, Table, State string
-	TableID, Partition uint32
-	Err                error
-	Meta               *segment.Metadata
-	Bytes              uint64
-	// Sealed is true for a local file, and Remote for a segment that is read from the deep store.
-	Sealed, Remote bool
-}
-
-// HasFile reports whether the segment is served from a local file.
-func (h *Handle) HasFile() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.file != nil
+	Summary
+	State string
+	Err   error
+	// Local is true for a local file, and Remote for a segment that is read from the deep store.
+	Local, Remote bool
 }
 
 // IsSealed reports whether the segment has its final rows.
 func (h *Handle) IsSealed() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.file != nil || h.remote != nil || h.view != nil
+	return h.stored.exists() || h.view != nil
 }
 
 // ReportedState returns the state to report in heartbeats. Controllers and system tables count a
@@ -300,60 +279,27 @@ func (h *Handle) SupersededRows(stored uint64) uint64 {
 	return stored - min(*visible, stored)
 }
 
-// CountSuperseded updates the count that SupersededRows uses. h.Keys must be set, and only one
-// goroutine may call it.
-func (h *Handle) CountSuperseded() {
+// CountSuperseded updates the count that SupersededRows uses, and reports whether it has changed.
+// h.Keys must be set, and only one goroutine may call it.
+func (h *Handle) CountSuperseded() (changed bool) {
 	seg, ok := h.Acquire()
 	if !ok {
-		return
+		return false
 	}
 	defer seg.Release()
-	// After an error the previous count stays, and the next pass tries again.
-	if count, err := h.Keys.Index().CountSuperseded(seg, h.supersededCount); err == nil {
-		visible := uint64(seg.NumDocs()) - count.Rows
-		h.visibleRows.Store(&visible)
-		h.supersededCount = count
+	count, err := h.Keys.Index().CountSuperseded(seg, h.supersededCount)
+	if err != nil {
+		return false // the previous count stays, and the next pass tries again
 	}
+	h.supersededCount = count
+	visible := uint64(seg.NumDocs()) - count.Rows
+	previous := h.visibleRows.Swap(&visible)
+	return previous == nil || *previous != visible
 }
 
 // BehindMessage returns the error message for a partition that is still catching up.
 func (h *Handle) BehindMessage() string {
 	return fmt.Sprintf("partition %d of table %q is still catching up after replaying its rows", h.Partition, h.Table)
-}
-
-// ReplaceFile replaces the open file with one that has the same rows. If the handle has no file any
-// more, it returns false and the caller must release file.
-func (h *Handle) ReplaceFile(file *immutable.Segment) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.dropped || h.file == nil {
-		return false
-	}
-	h.file.Release()
-	h.file = file
-	return true
-}
-
-// SetRemote atomically switches the segment to its remote form. It returns false if the segment was
-// dropped.
-func (h *Handle) SetRemote(r *immutable.Remote) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.dropped {
-		return false
-	}
-	if h.file != nil {
-		h.file.Release()
-	}
-	h.remote, h.file, h.state, h.err, h.masks, h.layoutChecked = r, nil, StateOnline, nil, nil, nil
-	return true
-}
-
-// RemoteForm returns nil unless the segment is read from the deep store.
-func (h *Handle) RemoteForm() *immutable.Remote {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.remote
 }
 
 // StorageClass returns the storage class of the segment's object, or "" if unknown.
@@ -367,5 +313,5 @@ func (h *Handle) StorageClass() string {
 func (h *Handle) Successor() (sealed bool, next string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.file != nil || h.remote != nil || h.view != nil, h.next
+	return h.stored.exists() || h.view != nil, h.next
 }

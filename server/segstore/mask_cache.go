@@ -33,7 +33,7 @@ func (h *Handle) CacheMask(file segment.Segment, index uint64, masked *segment.M
 	m := &mask{file, index, masked}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if m.file != segment.Segment(h.file) && m.file != segment.Segment(h.remote) && !h.Encrypted.isCachedReader(m.file) {
+	if m.file != segment.Segment(h.stored.file) && m.file != segment.Segment(h.stored.remote) && !h.Encrypted.isCachedReader(m.file) {
 		return
 	}
 	if len(h.masks) >= maxMasks { // evict the oldest entry, unless it has the latest deletes

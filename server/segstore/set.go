@@ -1,12 +1,15 @@
-// Package segstore holds the segments that are open on a server. Consumers and lifecycle tasks
+// Package segstore holds the segments of a server. Consumers and lifecycle tasks
 // change the form of a segment through its Handle, and queries acquire reference-counted snapshots
-// from the Set. The package also accounts for the memory of unbuilt segments.
+// from the Set. The package also accounts for the memory of unbuilt segments, and limits the open ones.
 //
-// Lock order: Handle.mu, then EncryptedFile.mu. Set.mu is never held together with either.
+// Lock order: Handle.mu, then EncryptedFile.mu or openSet.mu, then the mutex of the block cache. Set.mu is
+// never held together with them.
 package segstore
 
 import (
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -15,25 +18,37 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // NewHandle returns an empty handle for seg. Queries find it only after Add.
 func (s *Set) NewHandle(t *clusterview.Table, seg *pb.Segment, state string) *Handle {
-	return &Handle{
-		Name: seg.Name, Table: t.Name, TableID: seg.TableId, Partition: seg.Partition, memory: &s.Memory, state: state,
-		Opened: time.Now(), SeenInState: state != StateConsuming,
+	h := &Handle{
+		Name: seg.Name, Table: t.Name, TableID: seg.TableId, Partition: seg.Partition, set: s, versioned: t.Def.Model().Versioned(),
+		state: state, Opened: time.Now(), SeenInState: state != StateConsuming,
 	}
+	h.Durable.Store(seg.Status == pb.SegmentStatus_SEGMENT_DURABLE)
+	return h
 }
 
 // Set holds a server's segment handles by name. It is safe for concurrent use.
 type Set struct {
 	// Memory is the budget that the handles are charged to.
 	Memory Memory
+	// Limits, Opener and OnChange are set before the first handle is added. OnChange is called, without
+	// a lock, after a handle has been added or removed, or has changed without a task or a consumer.
+	Limits   OpenLimits
+	Opener   Opener
+	OnChange func(instance.SegmentID)
 
-	mu      sync.RWMutex
-	m       map[string]*Handle
-	changed chan struct{} // closed and replaced when a segment becomes queryable
+	open openSet
+
+	mu          sync.RWMutex
+	m           map[string]*Handle
+	byPartition map[instance.PartitionID]map[string]*Handle
+	changed     chan struct{} // closed and replaced when a segment becomes queryable
 	// RowWaiters counts the queries that wait for new rows. While it is positive, appends signal a
 	// change too.
 	RowWaiters atomic.Int32
@@ -41,7 +56,11 @@ type Set struct {
 
 // NewSet returns an empty set.
 func NewSet() *Set {
-	return &Set{m: map[string]*Handle{}, changed: make(chan struct{})}
+	return &Set{
+		Limits: OpenLimits{Bytes: math.MaxInt64, Mappings: vfs.Mappings}, OnChange: func(instance.SegmentID) {},
+		open: openSet{handles: map[*Handle]struct{}{}},
+		m:    map[string]*Handle{}, byPartition: map[instance.PartitionID]map[string]*Handle{}, changed: make(chan struct{}),
+	}
 }
 
 // Get returns the handle of a segment, or nil.
@@ -53,10 +72,15 @@ func (s *Set) Get(name string) *Handle {
 
 // Add registers a handle and wakes the queries that wait for segments.
 func (s *Set) Add(h *Handle) {
+	id := h.SegmentID()
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.m[h.Name] = h
+	if s.byPartition[id.PartitionID] == nil {
+		s.byPartition[id.PartitionID] = map[string]*Handle{}
+	}
+	s.m[h.Name], s.byPartition[id.PartitionID][h.Name] = h, h
 	s.signal()
+	s.mu.Unlock()
+	s.OnChange(id)
 }
 
 // Notify wakes the queries that wait for a segment.
@@ -89,21 +113,39 @@ func (s *Set) signal() {
 func (s *Set) Remove(name string) {
 	s.mu.Lock()
 	h := s.m[name]
-	delete(s.m, name)
-	s.mu.Unlock()
-	if h != nil {
-		h.Drop()
+	if h == nil {
+		s.mu.Unlock()
+		return
 	}
+	id := h.SegmentID()
+	delete(s.m, name)
+	if delete(s.byPartition[id.PartitionID], name); len(s.byPartition[id.PartitionID]) == 0 {
+		delete(s.byPartition, id.PartitionID)
+	}
+	s.mu.Unlock()
+	h.Drop()
+	s.OnChange(id)
 }
 
-// All returns the handles, sorted by name.
-func (s *Set) All() []*Handle {
+// OfPartition returns the handles of a partition, in no particular order.
+func (s *Set) OfPartition(id instance.PartitionID) []*Handle {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	out := make([]*Handle, 0, len(s.m))
-	for _, h := range s.m {
-		out = append(out, h)
-	}
+	return slices.Collect(maps.Values(s.byPartition[id]))
+}
+
+// HasPartition reports whether the set has a handle of a partition.
+func (s *Set) HasPartition(id instance.PartitionID) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.byPartition[id] != nil
+}
+
+// All returns the handles, sorted by name. Periodic work must not call it; see instance.Unsettled.
+func (s *Set) All() []*Handle {
+	s.mu.RLock()
+	out := slices.Collect(maps.Values(s.m))
+	s.mu.RUnlock()
 	slices.SortFunc(out, func(a, b *Handle) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
@@ -143,6 +185,9 @@ func (e *MissingError) Error() string {
 // Acquire pins all named segments. If any is unavailable, it pins none and returns a *MissingError.
 // A segment that is still consuming counts as unavailable unless it is listed in open. The returned
 // channel is closed at the next change, when a retry may succeed.
+//
+// Acquire does no I/O. For a closed segment it returns a placeholder, which has only the name and the
+// position of its rows until OpenAcquired replaces it.
 func (s *Set) Acquire(names, open []string) (segs []segment.Segment, grown <-chan struct{}, err error) {
 	s.mu.RLock()
 	handles := make([]*Handle, len(names))
@@ -153,7 +198,7 @@ func (s *Set) Acquire(names, open []string) (segs []segment.Segment, grown <-cha
 	s.mu.RUnlock()
 	segs = make([]segment.Segment, 0, len(names))
 	var missing []string
-	behind := ""
+	behind, now := "", time.Now()
 	for i, h := range handles {
 		if h == nil {
 			missing = append(missing, names[i])
@@ -163,7 +208,8 @@ func (s *Set) Acquire(names, open []string) (segs []segment.Segment, grown <-cha
 			missing, behind = append(missing, names[i]), h.BehindMessage()
 			continue
 		}
-		seg, live, ok := h.retain()
+		h.markUsed(now)
+		seg, live, ok := h.retainForQuery()
 		if live && !slices.Contains(open, names[i]) {
 			seg.Release()
 			ok = false

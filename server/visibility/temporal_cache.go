@@ -9,12 +9,11 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/segment/temporal"
 	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
-	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // TemporalCache owns the key indexes of a server's temporal tables, which share one memory budget.
@@ -135,16 +134,13 @@ func (c *TemporalCache) dropIf(match func(*temporalIndex) bool) {
 // temporalIdleTime is how long an unused index is kept. It outlasts the gap between daily jobs.
 const temporalIdleTime = 36 * time.Hour
 
-// Sweep drops an index if it is idle, its table was dropped, its bucket has no segment in local, or
-// it may contain keys that ERASE has removed.
-func (c *TemporalCache) Sweep(st *clusterview.State, local []*segstore.Handle) {
-	held := map[bucketKey]bool{}
-	for _, h := range local {
-		held[bucketKey{h.TableID, schema.BucketOfPartition(h.Partition)}] = true
-	}
+// Sweep drops an index if it is idle, its table was dropped, this server holds no segment of its
+// bucket's partition, or it may contain keys that ERASE has removed.
+func (c *TemporalCache) Sweep(st *clusterview.State, holds func(instance.PartitionID) bool) {
 	c.dropIf(func(x *temporalIndex) bool {
 		t := st.Tables[x.id.table]
-		return t == nil || !held[x.id] || t.Bucket(x.id.bucket).LastErasure() > x.created || time.Since(x.used) > temporalIdleTime
+		return t == nil || !holds(instance.PartitionID{Table: x.id.table, Partition: x.id.bucket.Partition()}) ||
+			t.Bucket(x.id.bucket).LastErasure() > x.created || time.Since(x.used) > temporalIdleTime
 	})
 }
 

@@ -2,12 +2,13 @@ package visibility
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/temporal"
-	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // An index that leaves the cache must stay usable until its last query releases it.
@@ -33,8 +34,8 @@ func TestSweepDropsMovedBuckets(t *testing.T) {
 	for b := range schema.Bucket(len(dropped)) {
 		c.release(c.add(bucketKey{1, b}, temporal.Columns{Key: []uint32{1}}, 0, func() { dropped[b] = true }), "t")
 	}
-	local := []*segstore.Handle{{TableID: 1, Partition: schema.Bucket(1).Partition()}, {TableID: 2, Partition: schema.Bucket(2).Partition()}}
-	c.Sweep(&clusterview.State{Tables: map[uint32]*clusterview.Table{1: {}}}, local)
+	local := []instance.PartitionID{{Table: 1, Partition: schema.Bucket(1).Partition()}, {Table: 2, Partition: schema.Bucket(2).Partition()}}
+	c.Sweep(&clusterview.State{Tables: map[uint32]*clusterview.Table{1: {}}}, func(id instance.PartitionID) bool { return slices.Contains(local, id) })
 	if dropped != [3]bool{true, false, true} {
 		t.Errorf("dropped, by bucket: %v", dropped)
 	}

@@ -48,6 +48,7 @@ type cluster struct {
 // nodeConfig reserves the ports on which the nodes of a test listen, one node at a time.
 func nodeConfig(t *testing.T) node.Config {
 	cfg := node.Config{Demo: true, DrainTime: 5 * time.Second, MaxSubtasks: batchSize, Logger: slog.New(slog.DiscardHandler)}
+	cfg.OpenSegmentBytes = 512 << 10 // some segments stay open, and queries reopen the others
 	if *logNode {
 		cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}

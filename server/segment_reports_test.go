@@ -9,9 +9,10 @@ import (
 // The leader may have applied a heartbeat whose response was lost. If a segment then returns to its
 // earlier state, a delta against the last acknowledged heartbeat would omit the segment.
 func TestHeartbeatAfterLostResponseIsComplete(t *testing.T) {
-	var d heartbeatDeltas
+	var d segmentReports
 	send := func(state string) *pb.HeartbeatRequest {
-		return d.encode(&pb.HeartbeatRequest{Segments: []*pb.SegmentReport{{Name: "s", State: state}}})
+		d.set("s", &pb.SegmentReport{Name: "s", State: state})
+		return d.encode(&pb.HeartbeatRequest{})
 	}
 	d.acknowledge(send("ONLINE").Number)
 	if r := send("ERROR"); !r.Delta {
@@ -22,7 +23,12 @@ func TestHeartbeatAfterLostResponseIsComplete(t *testing.T) {
 		t.Fatalf("heartbeat after a lost response is not complete: %v", r)
 	}
 	d.acknowledge(r.Number)
-	if r := send("ONLINE"); !r.Delta || len(r.Segments) != 0 {
+	if r = send("ONLINE"); !r.Delta || len(r.Segments) != 0 {
 		t.Errorf("deltas do not resume: %v", r)
+	}
+	d.acknowledge(r.Number)
+	d.set("s", nil)
+	if r := d.encode(&pb.HeartbeatRequest{}); len(r.RemovedSegments) != 1 {
+		t.Errorf("the removal is not sent: %v", r)
 	}
 }

@@ -1,0 +1,136 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/segstore"
+)
+
+// newWithSegments returns a cluster whose server holds n durable segments of 10 rows each.
+func newWithSegments(t *testing.T, n int) *cluster {
+	c := newController(t, 1)
+	c.start()
+	c.makeTable(1, 10, "")
+	for i := range n {
+		c.add(0, 10*i, 10)
+		c.awaitDurableRows(10 * (i + 1))
+	}
+	return c
+}
+
+func (c *cluster) awaitOpen(most int) {
+	c.t.Helper()
+	eventually(c.t, "few open segments", func() bool { return len(c.srv.segments.Opened()) <= most })
+}
+
+func TestQueryOverMoreSegmentsThanMappings(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newWithSegments(t, 12)
+		// Segments may use 75 of the 100 mappings. The new files exceed that, so they are closed although
+		// they are not idle, and a query cannot even map them for its own duration.
+		c.mappingsUsed.Store(87)
+		c.awaitOpen(0)
+		c.awaitEvents(120)
+		if n := c.srv.cache.Stats().MemoryBytes; n != 0 {
+			t.Errorf("the block cache keeps %d bytes that no query can find", n)
+		}
+		c.mappingsUsed.Store(80) // a query maps them, but they do not stay open
+		c.awaitEvents(120)
+		if n := len(c.srv.segments.Opened()); n != 0 {
+			t.Errorf("%d segments stayed open without room", n)
+		}
+		c.mappingsUsed.Store(0)
+		c.awaitEvents(120)
+		if n := len(c.srv.segments.Opened()); n != 12 {
+			t.Errorf("%d segments stayed open, want all 12", n)
+		}
+		c.mappingsUsed.Store(60)
+		time.Sleep(segstore.IdleTime / 2)
+		if n := len(c.srv.segments.Opened()); n != 12 {
+			t.Errorf("%d segments are open, although none is idle yet", n)
+		}
+		time.Sleep(segstore.IdleTime)
+		c.awaitOpen(0)
+	})
+}
+
+func TestSegmentsThatDoNotStayOpenAreCharged(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newWithSegments(t, 3)
+		c.mappingsUsed.Store(95)
+		c.awaitOpen(0)
+		h := c.srv.segments.Get(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name)
+		if _, err := c.srv.segments.Open(t.Context(), h, resource.NewAccount(100)); sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("without room: %v", err)
+		}
+		c.mappingsUsed.Store(0)
+		memory := resource.NewAccount(0)
+		seg, err := c.srv.segments.Open(t.Context(), h, memory)
+		if err != nil || memory.Used() != 0 {
+			t.Fatalf("with room: %d bytes charged, %v", memory.Used(), err)
+		}
+		seg.Release()
+	})
+}
+
+func TestClosedFileIsLost(t *testing.T) {
+	for name, mappings := range map[string]int64{"mapped": 0, "unmapped": 95} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := newWithSegments(t, 3)
+				c.mappingsUsed.Store(95)
+				c.awaitOpen(0)
+				c.mappingsUsed.Store(mappings)
+				segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
+				for i, lose := range []func(string) error{os.Remove, func(path string) error { return os.Truncate(path, 100) }} {
+					c.srv.segments.Get(segs[i].Name).Close()
+					if err := lose(c.srv.env.SegmentPath(segs[i].TableId, segs[i].Name)); err != nil {
+						t.Fatal(err)
+					}
+					var missing *segstore.MissingError
+					if _, _, err := c.total(); !errors.As(err, &missing) || missing.Segments[0] != segs[i].Name {
+						t.Errorf("the query failed with %v", err)
+					}
+					c.awaitEvents(30)
+				}
+			})
+		})
+	}
+}
+
+func TestDurableSegmentsSettle(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newWithSegments(t, 12)
+		for range 2 {
+			eventually(t, "only the consuming segment is unsettled, and all are reported", func() bool {
+				return len(c.srv.env.Unsettled.List().Segments) == 1 && len(c.srv.allReports()) == 13
+			})
+			c.restart()
+		}
+		// A settled segment that is taken out of service is noticed long before the next full pass.
+		eventually(t, "settled", func() bool { return len(c.srv.env.Unsettled.List().Segments) == 1 })
+		name := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name
+		c.srv.env.StartTask(name, func(context.Context) error { c.srv.segments.Remove(name); return nil })
+		time.Sleep(2 * reconcileInterval)
+		if c.srv.segments.Get(name) == nil {
+			t.Error("the segment was not loaded again")
+		}
+
+		c.call("DELETE", "/tables/events", nil)
+		eventually(t, "nothing is left of the table", func() bool {
+			segments, _ := filepath.Glob(filepath.Join(c.srv.env.SegmentDir(), "*"))
+			journals, _ := filepath.Glob(filepath.Join(c.srv.env.ConsumingDir(), "*"))
+			return len(segments)+len(journals)+len(c.srv.allReports())+len(c.srv.env.Unsettled.List().Segments) == 0 &&
+				c.srv.segments.FileBytes() == 0
+		})
+	})
+}

@@ -40,6 +40,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/broker/write"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -112,7 +113,6 @@ type Broker struct {
 	engine       *session.Engine
 	scatter      *scatter.Scatter
 	writer       *write.Writer
-	rejected     *bulk.RejectedLog
 	deepStore    deepStore
 	locks        *locks.Manager
 	pg           *pgwire.Server
@@ -190,7 +190,6 @@ func New(cfg Config) *Broker {
 		ConnectionLimit: b.connectionLimit,
 		Starting:        func() bool { return !b.view.State().Synced }, Database: Database, Logger: cfg.Logger, Registerer: cfg.Registerer,
 	})
-	b.rejected = bulk.NewRejectedLog(cfg.Registerer)
 	queries := httpapi.New(httpapi.Config{
 		Engine:        b.engine,
 		Memory:        cfg.Memory,
@@ -198,7 +197,7 @@ func New(cfg Config) *Broker {
 		Database:      Database,
 		Logger:        cfg.Logger,
 		DecodeRecords: cfg.DecodeRecords,
-		RejectedLog:   b.rejected,
+		Rejected:      obs.RejectedRecords(cfg.Registerer),
 		User:          func(r *http.Request) string { return auth.User(r.Context()) },
 		Reader:        func(r *http.Request) bool { return !auth.IsAdmin(r.Context()) },
 		Boundary:      b.boundaryFor(cat),

@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -403,15 +404,16 @@ func (s *source) IngestionErrors(ctx context.Context) ([]catalog.IngestionError,
 			Reason: text(b, 4, i), Record: []byte(text(b, 5, i)),
 		})
 	})
-	tables := s.b.view.State().Tables
-	s.b.rejected.Pending(func(id uint32) *schema.Table {
-		if t := tables[id]; t != nil {
-			return t.Def
+	for _, t := range s.b.view.State().Tables {
+		for i := 0; i < len(t.Rejected) && t.Def != nil; i++ {
+			for _, r := range t.Rejected[i].Records {
+				e := bulk.Redacted(t.Def, segment.RowError{Reason: string(r.Reason), Sample: string(r.Sample)})
+				out = append(out, catalog.IngestionError{
+					Table: t.Name, Offset: r.Offset, At: micros(t.Rejected[i].TimeMicros), Reason: e.Reason, Record: []byte(e.Sample),
+				})
+			}
 		}
-		return nil
-	}, func(t *schema.Table, e segment.RowError) {
-		out = append(out, catalog.IngestionError{Table: t.Name, Offset: e.Offset, At: micros(e.Time), Reason: e.Reason, Record: []byte(e.Sample)})
-	})
+	}
 	slices.SortFunc(out, func(a, b catalog.IngestionError) int {
 		return cmp.Or(strings.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition), a.At.Compare(b.At))
 	})

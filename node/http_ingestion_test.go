@@ -243,4 +243,6 @@ func TestHTTPIngestionIdempotencyAcrossBrokers(t *testing.T) {
 		}
 		awaitAnswer(t, conn, "SELECT count(*), sum(id)::int FROM "+table, "10|45")
 	}
+	rowsRequest{table: "plain", body: `{"id":"x"}`}.expect(t, brokers[0], "422 ")
+	awaitAnswer(t, conn, "SELECT encode(record, 'escape') FROM system.ingestion_errors", `{"id":"x"}`)
 }

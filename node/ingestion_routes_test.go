@@ -536,9 +536,11 @@ func TestHTTPRejectionsAreLogged(t *testing.T) {
 	rowsRequest{table: "people", body: `{"name":"Ann"}`}.expect(t, n, "422 ")
 	expectAnswer(t, conn, "SELECT count(*), bool_or(reason || encode(record, 'escape') LIKE '%Ann%') "+
 		"FROM system.ingestion_errors WHERE table_name = 'people'", "1|f")
+	rowsRequest{table: "requests", body: "\n" + `{"status":-1}`}.expect(t, n, "422 ") // no rows follow before the restart
 	_, metrics := get(t, "http://"+n.Addr("broker-addr")+"/metrics")
-	if !strings.Contains(metrics, `alluvium_records_rejected_total{partition="http",table="requests"} 2`) {
-		t.Error("the metric does not count two records")
+	if !strings.Contains(metrics, `alluvium_records_rejected_total{partition="http",table="requests"} 3`) {
+		t.Error("the metric does not count three records")
 	}
-	awaitAnswer(t, login(t, restart(t, n), "admin"), logged, `HTTP, line 1|{"status":"-"}`+"\n"+`HTTP, line 3|{"status":0}`)
+	awaitAnswer(t, login(t, restart(t, n), "admin"), logged,
+		`HTTP, line 1|{"status":"-"}`+"\n"+`HTTP, line 2|{"status":-1}`+"\n"+`HTTP, line 3|{"status":0}`)
 }

@@ -81,8 +81,8 @@ func (t *Table) SameLayout(o *Table) bool {
 	return t.Def == o.Def && t.msg == o.msg && t.segments == o.segments
 }
 
-// isRowWrite reports whether c only records written rows or commits.
+// isRowWrite reports whether c only records written rows, rejected records or commits.
 func isRowWrite(c *pb.Change) bool {
-	return c.GetWriteBlock() != nil || c.GetCommit() != nil || c.GetCommitRun() != nil ||
+	return c.GetWriteBlock() != nil || c.GetRejected() != nil || c.GetCommit() != nil || c.GetCommitRun() != nil ||
 		schema.IsWritePartition(c.GetPartition().GetId()) && c.GetPartition().GetWritten() > 0
 }

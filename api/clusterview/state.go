@@ -24,6 +24,8 @@ type Table struct {
 	Partitions map[uint32]*pb.Partition
 	// Versions is the history of the table's definition.
 	Versions map[uint32]*pb.TableVersion
+	// Rejected holds the latest rejected records that are in no segment.
+	Rejected []*pb.RejectedRecords
 	// Stopped explains why the table is paused or has stopped partitions, or is "".
 	Stopped string
 
@@ -272,6 +274,13 @@ func (b *builder) change(c *pb.Change) {
 	case *pb.Change_History:
 		if t := b.tableFor(e.History.TableId, c.Deleted); t != nil {
 			t.history = e.History
+		}
+	case *pb.Change_Rejected:
+		if t := b.tableFor(e.Rejected.TableId, c.Deleted); t != nil {
+			t.Rejected = slices.DeleteFunc(slices.Clone(t.Rejected), func(r *pb.RejectedRecords) bool { return r.Index == e.Rejected.Index })
+			if !c.Deleted {
+				t.Rejected = append(t.Rejected, e.Rejected)
+			}
 		}
 	case *pb.Change_Gap:
 		if !b.ownGaps {

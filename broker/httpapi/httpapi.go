@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
@@ -67,8 +69,8 @@ type Config struct {
 	ForwardAuth func(*http.Request) string
 	// DecodeRecords decodes the bodies of POST /v1/tables/{table}/rows. Nil disables the endpoint.
 	DecodeRecords bulk.RecordDecoder
-	// RejectedLog receives the records that the endpoint rejects.
-	RejectedLog *bulk.RejectedLog
+	// Rejected counts the records that the endpoint rejects.
+	Rejected *prometheus.CounterVec
 }
 
 // timeBoundary serves Pinot's GET /debug/timeBoundary/{table}.

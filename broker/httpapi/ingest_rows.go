@@ -125,7 +125,7 @@ func (ir *ingestRequest) reserve(n int64) error {
 // parse returns the request's options and its COPY statement.
 func (ir *ingestRequest) parse() (in bulk.Records, statement string, _ error) {
 	mediaType, _, _ := mime.ParseMediaType(ir.r.Header.Get("Content-Type"))
-	in = bulk.Records{Decode: ir.h.cfg.DecodeRecords, Log: ir.h.cfg.RejectedLog, Format: ingestFormats[mediaType], Key: ir.r.Header.Get("Idempotency-Key")}
+	in = bulk.Records{Decode: ir.h.cfg.DecodeRecords, Rejected: ir.h.cfg.Rejected, Format: ingestFormats[mediaType], Key: ir.r.Header.Get("Idempotency-Key")}
 	if id := ir.r.Header.Get(firehoseRequestID); id != "" {
 		in.Format, in.Key = firehoseFormat, id
 	}

@@ -55,11 +55,15 @@ func (r *changeRing) add(index uint64, changes []*pb.Change, before []*pb.Segmen
 }
 
 // weight returns how much a list of changes counts towards the buffer's size limit: one per change,
-// plus one per ringUnit bytes of inline row data.
+// plus one per ringUnit bytes of inline row data or rejected records.
 func weight(changes []*pb.Change) int {
 	n := len(changes)
 	for _, c := range changes {
-		n += len(c.GetWriteBlock().GetData()) / ringUnit
+		size := len(c.GetWriteBlock().GetData())
+		for _, r := range c.GetRejected().GetRecords() {
+			size += len(r.Reason) + len(r.Sample)
+		}
+		n += size / ringUnit
 	}
 	return n
 }

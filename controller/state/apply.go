@@ -249,6 +249,8 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_MoveInlineBlocks:
 		t.moveInlineBlocks(b.MoveInlineBlocks)
 		return nil, nil
+	case *pb.Command_LogRejected:
+		return nil, t.logRejected(b.LogRejected)
 	case *pb.Command_RenewUploads:
 		t.uploads.Renew(t.entry(), t.ClusterID, b.RenewUploads)
 		return nil, nil

@@ -65,6 +65,8 @@ func (f *BrokerFilter) pass(c *pb.Change) bool {
 		return f.has[e.Gap.TableId]
 	case *pb.Change_History:
 		return f.has[e.History.TableId]
+	case *pb.Change_Rejected:
+		return f.has[e.Rejected.TableId]
 	case *pb.Change_Schema, *pb.Change_WriteBlock:
 		return false // brokers get schemas as part of tables, and never read write blocks
 	case *pb.Change_Instance:

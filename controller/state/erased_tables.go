@@ -195,7 +195,7 @@ func tableOf(rec *pb.SnapshotRecord) uint32 {
 	return max(e.GetTable().GetId(), e.GetTableVersion().GetTableId(), e.GetPartition().GetTableId(), e.GetGap().GetTableId(),
 		e.GetHistory().GetTableId(), e.GetSegment().GetTableId(), e.GetWriteBlock().GetTableId(), e.GetJob().GetTableId(),
 		rec.GetLoad().GetTableId(), rec.GetDeletedSegment().GetTableId(), rec.GetWrittenKeys().GetTableId(),
-		rec.GetReleasedFile().GetTableId(), rec.GetTableWindow().GetTableId())
+		rec.GetReleasedFile().GetTableId(), rec.GetTableWindow().GetTableId(), e.GetRejected().GetTableId())
 }
 
 // hideInserts marks the rows of a table as deleted that were written after the state past.

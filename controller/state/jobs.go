@@ -32,6 +32,7 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 	case err != nil:
 	case j.Kind == clusterstate.JobPurge:
 		t.purgeDroppedCopies(j)
+		t.dropRejected(j.TableId)
 	case j.Kind == clusterstate.JobWipe:
 		t.fenceBlocks()
 		// A clone that still had the rows may have been dropped since the purge.

@@ -11,8 +11,8 @@ import (
 )
 
 // serverEntities yields the parts of the state that every server watches: everything except write
-// blocks and segments. Tables come before their contents. It stops and returns false if yield
-// returns false.
+// blocks, segments and rejected records. Tables come before their contents. It stops and returns false if
+// yield returns false.
 func (s *State) serverEntities(yield func(*pb.Change) bool) bool {
 	return s.clusterEntities(yield) && s.tableEntities(func(c *pb.Change) bool { return s.ofDroppedTable(c) || yield(c) })
 }
@@ -23,12 +23,13 @@ func (s *State) brokerEntities(yield func(*pb.Change) bool) bool {
 		yieldChanges(s.Objects(), yield, objectChange) && s.commits.Entities(yield)
 }
 
-// tableMetadata is like serverEntities, but yields one table's versions, partitions, gaps and
-// history.
+// tableMetadata is like serverEntities, but yields one table's versions, partitions, gaps,
+// history and rejected records.
 func (s *State) tableMetadata(tableID uint32, yield func(*pb.Change) bool) bool {
 	key := key32(tableID)
 	return yieldChanges(s.TableVersions(tableID), yield, versionChange) && yieldChanges(s.TablePartitions(tableID), yield, partitionChange) &&
-		yieldChanges(valuesWithPrefix(s.gaps, key), yield, gapChange) && yieldChanges(valuesWithPrefix(s.histories, key), yield, historyChange)
+		yieldChanges(valuesWithPrefix(s.gaps, key), yield, gapChange) && yieldChanges(valuesWithPrefix(s.histories, key), yield, historyChange) &&
+		yieldChanges(s.tableRejected(tableID), yield, rejectedChange)
 }
 
 // clusterEntities yields settings, users and instances.
@@ -41,9 +42,10 @@ func (s *State) clusterEntities(yield func(*pb.Change) bool) bool {
 	return yieldChanges(s.Users(), yield, userChange) && yieldChanges(s.Instances(), yield, instanceChange)
 }
 
-// storedEntities yields tableEntities, blocks and segments.
+// storedEntities yields tableEntities, blocks, segments and rejected records.
 func (s *State) storedEntities(yield func(*pb.Change) bool) bool {
-	return s.tableEntities(yield) && yieldChanges(s.Blocks(), yield, blockChange) && yieldChanges(s.Segments(), yield, segmentChange)
+	return s.tableEntities(yield) && yieldChanges(s.Blocks(), yield, blockChange) && yieldChanges(s.Segments(), yield, segmentChange) &&
+		yieldChanges(valuesWithPrefix(s.rejected, ""), yield, rejectedChange)
 }
 
 // tableEntities yields schemas, table metadata, jobs, SQL objects and commits.
@@ -224,6 +226,8 @@ func (s *State) restoreEntity(c *pb.Change) error {
 		s.gaps.Set(gapKey(e.Gap), e.Gap)
 	case *pb.Change_History:
 		s.histories.Set(key32(e.History.GetTableId()), e.History)
+	case *pb.Change_Rejected:
+		s.rejected.Set(rejectedKey(e.Rejected), e.Rejected)
 	case *pb.Change_Segment:
 		s.segments.Load(e.Segment)
 	case *pb.Change_WriteBlock:

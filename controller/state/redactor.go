@@ -113,6 +113,8 @@ func clearValues(m proto.Message) {
 	case *pb.WriteBlock:
 		clear(v.Data) // the state accounts for the length
 		v.KeyHashes = nil
+	case *pb.RejectedRecords:
+		v.Records = nil
 	case *pb.TableWrites:
 		v.Keys = nil
 	case *pb.WrittenKeys:

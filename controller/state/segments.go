@@ -109,6 +109,9 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		if seg.RetiredMicros == 0 {
 			t.supersede(seg)
 		}
+		if c.Reason == ReasonRetention {
+			t.dropRejectedWhile(c.TableId, func(r *pb.RejectedRecords) bool { return r.TimeMicros <= max(seg.CreatedMicros, seg.EndedMicros) })
+		}
 		gone = append(gone, seg)
 		if c.Retain && !c.Lost && seg.RetiredMicros == 0 {
 			t.retire(seg)

@@ -37,6 +37,8 @@ type State struct {
 	backups    sortedMap[*pb.Backup]       // table backups, by name
 	fileRefs   sortedMap[int]              // references of clones, backups and dropped tables per file
 
+	rejected sortedMap[*pb.RejectedRecords] // rejected records that no block carries, by table and log index
+
 	dropped         sortedMap[*pb.DroppedTable] // tables that can be undropped, by ID
 	droppedSegments sortedMap[*pb.Segment]      // their segments, by table and name
 

@@ -218,6 +218,7 @@ func (t *tx) dropTable(tab *pb.Table, kept bool) {
 	t.work.CancelJobsOf(t.entry(), tab)
 	t.keys.DropTable(tab.Id)
 	t.commits.DropTable(tab.Id)
+	t.dropRejected(tab.Id)
 	for k, g := range entriesWithPrefix(t.gaps, key32(tab.Id)) {
 		t.gaps.Delete(k)
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Gap{Gap: g}})

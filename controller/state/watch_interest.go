@@ -47,6 +47,8 @@ func (i Interest) Filter(s watchedState, c *pb.Change, before *pb.Segment) []*pb
 		return nil
 	case i.Broker != nil:
 		return []*pb.Change{withoutDeletedRows(c)}
+	case c.GetRejected() != nil: // only brokers list them
+		return nil
 	case block != nil && i.Server != "" && !c.Deleted && !s.segmentIndex().Consumes(i.Server, blockPartition(block)):
 		return nil
 	case seg == nil || c.Deleted || i.Server == "":

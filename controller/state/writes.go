@@ -325,6 +325,7 @@ func (t *tx) endWritten(tab *pb.Table, seg *pb.Segment, reason string) {
 // truncate retires all rows of a table. Sequence numbers continue in a new segment.
 func (t *tx) truncate(tab *pb.Table) {
 	t.sealWrites(tab, "truncate")
+	t.dropRejected(tab.Id)
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
 		if clusterstate.Visible(seg) && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			t.supersede(seg)

@@ -10,7 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api/blockstore"
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -28,9 +29,10 @@ type RecordDecoder func(t *schema.Table, input *schema.Schema, probed []int, for
 // Records is the input of CopyIn.LoadRecords.
 type Records struct {
 	Decode RecordDecoder
-	Log    *RejectedLog
 	Format string
 	Body   []byte
+	// Rejected counts rejected records (see obs.RejectedRecords).
+	Rejected *prometheus.CounterVec
 	// AbortOnError writes nothing if any record is rejected.
 	AbortOnError bool
 	// Key is the idempotency key, or "". Its scope is the table and Client, the caller's identity.
@@ -86,8 +88,6 @@ func (c *CopyIn) Fail(err error) error {
 // the valid records atomically and reports the invalid ones. It fails if all records are invalid.
 // No transaction may be open.
 func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
-	earlier := in.Log.take(c.table)
-	*c.writer.Rejected() = blockstore.Rejected{Count: earlier.Count, List: slices.Clone(earlier.List)}
 	write := func() error { return c.writeRecords(in, &report) }
 	if in.Key == "" {
 		err = write()
@@ -98,16 +98,15 @@ func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
 		digest := sha256.Sum256(fmt.Appendf(nil, "%q %s %x", in.Key, in.Format, sha256.Sum256(in.Body)))
 		err = c.txn.CommitOnce(c.ex.Ctx, c.table.ID, key[:hashBytes], digest[:hashBytes], write)
 	}
-	// The request's own records count only if the outcome is final. After any other error, the client
-	// sends them again.
+	// Rejected records count only if the outcome is final. After any other error, the client sends them again.
 	if (err == nil || IsDataError(err)) && report.Rejected > 0 {
-		in.Log.counter.WithLabelValues(c.table.Name, "http").Add(float64(report.Rejected))
-		earlier.Count, earlier.List = earlier.Count+int(report.Rejected), append(earlier.List, report.logged...)
+		in.Rejected.WithLabelValues(c.table.Name, "http").Add(float64(report.Rejected))
+		if err != nil {
+			err = cmp.Or(c.logRejected(report.logged), err)
+		} else if rest := c.writer.Rejected().List; len(rest) > 0 {
+			_ = c.logRejected(rest) // the rows are committed, so the request must not fail
+		}
 	}
-	if err == nil {
-		earlier = *c.writer.Rejected() // the records that no block has carried
-	}
-	in.Log.keep(c.table, earlier)
 	switch {
 	case errors.Is(err, txn.ErrDuplicateRequest):
 		report.Duplicate, c.ex.Tag, err = true, "COPY 0", nil

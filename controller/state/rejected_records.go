@@ -1,0 +1,64 @@
+package state
+
+import (
+	"iter"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+)
+
+// Rejected input records normally reach a segment in a block of rows. A block cannot be empty, because
+// row sequence numbers identify it, so the state holds the records of requests that write no rows.
+
+// maxRejectedBytes limits these records for each table, because a client can send nothing but invalid ones.
+const maxRejectedBytes = 64 << 10
+
+func rejectedKey(r *pb.RejectedRecords) string { return key32(r.GetTableId()) + key64(r.GetIndex()) }
+
+func rejectedChange(r *pb.RejectedRecords) *pb.Change {
+	return &pb.Change{Entity: &pb.Change_Rejected{Rejected: r}}
+}
+
+// tableRejected iterates over a table's rejected records, oldest first.
+func (s *State) tableRejected(tableID uint32) iter.Seq[*pb.RejectedRecords] {
+	return valuesWithPrefix(s.rejected, key32(tableID))
+}
+
+// logRejected adds rejected records, and evicts the table's oldest ones beyond maxRejectedBytes.
+func (t *tx) logRejected(in *pb.RejectedRecords) error {
+	if t.Table(in.TableId) == nil {
+		return apierr.NotFound("table with id %d does not exist", in.TableId)
+	}
+	added := clone(in)
+	added.Index, added.TimeMicros = t.Index, t.cmd.TimeMicros
+	t.rejected.Set(rejectedKey(added), added)
+	t.changed(rejectedChange(added))
+	size := 0
+	for r := range t.tableRejected(in.TableId) {
+		size += proto.Size(r)
+	}
+	t.dropRejectedWhile(in.TableId, func(r *pb.RejectedRecords) bool {
+		over := size > maxRejectedBytes
+		size -= proto.Size(r)
+		return over
+	})
+	return nil
+}
+
+// dropRejectedWhile deletes a table's oldest rejected records for as long as drop returns true.
+func (t *tx) dropRejectedWhile(tableID uint32, drop func(*pb.RejectedRecords) bool) {
+	for r := range t.tableRejected(tableID) { // the map is copy-on-write, so the loop may modify it
+		if !drop(r) {
+			return
+		}
+		t.rejected.Delete(rejectedKey(r))
+		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Rejected{Rejected: r}})
+	}
+}
+
+// dropRejected deletes all of a table's rejected records.
+func (t *tx) dropRejected(tableID uint32) {
+	t.dropRejectedWhile(tableID, func(*pb.RejectedRecords) bool { return true })
+}

@@ -1,0 +1,44 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+func TestRejectedRecords(t *testing.T) {
+	m := newMachine(t)
+	tab := m.table()
+	log := func() {
+		records := []*pb.RejectedRecord{{Sample: make([]byte, maxRejectedBytes/4)}}
+		m.must(&pb.Command{Body: &pb.Command_LogRejected{LogRejected: &pb.RejectedRecords{TableId: tab, Records: records}}})
+	}
+	expect := func(s *State, want int) {
+		t.Helper()
+		if got := slices.Collect(s.tableRejected(tab)); len(got) != want || want > 0 && got[want-1].Index != s.Index {
+			t.Errorf("the state has the records of %d requests, want those of the latest %d", len(got), want)
+		}
+	}
+	for range 5 {
+		log()
+	}
+	expect(m.st, 3)
+	restored, err := Read(bytes.NewReader(snapshotOf(t, m.st)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect(restored, 3)
+	_, redacted, err := NewRedactor(m.st, func(uint32) bool { return true }, func(s string) string { return s })
+	if err != nil || len(snapshotOf(t, redacted)) > maxRejectedBytes/4 {
+		t.Errorf("the redacted state has the records (error %v)", err)
+	}
+
+	m.beginJob(clusterstate.JobPurge, tab)
+	expect(m.st, 0)
+	log()
+	m.must(deleteTable(m.st.Table(tab).Name))
+	expect(m.st, 0)
+}

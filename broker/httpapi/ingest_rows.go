@@ -1,11 +1,13 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"mime"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +34,9 @@ const (
 	maxZstdWindow     = 8 << 20
 	ingestReadTimeout = time.Minute
 	maxIdempotencyKey = 255
+	// maxReportBytes limits the lists in a response. Fluent Bit reads at most 4 KiB, including the headers.
+	// It takes a longer response for a failure, and keeps resending rows that are already committed.
+	maxReportBytes = 3 << 10
 )
 
 // ingestFormats maps media types to the formats of bulk.RecordDecoder.
@@ -59,6 +64,7 @@ func (h *Handler) postRows(w http.ResponseWriter, r *http.Request) {
 	req := ingestRequest{h: h, w: w, r: r}
 	defer func() { h.ingestBytes.Add(-req.reserved) }()
 	report, err := req.run()
+	shorten(&report)
 	if err == nil {
 		writeJSON(w, http.StatusOK, report)
 		return
@@ -72,6 +78,25 @@ func (h *Handler) postRows(w http.ResponseWriter, r *http.Request) {
 		Error  string           `json:"error"`
 		Errors []bulk.LineError `json:"errors,omitempty"`
 	}{status, errorText(err), report.Errors})
+}
+
+// shorten removes the last elements of a report's lists, so that their JSON fits in maxReportBytes.
+func shorten(r *bulk.RecordsReport) {
+	size := 0
+	fit := func(element any, limit int) bool {
+		text, _ := json.Marshal(element) // cannot fail
+		if size+len(text) >= limit {
+			return false
+		}
+		size += len(text) + 1
+		return true
+	}
+	if i := slices.IndexFunc(r.IgnoredFields, func(name string) bool { return !fit(name, maxReportBytes/3) }); i >= 0 {
+		r.IgnoredFields = r.IgnoredFields[:i]
+	}
+	if i := slices.IndexFunc(r.Errors, func(e bulk.LineError) bool { return !fit(e, maxReportBytes) }); i >= 0 {
+		r.Errors = r.Errors[:i]
+	}
 }
 
 func ingestStatus(err error) int {

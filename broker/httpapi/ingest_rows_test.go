@@ -3,8 +3,11 @@ package httpapi
 import (
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 )
 
 func TestIngestBackpressure(t *testing.T) {
@@ -14,5 +17,16 @@ func TestIngestBackpressure(t *testing.T) {
 	r.Header.Set("Content-Type", "application/json")
 	if h.postRows(w, r); w.Code != http.StatusTooManyRequests || w.Header().Get("Retry-After") == "" || h.ingestBytes.Load() != maxIngestBytes {
 		t.Errorf("status %d, headers %v, %d bytes reserved", w.Code, w.Header(), h.ingestBytes.Load())
+	}
+}
+
+func TestReportFitsFluentBitsBuffer(t *testing.T) {
+	report := bulk.RecordsReport{
+		Errors: slices.Repeat([]bulk.LineError{{Line: 1, Error: strings.Repeat("\x01", 50)}}, 100), IgnoredFields: slices.Repeat([]string{"field"}, 500),
+	}
+	w := httptest.NewRecorder()
+	shorten(&report)
+	if writeJSON(w, http.StatusOK, report); w.Body.Len() > 3200 || len(report.Errors) == 0 || len(report.IgnoredFields) == 0 {
+		t.Errorf("the response has %d bytes: %s", w.Body.Len(), w.Body)
 	}
 }

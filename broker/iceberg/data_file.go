@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"math"
+	"strconv"
 
 	"github.com/apache/arrow/go/v17/parquet"
 	"github.com/apache/arrow/go/v17/parquet/compress"
@@ -42,9 +43,14 @@ type rowFile struct {
 func newRowFile(l *layout) (*rowFile, error) {
 	f := &rowFile{layout: l}
 	fields := make(pq.FieldList, len(l.Schema.Fields))
+	meta := pqmeta.NewKeyValueMetadata()
 	for i, fld := range l.Schema.Fields {
 		var err error
-		if fields[i], err = fld.node(l.types[i]); err != nil {
+		if fields[i], err = fld.node(l.types[i]); err == nil && l.types[i].isJSON {
+			// Iceberg has no JSON type. This entry gives a Parquet load the column's logical type.
+			err = meta.Append("alluvium.type."+strconv.Itoa(i), "JSON")
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -54,7 +60,7 @@ func newRowFile(l *layout) (*rowFile, error) {
 	}
 	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd), parquet.WithDictionaryDefault(true),
 		parquet.WithMaxRowGroupLength(math.MaxInt32))
-	f.w = file.NewParquetWriter(&f.out, root, file.WithWriterProps(props))
+	f.w = file.NewParquetWriter(&f.out, root, file.WithWriterProps(props), file.WithWriteMetadata(meta))
 	f.group = f.w.AppendBufferedRowGroup()
 	return f, nil
 }

@@ -26,6 +26,7 @@ type typeMapping struct {
 	logical  pq.LogicalType
 	digits   int // decimal precision
 	scale    int
+	isJSON   bool // the strings are JSON text
 }
 
 // mapType returns the representation of a scalar type or of a list's elements.
@@ -64,7 +65,9 @@ func mapType(t schema.Type) typeMapping {
 			return mapDecimal(max(digits, scale), scale)
 		}
 	}
-	return of("string", parquet.Types.ByteArray, pq.StringLogicalType{})
+	m := of("string", parquet.Types.ByteArray, pq.StringLogicalType{})
+	m.isJSON = t.ID == schema.TypeJSON || t.ID == schema.TypeJSONB
+	return m
 }
 
 // mapDecimal represents a decimal as int32, int64 or the shortest sufficient fixed-length array.

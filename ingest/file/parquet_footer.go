@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/apache/arrow/go/v17/parquet"
 	"github.com/apache/arrow/go/v17/parquet/compress"
 )
 
@@ -61,7 +62,7 @@ func readFooter(ctx context.Context, b readerAt, size int64) (*parquetFooter, er
 	if err := b.ReadAt(ctx, data, size-length); err != nil {
 		return nil, corrupt(err)
 	}
-	f, r := &parquetFooter{}, newThriftReader(data)
+	f, r, jsonKeys := &parquetFooter{}, newThriftReader(data), map[string]bool{}
 	r.readStruct(func(id int64) {
 		switch id {
 		case 2:
@@ -72,9 +73,31 @@ func readFooter(ctx context.Context, b readerAt, size int64) (*parquetFooter, er
 			})
 		case 4:
 			r.readList(func() { f.groups = append(f.groups, readRowGroup(r, size)) })
+		case 5:
+			r.readList(func() {
+				var key, value []byte
+				readPair(r, func() { key = r.readBytes() }, func() { value = r.readBytes() })
+				if string(value) == "JSON" && len(jsonKeys) < maxSchemaElements {
+					jsonKeys[string(key)] = true
+				}
+			})
 		}
 	})
+	f.markJSON(jsonKeys)
 	return f, r.err
+}
+
+// markJSON gives the logical type JSON to the string columns of an Iceberg export that hold JSON text.
+// keys has the file's metadata keys with the value "JSON". The key of leaf column i is alluvium.type.i.
+func (f *parquetFooter) markJSON(keys map[string]bool) {
+	for i, leaf := 0, 0; i < len(f.elements) && len(keys) > 0; i++ {
+		if e := &f.elements[i]; e.physical != parquet.Types.Undefined {
+			if e.logical.Kind == logicalText && keys[fmt.Sprint("alluvium.type.", leaf)] {
+				e.logical.Kind = logicalJSON
+			}
+			leaf++
+		}
+	}
 }
 
 // readRowGroup reads a RowGroup whose chunks must lie within the first size bytes of the file.

@@ -341,9 +341,9 @@ func (r *routeTest) reload(query, table, route, format, options string) error {
 
 // unrepresentable lists, for each format, the type and a regular expression for the stored values
 // that the format cannot represent. An export of such a value must fail. The JSON of the HTTP API is a query
-// result instead, which embeds these values as they are.
+// result instead, so it is the load that must reject the value.
 var unrepresentable = map[string]map[string]string{
-	"json":    {"json": `^(null|\s.*|.*\s|.*\n.*|"(\[1]|\\ud800)")$`, "jsonb": `^(null|"\{}")$`, "jsonb[]": `"null"`, "json[][]": `"null"|" `},
+	"json":    {"json": `\\ud800`},
 	"iceberg": {"date": "infinity", "timestamp": "infinity", "timestamptz": "infinity", "date[]": "infinity"},
 }
 
@@ -356,8 +356,7 @@ func (r *routeTest) checkExport(route, format string) {
 	var ids []string
 	for _, s := range r.samples {
 		stored, ok := r.want[fmt.Sprint(s.id)]
-		// Iceberg has no JSON type. Its strings hold the JSON text, but a Parquet load takes them for JSON strings.
-		if typ := sampleTexts[s.column].typ; !ok || format == "iceberg" && strings.HasPrefix(typ, "json") && typ != "json[][]" {
+		if !ok {
 			continue
 		}
 		quoted, _ := strconv.QuotedPrefix(stored[strings.IndexByte(stored, '=')+1:])
@@ -365,7 +364,7 @@ func (r *routeTest) checkExport(route, format string) {
 		if pattern := unrepresentable[format][sampleTexts[s.column].typ]; pattern == "" || !regexp.MustCompile(pattern).MatchString(value) {
 			samples, ids = append(samples, s), append(ids, fmt.Sprint(s.id))
 		} else if format == "json" {
-			continue
+			ids = append(ids, fmt.Sprint(s.id))
 		} else if err := r.reload(fmt.Sprint("SELECT * FROM inserted WHERE id = ", s.id), table, route, format, ""); err == nil ||
 			!strings.Contains(err.Error(), "cannot") {
 			r.Errorf("%s: the export of %s %q returns %v", table, sampleTexts[s.column].typ, value, err)
@@ -374,8 +373,9 @@ func (r *routeTest) checkExport(route, format string) {
 	if err := r.reload("SELECT * FROM inserted WHERE id IN ("+strings.Join(ids, ", ")+")", table, route, format, ""); err != nil {
 		r.Fatalf("%s: %v", table, err)
 	}
-	r.awaitAll(table, len(samples))
+	r.awaitAll(table, len(ids))
 	r.compare(table, samples)
+	expectAnswer(r.T, r.conn, "SELECT count(*) FROM "+table, fmt.Sprint(len(samples)))
 }
 
 // TestRoutesAgree sends text for every type through every route and format, and requires the row that
@@ -423,11 +423,13 @@ func TestExportsOfMappedTables(t *testing.T) {
 	t.Parallel()
 	n := startSecuredNode(t, func(c *Config) { c.CopyDir = t.TempDir() })
 	r := &routeTest{T: t, n: n, conn: login(t, n, "admin")}
-	const withNames = "dir_parquet http_csv http_arrow file_csv file_parquet"
+	const withNames = "dir_parquet dir_iceberg http_csv http_json http_arrow file_csv file_json file_parquet"
 	for i, c := range []struct{ definition, rows, exports, options string }{
 		{"(id int, v text) WITH (paths = 'v = a.b')", "(1, 'x')", withNames, ""},
-		{"(id int, extra jsonb) WITH (unknown_fields = extra)", `(1, '{"a": 1}'), (2, NULL)`, withNames, ""},
-		{"(doc jsonb)", `('{"doc": 1}'), ('{}')`, withNames, ""},
+		{"(id int, extra jsonb) WITH (unknown_fields = extra)", `(1, '{"a": 1}'), (2, NULL), (3, 'null')`, withNames, ""},
+		{"(doc jsonb)", `('{"doc": 1}'), ('{}'), ('[1]'), ('null')`, withNames, ""},
+		{"(doc jsonb, at date DEFAULT current_date) WITH (paths = 'doc = $')", `('{"at": 1}', NULL), (NULL, '2020-01-01')`, "http_json file_json", ""},
+		{"(id int, at date DEFAULT current_date) WITH (paths = 'at = a.b')", "(1, NULL), (2, '2020-01-01')", "http_json file_json", ""},
 		{"(id int, v text)", "(1, ''), (2, NULL), (3, '__HIVE_DEFAULT_PARTITION__')", "dir_csv dir_parquet", ", PARTITION_BY (v)"},
 	} {
 		source := fmt.Sprint("source", i)

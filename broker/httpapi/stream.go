@@ -137,7 +137,7 @@ func (f *rowFormat) send(out *streamWriter, res *session.Result, warnings []stri
 	for _, w := range slices.Concat(warnings, early) {
 		h.Add("Alluvium-Warning", w)
 	}
-	w, err := f.writer(out, res.FnContext(), res.Columns())
+	w, err := f.writer(out, res)
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/columnar"
@@ -97,12 +99,13 @@ type rowWriter interface {
 	end() error
 }
 
-func (f *rowFormat) writer(w io.Writer, ctx *fn.Context, cols []plan.OutCol) (rowWriter, error) {
+func (f *rowFormat) writer(w io.Writer, res *session.Result) (rowWriter, error) {
+	ctx, cols := res.FnContext(), res.Columns()
 	switch f.mediaType {
 	case "text/csv":
 		return newCSVLines(w, ctx, cols, f.header)
 	case "application/x-ndjson":
-		return newJSONLines(w, ctx, cols), nil
+		return newJSONLines(w, ctx, cols, res.WholeTable()), nil
 	}
 	named := make([]columnar.Column, len(cols))
 	for i, c := range cols {
@@ -189,22 +192,21 @@ func (c *csvLines) add(b *column.Batch) error {
 
 func (c *csvLines) end() error { return nil }
 
-// jsonLines writes an object per row.
+// jsonLines writes an object per row. A row that ingestion would misread begins with an annotation.
 type jsonLines struct {
-	w     io.Writer
-	ctx   *fn.Context
-	names [][]byte // the text before each value: `{"a":`, `,"b":`
-	buf   []byte
+	w      io.Writer
+	ctx    *fn.Context
+	names  [][]byte // the text before each value: `"a":`
+	mapped []bool   // true for the columns that ingestion does not read from the field of their name
+	buf    []byte
 }
 
-func newJSONLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol) *jsonLines {
+// newJSONLines returns a writer for a result. table is nil unless the result has all columns of a table.
+func newJSONLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol, table *schema.Table) *jsonLines {
 	j := &jsonLines{w: w, ctx: ctx}
-	for i, c := range cols {
-		name := []byte{','}
-		if i == 0 {
-			name[0] = '{'
-		}
-		j.names = append(j.names, append(appendString(name, c.Name), ':'))
+	for _, c := range cols {
+		j.names = append(j.names, append(appendString(nil, c.Name), ':'))
+		j.mapped = append(j.mapped, table != nil && table.WithDocumentPath(table.Schema).Fields[table.Schema.Index(c.Name)].Path != "")
 	}
 	return j
 }
@@ -212,11 +214,12 @@ func newJSONLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol) *jsonLines {
 func (j *jsonLines) add(b *column.Batch) error {
 	j.buf = j.buf[:0]
 	for i := range b.N {
+		j.beginRow(b, i)
 		for k, v := range b.Cols {
+			if k > 0 {
+				j.buf = append(j.buf, ',')
+			}
 			j.buf = appendExact(append(j.buf, j.names[k]...), j.ctx, v, i)
-		}
-		if len(b.Cols) == 0 {
-			j.buf = append(j.buf, '{')
 		}
 		j.buf = append(j.buf, '}', '\n')
 	}
@@ -224,8 +227,43 @@ func (j *jsonLines) add(b *column.Batch) error {
 	return err
 }
 
+// beginRow appends the text before the first column of row i.
+func (j *jsonLines) beginRow(b *column.Batch, i int) {
+	before, after := ndjson.AnnotationPrefix, "{"
+	for k, v := range b.Cols {
+		switch {
+		case !loadsUnchanged(v, i):
+			j.buf = appendString(append(append(j.buf, before...), j.names[k]...), textio.FormatText(nil, nil, v, i))
+		case j.mapped[k]:
+			j.buf = append(append(append(j.buf, before...), j.names[k]...), "true"...)
+		default:
+			continue
+		}
+		before, after = ",", "},"
+	}
+	j.buf = append(j.buf, after...)
+}
+
+// loadsUnchanged reports whether ingestion reads the output of appendExact as the same value.
+func loadsUnchanged(v *column.Vector, i int) bool {
+	if v.IsNull(i) {
+		return true
+	}
+	if v.Const {
+		i = 0
+	}
+	if v.Kind() == schema.KindList {
+		for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
+			if !loadsUnchanged(v.Elems, int(k)) {
+				return false
+			}
+		}
+		return true
+	}
+	return v.Type.ID != schema.TypeJSON && v.Type.ID != schema.TypeJSONB || json.Valid(v.Bytes(i)) && ndjson.LoadsUnchanged(v.Bytes(i))
+}
+
 // appendExact is like appendValue, except for the types that Pinot's JSON shortens or makes ambiguous.
-// The output can therefore be ingested again without a change.
 func appendExact(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	if v.IsNull(i) {
 		return append(dst, "null"...)

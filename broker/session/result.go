@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -37,6 +38,21 @@ func (r *Result) Next() (*column.Batch, error) { return r.exec.Next() }
 
 // Columns returns the result columns, or nil if the statement returns no rows.
 func (r *Result) Columns() []plan.OutCol { return r.exec.Columns }
+
+// WholeTable returns the table whose columns the result consists of, as for SELECT *, or nil.
+func (r *Result) WholeTable() (table *schema.Table) {
+	if q, cols := r.exec.Prepared.Query, r.Columns(); q != nil {
+		plan.EachLeaf(q.Root, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
+			lacks := func(f schema.Field) bool {
+				return !slices.ContainsFunc(cols, func(c plan.OutCol) bool { return c.TableOID == l.TableOID && c.Name == f.Name })
+			}
+			if t := l.Table.Visible(); len(t.Schema.Fields) == len(cols) && !slices.ContainsFunc(t.Schema.Fields, lacks) {
+				table = t
+			}
+		})
+	}
+	return table
+}
 
 // FnContext returns the context for formatting result values, which includes the session's time
 // zone.

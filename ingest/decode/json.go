@@ -1,6 +1,7 @@
 package decode
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/payload"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
+	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -332,20 +334,29 @@ func (d *jsonDecoder) oneRow(b []byte, i, depth int) int {
 		return d.Unexpected(b, i, "an object")
 	}
 	d.root.at.begin()
-	switch {
-	case len(d.root.targets) == 0:
-		i = d.object(b, i+1, &d.root, depth+1)
-	// The whole record goes into a single jsonb column. Bypass d.branch, which would scan the
-	// record twice.
-	case len(d.targets) == 1 && d.targets[0].parser != nil:
-		i = d.member(b, i, &d.root, depth)
-	default:
-		i = d.branch(b, i, &d.root, depth)
+	// The positions in d.originals would not be valid within an annotated row.
+	if bytes.HasPrefix(b[i:], []byte(ndjson.AnnotationPrefix)) && len(d.originals.values) == 0 {
+		i = d.annotatedRow(b, i, depth)
+	} else {
+		i = d.rowValue(b, i, depth)
 	}
 	if i < 0 || len(d.file.partitions) > 0 && !d.fillPartitions() || !d.end(d.root.at) {
 		return -1
 	}
 	return i
+}
+
+// rowValue passes the value of a row to the columns.
+func (d *jsonDecoder) rowValue(b []byte, i, depth int) int {
+	switch {
+	case len(d.root.targets) == 0:
+		return d.object(b, i+1, &d.root, depth+1)
+	// The whole record goes into a single jsonb column. Bypass d.branch, which would scan the
+	// record twice.
+	case len(d.targets) == 1 && d.targets[0].parser != nil:
+		return d.member(b, i, &d.root, depth)
+	}
+	return d.branch(b, i, &d.root, depth)
 }
 
 // fillMissing appends NULL, the default or the arrival time to the columns that have no value for

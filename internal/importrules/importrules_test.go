@@ -108,7 +108,7 @@ var rules = []rule{
 	// Ingestion parses text with the input functions of SQL.
 	{"ingest/decode", []string{
 		"ingest", "ingest/...", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/csvtext",
-		"internal/timetext", "query/fn/textio", "query/pgtype",
+		"internal/json/ndjson", "internal/timetext", "query/fn/textio", "query/pgtype",
 	}},
 	{"ingest/kpl", nil},
 	{"ingest/payload", []string{"ingest", "ingest/decode/jsonscan", "internal/schema", "internal/json/jsontext"}},

@@ -2,10 +2,12 @@ package loadcmd
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -17,6 +19,8 @@ import (
 type jsonWriter struct {
 	w    *bufio.Writer
 	keys [][]byte // column names, preformatted as `"name":`
+	// opening is the text before a row's first column.
+	opening []byte
 	// documents is true if the only column is a document column. Each line is then the document itself,
 	// as such a table expects it in a load.
 	documents bool
@@ -28,6 +32,10 @@ func newJSON(w io.Writer, s *schema.Schema) *jsonWriter {
 	j := &jsonWriter{w: bufio.NewWriterSize(w, 1<<16), documents: len(s.Fields) == 1 && s.DocumentColumn() != nil}
 	for i := range s.Fields {
 		j.keys = append(j.keys, append(decode.AppendQuoted(nil, []byte(s.Fields[i].Name)), ':'))
+	}
+	// A segment does not store paths, so any jsonb column may be the one for whole records or unknown fields.
+	if j.opening = []byte("{"); slices.ContainsFunc(s.Fields, func(f schema.Field) bool { return f.Type == schema.JSONB }) {
+		j.opening = fmt.Appendf(nil, "%s%strue},", ndjson.AnnotationPrefix, bytes.Join(j.keys, []byte("true,")))
 	}
 	return j
 }
@@ -55,7 +63,7 @@ func (j *jsonWriter) block(cols []*column.Vector, rows int) error {
 
 // object writes row i. It spells out NULLs, because a load gives an omitted column its default.
 func (j *jsonWriter) object(cols []*column.Vector, i int) {
-	j.line = append(j.line, '{')
+	j.line = append(j.line, j.opening...)
 	for k, v := range cols {
 		j.line = append(decode.AppendComma(j.line, k > 0), j.keys[k]...)
 		if j.value(v, i); j.err != nil {

@@ -1,6 +1,6 @@
 // Package ndjson writes json and jsonb values into newline-delimited JSON, so that ingestion reads the
 // same values back. Ingestion reads null as SQL NULL, parses a string that contains an object or an
-// array, and ignores whitespace around a value. Some values therefore have no representation.
+// array, and ignores whitespace around a value. Some values therefore need an annotation.
 package ndjson
 
 import (
@@ -12,7 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
-// The errors describe values that newline-delimited JSON cannot represent.
+// AnnotationPrefix begins a row that ingestion would otherwise misread. The annotation is an object whose keys
+// are column names. true makes a column read the row's member of its own name, whatever the column's path
+// is. A string is the column's value in PostgreSQL's text format.
+const AnnotationPrefix = `{"$alluvium":{`
+
+// The errors describe values that need an annotation.
 var (
 	ErrNull       = errors.New("a JSON null would be loaded as SQL NULL")
 	ErrEmbedded   = errors.New("a JSON string that contains an object or array would be loaded as that object or array")
@@ -43,6 +48,12 @@ func AppendValue(dst, doc []byte) ([]byte, error) {
 	}
 	quoted, err := json.Marshal(string(doc))
 	return append(dst, quoted...), err
+}
+
+// LoadsUnchanged reports whether ingestion stores the valid JSON text doc if a line embeds it as it is.
+func LoadsUnchanged(doc []byte) bool {
+	out, err := AppendValue(nil, doc)
+	return err == nil && bytes.Equal(out, doc)
 }
 
 // AppendRecord appends the jsonb value doc as a whole line, without the line break, for a table that

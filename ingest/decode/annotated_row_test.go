@@ -1,0 +1,22 @@
+package decode
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// The round trips of exports are in package node. These are the rows that do not fit the table.
+func TestAnnotatedRows(t *testing.T) {
+	d := newJSON(t, Options{}, schema.Field{Name: "v", Type: schema.Int32, Path: "a.b"},
+		schema.Field{Name: "extra", Type: schema.JSONB, Path: schema.UnknownFieldsPath})
+	expect(t, decodeAll(d,
+		`{"$alluvium":{"v":"1","w":true},"v":2,"w":3}`,
+		`{"$alluvium":{"extra":true},"extra":{},"w":3}`,
+		`{"$alluvium":{"v":"x"},"v":2}`,
+	), `1,{"w": 3}`, "#1 extra: the exported row has both a value for this column and fields that match no column",
+		`#2 v: invalid input syntax for type integer: "x"`)
+
+	d = newJSON(t, Options{}, schema.Field{Name: "v", Type: schema.Int32, Path: "a[*]"})
+	expect(t, decodeAll(d, `{"$alluvium":{"v":true},"v":2}`), "#0 v: an exported row cannot be loaded into a column that unnests an array; use COPY")
+}

@@ -102,8 +102,8 @@ type pageDecoder struct {
 	left  int64  // number of entries in Rest
 
 	Budget               *memoryBudget
-	dictBytes, pageBytes int // memory charged to Budget for the dictionary and for the current page
-	buf                  []byte
+	dictBytes, pageBytes int    // memory charged to Budget for the dictionary and for the current page
+	chunk, buf           []byte // reused for the stored column chunk and for a decompressed page
 
 	Dict *column.Vector // the column chunk's decoded dictionary page, or nil if it has none
 	// These fields hold the current page. N counts its entries including NULLs, and Present counts
@@ -131,10 +131,20 @@ func (d *pageDecoder) Open(ctx context.Context, f *parquetFile, group int, l *pa
 	if err := b.ReserveChunk(int(c.size)); err != nil {
 		return err
 	}
-	if d.Rest = make([]byte, c.size); c.size == 0 {
+	d.chunk = reuseBuffer(d.chunk, int(c.size))
+	if d.Rest = d.chunk[:c.size:c.size]; c.size == 0 {
 		return nil
 	}
 	return f.r.ReadAt(ctx, d.Rest, c.start)
+}
+
+// reuseBuffer returns b, or a new buffer unless b holds size bytes. A much larger buffer is dropped,
+// because the budget is charged only for the size in use.
+func reuseBuffer(b []byte, size int) []byte {
+	if cap(b) < size || cap(b) > 2*size+1<<20 {
+		return make([]byte, size+size/16)
+	}
+	return b
 }
 
 // Next decodes the next data page and returns false after the last one. If the page has at most
@@ -352,10 +362,7 @@ func (d *pageDecoder) decompress(src []byte, size int) ([]byte, error) {
 	if err := d.reserve(size); err != nil {
 		return nil, err
 	}
-	// A much larger buffer is dropped, because the budget is charged only for the current page.
-	if c := cap(d.buf); c < size+zstdSlack || c > 2*size+1<<20 {
-		d.buf = make([]byte, size+size/16+zstdSlack)
-	}
+	d.buf = reuseBuffer(d.buf, size+zstdSlack)
 	dst := d.buf[: size : size+zstdSlack]
 	if err := decompressPage(d.codec, dst, src); err != nil {
 		return nil, corrupt(err)

@@ -162,6 +162,10 @@ func (h CellHasher) Vector(v *column.Vector, dst []uint64) {
 		for i, x := range v.Int64s[:v.N] {
 			dst[i] = mix64(h.seed ^ canonicalInt(x))
 		}
+	case schema.KindFloat32:
+		for i, x := range v.Float32s[:v.N] {
+			dst[i] = mix64(h.seed ^ canonicalFloat(float64(x)))
+		}
 	case schema.KindFloat64:
 		for i, x := range v.Float64s[:v.N] {
 			dst[i] = mix64(h.seed ^ canonicalFloat(x))

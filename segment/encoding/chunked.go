@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"math"
-	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -320,9 +319,7 @@ func AppendChunked(dst []byte, v *column.Vector, codec Codec, target int, yield 
 		}
 		e := chunkEntry{Offset: uint64(len(body)), First: uint32(from), LenWidth: lenWidth(maxLen)}
 		raw = appendChunk(raw[:0], v, from, to, e.LenWidth)
-		if cap(body)-len(body) < 2*len(raw) {
-			body = slices.Grow(body, len(body)+2*len(raw)) // double, because append's 25% growth would copy the data five times
-		}
+		body = reserveBody(body, len(raw), inputBytes(v, from), inputBytes(v, v.N))
 		var used Codec
 		if body, used, err = codec.compress(body, raw); err != nil {
 			return nil, err
@@ -341,6 +338,9 @@ func AppendChunked(dst []byte, v *column.Vector, codec Codec, target int, yield 
 	dst = append(dst, make([]byte, align64(len(table))-len(table))...)
 	return append(dst, body...), nil
 }
+
+// inputBytes returns the size of the first n strings of v, with their offsets.
+func inputBytes(v *column.Vector, n int) int { return int(v.Offsets[n]-v.Offsets[0]) + 4*n }
 
 // chunkEnd returns the end row of the chunk that starts at the given row, and the length of its
 // longest value.

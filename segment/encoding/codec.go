@@ -85,6 +85,18 @@ func (c Codec) compress(dst, src []byte) ([]byte, Codec, error) {
 	return dst, c, nil
 }
 
+// reserveBody makes room in body to compress one more block of size bytes. body holds the blocks for
+// done of total input bytes. A full body grows to its extrapolated final size, because append's 25%
+// growth would copy it five times.
+func reserveBody(body []byte, size, done, total int) []byte {
+	need := lz4.CompressBlockBound(size)
+	if cap(body)-len(body) >= need {
+		return body
+	}
+	final := 1.1 * float64(len(body)) * float64(total) / float64(max(done, 1))
+	return append(make([]byte, 0, int(final)+need), body...)
+}
+
 // decompress appends the decompressed src to dst. It reports corruption unless the result has
 // exactly size bytes.
 func (c Codec) decompress(dst, src []byte, size int) ([]byte, error) {

@@ -123,10 +123,8 @@ func (d *Delta[T]) Match(from uint32, n int, lo, hi T, dst column.Bitmap) {
 	}
 }
 
-// deltas fills rel with the deltas of a block minus their minimum, and returns the minimum and the
-// bit width. Padding is zero.
-func deltas[T Integer](part []T, rel *[BlockLen]uint64) (least int64, w int) {
-	clear(rel[:])
+// deltaRange returns the smallest delta of a block, and its distance from the largest.
+func deltaRange[T Integer](part []T) (least int64, span uint64) {
 	if len(part) < 2 {
 		return 0, 0
 	}
@@ -135,36 +133,42 @@ func deltas[T Integer](part []T, rel *[BlockLen]uint64) (least int64, w int) {
 		x := int64(part[i]) - int64(part[i-1])
 		least, most = min(least, x), max(most, x)
 	}
-	for i := 1; i < len(part); i++ {
-		rel[i] = uint64(int64(part[i])-int64(part[i-1])) - uint64(least)
-	}
-	return least, bits.Len64(uint64(most) - uint64(least))
+	return least, uint64(most) - uint64(least)
+}
+
+// residual returns by how much the delta before value i exceeds least.
+func residual[T Integer](part []T, i int, least int64) uint64 {
+	return uint64(int64(part[i]) - int64(part[i-1]) - least)
 }
 
 // SizeDelta returns the number of bytes that AppendDelta would append.
 func SizeDelta[T Integer](v []T) int {
 	size := align64(blocks(len(v)) * deltaHeaderBytes)
-	var rel [BlockLen]uint64
 	for b := range blocks(len(v)) {
-		_, w := deltas(v[b*BlockLen:min(len(v), (b+1)*BlockLen)], &rel)
-		size += 64 * w
+		_, span := deltaRange(blockOf(v, b))
+		size += 64 * bits.Len64(span)
 	}
 	return size
 }
 
 // AppendDelta appends the delta encoding of v to dst.
 func AppendDelta[T Integer](dst []byte, v []T) []byte {
-	headers := make([]deltaHeader, blocks(len(v)))
-	var words []uint64
-	var rel [BlockLen]uint64
-	var tmp [BlockLen]uint32
+	headers, units := make([]deltaHeader, blocks(len(v))), 0
 	for b := range headers {
-		part := v[b*BlockLen : min(len(v), (b+1)*BlockLen)]
-		least, w := deltas(part, &rel)
-		headers[b] = deltaHeader{
-			First: int64(part[0]), Min: least, Offset: uint32(len(words) / 8), Width: uint8(w),
-		}
-		words = appendBlock(words, &rel, uint(w), &tmp)
+		part := blockOf(v, b)
+		least, span := deltaRange(part)
+		w := bits.Len64(span)
+		headers[b] = deltaHeader{First: int64(part[0]), Min: least, Offset: uint32(units), Width: uint8(w)}
+		units += w
 	}
-	return appendWithHeaders(dst, Bytes(headers), words)
+	dst = appendHeaders(dst, Bytes(headers), units)
+	var p blockPacker
+	for b, h := range headers {
+		part := blockOf(v, b)
+		for i := 1; i < len(part); i++ {
+			p.values[i] = residual(part, i, h.Min)
+		}
+		dst = p.append(dst, len(part), uint(h.Width))
+	}
+	return dst
 }

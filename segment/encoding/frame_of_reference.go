@@ -2,6 +2,7 @@ package encoding
 
 import (
 	"math/bits"
+	"slices"
 	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -179,7 +180,7 @@ func matchUintsPlain(dst *[blockWords]uint64, v *[BlockLen]uint64, lo, hi uint64
 func SizeFOR[T Integer](v []T) int {
 	size := align64(blocks(len(v)) * forHeaderBytes)
 	for b := range blocks(len(v)) {
-		lo, hi := bounds(v[b*BlockLen : min(len(v), (b+1)*BlockLen)])
+		lo, hi := bounds(blockOf(v, b))
 		size += 64 * bits.Len64(uint64(hi)-uint64(lo))
 	}
 	return size
@@ -195,36 +196,45 @@ func bounds[T Integer](v []T) (lo, hi int64) {
 
 // AppendFOR appends the frame-of-reference encoding of v to dst.
 func AppendFOR[T Integer](dst []byte, v []T) []byte {
-	headers := make([]forHeader, blocks(len(v)))
-	var words []uint64
-	var rel [BlockLen]uint64
-	var tmp [BlockLen]uint32
+	headers, units := make([]forHeader, blocks(len(v))), 0
 	for b := range headers {
-		part := v[b*BlockLen : min(len(v), (b+1)*BlockLen)]
-		lo, hi := bounds(part)
+		lo, hi := bounds(blockOf(v, b))
 		w := bits.Len64(uint64(hi) - uint64(lo))
-		headers[b] = forHeader{Base: lo, Offset: uint32(len(words) / 8), Width: uint8(w)}
-		clear(rel[:])
-		for i, x := range part {
-			rel[i] = uint64(int64(x)) - uint64(lo)
-		}
-		words = appendBlock(words, &rel, uint(w), &tmp)
+		headers[b] = forHeader{Base: lo, Offset: uint32(units), Width: uint8(w)}
+		units += w
 	}
-	return appendWithHeaders(dst, Bytes(headers), words)
+	dst = appendHeaders(dst, Bytes(headers), units)
+	var p blockPacker
+	for b, h := range headers {
+		part := blockOf(v, b)
+		for i, x := range part {
+			p.values[i] = uint64(int64(x)) - uint64(h.Base)
+		}
+		dst = p.append(dst, len(part), uint(h.Width))
+	}
+	return dst
 }
 
-// appendBlock appends one block, bit-packed at w bits per value.
-func appendBlock(words []uint64, rel *[BlockLen]uint64, w uint, tmp *[BlockLen]uint32) []uint64 {
-	at := len(words)
-	words = append(words, make([]uint64, 8*w)...)
-	packInts(words[at:], rel, w, tmp)
-	return words
+// blockOf returns the values of block b.
+func blockOf[T Integer](v []T, b int) []T { return v[b*BlockLen : min(len(v), (b+1)*BlockLen)] }
+
+// appendHeaders appends the block headers, zero-padded to a multiple of 64 bytes, and makes room for
+// a body of units·64 bytes.
+func appendHeaders(dst, headers []byte, units int) []byte {
+	return appendPadded(slices.Grow(dst, align64(len(headers))+64*units), headers)
 }
 
-// appendWithHeaders appends the block headers, zero-padded to a multiple of 64 bytes, followed by the
-// packed words.
-func appendWithHeaders(dst, headers []byte, words []uint64) []byte {
-	dst = append(dst, headers...)
-	dst = append(dst, make([]byte, align64(len(headers))-len(headers))...)
+// blockPacker holds the buffers for bit-packing one block at a time.
+type blockPacker struct {
+	values, words [BlockLen]uint64
+	narrow        [BlockLen]uint32
+}
+
+// append appends a block of the first n of p.values, at w bits per value.
+func (p *blockPacker) append(dst []byte, n int, w uint) []byte {
+	words := p.words[:8*w]
+	clear(p.values[n:])
+	clear(words)
+	packInts(words, &p.values, w, &p.narrow)
 	return append(dst, Bytes(words)...)
 }

@@ -33,6 +33,7 @@ func AppendPackedStrings(dst []byte, v *column.Vector) (_ []byte, ok bool, err e
 		if raw, e.Width = appendFrontCoded(raw[:0], v, from, to); len(raw) > maxChunkBytes {
 			return dst[:start], false, nil
 		}
+		body = reserveBody(body, len(raw), inputBytes(v, from), inputBytes(v, v.N))
 		var used Codec
 		if body, used, err = CodecLZ4.compress(body, raw); err != nil {
 			return dst[:start], false, err

@@ -112,15 +112,15 @@ func (l *stringList) check() error {
 // are the ascending documents of posting i.
 func appendPostings(dst []byte, lists, starts []uint32) []byte {
 	offsets := make([]int64, len(starts))
-	body := make([]byte, 0, 2*len(lists)+len(lists)/4) // an array container takes two bytes per document
+	body := make([]byte, 0, 3*len(lists)+2*len(starts)) // a sparse list takes about three bytes per document
 	for i := range len(starts) - 1 {
 		offsets[i] = int64(len(body))
 		body = appendPosting(body, lists[starts[i]:starts[i+1]])
 	}
 	offsets[len(starts)-1] = int64(len(body))
-	head := make([]byte, invertedHead)
-	binary.LittleEndian.PutUint64(head, uint64(encoding.SizeFOR(offsets)))
-	dst = append(dst, head...)
+	head, table := make([]byte, invertedHead), encoding.SizeFOR(offsets)
+	binary.LittleEndian.PutUint64(head, uint64(table))
+	dst = append(slices.Grow(dst, invertedHead+table+len(body)), head...)
 	dst = encoding.AppendFOR(dst, offsets)
 	return append(dst, body...)
 }

@@ -215,9 +215,13 @@ func (b *builder) finishMeta() {
 // rows in their final order.
 func (b *builder) arrange(p *plan, d *data) {
 	b.hashColumn(p, d)
-	if b.perm != nil {
-		d.reorder(b.perm)
+	if b.perm == nil {
+		return
 	}
+	if d.hasShortStrings(p) {
+		d.buildDictionary(p, d.n) // ids are cheaper to move than strings
+	}
+	d.reorder(b.perm)
 }
 
 func (b *builder) hashColumn(p *plan, d *data) {

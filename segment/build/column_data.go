@@ -23,8 +23,10 @@ type data struct {
 	allNull bool
 	nulls   *roaring.Bitmap // positions of the NULL rows; nil if there are none
 
-	dict *column.Vector // distinct values, no NULL
+	dict *column.Vector // no NULL; the values are distinct after sortDictionary
 	ids  []uint32
+	// sortedDict equals dict if sortDictionary has nothing to do.
+	sortedDict *column.Vector
 
 	runs         *encoding.RunLengths[uint32] // RLE of ids, valid if runsComputed; nil if there are too many runs
 	runsComputed bool
@@ -224,7 +226,7 @@ func (d *data) materialise() {
 	} else {
 		d.values = d.gatherWithNulls()
 	}
-	d.dict, d.ids = nil, nil
+	d.dict, d.sortedDict, d.ids = nil, nil, nil
 }
 
 func (d *data) gatherWithNulls() *column.Vector {

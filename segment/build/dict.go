@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
@@ -77,22 +79,29 @@ func sortedOrder(v vector) []uint32 {
 	return order
 }
 
-// sortDictionary orders the dictionary and renumbers the ids. Readers rely on the entries of a
-// dictionary being distinct in comparisons. If two values compare equal but print differently, such
-// as 2.5 and 2.50 or 0 and -0, sortDictionary returns false and changes nothing.
+// sortDictionary orders the dictionary, merges its duplicates and renumbers the ids. Readers rely on
+// the entries of a dictionary being distinct in comparisons. If two values compare equal but print
+// differently, such as 2.5 and 2.50 or 0 and -0, sortDictionary returns false and changes nothing.
 func (d *data) sortDictionary() bool {
-	order, same := sortedOrder(d.dict), equalRows(d.dict)
-	renumber := make([]uint32, d.dict.N)
-	kept := make([]uint32, 0, d.dict.N)
+	if d.sortedDict == d.dict {
+		return true
+	}
+	order := sortedOrder(d.dict)
+	sorted := gatherRows(d.dict, order) // first, so that the comparisons read memory sequentially
+	same, renumber := equalRows(sorted), make([]uint32, sorted.N)
+	kept := order[:0]
 	for i, old := range order {
-		if i == 0 || !same(order[i-1], old) {
-			kept = append(kept, old)
-		} else if !sameRepresentation(d.dict, order[i-1], old) {
+		if row := uint32(i); i == 0 || !same(row-1, row) {
+			kept = append(kept, row)
+		} else if !sameRepresentation(sorted, row-1, row) {
 			return false
 		}
 		renumber[old] = uint32(len(kept) - 1)
 	}
-	d.dict = gatherRows(d.dict, kept)
+	if d.dict = sorted; len(kept) < sorted.N {
+		d.dict = gatherRows(sorted, kept)
+	}
+	d.sortedDict = d.dict
 	for i, id := range d.ids {
 		d.ids[i] = renumber[id]
 	}
@@ -122,14 +131,21 @@ func floatIdentity(f float64) uint64 {
 	return math.Float64bits(f)
 }
 
-// buildDictionary dictionary-encodes the plain values of d if there are at most limit distinct
-// ones. Ids are assigned in order of first occurrence.
+// buildDictionary dictionary-encodes the plain values of d, unless it finds more than limit distinct
+// ones. The dictionary may be unordered and hold duplicates until sortDictionary.
 func (d *data) buildDictionary(p *plan, limit int) bool {
+	if set := denseSetOf(d); set != nil {
+		return set.encode(d, limit)
+	}
 	e := newDictEncoder(d.typ)
 	if d.n >= probeValues {
-		count, bytes := d.distinctLowerBound(p, limit)
+		count, bytes, _ := d.distinctLowerBound(p, min(limit, d.n/2))
 		if count > limit {
 			return false
+		}
+		if count > d.n/2 { // hashing would cost more than sorting the few duplicates
+			d.useValuesAsDictionary()
+			return true
 		}
 		e.reserve(count + count/16)
 		e.values.Data = slices.Grow(e.values.Data, bytes+bytes/16)
@@ -146,4 +162,20 @@ func (d *data) buildDictionary(p *plan, limit int) bool {
 	}
 	d.dict, d.ids, d.values = e.values, ids, nil
 	return true
+}
+
+// useValuesAsDictionary gives each row that is not NULL a dictionary entry of its own.
+func (d *data) useValuesAsDictionary() {
+	d.dict, d.ids, d.values = d.values, make([]uint32, d.n), nil
+	if d.nulls == nil {
+		for i := range d.ids {
+			d.ids[i] = uint32(i)
+		}
+		return
+	}
+	rows := roaring.Flip(d.nulls, 0, uint64(d.n)).ToArray()
+	for id, row := range rows {
+		d.ids[row] = uint32(id)
+	}
+	d.dict = gatherRows(d.dict, rows)
 }

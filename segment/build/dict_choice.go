@@ -30,6 +30,10 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		}
 	}
 	limit := p.cardinalityLimit(d.n)
+	var plain vector // spares preferDictionary from decoding numbers; strings are too large to keep
+	if d.typ.Kind() != schema.KindBytes && !p.dict {
+		plain = d.values
+	}
 	if d.manyValues || d.dict == nil && !d.buildDictionary(p, limit) {
 		return false, nil
 	}
@@ -53,7 +57,7 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		d.materialise()
 		return false, nil
 	}
-	return preferDictionary(d, p, size+d.idBytes())
+	return preferDictionary(d, p, plain, size+d.idBytes())
 }
 
 // ascendingIntegers reports whether d holds integers in ascending order and no NULL. Such a column
@@ -90,8 +94,8 @@ const (
 
 // preferDictionary compares the dictionary-encoded size with the raw size. A dictionary speeds up
 // filters and GROUP BY, so it may be somewhat larger. Metrics are only aggregated, so their
-// dictionary must halve the size.
-func preferDictionary(d *data, p *plan, size int) (bool, error) {
+// dictionary must halve the size. plain holds the values of the rows, or is nil.
+func preferDictionary(d *data, p *plan, plain vector, size int) (bool, error) {
 	kind, metric := d.typ.Kind(), p.field.Role == schema.Metric && !p.sorted
 	switch {
 	case d.dict.N <= min(smallCardinality, d.n/4) && !metric:
@@ -102,6 +106,9 @@ func preferDictionary(d *data, p *plan, size int) (bool, error) {
 		return true, nil
 	}
 	rows := *d
+	if plain != nil {
+		rows.values, rows.dict, rows.sortedDict, rows.ids = plain, nil, nil, nil
+	}
 	rows.materialise()
 	raw, err := rawSize(&rows, p)
 	if err != nil {

@@ -260,7 +260,7 @@ func (e *dictEncoder) reserve(n int) {
 
 func (e *dictEncoder) grow(size int) {
 	old := e.slots
-	e.slots = make([]slot, size)
+	e.slots = touched[slot](size)
 	mask := uint64(len(e.slots) - 1)
 	for _, s := range old {
 		if s.next == 0 {

@@ -12,12 +12,17 @@ func (d *data) skipDictionary(p *plan) (bool, error) {
 	if p.dict || d.typ.Kind() != schema.KindBytes || len(d.values.Data) <= shortText*d.n {
 		return false, nil
 	}
-	count, bytes := d.distinctLowerBound(p, d.n)
-	if count <= max(smallCardinality, d.n/2) || bytes <= shortText*d.n {
+	count, bytes, excess := d.distinctLowerBound(p, d.n)
+	if count <= max(smallCardinality, d.n/2) || excess <= 0 {
 		return false, nil
 	}
 	chunks, err := d.chunked(p)
 	return bytes >= 2*len(chunks) || isDocument(d.typ) && bytes > len(chunks), err
+}
+
+// hasShortStrings reports whether d holds plain strings that will probably get a dictionary.
+func (d *data) hasShortStrings(p *plan) bool {
+	return d.values != nil && !d.allNull && !p.noDict && d.typ.Kind() == schema.KindBytes && !isDocument(d.typ) && len(d.values.Data) <= shortText*d.n
 }
 
 // chunked returns the chunked encoding of a string column. The result is cached, because it is

@@ -3,6 +3,7 @@ package build
 import (
 	"fmt"
 	"math"
+	"runtime"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -33,6 +34,14 @@ func withCapacity[T any](s []T, n int) []T {
 		return s
 	}
 	return append(make([]T, 0, n), s...)
+}
+
+// touched returns n zero values for a table that is read before it is written. Reading a fresh page
+// first would cost two page faults: one maps the kernel's zero page, and the other replaces it.
+func touched[T any](n int) []T {
+	s := make([]T, n)
+	clear(s)
+	return s
 }
 
 // maxReservedText limits the string data that reserveRows allocates from an estimate.
@@ -99,9 +108,24 @@ func gatherBytes(out, v *column.Vector, order []uint32) {
 		out.Offsets[i+1] = size
 	}
 	out.Data = make([]byte, size)
-	for i, from := range order {
-		copy(out.Data[out.Offsets[i]:], v.Data[v.Offsets[from]:v.Offsets[from+1]])
+	var starts [keyStep]uint32
+	var warm byte
+	for at := 0; at < len(order); at += keyStep {
+		// Load the offsets and then the first bytes of a batch, so that their cache misses overlap.
+		part := starts[:min(keyStep, len(order)-at)]
+		for i := range part {
+			part[i] = v.Offsets[order[at+i]]
+		}
+		for _, start := range part {
+			if int(start) < len(v.Data) {
+				warm += v.Data[start]
+			}
+		}
+		for i, start := range part {
+			copy(out.Data[out.Offsets[at+i]:out.Offsets[at+i+1]], v.Data[start:])
+		}
 	}
+	runtime.KeepAlive(warm)
 }
 
 // appendElems appends lists [lo, hi) of src to dst.

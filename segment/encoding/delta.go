@@ -9,16 +9,21 @@ import (
 )
 
 // deltaHeader describes one block of a Delta column: the first value, the minimum delta, and the
-// offset of the packed residuals in 64-byte units.
+// offset of the packed residuals in 64-byte units. The residuals are divided by 10^Exponent, which
+// saves 10 bits per value for timestamps with a precision of milliseconds, and 20 for seconds.
 type deltaHeader struct {
-	First  int64
-	Min    int64
-	Offset uint32
-	Width  uint8
-	_      [3]byte
+	First    int64
+	Min      int64
+	Offset   uint32
+	Width    uint8
+	Exponent uint8
+	_        [2]byte
 }
 
 const deltaHeaderBytes = int(unsafe.Sizeof(deltaHeader{}))
+
+// unit returns 10^Exponent.
+func (h *deltaHeader) unit() uint64 { return uint64(powers[h.Exponent]) }
 
 // Delta reads delta-encoded integers, an encoding that suits mostly ascending values such as row
 // sequence numbers. Reading a single value decodes its whole block. The buffer has the same layout
@@ -48,6 +53,9 @@ func NewDelta[T Integer](buf []byte, n int) (*Delta[T], error) {
 		if h.Width > 64 || (uint64(h.Offset)+uint64(h.Width))*8 > uint64(len(d.words)) {
 			return nil, segment.Corruptf("block %d of width %d extends beyond its buffer", i, h.Width)
 		}
+		if h.Exponent > maxExponent {
+			return nil, segment.Corruptf("block %d has the invalid exponent %d", i, h.Exponent)
+		}
 	}
 	return d, nil
 }
@@ -59,18 +67,18 @@ func (d *Delta[T]) decode(b int, s *scratch) {
 	words := d.words[at : at+uint64(w)*8]
 	if w > 32 {
 		unpack64(&s.u64, words, w)
-		prefixSum(&s.u64, &s.u64, uint64(h.First), uint64(h.Min))
+		prefixSum(&s.u64, &s.u64, uint64(h.First), uint64(h.Min), h.unit())
 		return
 	}
 	unpack32(&s.u32, words, w)
-	prefixSum(&s.u64, &s.u32, uint64(h.First), uint64(h.Min))
+	prefixSum(&s.u64, &s.u32, uint64(h.First), uint64(h.Min), h.unit())
 }
 
-// prefixSum sets dst[0] = first and dst[i] = dst[i-1] + least + src[i].
-func prefixSum[T uint32 | uint64](dst *[BlockLen]uint64, src *[BlockLen]T, first, least uint64) {
+// prefixSum sets dst[0] = first and dst[i] = dst[i-1] + least + src[i]·unit.
+func prefixSum[T uint32 | uint64](dst *[BlockLen]uint64, src *[BlockLen]T, first, least, unit uint64) {
 	dst[0] = first
 	for i := 1; i < BlockLen; i++ {
-		first += uint64(src[i]) + least
+		first += uint64(src[i])*unit + least
 		dst[i] = first
 	}
 }
@@ -141,7 +149,8 @@ func residual[T Integer](part []T, i int, least int64) uint64 {
 	return uint64(int64(part[i]) - int64(part[i-1]) - least)
 }
 
-// SizeDelta returns the number of bytes that AppendDelta would append.
+// SizeDelta returns the most bytes that AppendDelta would append. It ignores the savings of the
+// exponent, so that they do not favor Delta over encodings that are faster to read.
 func SizeDelta[T Integer](v []T) int {
 	size := align64(blocks(len(v)) * deltaHeaderBytes)
 	for b := range blocks(len(v)) {
@@ -157,16 +166,25 @@ func AppendDelta[T Integer](dst []byte, v []T) []byte {
 	for b := range headers {
 		part := blockOf(v, b)
 		least, span := deltaRange(part)
-		w := bits.Len64(span)
-		headers[b] = deltaHeader{First: int64(part[0]), Min: least, Offset: uint32(units), Width: uint8(w)}
-		units += w
+		h := deltaHeader{First: int64(part[0]), Min: least, Offset: uint32(units)}
+		if span > 0 {
+			h.Exponent = maxExponent
+		}
+		for i := 1; i < len(part) && h.Exponent > 0; i++ {
+			for residual(part, i, least)%h.unit() != 0 {
+				h.Exponent--
+			}
+		}
+		h.Width = uint8(bits.Len64(span / h.unit()))
+		headers[b] = h
+		units += int(h.Width)
 	}
 	dst = appendHeaders(dst, Bytes(headers), units)
 	var p blockPacker
 	for b, h := range headers {
-		part := blockOf(v, b)
+		part, unit := blockOf(v, b), h.unit()
 		for i := 1; i < len(part); i++ {
-			p.values[i] = residual(part, i, h.Min)
+			p.values[i] = residual(part, i, h.Min) / unit
 		}
 		dst = p.append(dst, len(part), uint(h.Width))
 	}

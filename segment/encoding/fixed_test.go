@@ -1,11 +1,13 @@
 package encoding
 
 import (
+	"errors"
 	"math"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 func same[T Number](a, b T) bool { return a == b || a != a && b != b }
@@ -102,7 +104,7 @@ func testInts[T Integer](t *testing.T, extremes []T) {
 			}
 			checkFixed(t, rng, f, v)
 			buf = AppendDelta(nil, v)
-			if len(buf) != SizeDelta(v) {
+			if len(buf) > SizeDelta(v) {
 				t.Fatalf("delta: %d bytes, predicted %d", len(buf), SizeDelta(v))
 			}
 			d, err := NewDelta[T](aligned(buf), n)
@@ -137,6 +139,30 @@ func bytesOf[T Number](v []T) []byte {
 func TestIntegerForms(t *testing.T) {
 	testInts(t, []int32{math.MinInt32, math.MaxInt32, 0, -1})
 	testInts(t, []int64{math.MinInt64, math.MaxInt64, 0, -1})
+}
+
+func TestDeltaDropsCommonPowerOfTen(t *testing.T) {
+	rng := rand.New(rand.NewPCG(9, 10))
+	for _, unit := range []int64{1, 1000, 1e6, 1e18} { // the last one wraps around
+		v := make([]int64, 2*BlockLen)
+		for i := 1; i < len(v); i++ {
+			v[i] = v[i-1] + 7 + unit*(rng.Int64N(4)-1)
+		}
+		buf := aligned(AppendDelta(nil, v))
+		if want := 64 + 2*len(v)/8; len(buf) != want {
+			t.Errorf("unit %d: %d bytes, want %d", unit, len(buf), want)
+		}
+		View[deltaHeader](buf)[1].Exponent = maxExponent + 1
+		if _, err := NewDelta[int64](buf, len(v)); !errors.Is(err, segment.ErrCorrupt) {
+			t.Errorf("unit %d: error %v for an invalid exponent", unit, err)
+		}
+		v[len(v)-1]++ // only the first block keeps its exponent
+		d, err := NewDelta[int64](aligned(AppendDelta(nil, v)), len(v))
+		if err != nil {
+			t.Fatal(err)
+		}
+		checkFixed(t, rng, d, v)
+	}
 }
 
 func TestRawFloats(t *testing.T) {

@@ -185,6 +185,15 @@ func (p *ParquetFile) NumRows() int64 { return p.file.Rows }
 // Groups returns the number of rows of each row group. Read-only.
 func (p *ParquetFile) Groups() []int64 { return p.file.Groups }
 
+// ColumnBytes returns the stored size of a field in a row group, or 0 unless the field has a column
+// chunk of its own.
+func (p *ParquetFile) ColumnBytes(group, field int) int64 {
+	if l := p.cols[field].leaf; l != nil {
+		return p.file.chunks[group][l.index].size
+	}
+	return 0
+}
+
 // Close releases the file.
 func (p *ParquetFile) Close() error { return p.blob.Close() }
 

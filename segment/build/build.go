@@ -37,6 +37,9 @@ type Config struct {
 	// Workers, if set, encodes columns in parallel, with memory for one column per worker. It does not
 	// change the output. The source and the callbacks must then be safe for concurrent use.
 	Workers Workers
+	// LargestColumn is the ID of the column that probably takes longest to encode, or 0. A parallel build
+	// starts it first, so that the other workers are not idle at the end. It does not change the output.
+	LargestColumn uint32
 	// Yield, if set, is called between units of work, typically every few milliseconds, and may
 	// block to throttle the build.
 	Yield func()

@@ -56,7 +56,7 @@ func TestColumnsEqualBatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Workers = NewWorkers(3)
+	cfg.Workers, cfg.LargestColumn = NewWorkers(3), 4
 	ahead, err := FromColumns(ctx, fsys, "ahead", cols, cfg)
 	if err != nil || ahead.CRC != got.CRC {
 		t.Errorf("in parallel: checksum %08x, want %08x, error %v", ahead.CRC, got.CRC, err)
@@ -93,7 +93,7 @@ func TestParallelBuildStops(t *testing.T) {
 		s.Fields = append(s.Fields, schema.Field{ID: uint32(i + 1), Name: string(rune('a' + i)), Type: schema.Int64})
 		cols = append(cols, &column.Vector{Type: schema.Int64, N: 10, Int64s: make([]int64, 10)})
 	}
-	cfg := Config{Table: schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), Workers: NewWorkers(2)}
+	cfg := Config{Table: schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), Workers: NewWorkers(2), LargestColumn: 4}
 	ctx, cancel := context.WithCancel(context.Background())
 	if _, err := FromColumns(ctx, vfs.NewMem(), "s", failingColumns{cols}, cfg); !errors.Is(err, errSource) {
 		t.Errorf("error %v, want that of the source", err)
@@ -101,5 +101,32 @@ func TestParallelBuildStops(t *testing.T) {
 	cancel()
 	if _, err := FromColumns(ctx, vfs.NewMem(), "s", cols, cfg); !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v after the context ended", err)
+	}
+}
+
+// recordingColumns reports each column that is read.
+type recordingColumns struct {
+	vectors
+	read chan int
+}
+
+func (r recordingColumns) Read(ctx context.Context, i int, g func(*column.Encoded) error) error {
+	r.read <- i
+	return r.vectors.Read(ctx, i, g)
+}
+
+func TestLargestColumnStartsFirst(t *testing.T) {
+	const n = maxPendingColumns + 2
+	s, src := &schema.Schema{Name: "t", Version: 1}, recordingColumns{read: make(chan int, 2*n)}
+	for i := range n {
+		s.Fields = append(s.Fields, schema.Field{ID: uint32(i + 1), Name: string(rune('a' + i)), Type: schema.Int64})
+		src.vectors = append(src.vectors, &column.Vector{Type: schema.Int64, N: 10, Int64s: make([]int64, 10)})
+	}
+	cfg := Config{Table: schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), Workers: make(Workers, 1), LargestColumn: n}
+	if _, err := FromColumns(t.Context(), vfs.NewMem(), "s", src, cfg); err != nil {
+		t.Fatal(err)
+	}
+	if reads, first := len(src.read), <-src.read; reads != n || first != n-1 {
+		t.Errorf("%d reads, starting with column %d; want %d, starting with the last", reads, first, n)
 	}
 }

@@ -2,6 +2,7 @@ package build
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -35,14 +36,16 @@ func (w Workers) run(ctx context.Context, f func() error) error {
 	return f()
 }
 
-// maxPendingColumns limits the columns of a build that have been started but not yet written.
+// maxPendingColumns limits the columns of a build that have been started but not yet written,
+// besides Config.LargestColumn.
 const maxPendingColumns = 8
 
 // pendingColumn is a column that is encoded in the background. d and e are valid after done.
 type pendingColumn struct {
-	d    *data
-	e    *encodedColumn
-	done chan error
+	d       *data
+	e       *encodedColumn
+	working chan struct{} // closed once the column has a worker
+	done    chan error
 }
 
 // writeColumns writes all columns in schema order. Once it returns, the source is no longer read.
@@ -52,9 +55,17 @@ func (b *builder) writeColumns() error {
 	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel()
 	pending, started := make([]*pendingColumn, len(b.plans)), 0
+	largest := slices.IndexFunc(b.plans, func(p plan) bool { return p.field.ID == b.cfg.LargestColumn })
+	if largest >= 0 && b.cfg.Workers != nil && b.plans[largest].canEncodeInBackground() {
+		pending[largest] = b.startColumn(ctx, &running, &b.plans[largest])
+		select {
+		case <-pending[largest].working:
+		case <-ctx.Done():
+		}
+	}
 	for i := range b.plans {
 		for ; started < min(i+maxPendingColumns, len(b.plans)); started++ {
-			if p := &b.plans[started]; b.cfg.Workers != nil && p.canEncodeInBackground() {
+			if p := &b.plans[started]; started != largest && b.cfg.Workers != nil && p.canEncodeInBackground() {
 				pending[started] = b.startColumn(ctx, &running, p)
 			}
 		}
@@ -77,8 +88,9 @@ func (p *plan) canEncodeInBackground() bool {
 // startColumn encodes a column in the background. It does not try to derive the column from earlier
 // columns; finishColumn does that.
 func (b *builder) startColumn(ctx context.Context, running *sync.WaitGroup, p *plan) *pendingColumn {
-	c := &pendingColumn{done: make(chan error, 1)}
+	c := &pendingColumn{working: make(chan struct{}), done: make(chan error, 1)}
 	work := func() (err error) {
+		close(c.working)
 		if c.d, err = b.load(p); err != nil {
 			return err
 		}

@@ -154,7 +154,9 @@ func (l *loader) unit(ctx context.Context, i int) error {
 		return err
 	}
 	name := path.Join(l.opt.Dir, u.name)
-	res, err := build.FromColumns(ctx, l.opt.FS, name, src, l.config(u.name, u, l.parquetWorkers))
+	cfg := l.config(u.name, u, l.parquetWorkers)
+	cfg.LargestColumn = src.largestColumn()
+	res, err := build.FromColumns(ctx, l.opt.FS, name, src, cfg)
 	if e := new(file.Error); !l.opt.Strict && errors.Is(err, file.ErrMismatch) && errors.As(err, &e) && e.Row > 0 {
 		src.reportUpTo(0, 0)
 		return l.retryByRows(ctx, i, u)
@@ -268,6 +270,21 @@ func (p *parquetColumns) close() {
 	for _, f := range p.files {
 		_ = f.Close() // read-only, so a close error loses no data
 	}
+}
+
+// largestColumn returns the ID of the column that takes the most bytes in the files.
+func (p *parquetColumns) largestColumn() (id uint32) {
+	var most int64
+	for i, f := range p.l.opt.Table.Schema.Fields {
+		var size int64
+		for _, c := range p.u.rowGroups {
+			size += p.files[c.input].ColumnBytes(c.group, i)
+		}
+		if size > most {
+			id, most = f.ID, size
+		}
+	}
+	return id
 }
 
 // Rows implements build.Columns.

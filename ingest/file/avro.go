@@ -455,12 +455,3 @@ func (r *avroReader) value(t *avroschema.Type, n *avroNode, depth int) error {
 	}
 	return nil
 }
-
-// BytesRead implements Reader.
-func (r *avroReader) BytesRead() int64 { return r.raw.n }
-
-// Close implements Reader.
-func (r *avroReader) Close() error {
-	r.close()
-	return nil
-}

@@ -21,24 +21,28 @@ type csvReader struct {
 	csvSplitter
 	rows   *rowFiller
 	opt    Options
-	fields [][]int // table fields that read each file column
-	length int     // size of the current record in bytes
+	names  []string // the column names; nil if the file is empty
+	fields [][]int  // table fields that read each file column
+	length int      // size of the current record in bytes
 	// sawQuotes is set once a tab-separated file has had a quoted cell.
 	sawQuotes bool
-	// oneColumn is true if the header has one name. An empty line is then a row with an empty cell.
-	oneColumn bool
 }
 
-// openText opens the file and detects its dialect.
-func (r *csvReader) openText(ctx context.Context, in Input) error {
-	var err error
-	if r.stream, err = openStream(ctx, in, r.opt); err != nil {
-		return err
+// newCSVReader opens a file, detects its dialect and reads its column names. The caller must close the reader.
+func newCSVReader(ctx context.Context, in Input, opt Options) (*csvReader, error) {
+	s, err := openStream(ctx, in, opt)
+	if err != nil {
+		return nil, err
 	}
+	r := &csvReader{stream: s, rows: &rowFiller{in: in}, opt: opt}
 	r.skipBOM()
 	r.delimiterLine()
 	r.csvSplitter = detectDialect(in.Path, r.buf[r.at:], r.opt).newSplitter()
-	return nil
+	if r.names, err = r.readNames(); err != nil {
+		r.close()
+		return nil, err
+	}
+	return r, nil
 }
 
 // delimiterLine consumes a leading spreadsheet directive such as "sep=;". An explicit
@@ -55,11 +59,10 @@ func (r *csvReader) delimiterLine() {
 	}
 }
 
-// names returns the column names from Options.Header or the file's first row. It returns nil for an
+// readNames returns the column names from Options.Header or the file's first row. It returns nil for an
 // empty file.
-func (r *csvReader) names() (names []string, err error) {
+func (r *csvReader) readNames() (names []string, err error) {
 	if r.opt.Header != nil {
-		r.oneColumn = len(r.opt.Header) == 1
 		return r.opt.Header, nil
 	}
 	if ok, err := r.record(); err != nil || !ok {
@@ -71,39 +74,35 @@ func (r *csvReader) names() (names []string, err error) {
 		}
 		names = append(names, strings.TrimSpace(string(c.Text)))
 	}
-	r.oneColumn = len(names) == 1
 	return names, nil
 }
 
 const notUTF8 = "text is not valid UTF-8; specify the file's encoding, for example --encoding windows-1252"
 
-func openCSV(ctx context.Context, in Input, s *schema.Schema, opt Options) (*csvReader, error) {
-	rows, err := newRowFiller(in, s, opt)
+func openCSV(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
+	r, err := newCSVReader(ctx, in, opt)
 	if err != nil {
 		return nil, err
 	}
-	r := &csvReader{rows: rows, opt: opt}
-	if err := r.openText(ctx, in); err != nil {
-		return nil, err
+	if s = decode.WithOwnColumns(s, r.names); s.UnknownFieldsColumn() >= 0 {
+		return openRecords(in, s, opt, r.stream, r.eachObject)
 	}
-	if err := r.header(); err != nil {
+	if err := r.bind(s); err != nil {
 		r.close()
 		return nil, err
 	}
 	return r, nil
 }
 
-// header reads the CSV header and maps the file's columns to the table's fields.
-func (r *csvReader) header() error {
-	names, err := r.names()
-	if err != nil || names == nil {
+// bind maps the file's columns to the fields of s.
+func (r *csvReader) bind(s *schema.Schema) (err error) {
+	if r.rows, err = newRowFiller(r.in, s, r.opt); err != nil || r.names == nil {
 		return err
 	}
-	r.rows.schema = decode.WithOwnColumns(r.rows.schema, names)
-	r.opt.reportUnused(r.rows.schema, columnsOf(names))
-	r.fields = r.rows.bind(names)
+	r.opt.reportUnused(s, columnsOf(r.names))
+	r.fields = r.rows.bind(r.names)
 	taken := map[string]bool{}
-	for i, name := range names {
+	for i, name := range r.names {
 		if taken[name] {
 			return r.rows.corrupt("column %q appears twice in the header", name)
 		}
@@ -167,15 +166,6 @@ func (r *csvReader) cell(field int, b []byte, quoted bool) string {
 	return f.Untyped(b)
 }
 
-// BytesRead implements Reader.
-func (r *csvReader) BytesRead() int64 { return r.raw.n }
-
-// Close implements Reader.
-func (r *csvReader) Close() error {
-	r.close()
-	return nil
-}
-
 // record reads the next record into r.Fields, skipping empty lines unless the file has one column.
 // The cells are valid until the next call. It returns false at EOF.
 func (r *csvReader) record() (bool, error) {
@@ -219,7 +209,7 @@ func (r *csvReader) record() (bool, error) {
 		r.collapseDoubledDelimiters()
 		r.at, r.length = r.at+end, end
 		r.sawQuotes = r.sawQuotes || r.Delimiter == '\t' && r.anyQuoted()
-		if !r.blank() || r.oneColumn {
+		if !r.blank() || len(r.names) == 1 {
 			return true, nil
 		}
 		if r.at == len(r.buf) && r.eof {

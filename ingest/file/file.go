@@ -20,7 +20,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -151,9 +150,4 @@ type Reader interface {
 // Find skips files of unknown format and hidden names (see hive.Hidden).
 func Find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
 	return find(ctx, paths, opt)
-}
-
-// Open opens an input for reading its rows as columns of s.
-func Open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
-	return open(ctx, in, s, opt)
 }

@@ -206,14 +206,14 @@ func (inf *inferrer) sampleAvro(ctx context.Context, in Input) error {
 }
 
 func (inf *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
-	r := &csvReader{rows: &rowFiller{in: in}, opt: inf.opt.File}
-	if err := r.openText(ctx, in); err != nil {
+	r, err := newCSVReader(ctx, in, inf.opt.File)
+	if err != nil {
 		return err
 	}
 	defer r.close()
-	names, err := r.names()
-	if err != nil || names == nil {
-		return err
+	names := r.names
+	if names == nil {
+		return nil
 	}
 	if len(names) == 1 && strings.ContainsAny(names[0], " ,;:/#$%&*+") {
 		inf.note("Only one column was found in %s. If there should be more, set --csv-delimiter.", in.Path)

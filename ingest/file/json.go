@@ -272,12 +272,3 @@ func skipBlank(b []byte, i int) int {
 	}
 	return i
 }
-
-// BytesRead implements Reader.
-func (r *jsonReader) BytesRead() int64 { return r.raw.n }
-
-// Close implements Reader.
-func (r *jsonReader) Close() error {
-	r.close()
-	return nil
-}

@@ -9,32 +9,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
-	var r Reader
-	var err error
-	// The column names decide whether the file must be read as records. The other readers call
-	// WithOwnColumns themselves, so that they open the file only once.
-	if in.Format == Parquet && NeedsRecords(s) || in.Format == CSV && s.UnknownFieldsColumn() >= 0 {
-		names, err := readColumnNames(ctx, in, opt)
-		if err != nil {
-			return nil, err
-		}
-		s = decode.WithOwnColumns(s, names)
-	}
-	switch format := in.Format; {
-	case (format == Parquet || format == Avro) && NeedsRecords(s), format == CSV && s.UnknownFieldsColumn() >= 0:
-		r, err = openRecords(ctx, in, s, opt)
-	case format == Parquet:
-		r, err = openParquetRows(ctx, in, s, opt)
-	case format == CSV:
+// Open opens an input for reading its rows as columns of s.
+func Open(ctx context.Context, in Input, s *schema.Schema, opt Options) (r Reader, err error) {
+	switch in.Format {
+	case Parquet:
+		r, err = openParquetReader(ctx, in, s, opt)
+	case CSV:
 		r, err = openCSV(ctx, in, s, opt)
-	case format == JSON:
+	case JSON:
 		r, err = openJSON(ctx, in, s, opt)
-	case format == Avro:
-		if r, err = openAvro(ctx, in, s, opt); errors.Is(err, errPathIntoMap) {
-			r, err = openRecords(ctx, in, s, opt)
+	case Avro:
+		if !NeedsRecords(s) {
+			r, err = openAvro(ctx, in, s, opt)
 		}
-	case format == Pinot:
+		if NeedsRecords(s) || errors.Is(err, errPathIntoMap) {
+			r, err = openRecords(in, s, opt, nil, func(each EachRecord) error { return avroRecords(ctx, in, opt, each) })
+		}
+	case Pinot:
 		in.Partitions = nil // partition directories do not apply to Pinot segments
 		r, err = openPinot(ctx, in, s, opt)
 	default:
@@ -46,20 +37,18 @@ func open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader,
 	return r, nil
 }
 
-// readColumnNames returns the names of the top-level columns of a CSV or Parquet file.
-func readColumnNames(ctx context.Context, in Input, opt Options) ([]string, error) {
-	if in.Format == CSV {
-		r := &csvReader{rows: &rowFiller{in: in}, opt: opt}
-		if err := r.openText(ctx, in); err != nil {
+// openParquetReader reads a Parquet file column by column, unless s needs records for the file's columns.
+func openParquetReader(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
+	if NeedsRecords(s) {
+		p, err := OpenParquet(ctx, in, nil, opt)
+		if err != nil {
 			return nil, err
 		}
-		defer r.close()
-		return r.names()
+		defer p.Close()
+		s = decode.WithOwnColumns(s, p.columnNames())
 	}
-	p, err := OpenParquet(ctx, in, nil, opt)
-	if err != nil {
-		return nil, err
+	if !NeedsRecords(s) {
+		return openParquetRows(ctx, in, s, opt)
 	}
-	defer p.Close()
-	return p.columnNames(), nil
+	return openRecords(in, s, opt, nil, func(each EachRecord) error { return parquetRecords(ctx, in, opt, each) })
 }

@@ -1,7 +1,6 @@
 package file
 
 import (
-	"context"
 	"errors"
 	"io"
 	"iter"
@@ -34,15 +33,20 @@ type recordReader struct {
 
 var errReaderClosed = errors.New("reader closed")
 
-func openRecords(ctx context.Context, in Input, s *schema.Schema, opt Options) (*recordReader, error) {
+// openRecords decodes the records of produce. file is the stream that produce reads, or nil if produce opens
+// the file itself. openRecords takes ownership of file, even on error.
+func openRecords(in Input, s *schema.Schema, opt Options, file *stream, produce func(EachRecord) error) (Reader, error) {
 	decoding, err := newJSONReader(in, s, opt)
 	if err != nil {
+		if file != nil {
+			file.close()
+		}
 		return nil, err
 	}
 	r := &recordReader{jsonReader: decoding}
-	r.refill = r.pullRecords
+	r.stream, r.refill = file, r.pullRecords
 	r.nextRecord, r.stop = iter.Pull(func(yield func(ingest.Record) bool) {
-		r.err = readRecords(ctx, in, opt, func(record ingest.Record) error {
+		r.err = produce(func(record ingest.Record) error {
 			if !yield(record) {
 				return errReaderClosed
 			}
@@ -80,6 +84,8 @@ func (r *recordReader) BytesRead() int64 { return 0 }
 
 // Close implements Reader.
 func (r *recordReader) Close() error {
-	r.stop()
+	if r.stop(); r.stream != nil {
+		r.close()
+	}
 	return nil
 }

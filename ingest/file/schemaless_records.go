@@ -39,12 +39,7 @@ func Records(ctx context.Context, in Input, content Content, opt Options, each E
 	if !ok {
 		return fmt.Errorf("%w: cannot infer the format from the file name", ErrUnsupported)
 	}
-	in.Format = format
-	return readRecords(ctx, in, opt, each)
-}
-
-func readRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
-	switch in.Format {
+	switch in.Format = format; format {
 	case JSON:
 		return jsonRecords(ctx, in, opt, each)
 	case CSV:
@@ -117,20 +112,20 @@ func (s *stream) lines(each func([]byte) error) error {
 	}
 }
 
-// csvRecords converts each row to a JSON object of strings, which decoders parse by column type.
 func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
-	r := &csvReader{rows: &rowFiller{in: in}, opt: opt}
-	if err := r.openText(ctx, in); err != nil {
-		return err
-	}
-	defer r.close()
-	names, err := r.names()
+	r, err := newCSVReader(ctx, in, opt)
 	if err != nil {
 		return err
 	}
-	keys := make([][]byte, len(names))
-	info, cell := &ingest.FileInfo{Row: &ingest.ValueType{}, Partitions: in.Partitions}, &ingest.ValueType{Kind: ingest.CellValue}
-	for i, name := range names {
+	defer r.close()
+	return r.eachObject(each)
+}
+
+// eachObject converts each row to a JSON object of strings, which decoders parse by column type.
+func (r *csvReader) eachObject(each EachRecord) error {
+	keys := make([][]byte, len(r.names))
+	info, cell := &ingest.FileInfo{Row: &ingest.ValueType{}, Partitions: r.in.Partitions}, &ingest.ValueType{Kind: ingest.CellValue}
+	for i, name := range r.names {
 		info.Row.Fields = append(info.Row.Fields, ingest.FieldType{Name: name, Type: cell})
 		keys[i] = append(decode.AppendQuoted(decode.AppendComma(nil, i > 0), []byte(name)), ':')
 	}

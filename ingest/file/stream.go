@@ -136,6 +136,15 @@ func (s *stream) ended() bool {
 	return n == 0 && errors.Is(err, io.EOF)
 }
 
+// BytesRead implements Reader for the readers that embed the stream.
+func (s *stream) BytesRead() int64 { return s.raw.n }
+
+// Close implements Reader for the readers that embed the stream.
+func (s *stream) Close() error {
+	s.close()
+	return nil
+}
+
 func (s *stream) close() {
 	s.closer()
 	s.memory.Release()

@@ -1,6 +1,8 @@
 package file
 
 import (
+	"context"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -40,5 +42,22 @@ func TestUnusedColumnsAreReported(t *testing.T) {
 	for _, path := range []string{schema.WholeRecordPath, schema.UnknownFieldsPath} {
 		s.Fields = append(s.Fields[:1], schema.Field{Name: "rest", Type: schema.JSONB, Path: path})
 		f("a.json", []byte(`{"id":1,"b":2}`), "")
+	}
+}
+
+func TestCSVWithUnknownFieldsIsOpenedOnce(t *testing.T) {
+	const data = "id,b\n1,2\n"
+	opened := 0
+	opt := Options{Fetch: func(context.Context, Input) (io.ReadCloser, error) {
+		opened++
+		return io.NopCloser(strings.NewReader(data)), nil
+	}}
+	s := &schema.Schema{Fields: []schema.Field{{Name: "id", Type: schema.Int32}, {Name: "rest", Type: schema.JSONB, Path: schema.UnknownFieldsPath}}}
+	b, err := readAll(writeTemp(t, "a.csv", []byte(data)), s, opt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := formatRows(b); got != `1|{"b": "2"}` || opened != 1 {
+		t.Errorf("got %s after opening the file %d times", got, opened)
 	}
 }

@@ -51,7 +51,11 @@ type Type struct {
 	Size             int      // byte length of a fixed type
 
 	names []string // the unqualified name and aliases of a named type
-	added int      // the number of trailing Fields that Resolve took from a reader schema
+
+	// Added is the number of trailing Fields that Resolve took from a reader schema, and Defaults
+	// holds their values in the binary encoding.
+	Added    int
+	Defaults []byte
 }
 
 // Field is a field of a record.

@@ -18,9 +18,10 @@ type avroRows struct {
 	root avroStep
 	// envelope is the plan for decoding Debezium change events, or nil for plain rows.
 	envelope *avroEnvelope
-	// defaults inserts the default values of fields that only the reader schema has. It is nil if
-	// there are no such fields.
-	defaults *avroschema.Defaulter
+	// addsDefaults is true if the reader schema has fields that the records lack. resolved then holds the
+	// current record with their defaults.
+	addsDefaults bool
+	resolved     []byte
 }
 
 // avroStep is the decoding plan for one position in the schema.
@@ -49,7 +50,7 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.defaults = avroschema.Resolve(t, reader)
+		r.addsDefaults = avroschema.Resolve(t, reader)
 	}
 	if d.changes != nil {
 		r.envelope = d.planEnvelope(t)
@@ -87,9 +88,13 @@ func (d *jsonDecoder) planAvro(t *avroschema.Type, n *node) avroStep {
 }
 
 func (r *avroRows) read(b []byte) (reason string) {
-	b, err := r.defaults.Apply(b)
-	if err != nil {
-		return "malformed Avro: " + err.Error()
+	var err error
+	if r.addsDefaults {
+		r.in.Reset(b)
+		if r.resolved, err = r.in.appendWithDefaults(r.resolved[:0], r.root.typ, 0); err != nil {
+			return "malformed Avro: " + err.Error()
+		}
+		b = append(r.resolved, r.in.b...) // surplus bytes are rejected below
 	}
 	r.in.Reset(b)
 	r.d.root.at.begin()

@@ -156,6 +156,49 @@ func (a *AvroReader) Skip(t *avroschema.Type, depth int) (err error) {
 	return err
 }
 
+// maxResolvedBytes limits the encoded size of a record with the defaults of a reader schema.
+const maxResolvedBytes = 64 << 20
+
+// appendWithDefaults copies the next value and inserts the fields that avroschema.Resolve has added to
+// its type. Rewriting the bytes makes defaults apply at any depth, including inside JSON columns.
+func (a *AvroReader) appendWithDefaults(dst []byte, t *avroschema.Type, depth int) (_ []byte, err error) {
+	if from := a.b; t.Kind != avroschema.Union && t.Kind != avroschema.Record && t.Items == nil {
+		err = a.Skip(t, depth)
+		return append(dst, from[:len(from)-len(a.b)]...), err
+	}
+	if err := a.step(depth); err != nil {
+		return dst, err
+	}
+	if len(dst) > maxResolvedBytes {
+		return dst, errors.New("the record would exceed the limit of 64 MB with the defaults of the reader schema")
+	}
+	switch t.Kind {
+	case avroschema.Union:
+		i, err := a.Branch(t)
+		if err != nil {
+			return dst, err
+		}
+		return a.appendWithDefaults(binary.AppendVarint(dst, int64(i)), t.Options[i], depth+1)
+	case avroschema.Record:
+		for i := 0; i < len(t.Fields)-t.Added && err == nil; i++ {
+			dst, err = a.appendWithDefaults(dst, t.Fields[i].Type, depth+1)
+		}
+		return append(dst, t.Defaults...), err
+	}
+	err = a.blocks(func() (err error) {
+		dst = binary.AppendVarint(dst, 1) // each item becomes a block
+		if from := a.b; t.Kind == avroschema.Map {
+			if _, err := a.sized(); err != nil {
+				return err
+			}
+			dst = append(dst, from[:len(from)-len(a.b)]...)
+		}
+		dst, err = a.appendWithDefaults(dst, t.Items, depth+1)
+		return err
+	})
+	return append(dst, 0), err
+}
+
 // Fill reads a value into f. A nonempty reason means that the value was consumed but could not be
 // converted. An error means that the input is malformed.
 func (a *AvroReader) Fill(t *avroschema.Type, f *Filler, depth int) (reason string, err error) {

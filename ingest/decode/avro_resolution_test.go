@@ -23,6 +23,7 @@ func TestAvroWriterAliases(t *testing.T) {
 func TestAvroReaderSchema(t *testing.T) {
 	var opt Options
 	opt.Format.Schema = `{"type":"record","name":"r","fields":[{"name":"old","type":"int"},{"name":"unset","type":["null","int"]},
+		{"name":"kept","type":{"type":"map","values":"int"}},
 		{"name":"items","type":{"type":"array","items":{"type":"record","name":"i","fields":[{"name":"a","type":"string"}]}}}]}`
 	opt.Avro.ReaderSchema = `{"type":"record","name":"r","fields":[{"name":"new","aliases":["old"],"type":"long","default":9},
 		{"name":"unset","type":["int","null"],"default":9},{"name":"big","type":"long","default":9007199254740993},
@@ -32,8 +33,8 @@ func TestAvroReaderSchema(t *testing.T) {
 			{"name":"b","aliases":["a"],"type":"string"},{"name":"e","type":{"type":"enum","name":"e","symbols":["X","Y"]},"default":"Y"}]}}]},
 		{"name":"first","type":"item","default":{"b":"z"}}]}`
 	d := decoderOf(t, "avro", opt, schema.Field{Name: "doc", Type: schema.JSON, Path: "$"}, schema.Field{Name: "big", Type: schema.Int64})
-	record := avro(1, 0, -2, 4, "p", "q", 0) // The negative count -2 means that the array block's byte size follows.
-	const want = `{"new":1,"unset":null,"items":[{"b":"p","e":"Y"},{"b":"q","e":"Y"}],"big":9007199254740993,"raw":"ff",` +
+	record := avro(1, 0, 1, "k", 5, 0, -2, 4, "p", "q", 0) // The negative count -2 means that the array block's byte size follows.
+	const want = `{"new":1,"unset":null,"kept":{"k":5},"items":[{"b":"p","e":"Y"},{"b":"q","e":"Y"}],"big":9007199254740993,"raw":"ff",` +
 		`"m":{"k":[1.5,null,true]},"first":{"b":"z","e":"Y"}}`
 	out := decodeRecords(d, ingest.Record{Value: record})
 	if out.Rows.N != 1 || string(out.Rows.Cols[0].Bytes(0)) != want || out.Rows.Cols[1].Value(0).I != 9007199254740993 {

@@ -196,7 +196,9 @@ func (s *Source) Open(ctx context.Context, partition uint32, at ingest.Position)
 	if !ok {
 		return nil, fmt.Errorf("s3: invalid file offset %x", string(at.Offset))
 	}
-	return s.startReader(p), nil
+	return ingest.NewBackgroundReader(func(ctx context.Context, out *ingest.BackgroundReader) error {
+		return (&reader{Source: s, out: out, at: p}).run(ctx)
+	}), nil
 }
 
 // Distance implements ingest.Source. The number of rows in a file is not known until the file is

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -26,57 +25,12 @@ const (
 	maxBackoff         = 4 * time.Second
 )
 
-// reader reads the ledger's files in order and discovers more when it has caught up. It runs in a
-// goroutine because a listing or a file can outlast the deadline of a Fetch.
+// reader reads the ledger's files in order and discovers more when it has caught up.
 type reader struct {
 	*Source
-	batches      chan *ingest.RawBatch // closed when run has ended
-	err          error                 // result of run; valid once batches is closed
-	stop         context.CancelFunc
-	lastResponse atomic.Int64 // time of the last successful read or poll, in Unix ns; 0 if none
-
-	// Owned by the run goroutine.
+	out     *ingest.BackgroundReader
 	at      position
 	sentEnd bool // the empty batch that signals "caught up" has been sent
-}
-
-func (s *Source) startReader(at position) *reader {
-	ctx, cancel := context.WithCancel(context.Background())
-	r := &reader{Source: s, batches: make(chan *ingest.RawBatch), stop: cancel, at: at}
-	safego.Go(nil, func() error { return r.run(ctx) }, func(err error) {
-		r.err = err
-		close(r.batches)
-	})
-	return r
-}
-
-// Fetch implements ingest.Reader.
-func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
-	select {
-	case b, ok := <-r.batches:
-		if !ok {
-			return nil, r.err
-		}
-		return b, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// LastResponse implements ingest.Reader.
-func (r *reader) LastResponse() (time.Time, bool) {
-	if ns := r.lastResponse.Load(); ns != 0 {
-		return time.Unix(0, ns), true
-	}
-	return time.Time{}, true
-}
-
-// Close implements ingest.Reader.
-func (r *reader) Close() error {
-	r.stop()
-	for range r.batches { //nolint:revive // until run has ended
-	}
-	return nil
 }
 
 // run reads until the reader is closed or its position is out of range. It retries all other
@@ -133,7 +87,7 @@ func (r *reader) discover(ctx context.Context) error {
 		retry.Sleep(ctx, min(untilList, ledgerPollInterval))
 	}
 	if err == nil && r.at.entry == r.ledger.length() {
-		r.lastResponse.Store(time.Now().UnixNano())
+		r.out.SetLastResponse(time.Now())
 	}
 	return err
 }
@@ -147,14 +101,12 @@ func (r *reader) send(ctx context.Context, b *ingest.RawBatch, next position, of
 	if next != end && of != nil {
 		b.Lag, b.LagMillis = -1, max(time.Since(time.UnixMicro(of.Discovered)).Milliseconds(), 1)
 	}
-	r.lastResponse.Store(time.Now().UnixNano())
-	select {
-	case r.batches <- b:
-		r.at = next
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	r.out.SetLastResponse(time.Now())
+	if err := r.out.Send(ctx, b); err != nil {
+		return err
 	}
+	r.at = next
+	return nil
 }
 
 // readEntry reads the rest of the entry at r.at.

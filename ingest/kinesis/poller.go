@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -63,10 +62,9 @@ type poller struct {
 	expected *big.Int
 	skip     bool
 
-	// responseAt is the time as of which the latest response is known to be current. lastResponse
-	// is the same time for the latest response whose records have all been delivered.
-	responseAt   time.Time
-	lastResponse atomic.Pointer[time.Time]
+	// responseAt is the time as of which the latest response is known to be current. It becomes the
+	// reader's LastResponse once the response's records have all been delivered.
+	responseAt time.Time
 
 	reportedSeen uint32 // "fully read up to" time (position.seen) in the last offset returned
 	behind       bool   // the last batch was not at the shard's end

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -56,8 +58,8 @@ const (
 type ledger struct {
 	store  objstore.Store // persists the entries; nil keeps them in memory only
 	prefix string
-	// ioLock serializes catch-up and appends. It is a channel so that waiting can be canceled.
-	ioLock      chan struct{}
+	// ioLock serializes catch-up and appends. It is a semaphore so that waiting can be canceled.
+	ioLock      *semaphore.Weighted
 	summaryRead bool // true once readSummary has run; guarded by ioLock
 
 	mu      sync.Mutex // guards the fields below
@@ -67,7 +69,7 @@ type ledger struct {
 }
 
 func newLedger(store objstore.Store, prefix string) *ledger {
-	return &ledger{store: store, prefix: prefix, ioLock: make(chan struct{}, 1), names: map[nameHash]struct{}{}, recent: map[uint64]*entry{}}
+	return &ledger{store: store, prefix: prefix, ioLock: semaphore.NewWeighted(1), names: map[nameHash]struct{}{}, recent: map[uint64]*entry{}}
 }
 
 func (l *ledger) persistent() bool { return l.store != nil }
@@ -123,12 +125,10 @@ func (l *ledger) read(ctx context.Context, key string) ([]byte, error) {
 
 // withLock acquires ioLock, catches up with the stored ledger, and calls f.
 func (l *ledger) withLock(ctx context.Context, f func() error) error {
-	select {
-	case l.ioLock <- struct{}{}:
-		defer func() { <-l.ioLock }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := l.ioLock.Acquire(ctx, 1); err != nil {
+		return err
 	}
+	defer l.ioLock.Release(1)
 	if !l.summaryRead {
 		if err := l.readSummary(ctx); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/arn"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/alluviumdb/alluvium/ingest"
 )
@@ -23,7 +24,7 @@ type consumer struct {
 	stream *stream
 	name   string // consumer name or ARN
 
-	lock     fifoMutex // guards the next four fields and serializes lookups of the consumer's ARN
+	lock     *semaphore.Weighted // guards the next four fields and serializes lookups of the consumer's ARN
 	arn      string
 	identity string // identity of the stream that arn belongs to
 	err      error  // result of the last lookup
@@ -67,10 +68,10 @@ func (c *consumer) describe(u *ingest.Usage) {
 // find returns the consumer's ARN for the stream with the given identity. Deleting a stream
 // invalidates the ARN, so a subscription can never read a recreated stream.
 func (c *consumer) find(ctx context.Context, identity string) (string, error) {
-	if err := c.lock.lock(ctx); err != nil {
+	if err := c.lock.Acquire(ctx, 1); err != nil {
 		return "", err
 	}
-	defer c.lock.unlock()
+	defer c.lock.Release(1)
 	if c.identity == identity && (c.arn != "" || time.Since(c.searched) < lookupRetryInterval) {
 		return c.arn, c.err
 	}
@@ -83,10 +84,10 @@ func (c *consumer) find(ctx context.Context, identity string) (string, error) {
 
 // invalidate evicts a cached ARN that Kinesis no longer recognizes.
 func (c *consumer) invalidate(ctx context.Context, arn string) {
-	if c.lock.lock(ctx) != nil {
+	if c.lock.Acquire(ctx, 1) != nil {
 		return
 	}
-	defer c.lock.unlock()
+	defer c.lock.Release(1)
 	if c.arn == arn {
 		c.arn, c.identity = "", ""
 	}

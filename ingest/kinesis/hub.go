@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -159,7 +160,7 @@ type stream struct {
 
 func newStream(c *client) *stream {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &stream{client: c, summaries: summaryCache{lock: newFIFOMutex()}, ctx: ctx, cancel: cancel,
+	return &stream{client: c, summaries: summaryCache{lock: semaphore.NewWeighted(1)}, ctx: ctx, cancel: cancel,
 		users: map[*Source]float64{}, shards: map[string]*shard{}, consumers: map[string]*consumer{}}
 }
 
@@ -211,7 +212,7 @@ func (st *stream) shard(id string) *shard {
 	defer st.mu.Unlock()
 	sh := st.shards[id]
 	if sh == nil {
-		sh = &shard{stream: st, id: id, readLock: newFIFOMutex()}
+		sh = &shard{stream: st, id: id, readLock: semaphore.NewWeighted(1)}
 		st.shards[id] = sh
 	}
 	return sh
@@ -223,7 +224,7 @@ func (st *stream) consumer(name string) *consumer {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if st.consumers[name] == nil {
-		st.consumers[name] = &consumer{stream: st, name: name, lock: newFIFOMutex(), fanOuts: map[string]*fanOut{}}
+		st.consumers[name] = &consumer{stream: st, name: name, lock: semaphore.NewWeighted(1), fanOuts: map[string]*fanOut{}}
 	}
 	return st.consumers[name]
 }

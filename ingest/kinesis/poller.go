@@ -186,7 +186,7 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if err := p.shard.await(ctx); err != nil {
 		return nil, err
 	}
-	defer p.shard.readLock.unlock()
+	defer p.shard.readLock.Release(1)
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	mayBeTrimmed, err := p.mayBeTrimmed(ctx)

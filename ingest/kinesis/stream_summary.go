@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/alluviumdb/alluvium/ingest"
 )
@@ -22,7 +23,7 @@ type summary struct {
 // summaryCache caches a stream's summary, because every reader needs it and the API has a low rate
 // limit.
 type summaryCache struct {
-	lock        fifoMutex // guards the other fields and serializes requests
+	lock        *semaphore.Weighted // guards the other fields and serializes requests
 	last        summary
 	requestedAt time.Time // when the cached summary was requested
 }
@@ -30,10 +31,10 @@ type summaryCache struct {
 // summary returns a stream summary that was requested no earlier than since.
 func (st *stream) summary(ctx context.Context, since time.Time) (summary, error) {
 	s := &st.summaries
-	if err := s.lock.lock(ctx); err != nil {
+	if err := s.lock.Acquire(ctx, 1); err != nil {
 		return summary{}, err
 	}
-	defer s.lock.unlock()
+	defer s.lock.Release(1)
 	if !s.requestedAt.IsZero() && !s.requestedAt.Before(since) {
 		return s.last, nil
 	}

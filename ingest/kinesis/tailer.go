@@ -13,6 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -24,7 +25,7 @@ type shard struct {
 	stream *stream
 	id     string
 
-	readLock  fifoMutex
+	readLock  *semaphore.Weighted
 	next      time.Time // when the rate limit allows the next GetRecords; guarded by readLock
 	throttled int       // consecutive throttled reads; guarded by readLock
 
@@ -37,11 +38,11 @@ type shard struct {
 
 // await acquires readLock and waits for the rate limit. On success the caller must unlock.
 func (s *shard) await(ctx context.Context) error {
-	if err := s.readLock.lock(ctx); err != nil {
+	if err := s.readLock.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	if err := retry.Wait(ctx, time.Until(s.next)); err != nil {
-		s.readLock.unlock()
+		s.readLock.Release(1)
 		return err
 	}
 	return nil
@@ -189,7 +190,7 @@ func (t *tailer) run(ctx context.Context) {
 		if safego.Call(func() error { more = t.read(ctx); return nil }) != nil {
 			more = false
 		}
-		t.shard.readLock.unlock()
+		t.shard.readLock.Release(1)
 	}
 }
 

@@ -59,6 +59,10 @@ func (a *AvroReader) step(depth int) error {
 }
 
 func (a *AvroReader) long() (int64, error) {
+	if b := a.b; len(b) > 0 && b[0] < 0x80 { // branch indexes, most lengths and small numbers
+		a.b = b[1:]
+		return int64(b[0]>>1) ^ -int64(b[0]&1), nil
+	}
 	v, n := binary.Varint(a.b)
 	if n <= 0 {
 		return 0, fmt.Errorf("a value is truncated")

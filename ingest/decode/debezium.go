@@ -310,9 +310,6 @@ func (dbz *debezium) readTyped(b []byte, typ *connectType) (reason string) {
 	default:
 		reason = dbz.envelope(&e, typ)
 	}
-	if reason == "" && len(dbz.d.file.partitions) > 0 && !dbz.d.fillPartitions() {
-		reason = dbz.d.reason()
-	}
 	if reason == "" {
 		reason = dbz.d.endRow()
 	}

@@ -128,6 +128,9 @@ func (t *target) rejection(reason string) string {
 
 // endRow finishes a row whose values were appended through Fillers.
 func (d *jsonDecoder) endRow() string {
+	if !d.fillPartitions() {
+		return d.reason()
+	}
 	// Values appended through a Filler do not update the row's count of filled columns. Zero the
 	// count, so that d.end checks every column for a missing value.
 	d.root.at.filled = 0

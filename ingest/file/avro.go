@@ -2,6 +2,7 @@ package file
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -9,51 +10,62 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/klauspost/compress/flate"
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// avroReader reads Avro object container files (version 1). It decodes with the embedded writer
-// schema and matches fields by name.
+// avroReader splits an Avro object container file (version 1) into its objects.
 type avroReader struct {
 	*stream
-	rows  *rowFiller
-	opt   Options
-	root  *avroschema.Type
-	plan  avroNode
-	codec string
-	sync  [16]byte
-	block decode.AvroReader // the current block
-	left  int64             // objects remaining in the block
+	schema string // the writer schema
+	root   *avroschema.Type
+	codec  string
+	sync   [16]byte
+	data   []byte            // the current block; never reused, because records point into it
+	block  decode.AvroReader // reads data
+	left   int64             // objects remaining in the block
+	row    int64             // number of the current object, from 1
 
 	blockBytes int // the memory reserved for a decompressed block
 }
 
-// avroNode maps one value of a possibly nested Avro record to the table fields that read it.
-type avroNode struct {
-	fields   []int                // indexes of the table columns that this Avro value is stored in
-	children map[string]*avroNode // fields of a nested record
-}
-
-func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (*avroReader, error) {
-	rows, err := newRowFiller(in, s, opt)
+// newAvroReader opens a file and reads its header. The caller must close the reader.
+func newAvroReader(ctx context.Context, in Input, opt Options) (*avroReader, error) {
+	s, err := openStream(ctx, in, opt)
 	if err != nil {
 		return nil, err
 	}
-	r := &avroReader{rows: rows, opt: opt, block: decode.AvroReader{Textual: true}}
-	if r.stream, err = openStream(ctx, in, opt); err != nil {
+	r := &avroReader{stream: s, block: decode.AvroReader{Textual: true}}
+	if err := r.header(); err != nil {
+		r.close()
+		return nil, r.wrapError(err)
+	}
+	return r, nil
+}
+
+var errNotRecord = fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", ErrMismatch)
+
+// avroRows reads the rows of an Avro file with the decoder of Avro streams.
+type avroRows struct {
+	*avroReader
+	recordDecoder
+	info *ingest.FileInfo
+}
+
+func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (_ *avroRows, err error) {
+	r := &avroRows{info: &ingest.FileInfo{Partitions: in.Partitions}}
+	if r.avroReader, err = newAvroReader(ctx, in, opt); err != nil {
 		return nil, err
 	}
-	if err = r.header(); err == nil {
-		err = r.makePlan()
+	if err = r.checkColumns(s, opt); err == nil {
+		r.recordDecoder, err = newRecordDecoder(in, s, opt, r.schema, r.findObjects)
 	}
 	if err != nil {
 		r.close()
@@ -62,13 +74,76 @@ func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (*av
 	return r, nil
 }
 
-// wrapError adds the file name and row to an error that lacks them.
-func (r *avroReader) wrapError(err error) error {
-	var own *Error
-	if errors.As(err, &own) || errors.Is(err, io.EOF) {
+// findObjects splits the next blocks into a batch of records, one per object.
+func (r *avroRows) findObjects() error {
+	r.records = r.records[:0]
+	for size := 0; len(r.records) < batchRows && size < windowBytes; {
+		if ok, err := r.nextObject(); err != nil {
+			return err
+		} else if !ok {
+			break
+		}
+		start := len(r.data) - r.block.Remaining()
+		if err := r.block.Skip(r.root, 0); err != nil {
+			return r.wrapError(corrupt(err))
+		}
+		object := r.data[start : len(r.data)-r.block.Remaining()]
+		r.records, size = append(r.records, ingest.Record{Value: object, File: r.info}), size+len(object)
+	}
+	if r.todo = r.records; len(r.todo) == 0 {
+		return io.EOF
+	}
+	return nil
+}
+
+// checkColumns fails if the file's schema shows that no row can fit s, as the CSV and Parquet readers do.
+// The decoder would reject the rows one by one, and the load would continue.
+func (r *avroReader) checkColumns(s *schema.Schema, opt Options) error {
+	if NeedsRecords(s) {
+		return nil
+	}
+	if r.root.Kind != avroschema.Record {
+		return errNotRecord
+	}
+	rows, err := newRowFiller(r.in, s, opt)
+	if err != nil {
 		return err
 	}
-	return &Error{Path: r.in.Path, Row: r.rows.row, Err: err}
+	for i := range s.Fields {
+		keys, _ := decode.PathKeys(&s.Fields[i]) // not empty, or s would need records
+		rows.found[i] = slices.ContainsFunc(r.root.Fields, func(f avroschema.Field) bool { return decode.NameMatches(keys[0], f.Name) })
+	}
+	if r.at < len(r.buf) || !r.eof { // a file without rows needs no values for the columns that it lacks
+		rows.batch.N = 1
+	}
+	_, err = rows.finish()
+	return cmp.Or(rows.anyFound(), err)
+}
+
+// nextObject moves to the next object, which the caller must read from r.block. It returns false at the end
+// of the file.
+func (r *avroReader) nextObject() (bool, error) {
+	for r.left == 0 {
+		if n := r.block.Remaining(); n > 0 {
+			return false, r.wrapError(corruptf("%d unexpected bytes at the end of a block", n))
+		}
+		if err := r.nextBlock(); errors.Is(err, io.EOF) && r.err == nil {
+			return false, nil
+		} else if err != nil {
+			return false, r.wrapError(err)
+		}
+	}
+	r.left--
+	r.row++
+	return true, nil
+}
+
+// wrapError adds the file name and row to an error that lacks them.
+func (r *avroReader) wrapError(err error) error {
+	if _, named := errors.AsType[*Error](err); named {
+		return err
+	}
+	return &Error{Path: r.in.Path, Row: r.row, Err: err}
 }
 
 // take returns the next n bytes of the file.
@@ -126,13 +201,13 @@ func (r *avroReader) header() error {
 		return err
 	}
 	copy(r.sync[:], mark)
-	r.codec = string(meta["avro.codec"])
+	r.schema, r.codec = string(meta["avro.schema"]), string(meta["avro.codec"])
 	switch r.codec {
 	case "", "null", "deflate", "snappy", "zstandard":
 	default:
 		return fmt.Errorf("%w: codec %q", ErrUnsupported, r.codec)
 	}
-	if r.root, err = avroschema.Parse(string(meta["avro.schema"])); err != nil {
+	if r.root, err = avroschema.Parse(r.schema); err != nil {
 		return corrupt(err)
 	}
 	return nil
@@ -175,137 +250,6 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 	}
 }
 
-// makePlan maps the file's fields to the table's fields.
-func (r *avroReader) makePlan() error {
-	if r.root.Kind != avroschema.Record {
-		return fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", ErrMismatch)
-	}
-	names := make([]string, len(r.root.Fields))
-	for i, f := range r.root.Fields {
-		names[i] = f.Name
-	}
-	r.opt.reportUnused(r.rows.schema, columnsOf(names))
-	p := avroPlanner{prefixes: map[string]bool{}}
-	for i := range r.rows.schema.Fields {
-		path := strings.ToLower(fieldPath(&r.rows.schema.Fields[i]))
-		for at := range len(path) {
-			if path[at] == '.' {
-				p.prefixes[path[:at]] = true
-			}
-		}
-	}
-	if err := p.addRecord(&r.plan, r.root, ""); err != nil {
-		return err
-	}
-	for i, fields := range r.rows.bind(p.names) {
-		p.nodes[i].fields = fields
-	}
-	return r.rows.anyFound()
-}
-
-// errPathIntoMap is returned by openAvro if a field's path points into an Avro map. Such a file
-// must be read with the slower recordReader.
-var errPathIntoMap = errors.New("field paths into Avro maps are not supported by the columnar reader")
-
-// avroPlanner walks an Avro schema and lists, by dotted name, the values that a table field can
-// read.
-type avroPlanner struct {
-	// prefixes holds the lowercase dotted names of the nested records that some field's path goes
-	// through. Each is expanded only once, since a recursive type has an exponential number of
-	// paths.
-	prefixes map[string]bool
-	names    []string
-	nodes    []*avroNode
-}
-
-func (p *avroPlanner) addRecord(n *avroNode, t *avroschema.Type, prefix string) error {
-	n.children = map[string]*avroNode{}
-	for _, f := range t.Fields {
-		kid, name := &avroNode{}, prefix+f.Name
-		n.children[f.Name], p.names, p.nodes = kid, append(p.names, name), append(p.nodes, kid)
-		if !p.prefixes[strings.ToLower(name)] {
-			continue
-		}
-		isMap := func(t *avroschema.Type) bool { return t.Kind == avroschema.Map }
-		if isMap(f.Type) || slices.ContainsFunc(f.Type.Options, isMap) {
-			return errPathIntoMap
-		}
-		if record := recordOf(f.Type); record != nil {
-			delete(p.prefixes, strings.ToLower(name))
-			if err := p.addRecord(kid, record, name+"."); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// recordOf returns t if it is a record, the first record branch if it is a union, and otherwise
-// nil.
-func recordOf(t *avroschema.Type) *avroschema.Type {
-	if t.Kind == avroschema.Union {
-		for _, o := range t.Options {
-			if o.Kind == avroschema.Record {
-				return o
-			}
-		}
-	}
-	if t.Kind == avroschema.Record {
-		return t
-	}
-	return nil
-}
-
-// Next implements Reader.
-func (r *avroReader) Next(ctx context.Context) (*column.Batch, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	b, err := r.next()
-	if err != nil {
-		return nil, r.wrapError(err)
-	}
-	return b, nil
-}
-
-func (r *avroReader) next() (*column.Batch, error) {
-	r.rows.begin()
-	for !r.rows.full() {
-		for r.left == 0 {
-			if err := r.nextBlock(); errors.Is(err, io.EOF) && r.rows.batch.N > 0 {
-				return r.rows.finish()
-			} else if err != nil {
-				return nil, err
-			}
-		}
-		r.rows.row++
-		if err := r.readRecord(r.root, &r.plan, 0); err != nil {
-			return nil, err
-		}
-		if err := r.fillMissing(); err != nil {
-			return nil, err
-		}
-		r.rows.endRow()
-		if r.left--; r.left == 0 && r.block.Remaining() > 0 {
-			return nil, corruptf("%d unexpected bytes at the end of a block", r.block.Remaining())
-		}
-	}
-	return r.rows.finish()
-}
-
-// fillMissing appends NULL to the fields whose enclosing record was absent from the current row.
-func (r *avroReader) fillMissing() error {
-	for i, f := range r.rows.fillers {
-		if !r.rows.found[i] || f.Len() > r.rows.batch.N {
-			continue
-		}
-		if reason := f.Null(); reason != "" {
-			return r.rows.reject(i, reason)
-		}
-	}
-	return nil
-}
-
 func (r *avroReader) nextBlock() error {
 	if r.at == len(r.buf) && !r.fill() {
 		if r.err != nil {
@@ -334,8 +278,11 @@ func (r *avroReader) nextBlock() error {
 	if !bytes.Equal(data[size:], r.sync[:]) {
 		return corruptf("a block is not followed by the sync marker")
 	}
-	data, err = r.unpack(data[:size])
-	r.block.Reset(data)
+	r.data, err = r.unpack(data[:size])
+	if r.data == nil {
+		r.data = []byte{} // objects can be empty, and a record with a nil value is a tombstone
+	}
+	r.block.Reset(r.data)
 	r.left = count
 	return err
 }
@@ -404,54 +351,4 @@ func unpackSnappy(b []byte, limit int) ([]byte, error) {
 		return nil, corruptf("snappy block checksum mismatch")
 	}
 	return out, nil
-}
-
-// readRecord decodes one Avro record and appends its values to the table fields that n maps them to.
-func (r *avroReader) readRecord(t *avroschema.Type, n *avroNode, depth int) error {
-	for i := range t.Fields {
-		kid := n.children[t.Fields[i].Name]
-		if kid == nil {
-			// Only the first record type of an Avro union is mapped to table fields. This field
-			// belongs to another record type, and an empty node skips it.
-			kid = &avroNode{}
-		}
-		if err := r.value(t.Fields[i].Type, kid, depth+1); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (r *avroReader) value(t *avroschema.Type, n *avroNode, depth int) error {
-	if depth > avroschema.MaxDepth {
-		return corruptf("a value is nested too deeply")
-	}
-	if t.Kind == avroschema.Union {
-		i, err := r.block.Branch(t)
-		if err != nil {
-			return corrupt(err)
-		}
-		return r.value(t.Options[i], n, depth+1)
-	}
-	inside := t.Kind == avroschema.Record && n.children != nil
-	for i, field := range n.fields {
-		before, f := r.block, r.rows.fillers[field]
-		reason, err := r.block.Fill(t, f, depth)
-		switch {
-		case err != nil:
-			return corrupt(err)
-		case f.Tolerate(reason) != "":
-			return r.rows.reject(field, reason)
-		case !inside && i == len(n.fields)-1:
-			return nil
-		}
-		r.block = before // rewind for the other fields that read the value
-	}
-	if inside {
-		return r.readRecord(t, n, depth)
-	}
-	if err := r.block.Skip(t, depth); err != nil {
-		return corrupt(err)
-	}
-	return nil
 }

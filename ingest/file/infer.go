@@ -184,18 +184,13 @@ func (inf *inferrer) addParquetColumns(root *parquetNode) {
 }
 
 func (inf *inferrer) sampleAvro(ctx context.Context, in Input) error {
-	r := &avroReader{opt: inf.opt.File}
-	var err error
-	if r.stream, err = openStream(ctx, in, inf.opt.File); err != nil {
+	r, err := newAvroReader(ctx, in, inf.opt.File)
+	if err != nil {
 		return err
 	}
 	defer r.close()
-	r.rows = &rowFiller{in: in}
-	if err := r.header(); err != nil {
-		return r.wrapError(err)
-	}
 	if r.root.Kind != avroschema.Record {
-		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", ErrMismatch)}
+		return r.wrapError(errNotRecord)
 	}
 	inf.keys.records++
 	for _, field := range r.root.Fields {

@@ -3,14 +3,9 @@ package file
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"regexp"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -18,98 +13,21 @@ import (
 // and leaves parsing to ingest/decode.
 type jsonReader struct {
 	*stream
-	path    string
-	info    *ingest.FileInfo // attached to each record that findObjects produces
-	refill  func() error     // sets todo to the next records, or returns io.EOF
-	decoder ingest.Decoder
-	records []ingest.Record
-	todo    []ingest.Record // the part of the records slice that has not been decoded yet
-	// fitted is a number of records that recently fit the decoder's size limit. The next batch
-	// tries at most twice as many.
-	fitted int
-	out    ingest.Decoded
-	state  jsonState
-	rows   int64 // records before the current batch
-
-	rejected func(*Error) // called for each skipped row (Options.Rejected); may be nil
+	recordDecoder
+	info  *ingest.FileInfo // attached to each record that findObjects produces
+	state jsonState
 }
 
-func openJSON(ctx context.Context, in Input, s *schema.Schema, opt Options) (*jsonReader, error) {
-	r, err := newJSONReader(in, s, opt)
-	if err != nil {
+func openJSON(ctx context.Context, in Input, s *schema.Schema, opt Options) (_ *jsonReader, err error) {
+	r := &jsonReader{info: &ingest.FileInfo{Partitions: in.Partitions}}
+	if r.recordDecoder, err = newRecordDecoder(in, s, opt, "", r.findObjects); err != nil {
 		return nil, err
 	}
 	if r.stream, err = openStream(ctx, in, opt); err != nil {
 		return nil, err
 	}
 	r.skipBOM()
-	r.refill, r.info = r.findObjects, &ingest.FileInfo{Partitions: in.Partitions}
 	return r, nil
-}
-
-// newJSONReader returns a reader that has its decoder but no source of records yet.
-func newJSONReader(in Input, s *schema.Schema, opt Options) (*jsonReader, error) {
-	if opt.Unused != nil {
-		seen := map[string]bool{}
-		opt.Decode.Unknown = func(key []byte) {
-			if !seen[string(key)] {
-				seen[string(key)] = true
-				opt.Unused(noField(string(key)))
-			}
-		}
-	}
-	d, err := decode.NewJSON(withoutArrival(s), opt.Decode)
-	if err != nil {
-		return nil, &Error{Path: in.Path, Err: err}
-	}
-	return &jsonReader{path: in.Path, decoder: d, fitted: batchRows, rejected: opt.Rejected}, nil
-}
-
-// withoutArrival returns a copy of s with FromArrival cleared on every field, because the rows of a
-// file, unlike stream records, have no arrival time.
-func withoutArrival(s *schema.Schema) *schema.Schema {
-	c := *s
-	c.Fields = append([]schema.Field(nil), s.Fields...)
-	for i := range c.Fields {
-		c.Fields[i].FromArrival = false
-	}
-	return &c
-}
-
-// Next implements Reader.
-func (r *jsonReader) Next(ctx context.Context) (*column.Batch, error) {
-	for {
-		if b, err := r.next(ctx); err != nil || b.N > 0 {
-			return b, err
-		}
-	}
-}
-
-// next decodes the next batch of objects. It may produce no rows.
-func (r *jsonReader) next(ctx context.Context) (*column.Batch, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	if len(r.todo) == 0 {
-		if err := r.refill(); err != nil {
-			return nil, err
-		}
-	}
-	n := min(len(r.todo), 2*r.fitted)
-	for r.decoder.Decode(r.todo[:n], &r.out); r.out.TooLarge; r.decoder.Decode(r.todo[:n], &r.out) {
-		n /= 2
-		r.fitted = n
-	}
-	r.todo, r.fitted = r.todo[n:], max(r.fitted, n)
-	for _, x := range r.out.Rejected {
-		e := r.errorOf(x)
-		if r.rejected == nil || !errors.Is(e, ErrMismatch) {
-			return nil, e
-		}
-		r.rejected(e)
-	}
-	r.rows += int64(n)
-	return &r.out.Rows, nil
 }
 
 // findObjects splits the buffered input into the next batch of records, one per JSON object.
@@ -128,24 +46,6 @@ func (r *jsonReader) findObjects() error {
 		return io.EOF
 	}
 	return nil
-}
-
-// badText matches JSON errors confined to one string. They leave the object boundaries intact, so
-// the row can be skipped.
-var badText = regexp.MustCompile(`: (invalid UTF-8|unpaired surrogate|invalid (\\u )?escape.*|control character '\\(x..|t)' in a string)$`)
-
-func (r *jsonReader) errorOf(x ingest.Rejected) *Error {
-	e := &Error{Path: r.path, Row: r.rows + int64(x.Record) + 1}
-	if x.Unreadable != nil {
-		e.Err = x.Unreadable
-		return e
-	}
-	kind := ErrMismatch
-	if strings.HasPrefix(x.Reason, "malformed JSON") && !badText.MatchString(x.Reason) {
-		kind = ErrCorrupt
-	}
-	e.Err = fmt.Errorf("%w: %s", kind, x.Reason)
-	return e
 }
 
 // errBufferPinned reports that the buffer needs a refill while the current batch still points into it.

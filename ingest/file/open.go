@@ -2,7 +2,6 @@ package file
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
@@ -19,12 +18,7 @@ func Open(ctx context.Context, in Input, s *schema.Schema, opt Options) (r Reade
 	case JSON:
 		r, err = openJSON(ctx, in, s, opt)
 	case Avro:
-		if !NeedsRecords(s) {
-			r, err = openAvro(ctx, in, s, opt)
-		}
-		if NeedsRecords(s) || errors.Is(err, errPathIntoMap) {
-			r, err = openRecords(in, s, opt, nil, func(each EachRecord) error { return avroRecords(ctx, in, opt, each) })
-		}
+		r, err = openAvro(ctx, in, s, opt)
 	case Pinot:
 		in.Partitions = nil // partition directories do not apply to Pinot segments
 		r, err = openPinot(ctx, in, s, opt)
@@ -50,5 +44,5 @@ func openParquetReader(ctx context.Context, in Input, s *schema.Schema, opt Opti
 	if !NeedsRecords(s) {
 		return openParquetRows(ctx, in, s, opt)
 	}
-	return openRecords(in, s, opt, nil, func(each EachRecord) error { return parquetRecords(ctx, in, opt, each) })
+	return newRecordReader(in, s, opt, nil, func(each EachRecord) error { return parquetRecords(ctx, in, opt, each) })
 }

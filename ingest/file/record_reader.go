@@ -21,10 +21,11 @@ func NeedsRecords(s *schema.Schema) bool {
 	})
 }
 
-// recordReader reads a Parquet, Avro or CSV file the way an S3 source does: it converts each row to a
+// recordReader reads a Parquet or CSV file the way an S3 source does: it converts each row to a
 // record and decodes that. It is slower than the format's own reader but supports every path.
 type recordReader struct {
-	*jsonReader
+	recordDecoder
+	file       *stream // the CSV file; nil for Parquet
 	nextRecord func() (ingest.Record, bool)
 	stop       func()
 	err        error // the error that ended the iteration over records
@@ -33,18 +34,9 @@ type recordReader struct {
 
 var errReaderClosed = errors.New("reader closed")
 
-// openRecords decodes the records of produce. file is the stream that produce reads, or nil if produce opens
-// the file itself. openRecords takes ownership of file, even on error.
-func openRecords(in Input, s *schema.Schema, opt Options, file *stream, produce func(EachRecord) error) (Reader, error) {
-	decoding, err := newJSONReader(in, s, opt)
-	if err != nil {
-		if file != nil {
-			file.close()
-		}
-		return nil, err
-	}
-	r := &recordReader{jsonReader: decoding}
-	r.stream, r.refill = file, r.pullRecords
+// newRecordReader decodes the JSON records of produce. It takes ownership of file, even on error.
+func newRecordReader(in Input, s *schema.Schema, opt Options, file *stream, produce func(EachRecord) error) (_ Reader, err error) {
+	r := &recordReader{file: file}
 	r.nextRecord, r.stop = iter.Pull(func(yield func(ingest.Record) bool) {
 		r.err = produce(func(record ingest.Record) error {
 			if !yield(record) {
@@ -53,6 +45,10 @@ func openRecords(in Input, s *schema.Schema, opt Options, file *stream, produce 
 			return nil
 		})
 	})
+	if r.recordDecoder, err = newRecordDecoder(in, s, opt, "", r.pullRecords); err != nil {
+		_ = r.Close() // never fails
+		return nil, err
+	}
 	return r, nil
 }
 
@@ -79,13 +75,18 @@ func (r *recordReader) pullRecords() error {
 	return nil
 }
 
-// BytesRead implements Reader. Progress within the file is not known.
-func (r *recordReader) BytesRead() int64 { return 0 }
+// BytesRead implements Reader. Progress within a Parquet file is not known.
+func (r *recordReader) BytesRead() int64 {
+	if r.file == nil {
+		return 0
+	}
+	return r.file.BytesRead()
+}
 
 // Close implements Reader.
 func (r *recordReader) Close() error {
-	if r.stop(); r.stream != nil {
-		r.close()
+	if r.stop(); r.file != nil {
+		r.file.close()
 	}
 	return nil
 }

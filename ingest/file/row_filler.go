@@ -121,15 +121,6 @@ func (r *rowFiller) bind(names []string) [][]int {
 	return fields
 }
 
-// full reports whether the batch should end before the next row.
-func (r *rowFiller) full() bool {
-	size := 0
-	for _, f := range r.fillers {
-		size += f.Bytes()
-	}
-	return r.batch.N >= batchRows || size >= 4*targetBatchBytes
-}
-
 // anyFound returns an error if no file column matches the schema.
 func (r *rowFiller) anyFound() error {
 	for _, ok := range r.found {

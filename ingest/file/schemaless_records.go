@@ -169,30 +169,23 @@ func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault str
 	return append(dst, '}'), ""
 }
 
-func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) (err error) {
-	r := &avroReader{block: decode.AvroReader{Textual: true}}
-	if r.stream, err = openStream(ctx, in, opt); err != nil {
+func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
+	r, err := newAvroReader(ctx, in, opt)
+	if err != nil {
 		return err
 	}
 	defer r.close()
-	if err := r.header(); err != nil {
-		return err
-	}
 	info := &ingest.FileInfo{Row: r.root.ValueType(), Partitions: in.Partitions}
 	var record []byte
 	for {
-		if err := r.nextBlock(); errors.Is(err, io.EOF) && r.err == nil {
-			return nil
-		} else if err != nil {
+		if ok, err := r.nextObject(); !ok {
 			return err
 		}
-		for ; r.left > 0; r.left-- {
-			if record, err = r.block.AppendJSON(record[:0], r.root, 0); err != nil {
-				return corrupt(err)
-			}
-			if err := each(ingest.Record{Value: record, RejectReason: r.block.TakeInvalid(), File: info}); err != nil {
-				return err
-			}
+		if record, err = r.block.AppendJSON(record[:0], r.root, 0); err != nil {
+			return corrupt(err)
+		}
+		if err := each(ingest.Record{Value: record, RejectReason: r.block.TakeInvalid(), File: info}); err != nil {
+			return err
 		}
 	}
 }

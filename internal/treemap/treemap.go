@@ -8,6 +8,7 @@ package treemap
 import (
 	"iter"
 	"slices"
+	"sync/atomic"
 )
 
 // A node has at most maxEntries entries. A node with fewer than minEntries is merged with a sibling
@@ -40,6 +41,7 @@ type node[K Key[K], V any] struct {
 	keys     []K
 	vals     []V
 	children []*node[K, V]
+	summary  atomic.Value // see Summary
 }
 
 // search returns the position of the first key that is not below k, and whether

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
 // Past is a table as of an earlier log index, with the segments that were visible then.
@@ -57,13 +58,26 @@ func (t *Table) LacksColumn(version, id uint32) bool {
 // AsOf returns a snapshot of the table as of a Raft log index. For partitions whose rows are
 // numbered in order, ends maps the partition ID to the first row sequence number after the
 // snapshot. The caller must check that index is not older than t.History().
+//
+// The cost depends on the number of segments that have changed since the snapshot. Staged segments and
+// those that were already retired stay in the result, where they are as invisible as in t.
 func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 	out := *t
 	p := &Past{Table: &out, Cut: map[uint32]uint64{}}
-	for _, seg := range t.Segments {
+	unchanged := func(s *segmentSummary) bool {
+		end, bounded := ends[s.firstPartition]
+		if s.firstPartition != s.lastPartition || max(s.changeIndex, s.deleteIndex) > index || bounded && s.endSeq > end {
+			return false
+		}
+		p.DeleteIndex = max(p.DeleteIndex, s.deleteIndex)
+		return true
+	}
+	visitSegments(treemap.Root(t.segments.byPosition), unchanged, func(seg *pb.Segment) {
 		if !wasVisible(seg, index, ends) {
-			out.segments.put(seg, true)
-			continue
+			if clusterstate.Visible(seg) {
+				out.segments.put(seg, true)
+			}
+			return
 		}
 		for _, d := range seg.DeleteBitmaps {
 			if d.Index <= index {
@@ -79,7 +93,7 @@ func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 			seg.RetiredMicros, seg.RetiredIndex = 0, 0
 			out.segments.put(seg, false)
 		}
-	}
+	})
 	return p
 }
 

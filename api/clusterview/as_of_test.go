@@ -40,13 +40,7 @@ func TestAsOf(t *testing.T) {
 	f := func(index, rows uint64, want, cut string, dead uint64) {
 		t.Helper()
 		p := table.AsOf(index, map[uint32]uint64{1: rows})
-		var names []string
-		for _, s := range p.Sorted() {
-			if s.RetiredMicros != 0 {
-				t.Errorf("as of %d segment %s is retired", index, s.Name)
-			}
-			names = append(names, s.Name)
-		}
+		names := visibleNames(p.Table)
 		slices.Sort(names)
 		if got := fmt.Sprint(names); got != want || fmt.Sprint(p.Cut) != cut || p.DeleteIndex != dead {
 			t.Errorf("as of entry %d and row %d there are %s, cut at %v, with dead rows of %d", index, rows, got, p.Cut, p.DeleteIndex)

@@ -281,6 +281,7 @@ func (b *Broker) Start(l net.Listener) {
 	safego.Daemon(&b.wg, b.runHeartbeatLoop)
 	safego.Daemon(&b.wg, b.runLeaseLoop)
 	safego.Daemon(&b.wg, func() { b.scatter.MonitorProgress(b.ctx) })
+	safego.Daemon(&b.wg, func() { b.scatter.FollowState(b.ctx) })
 	safego.Daemon(&b.wg, b.dropAbandonedTables)
 	b.recorder.Start()
 	safego.Daemon(&b.wg, func() {

@@ -3,119 +3,245 @@ package routing
 import (
 	"cmp"
 	"slices"
-	"sync"
+	"sync/atomic"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/treemap"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// blockSegments is the maximum number of segments per block. In a time-ordered table, most blocks
-// are pruned as a whole.
-const blockSegments = 32
-
-// block is a group of adjacent segments with their merged statistics. Pruning checks blocks before
-// it checks individual segments.
-type block struct {
-	segs []listedSegment
-	rows int64
-	// ranges returns a column's min/max range over the whole block. The segments' statistics are
-	// merged on the first call.
+// pruner finds the segments of a listing that may match a leaf's filter. It descends only into the
+// blocks whose merged statistics may match, so in a time-ordered table it checks a few dozen ranges per
+// level of each partition's tree. The zero value is ready to use.
+type pruner struct {
+	// The pruner is at segs[at] of block, or at the whole block if at is -1.
+	block *block
+	segs  []*pb.Segment
+	at    int
+	// ranges is the method value currentRange, which is stored to allocate it only once.
 	ranges pruning.RangeFunc
 }
 
-// blockColumn is the min/max range of one column over all segments of a block.
+// matches calls f for each segment that may match the leaf's filter and is not in a bucket of skip.
+// Segments with statistics (sealed) come first, by partition and position, and consuming segments last.
+// During a call for a sealed segment, p is at that segment.
+func (p *pruner) matches(lst *listing, leaf *plan.Leaf, skip BucketSet, f func(seg *pb.Segment, sealed bool)) {
+	if p.ranges == nil {
+		p.ranges = p.currentRange
+	}
+	for _, part := range lst.partitions {
+		if root := treemap.Root(part.sealed); root != nil && !skip.Has(part.bucket()) {
+			p.descend(root, leaf, f)
+		}
+	}
+	p.block, p.segs = nil, nil
+	for _, seg := range treemap.All(lst.unsealed) {
+		if !skip.Has(schema.BucketOfPartition(seg.Partition)) {
+			f(seg, false)
+		}
+	}
+}
+
+func (p *pruner) descend(n *segmentNode, leaf *plan.Leaf, f func(seg *pb.Segment, sealed bool)) {
+	segs, children := treemap.Contents(n)
+	p.block, p.segs, p.at = blockOf(n), segs, -1
+	if !pruning.CanMatch(leaf, p.ranges) {
+		return
+	}
+	for i, seg := range segs {
+		if p.at = i; pruning.CanMatch(leaf, p.ranges) {
+			f(seg, true)
+		}
+	}
+	for _, child := range children {
+		p.descend(child, leaf, f)
+	}
+}
+
+// currentRange returns a column's range in the block or segment that p is at.
+func (p *pruner) currentRange(c *plan.LeafCol) pruning.Range {
+	if c.ID == 0 {
+		return pruning.Unbounded
+	}
+	if p.at >= 0 {
+		return p.segmentColumn(c.ID).rangeOf(c)
+	}
+	merged := p.block.column(c.ID)
+	switch {
+	case c.Missing != "" && (merged == nil || merged.segments < p.block.segments):
+		return pruning.Unbounded // the merged ranges take an absent column for NULL
+	case merged == nil:
+		return pruning.Range{HasNulls: true, AllNull: true}
+	}
+	return merged.known
+}
+
+// segmentColumn returns a column's statistics in the segment that p is at.
+func (p *pruner) segmentColumn(id uint32) *segmentColumn {
+	c := p.block.column(id)
+	if c == nil {
+		return &absentColumn
+	}
+	each := c.bySegment.Load()
+	if each == nil {
+		each = decodeColumn(p.segs, id)
+		c.bySegment.Store(each)
+	}
+	return &(*each)[p.at]
+}
+
+// segmentColumn is the compact form of a column's statistics in one segment.
+type segmentColumn struct {
+	// bounds holds the minimum at index at, followed by the maximum. It is nil if they are unknown.
+	bounds                     *column.Vector
+	at                         int32
+	present, hasNulls, allNull bool
+	partitions                 *segment.Partitions
+	holds                      func(column.Value) bool
+}
+
+var absentColumn segmentColumn
+
+// decodeColumn returns the statistics of a column in each of segs.
+func decodeColumn(segs []*pb.Segment, id uint32) *[]segmentColumn {
+	out := make([]segmentColumn, len(segs))
+	var bounds *column.Vector
+	for i, seg := range segs {
+		stats := statsOf(seg)
+		c := stats.Column(id)
+		if c == nil {
+			continue
+		}
+		out[i] = segmentColumn{present: true, hasNulls: c.Nulls > 0, allNull: c.Nulls >= stats.NumDocs, partitions: c.Partitions, holds: c.Holds}
+		if !c.HasRange {
+			continue
+		}
+		if bounds == nil || bounds.Type != c.Type {
+			bounds = column.New(c.Type, 2*(len(segs)-i))
+		}
+		out[i].bounds, out[i].at = bounds, int32(bounds.N)
+		bounds.Append(c.Min)
+		bounds.Append(c.Max)
+	}
+	return &out
+}
+
+// rangeOf is the equivalent of pruning.StatsRanges.
+func (s *segmentColumn) rangeOf(c *plan.LeafCol) pruning.Range {
+	if !s.present {
+		return pruning.Range{HasNulls: true, AllNull: c.Missing == ""}
+	}
+	r := pruning.Range{HasNulls: s.hasNulls, AllNull: s.allNull, Holds: s.holds}
+	if s.bounds != nil {
+		r.Type, r.HasRange, r.Min, r.Max = s.bounds.Type, true, s.bounds.Value(int(s.at)), s.bounds.Value(int(s.at)+1)
+	}
+	return r
+}
+
+// segmentNode is a subtree of partition.sealed.
+type segmentNode = treemap.Node[position, *pb.Segment]
+
+// block holds the merged statistics of the segments of a segmentNode. The node owns it, so it is freed
+// with the last listing that has these segments.
+type block struct {
+	segments int
+	rows     float64
+	columns  []*blockColumn // sorted by ID
+}
+
+// blockColumn holds the merged statistics of one column.
 type blockColumn struct {
-	id    uint32
-	known pruning.Range
+	id         uint32
+	segments   int // number of segments that have the column
+	known      pruning.Range
+	partitions *segment.Partitions // nil unless all of these segments have consistent partition metadata
+	values     valueSample
+	// bySegment is set, in the block of a tree's leaf, once a query has needed the column's range in
+	// single segments.
+	bySegment atomic.Pointer[[]segmentColumn]
 }
 
-// newBlocks groups sealed segments into blocks that do not span partitions. It reuses the unchanged
-// blocks of old.
-func newBlocks(segs []listedSegment, old *listing) (out []*block) {
-	// Index the previous listing's blocks by their first segment, so that unchanged blocks can be
-	// reused.
-	known := map[*segment.Stats]*block{}
-	if old != nil {
-		for _, b := range old.blocks {
-			known[b.segs[0].stats] = b
-		}
-	}
-	for from := 0; from < len(segs); {
-		to := from + 1
-		for to < len(segs) && to-from < blockSegments && segs[to].seg.Partition == segs[from].seg.Partition {
-			to++
-		}
-		out = append(out, newBlock(segs[from:to], known[segs[from].stats]))
-		from = to
-	}
-	return out
-}
-
-// newBlock returns a block for segs. was is the corresponding block of the previous table version,
-// or nil. Its merged statistics are reused if it has the same segments.
-func newBlock(segs []listedSegment, was *block) *block {
-	if was != nil && slices.EqualFunc(segs, was.segs, func(a, b listedSegment) bool { return a.stats == b.stats }) {
-		return &block{segs, was.rows, was.ranges}
-	}
-	columns := sync.OnceValue(func() []blockColumn { return mergeRanges(segs) })
-	rows := int64(0)
-	for i := range segs {
-		rows += int64(segs[i].seg.Rows)
-	}
-	return &block{segs, rows, func(c *plan.LeafCol) pruning.Range {
-		if c.ID == 0 || c.Missing != "" { // the merged ranges take an absent column for NULL
-			return pruning.Unbounded
-		}
-		known := columns()
-		i, ok := slices.BinarySearchFunc(known, c.ID, func(x blockColumn, id uint32) int { return cmp.Compare(x.id, id) })
-		if !ok {
-			return pruning.Range{HasNulls: true, AllNull: true}
-		}
-		return known[i].known
-	}}
-}
-
-// mergeRanges merges the segments' ranges for each column, sorted by column ID.
-func mergeRanges(segs []listedSegment) []blockColumn {
-	var ids []uint32
-	for i := range segs {
-		for k := range segs[i].stats.Columns {
-			ids = append(ids, segs[i].stats.Columns[k].ID)
-		}
-	}
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
-	out := make([]blockColumn, len(ids))
-	for n, id := range ids {
-		col := plan.LeafCol{ID: id}
-		r := segs[0].ranges(&col)
-		for i := 1; i < len(segs); i++ {
-			r = union(r, segs[i].ranges(&col))
-		}
-		if r.Holds = nil; r.HasRange {
-			r.Holds = partitionFilter(segs, id)
-		}
-		out[n] = blockColumn{id, r}
-	}
-	return out
-}
-
-// partitionFilter returns a function that reports whether any of segs can contain a value of column
-// id, according to the segments' partition metadata. It returns nil if that metadata is missing or
-// inconsistent.
-func partitionFilter(segs []listedSegment, id uint32) func(column.Value) bool {
-	list := make([]*segment.Partitions, len(segs))
-	for i := range segs {
-		if c := segs[i].stats.Column(id); c != nil {
-			list[i] = c.Partitions
-		}
-	}
-	if all := segment.UnionPartitions(list); all != nil {
-		return all.MayContain
+// block returns the merged statistics of p's sealed segments, or nil if there are none.
+func (p *partition) block() *block {
+	if root := treemap.Root(p.sealed); root != nil {
+		return blockOf(root)
 	}
 	return nil
+}
+
+func blockOf(n *segmentNode) *block { return treemap.Summary(n, newBlock) }
+
+func newBlock(n *segmentNode) *block {
+	b := &block{}
+	segs, children := treemap.Contents(n)
+	for _, seg := range segs {
+		b.addSegment(statsOf(seg))
+	}
+	for _, child := range children {
+		other := blockOf(child)
+		b.segments, b.rows = b.segments+other.segments, b.rows+other.rows
+		for _, c := range other.columns {
+			b.ensureColumn(c.id).merge(c)
+		}
+	}
+	for _, c := range b.columns {
+		c.values.compact()
+		c.known.HasNulls = c.known.HasNulls || c.segments < b.segments
+		if c.known.Holds = nil; c.partitions != nil {
+			c.known.Holds = c.partitions.MayContain
+		}
+	}
+	return b
+}
+
+func (b *block) addSegment(stats *segment.Stats) {
+	b.segments++
+	b.rows += float64(stats.NumDocs)
+	ranges, col := pruning.StatsRanges(stats), &plan.LeafCol{}
+	for i := range stats.Columns {
+		c := &stats.Columns[i]
+		col.ID = c.ID
+		merged := b.ensureColumn(c.ID)
+		merged.widen(1, ranges(col), c.Partitions)
+		merged.values.add(c, float64(stats.NumDocs-min(c.Nulls, stats.NumDocs)))
+	}
+}
+
+func (b *block) findColumn(id uint32) (i int, found bool) {
+	return slices.BinarySearchFunc(b.columns, id, func(c *blockColumn, id uint32) int { return cmp.Compare(c.id, id) })
+}
+
+// column returns the statistics of a column, or nil if no segment has it.
+func (b *block) column(id uint32) *blockColumn {
+	if i, found := b.findColumn(id); found {
+		return b.columns[i]
+	}
+	return nil
+}
+
+func (b *block) ensureColumn(id uint32) *blockColumn {
+	i, found := b.findColumn(id)
+	if !found {
+		b.columns = slices.Insert(b.columns, i, &blockColumn{id: id})
+	}
+	return b.columns[i]
+}
+
+func (c *blockColumn) merge(other *blockColumn) {
+	c.widen(other.segments, other.known, other.partitions)
+	c.values.merge(&other.values)
+}
+
+// widen extends c by the range and partitions of some more segments.
+func (c *blockColumn) widen(segments int, r pruning.Range, partitions *segment.Partitions) {
+	if c.segments > 0 {
+		r, partitions = union(c.known, r), segment.UnionPartitions([]*segment.Partitions{c.partitions, partitions})
+	}
+	c.segments, c.known, c.partitions = c.segments+segments, r, partitions
 }
 
 // union returns a range that covers a and b.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -52,9 +51,9 @@ func hashesKeys(t *clusterview.Table) bool {
 // the segments that were first routed.
 func (r *Router) PlaceBuckets(st *clusterview.State, leaf *plan.Leaf, buckets BucketSet, avoid []string) (parts []Assignment, unserved []string) {
 	var current Assignment
-	lst := r.listings.of(st, leaf.Table.ID, r.decoded())
-	lst.matches(leaf, BucketSet{}, func(i int) {
-		if seg := lst.segs[i].seg; buckets.Has(schema.BucketOfPartition(seg.Partition)) {
+	lst := r.listings.of(st, leaf.Table.ID)
+	new(pruner).matches(lst, leaf, BucketSet{}, func(seg *pb.Segment, _ bool) {
+		if buckets.Has(schema.BucketOfPartition(seg.Partition)) {
 			current.add(lst.table, seg, seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING)
 		}
 	})
@@ -70,9 +69,9 @@ func (r *Router) PlaceBuckets(st *clusterview.State, leaf *plan.Leaf, buckets Bu
 func (r *Router) Colocate(st *clusterview.State, tableID uint32, parts []Assignment, buckets BucketSet, instance string) (out []Assignment) {
 	t, h := st.Tables[tableID], r.health()
 	var incomplete BucketSet
-	for _, s := range r.listings.of(st, tableID, r.decoded()).segs {
-		if !slices.Contains(clusterstate.Serving(s.seg), instance) {
-			incomplete.Add(s.bucket())
+	for _, p := range r.listings.of(st, tableID).partitions {
+		if !p.isCompleteOn(instance) {
+			incomplete.Add(p.bucket())
 		}
 	}
 	for _, asg := range parts {
@@ -94,28 +93,28 @@ func (r *Router) Colocate(st *clusterview.State, tableID uint32, parts []Assignm
 	return out
 }
 
-// byBucket builds a routing table that assigns whole buckets to servers. Unlike byPartition, it
-// treats all buckets as equally large, whether or not their rows are sealed. A query waits for its
-// busiest server, so byBucket minimizes the maximum number of buckets per server.
-func (rs *replicaSelector) byBucket(n int) []int32 {
-	buckets := int(rs.listing.table.Def.Buckets())
+// byBucket is like byPartition, but treats all buckets as equally large, whether or not their rows are
+// sealed. A query waits for its busiest server, so byBucket minimizes the maximum number of buckets per
+// server.
+func (lst *listing) byBucket(eligible [][]int32, n int) []int32 {
+	buckets := int(lst.table.Def.Buckets())
 	m := bucketMatching{
 		replicas: make([][]int32, buckets), server: slices.Repeat([]int32{-1}, buckets),
-		load: make([]int, len(rs.servers)), limit: buckets / cmp.Or(rs.busy, 1),
+		load: make([]int, len(lst.servers)), limit: buckets / cmp.Or(countServers(eligible, make([]int64, len(lst.servers))), 1),
 	}
-	for i, may := range rs.eligible {
-		if b := rs.listing.segs[i].bucket(); m.replicas[b] == nil && len(may) > 0 {
+	for i, may := range eligible {
+		if b := lst.partitions[i].bucket(); m.replicas[b] == nil && len(may) > 0 {
 			m.replicas[b] = slices.Concat(may[n%len(may):], may[:n%len(may)])
 		}
 	}
 	for b := range buckets {
-		for m.replicas[b] != nil && !m.assign(b, make([]bool, len(rs.servers))) {
+		for m.replicas[b] != nil && !m.assign(b, make([]bool, len(lst.servers))) {
 			m.limit++
 		}
 	}
-	at := make([]int32, len(rs.eligible))
+	at := make([]int32, len(eligible))
 	for i := range at {
-		at[i] = m.server[rs.listing.segs[i].bucket()]
+		at[i] = m.server[lst.partitions[i].bucket()]
 	}
 	return at
 }

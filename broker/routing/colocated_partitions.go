@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
@@ -21,85 +20,68 @@ func isColocated(t *clusterview.Table) bool {
 
 // partitionKey returns the rendezvous hashing key for a partition that must be read on a single
 // server.
-func partitionKey(seg *pb.Segment) uint32 { return (seg.TableId*16777619 ^ seg.Partition) * 16777619 }
+func partitionKey(table, partition uint32) uint32 { return (table*16777619 ^ partition) * 16777619 }
 
-// completeReplicas returns the registered servers that serve all of segs, ordered by descending
-// health rank and then by rendezvous hash score.
-func completeReplicas(st *clusterview.State, segs []*pb.Segment, h *Health) []string {
-	if len(segs) == 0 {
-		return nil
+// completeReplicas returns the registered servers that serve all segments of a table's partition,
+// ordered by descending health rank and then by rendezvous hash score.
+func completeReplicas(instances map[string]*pb.Instance, table uint32, p *partition, h *Health) (all []string) {
+	for id := range p.served {
+		if instances[id] != nil && p.isCompleteOn(id) {
+			all = append(all, id)
+		}
 	}
-	all, key := slices.Clone(clusterstate.Serving(segs[0])), partitionKey(segs[0])
-	all = slices.DeleteFunc(all, func(id string) bool {
-		return h.Of(st.Instances[id]) == Absent ||
-			slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return !slices.Contains(clusterstate.Serving(seg), id) })
-	})
+	key := partitionKey(table, p.id)
 	slices.SortFunc(all, func(a, b string) int {
-		return cmp.Or(cmp.Compare(h.ofPartition(st.Instances[b], segs[0]), h.ofPartition(st.Instances[a], segs[0])),
-			cmp.Compare(rendezvousScore(key, b), rendezvousScore(key, a)))
+		return cmp.Or(cmp.Compare(h.ofPartition(instances[b], table, p.id), h.ofPartition(instances[a], table, p.id)),
+			cmp.Compare(rendezvousScore(key, b), rendezvousScore(key, a)), cmp.Compare(a, b))
 	})
 	return all
 }
 
-// requireCompleteReplicas limits the candidates for each partition to the healthiest servers that
-// have all of its segments.
-func (rs *replicaSelector) requireCompleteReplicas(st *clusterview.State, h *Health) {
-	of := map[uint32][]*pb.Segment{}
-	for i := range rs.listing.segs {
-		seg := rs.listing.segs[i].seg
-		of[seg.Partition] = append(of[seg.Partition], seg)
-	}
-	may := map[uint32][]int32{}
-	rs.maxReplicas = 0
-	for partition, segs := range of {
-		all := completeReplicas(st, segs, h)
+// assignPartitions returns alternative choices of a server for each of the listing's partitions, among
+// the healthiest servers that have all of its segments.
+func (t *routingTables) assignPartitions(table uint32) (out [][]int32) {
+	lst, alternatives := t.listing, 1
+	eligible := make([][]int32, len(lst.partitions))
+	for i, p := range lst.partitions {
+		all := completeReplicas(t.instances, table, p, t.health)
 		for _, id := range all {
-			if i, ok := slices.BinarySearch(rs.servers, id); ok && h.ofPartition(st.Instances[id], segs[0]) == h.ofPartition(st.Instances[all[0]], segs[0]) {
-				may[partition] = append(may[partition], int32(i))
+			if t.health.ofPartition(t.instances[id], table, p.id) == t.health.ofPartition(t.instances[all[0]], table, p.id) {
+				eligible[i] = append(eligible[i], t.serverIndex[id])
 			}
 		}
-		rs.maxReplicas = min(max(rs.maxReplicas, len(may[partition])), maxRoutingTables)
+		alternatives = max(alternatives, len(eligible[i]))
 	}
-	for i := range rs.eligible {
-		rs.eligible[i] = may[rs.listing.segs[i].seg.Partition]
+	assign := lst.byPartition
+	if lst.table.Def.Buckets() > 1 {
+		assign = lst.byBucket
 	}
-	rs.busy = rs.inUse()
+	for n := range min(alternatives, maxRoutingTables) {
+		out = append(out, assign(eligible, n))
+	}
+	return out
 }
 
-// byPartition builds a routing table like the method balanced, but assigns whole partitions instead
-// of single segments.
-func (rs *replicaSelector) byPartition(n int) []int32 {
-	rows, total := map[uint32]int64{}, int64(0)
-	for i := range rs.listing.segs {
-		seg := rs.listing.segs[i].seg
-		rows[seg.Partition] += int64(seg.Rows) + 1
-		total += int64(seg.Rows) + 1
-	}
-	at, load, of := make([]int32, len(rs.eligible)), make([]int64, len(rs.servers)), map[uint32]int32{}
-	for i, may := range rs.eligible {
-		partition := rs.listing.segs[i].seg.Partition
-		server, chosen := of[partition]
-		switch {
-		case len(may) == 0:
-			server = -1
-		case !chosen:
-			server = pickWithinLimit(may, n, load, rows[partition], loadLimit(total, max(rs.busy, 1)))
-		}
-		of[partition], at[i] = server, server
+// byPartition is like replicaSelector.balanced, but assigns whole partitions instead of single segments.
+// eligible holds the candidates of each partition.
+func (lst *listing) byPartition(eligible [][]int32, n int) []int32 {
+	at, load := make([]int32, len(eligible)), make([]int64, len(lst.servers))
+	limit := loadLimit(lst.rows+int64(lst.segments), countServers(eligible, load))
+	for i, p := range lst.partitions {
+		at[i] = pickWithinLimit(eligible[i], n, load, p.rows+int64(p.segments), limit)
 	}
 	return at
 }
 
 // pickCompleteReplica returns the best server that has all segments of a partition, or "". It picks
 // a server in avoid only as a last resort.
-func pickCompleteReplica(st *clusterview.State, t *clusterview.Table, partition uint32, h *Health, avoid []string) string {
-	var segs []*pb.Segment
-	for seg := range t.From(partition, 0) {
-		if clusterstate.Visible(seg) && (seg.Rows > 0 || seg.Status < pb.SegmentStatus_SEGMENT_COMMITTED) {
-			segs = append(segs, seg)
-		}
+func (r *Router) pickCompleteReplica(st *clusterview.State, table, partition uint32, h *Health, avoid []string) string {
+	lst := r.listings.of(st, table)
+	i, found := lst.findPartition(partition)
+	if !found {
+		return ""
 	}
-	all := completeReplicas(st, segs, h)
+	all := completeReplicas(st.Instances, table, lst.partitions[i], h)
 	if len(all) == 0 {
 		return ""
 	}

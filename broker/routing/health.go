@@ -94,13 +94,13 @@ func (h *Health) OfReplica(inst *pb.Instance, seg *pb.Segment) HealthRank {
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && seg.Status != pb.SegmentStatus_SEGMENT_ENDED {
 		return h.Of(inst)
 	}
-	return h.ofPartition(inst, seg)
+	return h.ofPartition(inst, seg.TableId, seg.Partition)
 }
 
-// ofPartition ranks an instance for reading the whole partition to which seg belongs.
-func (h *Health) ofPartition(inst *pb.Instance, seg *pb.Segment) HealthRank {
+// ofPartition ranks an instance for reading a whole partition of a table.
+func (h *Health) ofPartition(inst *pb.Instance, table, partition uint32) HealthRank {
 	if h != nil {
-		if r, ok := h.replicas[seg.TableId][Replica{inst.GetId(), seg.Partition}]; ok {
+		if r, ok := h.replicas[table][Replica{inst.GetId(), partition}]; ok {
 			return min(r, h.Of(inst))
 		}
 	}

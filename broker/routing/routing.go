@@ -3,19 +3,17 @@
 // remaining one, based on the cluster state and the servers' health and load. It also derives
 // planner statistics from segment metadata. It performs no I/O.
 //
-// A listing is the sorted list of a table's visible segments. A routing table is one precomputed
-// choice of a replica for each of them, and a Route is the result for one query. A bucket is a hash
-// partition of a table. A partition is colocated if one server must read all of it, as in upsert
-// tables.
+// A listing indexes a table's visible segments, and is updated by the segments that change. A routing
+// table is one choice of a replica for each segment that a query reads, and a Route is the result for
+// the query. A bucket is a hash partition of a table. A partition is colocated if one server must read
+// all of it, as in upsert tables.
 //
-// Lock order: the mutexes of this package are never nested, because listings and routing tables are
-// built before their cache is locked.
+// Lock order: the mutexes of this package are never nested.
 package routing
 
 import (
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
@@ -44,8 +42,6 @@ type Assignment struct {
 	// written but not committed. It reads the rows in Buckets, or all such rows if Buckets is
 	// empty.
 	Uncommitted bool
-
-	open int // number of consuming segments
 }
 
 // Route assigns a leaf's segments to servers. Routes are shared between queries and must not be
@@ -64,33 +60,37 @@ type Route struct {
 	Unserved []string
 }
 
-// Router computes routes. It caches decoded statistics and routing tables, so that a small query
-// need not visit every segment. It is safe for concurrent use.
+// Router computes routes. It keeps the listings of tables, so that a small query need not visit every
+// segment. It is safe for concurrent use.
 type Router struct {
 	// Health returns the observed ranks. If nil, all instances are Good.
 	Health func() *Health
 	// Load returns an instance's relative load; lower is preferred. If nil, all loads are equal.
 	Load func(instance string) float64
 
-	stats    *statsCache // decoded segment statistics; created on first use
-	once     sync.Once
-	listings listings
-	tables   routingCache
+	listings listingCache
 }
 
-// Fork returns a router for other cluster states, such as snapshots. It shares r's cache of decoded
-// statistics, but no other cache.
-func (r *Router) Fork() *Router {
-	return &Router{Health: r.Health, Load: r.Load, stats: r.decoded()}
-}
+// eagerSegments is the size from which Follow lists a table before its first query.
+const eagerSegments = 1000
 
-func (r *Router) decoded() *statsCache {
-	r.once.Do(func() {
-		if r.stats == nil {
-			r.stats = &statsCache{}
+// Follow updates the listings to st, so that queries need not, and releases those of dropped tables.
+// Routes are the same without it.
+func (r *Router) Follow(st *clusterview.State) {
+	r.listings.retain(st)
+	for id, t := range st.Tables {
+		if t.NumSegments() >= eagerSegments || r.listings.get(id) != nil {
+			r.listings.of(st, id)
 		}
-	})
-	return r.stats
+	}
+}
+
+// Fork returns a router for another version of a table of st, such as a snapshot. It derives that
+// version's listing from the one in st, and leaves r's listings alone.
+func (r *Router) Fork(st *clusterview.State, table uint32) *Router {
+	fork := &Router{Health: r.Health, Load: r.Load}
+	fork.listings.add(table, 0).latest.Store(r.listings.of(st, table))
+	return fork
 }
 
 func (r *Router) health() *Health {
@@ -107,60 +107,49 @@ func (r *Router) Route(st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
 	if st.Tables[id] == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", leaf.Table.Name)
 	}
-	lst := r.listings.of(st, id, r.decoded())
-	tables := r.tables.of(st, id, lst, r.health())
-	skip := lst.key.prune(leaf)
-	if leaf.Filter == nil && skip.Empty() {
-		return r.leastLoaded(tables, nil).unpruned, nil
+	lst := r.listings.of(st, id)
+	tables := lst.routingTables(st, id, r.health())
+	if skip := lst.key.prune(leaf); leaf.Filter != nil || !skip.Empty() {
+		rs := newReplicaSelector(tables, leaf, skip)
+		defer rs.release()
+		if len(rs.segs) < lst.segments {
+			choices := rs.alternatives()
+			out := rs.route(choices[r.leastLoaded(lst, choices)], st.Index)
+			out.PrunedBuckets = skip
+			return out, nil
+		}
 	}
-	some := make([]int32, 0, min(len(lst.segs), 64))
-	pruned, rows := lst.matches(leaf, skip, func(i int) { some = append(some, int32(i)) })
-	t := r.leastLoaded(tables, some)
-	if pruned == 0 {
-		return t.unpruned, nil
-	}
-	out := t.route(lst, some)
-	out.PrunedBuckets = skip
-	out.Index, out.Total, out.Pruned, out.PrunedDocs = st.Index, t.unpruned.Total, pruned+lst.empty, rows
-	return out, nil
+	tables.once.Do(tables.routeAll)
+	return tables.unpruned[r.leastLoaded(lst, tables.samples)], nil
 }
 
 // loadSampleSegments is how many segments are sampled to compare routing tables. A query that reads
 // more uses most servers anyway.
 const loadSampleSegments = 16
 
-// leastLoaded returns the routing table whose busiest server has the lowest load. Ties go to the
-// first table, which keeps caches warm. With two replicas this is the power of two choices.
+// leastLoaded returns the index of the routing table whose busiest server has the lowest load. Ties go
+// to the first table, which keeps caches warm. With two replicas this is the power of two choices.
 // Requests count as load as soon as they start, so queries do not herd onto an idle server.
 //
 // See Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing", 2001.
-func (r *Router) leastLoaded(tables *routingTables, some []int32) *routingTable {
-	best := tables.list[0]
-	if len(tables.list) == 1 || r.Load == nil {
-		return best
+func (r *Router) leastLoaded(lst *listing, tables [][]int32) (best int) {
+	if len(tables) == 1 || r.Load == nil {
+		return 0
 	}
-	least := r.busiest(best, some)
-	for _, t := range tables.list[1:] {
-		if load := r.busiest(t, some); load < least {
-			best, least = t, load
+	least := r.busiest(lst, tables[0])
+	for n := 1; n < len(tables); n++ {
+		if load := r.busiest(lst, tables[n]); load < least {
+			best, least = n, load
 		}
 	}
 	return best
 }
 
-func (r *Router) busiest(t *routingTable, some []int32) (load float64) {
-	n := len(t.at)
-	if some != nil {
-		n = len(some)
-	}
+func (r *Router) busiest(lst *listing, at []int32) (load float64) {
 	last := int32(-1)
-	for i := range min(n, loadSampleSegments) {
-		s := t.at[i]
-		if some != nil {
-			s = t.at[some[i]]
-		}
+	for _, s := range at[:min(len(at), loadSampleSegments)] {
 		if s >= 0 && s != last {
-			load = max(load, r.Load(t.servers[s]))
+			load = max(load, r.Load(lst.servers[s]))
 		}
 		last = s
 	}
@@ -172,11 +161,11 @@ func (r *Router) Rows(st *clusterview.State, leaf *plan.Leaf) (rows int64) {
 	if st.Tables[leaf.Table.ID] == nil {
 		return 0
 	}
-	lst := r.listings.of(st, leaf.Table.ID, r.decoded())
+	lst := r.listings.of(st, leaf.Table.ID)
 	if leaf.Filter == nil {
 		return lst.rows
 	}
-	lst.matches(leaf, lst.key.prune(leaf), func(i int) { rows += int64(lst.segs[i].seg.Rows) })
+	new(pruner).matches(lst, leaf, lst.key.prune(leaf), func(seg *pb.Segment, _ bool) { rows += int64(seg.Rows) })
 	return rows
 }
 
@@ -201,7 +190,7 @@ func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, a
 		} else if at, known := whole[seg.Partition]; known {
 			inst = at
 		} else {
-			inst = pickCompleteReplica(st, st.Tables[tableID], seg.Partition, h, avoid)
+			inst = r.pickCompleteReplica(st, tableID, seg.Partition, h, avoid)
 			whole[seg.Partition] = inst
 		}
 		if inst == "" {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -21,10 +22,10 @@ type Span struct {
 // Spans returns the value range of a column in each of the assigned segments for which the range is
 // known.
 func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) (out []Span) {
-	r.eachSealed(st, leaf, parts, func(instance string, s *listedSegment) {
-		b := s.ranges(col)
+	r.eachSealed(st, leaf, parts, func(instance string, seg *pb.Segment, p *pruner) {
+		b := p.currentRange(col)
 		if k := b.Type.Kind(); b.HasRange && (k == schema.KindInt32 || k == schema.KindInt64) {
-			out = append(out, Span{instance, b.Min.I, b.Max.I, int64(s.seg.Rows), b.HasNulls})
+			out = append(out, Span{instance, b.Min.I, b.Max.I, int64(seg.Rows), b.HasNulls})
 		}
 	})
 	return out
@@ -34,9 +35,9 @@ func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol
 // in more than one of the assignments.
 func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) bool {
 	known, segments := map[string][]*segment.Partitions{}, 0
-	r.eachSealed(st, leaf, parts, func(instance string, s *listedSegment) {
-		if c := s.stats.Column(col.ID); c != nil && c.Partitions != nil && c.Nulls == 0 {
-			known[instance] = append(known[instance], c.Partitions)
+	r.eachSealed(st, leaf, parts, func(instance string, _ *pb.Segment, p *pruner) {
+		if c := p.segmentColumn(col.ID); c.partitions != nil && !c.hasNulls {
+			known[instance] = append(known[instance], c.partitions)
 			segments++
 		}
 	})
@@ -53,18 +54,20 @@ func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.L
 	return segments == 0
 }
 
-// eachSealed calls f for each segment of parts that has statistics.
-func (r *Router) eachSealed(st *clusterview.State, leaf *plan.Leaf, parts []Assignment, f func(instance string, s *listedSegment)) {
+// eachSealed calls f for each segment of parts that has statistics, with a pruner that is at the
+// segment. parts must have been routed for the leaf.
+func (r *Router) eachSealed(st *clusterview.State, leaf *plan.Leaf, parts []Assignment, f func(instance string, seg *pb.Segment, p *pruner)) {
 	at := map[string]string{}
 	for i := range parts {
 		for _, name := range parts[i].Segments {
 			at[name] = parts[i].Instance
 		}
 	}
-	lst := r.listings.of(st, leaf.Table.ID, r.decoded())
-	for i := range lst.segs {
-		if instance := at[lst.segs[i].seg.Name]; instance != "" && lst.segs[i].stats != nil {
-			f(instance, &lst.segs[i])
+	var p pruner
+	lst, leaf := r.listings.of(st, leaf.Table.ID), leaf.ForPruning()
+	p.matches(lst, leaf, lst.key.prune(leaf), func(seg *pb.Segment, sealed bool) {
+		if instance := at[seg.Name]; instance != "" && sealed {
+			f(instance, seg, &p)
 		}
-	}
+	})
 }

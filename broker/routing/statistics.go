@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sync"
@@ -11,9 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// maxSampled is about how many segments are sampled for column statistics.
-const maxSampled = 500
-
 // Statistics returns planner statistics for a table. It returns nil if the table does not exist, or
 // if it has no sealed rows and few unsealed rows written by SQL. Column statistics are cached until
 // the table changes.
@@ -21,7 +19,7 @@ func (r *Router) Statistics(st *clusterview.State, table uint32) plan.Statistics
 	if st.Tables[table] == nil {
 		return nil
 	}
-	if lst := r.listings.of(st, table, r.decoded()); lst.rows > 0 {
+	if lst := r.listings.of(st, table); lst.rows > 0 {
 		return lst
 	}
 	if n := st.Tables[table].Written(); n > minUnsealedRowsForStats {
@@ -52,20 +50,7 @@ type columnStatistics struct {
 
 // Rows implements plan.Statistics. It assumes that consuming segments have the average size.
 func (lst *listing) Rows() float64 {
-	sealed, open := 0, 0
-	for i := range lst.segs {
-		if lst.segs[i].seg.Rows > 0 {
-			sealed++
-		} else {
-			open++
-		}
-		if i > maxSampled {
-			// Stop early. This skips the consuming segments, which sort last, but they are
-			// negligible in a table with this many segments.
-			break
-		}
-	}
-	return float64(lst.rows) * (1 + float64(open)/float64(max(sealed, 1)))
+	return float64(lst.rows) * (1 + float64(lst.unsized)/float64(max(lst.segments-lst.unsized, 1)))
 }
 
 // Column implements plan.Statistics.
@@ -83,50 +68,26 @@ func (lst *listing) Column(id uint32) plan.ColumnStatistics {
 	return c
 }
 
-// column merges a column's statistics over a sample of segments.
-func (lst *listing) column(id uint32) plan.ColumnStatistics {
-	var out plan.ColumnStatistics
-	var s valueSample
-	sealed := 0
-	for _, b := range lst.blocks {
-		sealed += len(b.segs)
-	}
-	step := max(sealed/maxSampled, 1)
-	rows, nulls := 0.0, 0.0
-	for i := 0; i < sealed; i += step {
-		stats := lst.segs[i].stats
-		rows += float64(stats.NumDocs)
-		c := stats.Column(id)
-		if c == nil {
-			nulls += float64(stats.NumDocs)
-			continue
+// column merges a column's statistics over the partitions.
+func (lst *listing) column(id uint32) (out plan.ColumnStatistics) {
+	var all blockColumn
+	rows := 0.0
+	for _, p := range lst.partitions {
+		if b := p.block(); b != nil {
+			rows += b.rows
+			if c := b.column(id); c != nil {
+				all.merge(c)
+			}
 		}
-		nulls += float64(c.Nulls)
-		s.add(c, float64(stats.NumDocs-min(c.Nulls, stats.NumDocs)))
-		widen(&out, c)
+	}
+	if all.known.HasRange {
+		out.HasRange, out.Min, out.Max = true, all.known.Min, all.known.Max
 	}
 	if rows > 0 {
-		out.Nulls = nulls / rows
-		out.Distinct = min(s.distinct()*float64(step), float64(lst.rows))
+		out.Nulls = 1 - all.values.total/rows
+		out.Distinct = min(all.values.distinct(), float64(lst.rows))
 	}
 	return out
-}
-
-// widen extends the range in out to include a segment's minimum and maximum.
-func widen(out *plan.ColumnStatistics, c *segment.ColumnStats) {
-	switch {
-	case !c.HasRange:
-		return
-	case !out.HasRange || c.Type != out.Min.Type:
-		out.HasRange, out.Min, out.Max = true, c.Min, c.Max
-		return
-	}
-	if segment.Compare(c.Min, out.Min) < 0 {
-		out.Min = c.Min
-	}
-	if segment.Compare(c.Max, out.Max) > 0 {
-		out.Max = c.Max
-	}
 }
 
 // valueSample estimates the distinct values across segments. If their ranges are disjoint, the
@@ -137,10 +98,14 @@ type valueSample struct {
 	// that total.
 	sum, known  float64
 	rows, most  float64 // rows and distinct values of the largest segment
-	ranges      [][2]float64
+	total       float64 // rows of all segments, without NULLs
+	ranges      []valueRange
 	width       float64 // total width of the segments' min/max ranges
 	unrangeable bool
 }
+
+// valueRange is the interval [lo, hi). The segments' ranges cover the fraction density of it.
+type valueRange struct{ lo, hi, density float64 }
 
 func (s *valueSample) add(c *segment.ColumnStats, rows float64) {
 	if rows == 0 {
@@ -152,6 +117,7 @@ func (s *valueSample) add(c *segment.ColumnStats, rows float64) {
 	}
 	s.sum += values
 	s.known++
+	s.total += rows
 	if rows > s.rows {
 		s.rows, s.most = rows, values
 	}
@@ -161,8 +127,29 @@ func (s *valueSample) add(c *segment.ColumnStats, rows float64) {
 		return
 	}
 	lo, hi := float64(c.Min.I), float64(c.Max.I)+1
-	s.ranges = append(s.ranges, [2]float64{lo, hi})
+	s.ranges = append(s.ranges, valueRange{lo, hi, 1})
 	s.width += hi - lo
+}
+
+func (s *valueSample) merge(o *valueSample) {
+	s.sum, s.known, s.total, s.width = s.sum+o.sum, s.known+o.known, s.total+o.total, s.width+o.width
+	if o.rows > s.rows {
+		s.rows, s.most = o.rows, o.most
+	}
+	s.ranges, s.unrangeable = append(s.ranges, o.ranges...), s.unrangeable || o.unrangeable
+}
+
+// compact replaces the ranges by one that covers as many integers, so that s has a constant size.
+func (s *valueSample) compact() {
+	if len(s.ranges) < 2 {
+		return
+	}
+	all := s.ranges[0]
+	for _, r := range s.ranges {
+		all.lo, all.hi = min(all.lo, r.lo), max(all.hi, r.hi)
+	}
+	all.density = s.covered() / max(all.hi-all.lo, 1)
+	s.ranges = []valueRange{all}
 }
 
 // withoutDictionary estimates the distinct values of a column without a recorded cardinality. Such
@@ -189,17 +176,19 @@ func (s *valueSample) distinct() float64 {
 	return math.Pow(min(s.sum, covered), 1-overlap) * math.Pow(drawn, overlap)
 }
 
-// covered returns the number of integers in the union of the ranges.
+// covered returns the number of integers in the union of the ranges. It is an estimate if compacted
+// ranges overlap.
 func (s *valueSample) covered() float64 {
-	slices.SortFunc(s.ranges, func(a, b [2]float64) int { return int(math.Copysign(1, a[0]-b[0])) })
-	n, end := 0.0, math.Inf(-1)
+	slices.SortFunc(s.ranges, func(a, b valueRange) int { return cmp.Compare(a.lo, b.lo) })
+	n, largest, end := 0.0, 0.0, math.Inf(-1)
 	for _, r := range s.ranges {
-		if r[1] > end {
-			n += r[1] - max(r[0], end)
-			end = r[1]
+		largest = max(largest, (r.hi-r.lo)*r.density)
+		if r.hi > end {
+			n += (r.hi - max(r.lo, end)) * r.density
+			end = r.hi
 		}
 	}
-	return n
+	return max(n, largest)
 }
 
 // populationSize estimates the size N of a uniform population from a sample, by solving distinct =

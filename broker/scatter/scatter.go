@@ -108,6 +108,21 @@ func (s *Scatter) AwaitBlocksWith(await func(context.Context, []*pb.WriteBlock) 
 // before the first query.
 func (s *Scatter) Eager() { s.eager = true }
 
+// FollowState applies the changes of the cluster state to the routing until ctx ends. Without it, the
+// first query after a change does that work, and the listings of dropped tables are never released.
+func (s *Scatter) FollowState(ctx context.Context) {
+	for ctx.Err() == nil {
+		st := s.view.State()
+		s.router.Follow(st)
+		s.snapshots.retain(st)
+		for _, t := range st.Tables {
+			t.Totals() // updates the summaries that snapshots and the catalog use
+		}
+		steady, version := st.Steady, st.TablesVersion
+		_, _ = s.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Steady != steady || st.TablesVersion != version })
+	}
+}
+
 // Close stops the background health probes and sampling.
 func (s *Scatter) Close() {
 	s.sampler.close()

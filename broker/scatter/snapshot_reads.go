@@ -347,19 +347,20 @@ func hasStreamPartitions(t *clusterview.Table) bool {
 
 const maxCachedSnapshots = 64
 
-// snapshotCache is an LRU cache of tables as of snapshots, because reconstructing one visits all
-// its segments. It is safe for concurrent use.
+// snapshotCache is an LRU cache of tables as of snapshots, because reconstructing one visits the
+// segments that have changed since. It is safe for concurrent use.
 type snapshotCache struct {
 	mu sync.Mutex
 	m  map[string]*cachedSnapshot
 }
 
 type cachedSnapshot struct {
+	id     uint32
 	of     *clusterview.Table // table state from which the entry was built
 	table  *clusterview.Past
 	router *routing.Router
 	cut    []plan.SnapshotMark
-	used   time.Time
+	used   time.Time // guarded by snapshotCache.mu
 }
 
 // of returns the segments and read positions of a table as of a snapshot, from the cache if
@@ -373,11 +374,9 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 		return nil, snapshotTooOldError(st, t, at)
 	}
 	key := at.Key()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p := c.m[key]
-	if p == nil || p.of != now && !p.of.SameLayout(now) {
-		p = &cachedSnapshot{of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Fork()}
+	p := c.get(key)
+	if p == nil || !p.of.SameLayout(now) {
+		p = &cachedSnapshot{id: t.ID, of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Fork(st, t.ID)}
 		ends := p.table.Cut
 		if t.Model().HasKeyIndex() {
 			// In an upsert table, rows in pruned segments still supersede rows in other segments.
@@ -390,13 +389,34 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 		}
 		c.put(key, p)
 	}
-	p.used = time.Now()
 	return &tableSource{st: st.Only(t.ID, p.table.Table), router: p.router, index: at.Index, deleteIndex: p.table.DeleteIndex, at: at, cut: p.cut}, nil
 }
 
-// put inserts an entry, evicting the least recently used one if the cache is full. The caller holds
-// mu.
+// get returns an entry, or nil.
+func (c *snapshotCache) get(key string) *cachedSnapshot {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.m[key]
+	if p != nil {
+		p.used = time.Now()
+	}
+	return p
+}
+
+// retain evicts the entries whose table has changed in st. They would keep deleted segments alive.
+func (c *snapshotCache) retain(st *clusterview.State) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.m, func(_ string, p *cachedSnapshot) bool {
+		return st.Tables[p.id] == nil || !p.of.SameLayout(st.Tables[p.id])
+	})
+}
+
+// put inserts an entry, evicting the least recently used one if the cache is full.
 func (c *snapshotCache) put(key string, p *cachedSnapshot) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p.used = time.Now()
 	if c.m == nil {
 		c.m = map[string]*cachedSnapshot{}
 	}

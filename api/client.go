@@ -336,6 +336,13 @@ func (c *Client) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	})
 }
 
+// SelectedStatus implements Controller.
+func (c *Client) SelectedStatus(ctx context.Context, only *pb.ReportSelection) (*pb.StatusResponse, error) {
+	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.StatusResponse, error) {
+		return cc.Status(ctx, &pb.StatusRequest{Only: only})
+	})
+}
+
 // LatestIndex implements Controller.
 func (c *Client) LatestIndex(ctx context.Context) (uint64, error) {
 	res, err := call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.StatusResponse, error) {

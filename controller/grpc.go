@@ -181,7 +181,7 @@ func (g *grpcService) Status(ctx context.Context, r *pb.StatusRequest) (*pb.Stat
 		}
 		return &pb.StatusResponse{Index: index}, nil
 	}
-	res, err := g.c.Status(ctx)
+	res, err := g.c.SelectedStatus(ctx, r.GetOnly())
 	return res, api.ToStatus(err)
 }
 

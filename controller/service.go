@@ -209,6 +209,11 @@ func (c *Controller) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	return c.liveness.Status(ctx)
 }
 
+// SelectedStatus implements api.Controller.
+func (c *Controller) SelectedStatus(ctx context.Context, only *pb.ReportSelection) (*pb.StatusResponse, error) {
+	return c.liveness.SelectedStatus(ctx, only)
+}
+
 // Heartbeat implements api.Controller.
 func (c *Controller) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
 	return c.liveness.Heartbeat(ctx, r)

@@ -37,3 +37,21 @@ func mergeHeartbeat(last, r *pb.HeartbeatRequest) bool {
 	r.Segments, r.RemovedSegments = slices.SortedFunc(maps.Values(all), byName), nil
 	return true
 }
+
+// selectReports replaces each merged heartbeat by a copy that has only the instance's state and the
+// selected segment reports.
+func selectReports(heartbeats []*pb.HeartbeatRequest, only *pb.ReportSelection) {
+	wanted := map[string][]string{}
+	for _, r := range only.Replicas {
+		wanted[r.InstanceId] = append(wanted[r.InstanceId], r.Segment)
+	}
+	for i, full := range heartbeats {
+		heartbeats[i] = &pb.HeartbeatRequest{InstanceId: full.InstanceId, Draining: full.Draining, Health: full.Health}
+		for _, name := range wanted[full.InstanceId] {
+			at, found := slices.BinarySearchFunc(full.Segments, name, func(s *pb.SegmentReport, name string) int { return strings.Compare(s.Name, name) })
+			if found {
+				heartbeats[i].Segments = append(heartbeats[i].Segments, full.Segments[at])
+			}
+		}
+	}
+}

@@ -39,3 +39,14 @@ func TestDeltaHeartbeats(t *testing.T) {
 		}
 	}
 }
+
+func TestSelectReports(t *testing.T) {
+	full := &pb.HeartbeatRequest{InstanceId: "a", Draining: true, Segments: []*pb.SegmentReport{{Name: "x"}, {Name: "y"}, {Name: "z"}}}
+	got := []*pb.HeartbeatRequest{full}
+	selectReports(got, &pb.ReportSelection{Replicas: []*pb.ReportSelection_Replica{
+		{InstanceId: "a", Segment: "y"}, {InstanceId: "a", Segment: "unknown"}, {InstanceId: "b", Segment: "x"},
+	}})
+	if h := got[0]; h.InstanceId != "a" || !h.Draining || len(h.Segments) != 1 || h.Segments[0].Name != "y" || len(full.Segments) != 3 {
+		t.Errorf("got %v from %v", h, full)
+	}
+}

@@ -64,12 +64,17 @@ func (t *Tracker) CountPeerBrokers(id string) (n uint32) {
 
 // Status returns the leader's identity and the latest heartbeats. A follower forwards the call.
 func (t *Tracker) Status(ctx context.Context) (*pb.StatusResponse, error) {
+	return t.SelectedStatus(ctx, nil)
+}
+
+// SelectedStatus is like Status. If only is not nil, it reduces the heartbeats as pb.StatusRequest describes.
+func (t *Tracker) SelectedStatus(ctx context.Context, only *pb.ReportSelection) (*pb.StatusResponse, error) {
 	if !t.Cluster.IsLeader() {
 		leader, err := t.Cluster.LeaderClient()
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 		}
-		res, err := leader.Status(proposer.Forwarded(ctx), &pb.StatusRequest{})
+		res, err := leader.Status(proposer.Forwarded(ctx), &pb.StatusRequest{Only: only})
 		return res, api.FromStatus(err)
 	}
 	res := &pb.StatusResponse{LeaderId: t.ID, LeaderGrpc: t.AdvertiseGRPC, Index: t.Cluster.State().Index,
@@ -81,6 +86,9 @@ func (t *Tracker) Status(ctx context.Context) (*pb.StatusResponse, error) {
 		}
 		res.Heartbeats = append(res.Heartbeats, heartbeat)
 		res.HeartbeatAgeMillis = append(res.HeartbeatAgeMillis, o.Age.Milliseconds())
+	}
+	if only != nil {
+		selectReports(res.Heartbeats, only)
 	}
 	return res, nil
 }

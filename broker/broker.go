@@ -163,7 +163,7 @@ func New(cfg Config) *Broker {
 	b.scatter.ShareQuotas(func() int { return int(b.brokers.Load()) })
 	b.scatter.SetMeter(cfg.Meter)
 	b.scatter.CloseTimeWith(b.closeTime)
-	src := &source{b: b, servers: cfg.Servers, observer: observer{status: cfg.Controller.Status,
+	src := &source{b: b, servers: cfg.Servers, observer: observer{status: cfg.Controller.SelectedStatus,
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
 	b.deepStore.open = cfg.OpenDeepStore
 	b.writer = write.New(b.view, cfg.Controller, b.deepStore.get, cfg.Keys, cfg.Logger)

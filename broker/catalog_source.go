@@ -138,26 +138,52 @@ func (s *source) Erasures(table uint32, after uint64) []uint64 {
 }
 
 // Segments implements catalog.Source.
-func (s *source) Segments() []catalog.Segment {
-	var out []catalog.Segment
+func (s *source) Segments(want catalog.TableFilter) func() []catalog.Segment {
 	st := s.b.view.State()
-	for _, t := range sortedTables(st) {
-		offline := coverageOf(st, t)
-		for _, g := range t.Sorted() {
-			c := segmentOf(t, g)
-			if offline.hasLateRows(g) {
+	tables := selectTables(st, want)
+	var t *clusterview.Table
+	var rest []*pb.Segment // the segments of t that no page has had yet
+	var offline offlineCoverage
+	return func() (page []catalog.Segment) {
+		for len(page) < catalog.SegmentsPerPage && len(rest)+len(tables) > 0 {
+			if len(rest) == 0 {
+				t, tables = tables[0], tables[1:]
+				rest, offline = t.Sorted(), coverageOf(st, t)
+				continue
+			}
+			c := segmentOf(t, rest[0])
+			if offline.hasLateRows(rest[0]) {
 				c.Warnings = append(c.Warnings, lateRowsWarning)
 			}
-			out = append(out, c)
+			page, rest = append(page, c), rest[1:]
 		}
+		return page
+	}
+}
+
+// Totals implements catalog.Source.
+func (s *source) Totals(table uint32) catalog.Totals {
+	t := s.b.view.State().Tables[table]
+	if t == nil || t.Def == nil {
+		return catalog.Totals{}
+	}
+	sum := t.Totals()
+	out := catalog.Totals{Segments: int64(sum.Segments), Rows: int64(sum.Rows), LiveRows: int64(sum.LiveRows), Bytes: int64(sum.Bytes)}
+	for _, g := range t.ConsumingSegments() {
+		out.Consuming = append(out.Consuming, segmentOf(t, g))
 	}
 	return out
 }
 
 func sortedTables(st *clusterview.State) []*clusterview.Table {
+	return selectTables(st, func(*schema.Table) bool { return true })
+}
+
+// selectTables returns the readable tables that want accepts, by name.
+func selectTables(st *clusterview.State, want catalog.TableFilter) []*clusterview.Table {
 	var out []*clusterview.Table
 	for _, t := range st.Tables {
-		if t.Def != nil {
+		if t.Def != nil && want(t.Def) {
 			out = append(out, t)
 		}
 	}
@@ -174,7 +200,7 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
 		state = "RETIRED"
 	}
 	c := catalog.Segment{
-		Table: t.Def.NameWithType(), Name: g.Name, Partition: int32(g.Partition), State: state, Rows: int64(g.Rows), Bytes: int64(g.Bytes),
+		TableID: t.Def.ID, Table: t.Def.NameWithType(), Name: g.Name, Partition: int32(g.Partition), State: state, Rows: int64(g.Rows), Bytes: int64(g.Bytes),
 		Start: g.StartOffsetText, End: g.EndOffsetText, Created: micros(g.CreatedMicros), URI: g.Uri,
 		Encryption: g.Encryption, KMSKey: g.KmsKey, Deleted: int64(clusterstate.DeletedRowCount(g)),
 	}
@@ -193,7 +219,9 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
 }
 
 // Observe implements catalog.Source.
-func (s *source) Observe(ctx context.Context) catalog.Observation { return s.observer.get(ctx) }
+func (s *source) Observe(ctx context.Context, segments []catalog.Segment) catalog.Observation {
+	return s.observer.get(ctx, segments)
+}
 
 // QueryStats implements catalog.Source.
 func (s *source) QueryStats() []catalog.QueryStat {
@@ -305,7 +333,7 @@ const systemTableTimeout = 5 * time.Second
 // queryServers fetches a system table from all servers and calls row serially for each row. It
 // returns errors by server ID. Servers known to be unresponsive fail without a request.
 func (s *source) queryServers(ctx context.Context, table string, row func(instance string, b *column.Batch, i int)) map[string]error {
-	st, seen := s.b.view.State(), s.Observe(ctx)
+	st, seen := s.b.view.State(), s.Observe(ctx, nil)
 	ctx, cancel := context.WithTimeout(ctx, systemTableTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -382,9 +410,9 @@ func unreachableConsumers(st *clusterview.State, failed map[string]error) []cata
 		return nil
 	}
 	for _, t := range sortedTables(st) {
-		for _, g := range t.Segments {
+		for _, g := range t.ConsumingSegments() {
 			for _, id := range g.Replicas {
-				if err := failed[id]; err != nil && g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+				if err := failed[id]; err != nil {
 					out = append(out, catalog.Consumer{Table: t.Name, Partition: int32(g.Partition), Instance: id, Segment: g.Name,
 						State: clusterstate.InstanceUnknown, LagRows: -1, LagMillis: -1, Rows: -1, Error: err.Error()})
 				}

@@ -11,12 +11,12 @@ import (
 // Keys implements catalog.Source. The broker does not ask the key providers. It reports an
 // encryption key as available unless the table has been disabled (locked) because that key is
 // unusable.
-func (s *source) Keys() (out []catalog.Key) {
+func (s *source) Keys(want catalog.TableFilter) (out []catalog.Key) {
 	st := s.b.view.State()
 	// The error means that instances use different keys. Ignore it here, because the controllers'
 	// health check reports it.
 	clusterKey, _ := clusterstate.ClusterKey(maps.Values(st.Instances))
-	for _, t := range sortedTables(st) {
+	for _, t := range selectTables(st, want) {
 		uses, lock := clusterstate.KeyUses(t.Def.Config.Encryption, clusterKey, slices.Values(t.Sorted())), t.Disabled()
 		locked := lock.GetCode() == clusterstate.TableLocked
 		if locked && !slices.ContainsFunc(uses, func(u clusterstate.KeyUse) bool { return u.Key == lock.Key }) {

@@ -20,9 +20,10 @@ const (
 	observeTimeout = 2 * time.Second
 )
 
-// observer fetches the status of instances from the controllers and caches it.
+// observer fetches the status of instances and of their replicas from the controllers. It caches the
+// former.
 type observer struct {
-	status func(context.Context) (*pb.StatusResponse, error)
+	status func(context.Context, *pb.ReportSelection) (*pb.StatusResponse, error)
 	// instances returns the IDs of all registered instances.
 	instances func() iter.Seq[string]
 
@@ -31,21 +32,40 @@ type observer struct {
 	last catalog.Observation
 }
 
-func (o *observer) get(ctx context.Context) catalog.Observation {
+// get implements catalog.Source.Observe.
+func (o *observer) get(ctx context.Context, segments []catalog.Segment) catalog.Observation {
+	seen := o.instanceStatus(ctx)
+	if seen == nil || len(segments) == 0 {
+		return seen // without a leader, each page of a query would wait for the timeout again
+	}
+	only := &pb.ReportSelection{}
+	for i := range segments {
+		for _, id := range segments[i].Servers {
+			only.Replicas = append(only.Replicas, &pb.ReportSelection_Replica{InstanceId: id, Segment: segments[i].Name})
+		}
+	}
+	return o.fetch(ctx, only)
+}
+
+func (o *observer) instanceStatus(ctx context.Context) catalog.Observation {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	now := time.Now()
-	if now.Sub(o.at) < observationTTL {
-		return o.last
-	}
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-	defer cancel()
-	res, err := o.status(ctx)
-	o.at, o.last = time.Now(), nil
-	if err == nil {
-		o.last = observation(res, o.instances(), o.at)
+	if time.Since(o.at) >= observationTTL {
+		o.last = o.fetch(ctx, &pb.ReportSelection{})
+		o.at = time.Now()
 	}
 	return o.last
+}
+
+// fetch returns nil if the controllers do not respond.
+func (o *observer) fetch(ctx context.Context, only *pb.ReportSelection) catalog.Observation {
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	res, err := o.status(ctx, only)
+	if err != nil {
+		return nil
+	}
+	return observation(res, o.instances(), time.Now())
 }
 
 // observation converts the leader's response. ids lists all registered instances, including those

@@ -9,9 +9,9 @@ import (
 )
 
 // Lineage implements catalog.Source.
-func (s *source) Lineage() []catalog.LineageEntry {
+func (s *source) Lineage(want catalog.TableFilter) []catalog.LineageEntry {
 	var out []catalog.LineageEntry
-	for _, t := range sortedTables(s.b.view.State()) {
+	for _, t := range selectTables(s.b.view.State(), want) {
 		if t.Def.Model().KeepsHistory() {
 			out = append(out, segmentLineage(t)...)
 		}

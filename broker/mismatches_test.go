@@ -34,7 +34,7 @@ func (oneServerCluster) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*p
 	return errors.Join(err, ctx.Err())
 }
 
-func (oneServerCluster) Status(context.Context) (*pb.StatusResponse, error) {
+func (oneServerCluster) SelectedStatus(context.Context, *pb.ReportSelection) (*pb.StatusResponse, error) {
 	return nil, errors.New("no status")
 }
 
@@ -59,7 +59,7 @@ func TestIngestionMismatchesReportsFailedServers(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, code := range []codes.Code{codes.NotFound, codes.Unavailable} {
-			src := &source{b: b, servers: scatter.Local{ID: "Server_1", S: failingServer{code: code}}, observer: observer{status: c.Status}}
+			src := &source{b: b, servers: scatter.Local{ID: "Server_1", S: failingServer{code: code}}, observer: observer{status: c.SelectedStatus}}
 			if _, err := src.IngestionMismatches(t.Context()); err == nil {
 				t.Errorf("server status %v: got no error", code)
 			}

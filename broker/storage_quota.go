@@ -35,7 +35,7 @@ type fullTables struct {
 	at    time.Time
 }
 
-// fullTablesTTL is how long fullTables is cached. Computing it visits every segment.
+// fullTablesTTL is how long fullTables is cached. Computing it visits every table.
 const fullTablesTTL = time.Second
 
 // Stage implements txn.Writer.
@@ -76,11 +76,8 @@ func fullTablesOf(st *clusterview.State, m *access.Model) *fullTables {
 	stored := make([]resource.Stored, len(tables))
 	for i, t := range tables {
 		stored[i] = metering.StoredOf(t.Def, m, 0)
-		for _, g := range t.Segments {
-			if g.RetiredMicros == 0 {
-				stored[i].Bytes += int64(g.Bytes)
-			}
-		}
+		sum := t.Totals()
+		stored[i].Bytes += int64(sum.Bytes + sum.StagedBytes)
 	}
 	full := &fullTables{why: map[uint32]string{}, rules: st.Rules, at: time.Now()}
 	for i, why := range st.Rules.StorageViolations(stored) {

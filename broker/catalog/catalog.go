@@ -63,7 +63,7 @@ func (c *Catalog) virtualOf(d *relationDef) *plan.Virtual {
 		Batches:  c.batchesOf(d),
 		Rows:     c.rowsOf(d),
 		Distinct: c.distinctOf(d),
-		Where:    c.auditRows(d),
+		Where:    c.filteredRows(d),
 	}
 }
 
@@ -72,7 +72,7 @@ func (c *Catalog) scan(ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	key := d.Schema + "." + d.Name
 	if live := liveRelations[key]; live != nil {
 		privileges := sessionPrivileges(ctx)
-		if d.Schema != "system" || publicSystemTables[d.Name] || privileges == nil || privileges.Can(access.Administer) {
+		if seesAllRows(privileges, d) {
 			return live(c, ctx, d)
 		}
 		if err := mayScan(privileges, d); err != nil {

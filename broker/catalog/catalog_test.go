@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -135,7 +137,7 @@ func TestRelDefs(t *testing.T) {
 			t.Errorf("rows for %s, which does not exist", key)
 		}
 	}
-	for key := range liveRelations {
+	for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(liveRelations)), maps.Keys(filteredRelations)) {
 		if !exists(key) {
 			t.Errorf("rows for %s, which does not exist", key)
 		}
@@ -148,7 +150,7 @@ func TestEveryRelationIsFilledOrHasReason(t *testing.T) {
 	for _, d := range relationDefs() {
 		key := d.Schema + "." + d.Name
 		// Some system tables have their own scans instead of a builder; see virtualOf.
-		filled := tableRelations[key] != nil || liveRelations[key] != nil || d.Schema == "system"
+		filled := tableRelations[key] != nil || liveRelations[key] != nil || filteredRelations[key] != nil || d.Schema == "system"
 		if reason := emptyReasons()[key]; filled == (reason != "") {
 			t.Errorf("%s needs either a builder or an entry in emptyRelations: has a builder: %v, reason: %q", key, filled, reason)
 		}

@@ -115,13 +115,13 @@ func systemHolds(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, erro
 	return r.Done(nil), nil
 }
 
-func systemLineage(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+func systemLineage(c *Catalog, ctx *fn.Context, d *relationDef, names nameFilter) (*column.Batch, error) {
 	r := newRowset(d, "table_name", "kind", "name", "from_commit", "to_commit", "rows", "removed_rows", "parts", "created_at")
 	removals, err := commitLineage(ctx, c.src.Commits())
 	if err != nil {
 		return nil, err
 	}
-	for _, x := range append(c.src.Lineage(), removals...) {
+	for _, x := range append(c.src.Lineage(names.hasTable), removals...) {
 		r.Add(x.Table, x.Kind, x.Name, int64(x.From), int64(x.To), int64(x.Rows), int64(x.Removed), int64(x.Parts), x.At)
 	}
 	return r.Done(nil), nil

@@ -6,7 +6,9 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,6 +35,9 @@ type fakeSource struct {
 	silent  bool // simulates a cluster without a lead controller, so no heartbeats are known
 	// late is a table that appears only after Missing is called for it.
 	late *schema.Table
+
+	segments []Segment
+	listed   atomic.Int64 // number of segments that Segments has returned
 }
 
 var now = time.Date(2024, 6, 15, 12, 30, 45, 0, time.UTC)
@@ -55,7 +60,13 @@ func newFakeSource() *fakeSource {
 	}}
 	mixed.Fields[1].Computed, mixed.Checks = "now()", []schema.Check{{Name: "known", Expression: `"userId" > 0`}}
 	stream := &schema.StreamConfig{Kind: "kafka", Topic: "events"}
-	return &fakeSource{version: 1, tables: []*schema.Table{
+	servers := []string{"Server_127.0.0.1_8098"}
+	segments := []Segment{
+		{TableID: 1, Table: "events_REALTIME", Name: "events__0__0", State: "DURABLE", Rows: 1000, Bytes: 123456, MinTime: now.Add(-time.Hour),
+			MaxTime: now, Start: "0", End: "1000", Created: now, URI: "file:///x", Servers: servers},
+		{TableID: 1, Table: "events_REALTIME", Name: "events__0__1", State: "CONSUMING", Rows: 10, Bytes: 5000, Start: "1000", Created: now, Servers: servers},
+	}
+	return &fakeSource{version: 1, segments: segments, tables: []*schema.Table{
 		{ID: 1, Version: 3, Name: "events", Type: schema.Realtime, Schema: events,
 			Config: &schema.TableConfig{TimeColumn: "ts", Stream: stream, Retention: 48 * time.Hour, Upsert: &schema.UpsertConfig{}}},
 		{ID: 2, Version: 1, Name: "WebLog", Type: schema.Offline, Schema: mixed, Config: &schema.TableConfig{}},
@@ -84,15 +95,30 @@ func (f *fakeSource) Instances() []Instance {
 		Started:   now,
 	}}
 }
-func (f *fakeSource) Segments() []Segment {
-	servers := []string{"Server_127.0.0.1_8098"}
-	return []Segment{
-		{Table: "events_REALTIME", Name: "events__0__0", State: "DURABLE", Rows: 1000, Bytes: 123456, MinTime: now.Add(-time.Hour),
-			MaxTime: now, Start: "0", End: "1000", Created: now, URI: "file:///x", Servers: servers},
-		{Table: "events_REALTIME", Name: "events__0__1", State: "CONSUMING", Rows: 10, Bytes: 5000, Start: "1000", Created: now, Servers: servers},
+func (f *fakeSource) Segments(want TableFilter) func() []Segment {
+	rest := slices.DeleteFunc(slices.Clone(f.segments), func(s Segment) bool {
+		return !slices.ContainsFunc(f.tables, func(t *schema.Table) bool { return t.ID == s.TableID && want(t) })
+	})
+	return func() (page []Segment) {
+		n := min(len(rest), SegmentsPerPage)
+		page, rest = rest[:n], rest[n:]
+		f.listed.Add(int64(n))
+		return page
 	}
 }
-func (f *fakeSource) Observe(context.Context) Observation {
+func (f *fakeSource) Totals(table uint32) (sum Totals) {
+	for _, s := range f.segments {
+		switch {
+		case s.TableID != table || !s.Visible():
+		case s.State == "CONSUMING":
+			sum.Consuming = append(sum.Consuming, s)
+		default:
+			sum.Segments, sum.Rows, sum.LiveRows, sum.Bytes = sum.Segments+1, sum.Rows+s.Rows, sum.LiveRows+s.Rows-s.Deleted, sum.Bytes+s.Bytes
+		}
+	}
+	return sum
+}
+func (f *fakeSource) Observe(context.Context, []Segment) Observation {
 	if f.silent {
 		return nil
 	}
@@ -133,10 +159,10 @@ func (f *fakeSource) Jobs() []Job {
 		Progress: `{"a":1}`,
 	}}
 }
-func (f *fakeSource) Commits() commitlog.Log           { return commitlog.Log{State: &clusterview.State{}} }
-func (f *fakeSource) Erasures(uint32, uint64) []uint64 { return nil }
-func (f *fakeSource) Lineage() []LineageEntry          { return nil }
-func (f *fakeSource) Keys() []Key                      { return nil }
+func (f *fakeSource) Commits() commitlog.Log             { return commitlog.Log{State: &clusterview.State{}} }
+func (f *fakeSource) Erasures(uint32, uint64) []uint64   { return nil }
+func (f *fakeSource) Lineage(TableFilter) []LineageEntry { return nil }
+func (f *fakeSource) Keys(TableFilter) []Key             { return nil }
 
 func (f *fakeSource) Gaps() []Gap {
 	return []Gap{{Table: "events_REALTIME", Partition: 1, From: "5", To: "9", Count: -1, At: now, Reason: "retention"}}

@@ -3,9 +3,13 @@ package catalog
 import (
 	"context"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 func TestRelationSizes(t *testing.T) {
@@ -27,21 +31,41 @@ func TestRelationSizes(t *testing.T) {
 	check("relname = 'events'", "1010|16")
 }
 
-// withDeletes is a source in which 400 rows of the first segment are deleted, and a merge has replaced
-// another segment.
-type withDeletes struct{ *fakeSource }
-
-func (s withDeletes) Segments() []Segment {
-	list := s.fakeSource.Segments()
-	list[0].Deleted = 400
-	return append(list, Segment{Table: "events_REALTIME", Name: "replaced", State: "RETIRED", Rows: 50, Deleted: 50})
+// Sizes are the same whether they come from the segments, as for an upsert table, or from the totals.
+func TestDeadRows(t *testing.T) {
+	for _, upsert := range []*schema.UpsertConfig{{}, nil} {
+		src := newFakeSource()
+		src.tables[0].Config.Upsert, src.segments[0].Deleted = upsert, 400
+		src.segments = append(src.segments, Segment{TableID: 1, Table: "events_REALTIME", Name: "replaced", State: "RETIRED", Rows: 50, Deleted: 50})
+		got := mustQuery(t, New(src), "SELECT n_live_tup, n_dead_tup FROM pg_stat_user_tables WHERE relname = 'events'")
+		if want := "612|400"; got[0] != want {
+			t.Errorf("upsert %v: got %q, want %q", upsert, got, want)
+		}
+	}
 }
 
-func TestDeadRows(t *testing.T) {
-	got := mustQuery(t, New(withDeletes{newFakeSource()}), "SELECT n_live_tup, n_dead_tup FROM pg_stat_user_tables WHERE relname = 'events'")
-	if want := "612|400"; got[0] != want {
-		t.Errorf("got %q, want %q", got, want)
+// A query about one table lists no segments of other tables, and sizes list none of an append-only table.
+func TestSegmentsAreListedOnDemand(t *testing.T) {
+	const many = 2*SegmentsPerPage + 1
+	src := newFakeSource()
+	src.segments = append(src.segments, slices.Repeat([]Segment{{TableID: 2, Table: "WebLog_OFFLINE", State: "DURABLE", Rows: 1, Bytes: 1}}, many)...)
+	c := New(src)
+	f := func(text string, want, listed int64) {
+		t.Helper()
+		src.listed.Store(0)
+		if got := mustQuery(t, c, text); got[0] != strconv.FormatInt(want, 10) || src.listed.Load() != listed {
+			t.Errorf("%s: got %q from %d segments, want %d from %d", text, got, src.listed.Load(), want, listed)
+		}
 	}
+	f("SELECT count(*) FROM system.segments", many+2, many+2)
+	f("SELECT count(*) FROM system.segments WHERE table_name = 'events_REALTIME'", 2, 2)
+	f("SELECT count(*) FROM system.segments WHERE rows > 0 AND base_table_name IN ('events', 'other')", 2, 2)
+	f("SELECT count(*) FROM system.segments WHERE base_table_name NOT IN ('events', 'other')", many, many+2)
+	f("SELECT count(*) FROM system.segments WHERE base_table_name = 'events' OR rows = 1", many+2, many+2)
+	f("SELECT rows FROM system.tables WHERE table_name = 'WebLog'", many, 0)
+	f("SELECT n_live_tup FROM pg_stat_user_tables WHERE relname = 'WebLog'", many, 0)
+	f("SELECT reltuples FROM pg_class WHERE relname = 'WebLog'", many, 0)
+	f("SELECT pg_total_relation_size(oid) FROM pg_class WHERE relname = 'WebLog'", many, 0)
 }
 
 // stalledServers is a source whose servers never respond.

@@ -209,7 +209,7 @@ func (c *Catalog) rowsOf(d *relationDef) func() int {
 			return s.cached(d, func() *column.Batch { return build(c, s, d) }).N
 		case d.Schema == "system":
 			return len(s.entries)
-		case liveRelations[key] != nil:
+		case liveRelations[key] != nil || filteredRelations[key] != nil:
 			return liveRows
 		}
 		return 0

@@ -290,24 +290,21 @@ func (c *Catalog) RelationBytes(oid uint32) int64 {
 	if e == nil || oid != e.oid {
 		return 0
 	}
-	n, holder := int64(0), e.storageTable()
-	if holder == "" {
-		return 0
-	}
-	for _, s := range c.src.Segments() {
-		if s.Visible() && rawName(s.Table) == holder {
-			n += s.Bytes
-		}
-	}
-	return n
+	return c.storedBytes(e.parts())
 }
 
 // DatabaseBytes returns the stored size of all tables.
 func (c *Catalog) DatabaseBytes() int64 {
-	n := int64(0)
-	for _, s := range c.src.Segments() {
-		if s.Visible() {
-			n += s.Bytes
+	tables, _ := c.src.Tables()
+	return c.storedBytes(tables)
+}
+
+func (c *Catalog) storedBytes(tables []*schema.Table) (n int64) {
+	for _, t := range tables {
+		sum := c.src.Totals(t.ID)
+		n += sum.Bytes
+		for i := range sum.Consuming {
+			n += sum.Consuming[i].Bytes
 		}
 	}
 	return n

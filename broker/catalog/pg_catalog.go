@@ -12,8 +12,8 @@ import (
 )
 
 // tableRelations maps catalog relations to the functions that build their rows, for the relations
-// whose contents change only with DDL. A relation that is neither here nor in liveRelations must
-// be in emptyRelations.
+// whose contents change only with DDL. A relation that is not here, in liveRelations or in
+// filteredRelations must be in emptyRelations.
 var tableRelations = map[string]func(*Catalog, *snapshot, *relationDef) *column.Batch{
 	"pg_catalog.pg_type":            typeRows,
 	"pg_catalog.pg_range":           rangeRows,

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"context"
 	"crypto/tls"
 	"slices"
 	"strings"
@@ -107,61 +106,22 @@ func statDatabaseRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batc
 	return r.Done(nil), nil
 }
 
-// tableStats are sums over the segments of a table.
-type tableStats struct {
-	segments, consuming, rows, bytes int64
-	// hidden counts the rows that are stored, but deleted or superseded.
-	hidden int64
-	// partial is true if no server reported the size of some consuming segment.
-	partial bool
-}
-
-// stats sums up the segments of each table. The result is keyed by table name with the _OFFLINE or
-// _REALTIME suffix.
-func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
-	out := map[string]*tableStats{}
-	seen := c.src.Observe(ctx)
-	for _, s := range c.src.Segments() {
-		if !s.Visible() {
-			continue
-		}
-		t := out[s.Table]
-		if t == nil {
-			t = &tableStats{}
-			out[s.Table] = t
-		}
-		t.segments++
-		if s.State == "CONSUMING" {
-			t.consuming++
-		}
-		rows, bytes, ok := seen.Size(&s)
-		live := seen.LiveRows(&s, rows)
-		t.rows += live
-		t.hidden += rows - live
-		t.bytes += bytes
-		t.partial = t.partial || !ok
-	}
-	return out
-}
-
-func statTableRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
-	stats := c.stats(ctx)
-	r := newRowset(d, "relid", "schemaname", "relname", "n_live_tup", "n_tup_ins", "n_dead_tup")
+func statTableRows(c *Catalog, ctx *fn.Context, d *relationDef, names nameFilter) (*column.Batch, error) {
+	var entries []*entry
+	var tables []*schema.Table
 	for _, e := range c.snapshot().entries {
-		if kind := e.kind(); kind != "r" && kind != "m" {
-			continue
+		if kind := e.kind(); (kind == "r" || kind == "m") && names.has(e.name) {
+			entries, tables = append(entries, e), append(tables, e.parts()...)
 		}
-		var rows, hidden int64
-		for _, part := range []*schema.Table{e.realtime, e.offline} {
-			if part != nil && stats[part.NameWithType()] != nil {
-				rows += stats[part.NameWithType()].rows
-				hidden += stats[part.NameWithType()].hidden
-			}
+	}
+	stats := c.stats(ctx, tables, nil)
+	r := newRowset(d, "relid", "schemaname", "relname", "n_live_tup", "n_tup_ins", "n_dead_tup")
+	for _, e := range entries {
+		var size tableStats
+		if c.CanViewSize(sessionPrivileges(ctx), e.oid) {
+			size = stats.sum(e.parts())
 		}
-		if !c.CanViewSize(sessionPrivileges(ctx), e.oid) {
-			rows, hidden = 0, 0
-		}
-		r.Add(e.oid, e.namespace, e.name, rows, rows, hidden)
+		r.Add(e.oid, e.namespace, e.name, size.rows, size.rows, size.hidden)
 	}
 	return r.Done(map[string]any{
 		"seq_scan": 0, "seq_tup_read": 0, "idx_scan": 0, "idx_tup_fetch": 0, "n_tup_upd": 0,

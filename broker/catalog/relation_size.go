@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -30,15 +31,19 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relationDef, rows *colum
 		return rows
 	}
 	s, privileges := c.snapshot(), sessionPrivileges(ctx)
-	sizes := sync.OnceValue(func() map[string]tableStats { return c.tableSizes(ctx) })
-	tuples, pages := column.New(d.Cols[tuplesAt].Type, rows.N), column.New(d.Cols[pagesAt].Type, rows.N)
+	parts := make([][]*schema.Table, rows.N)
 	for i := range rows.N {
 		oid := uint32(rows.Cols[d.Index["oid"]].Value(i).I)
-		size := tableStats{partial: true}
-		if e := s.byOID[oid]; e != nil && e.oid == oid && e.storageTable() != "" && c.CanViewSize(privileges, oid) {
-			size = sizes()[e.storageTable()]
+		if e := s.byOID[oid]; e != nil && e.oid == oid && c.CanViewSize(privileges, oid) {
+			parts[i] = e.parts()
 		}
-		if size.partial {
+	}
+	stats := c.stats(ctx, slices.Concat(parts...), sync.OnceValue(func() map[segmentKey]int64 { return c.consumingRows(ctx) }))
+	tuples, pages := column.New(d.Cols[tuplesAt].Type, rows.N), column.New(d.Cols[pagesAt].Type, rows.N)
+	for i := range rows.N {
+		size := stats.sum(parts[i])
+		size.bytes = max(size.bytes, min(size.rows+size.hidden, 1))
+		if size.partial || len(parts[i]) == 0 {
 			size = tableStats{rows: -1}
 		}
 		tuples.Append(numberValue(tuples.Type, size.rows))
@@ -49,39 +54,101 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relationDef, rows *colum
 	return out
 }
 
-// tableSizes returns the rows and bytes of each table, keyed by its name without the _OFFLINE or
-// _REALTIME suffix. It queries the servers for the row counts of consuming segments, because
-// heartbeats would not yet reflect a recent INSERT.
-func (c *Catalog) tableSizes(ctx context.Context) map[string]tableStats {
-	type segmentKey struct{ table, name string }
-	current := map[segmentKey]int64{}
-	// Call Observe before applying the short timeout. Other queries share its cached result, so it
-	// must not be cut short.
-	seen, sizes := c.src.Observe(ctx), map[string]tableStats{}
+// segmentKey identifies a segment by its name and that of its table, without the _OFFLINE or _REALTIME
+// suffix.
+type segmentKey struct{ table, name string }
+
+// consumingRows queries the servers for the row counts of consuming segments, because heartbeats would
+// not yet reflect a recent INSERT.
+func (c *Catalog) consumingRows(ctx context.Context) map[segmentKey]int64 {
 	ctx, cancel := context.WithTimeout(ctx, consumingRowsTimeout)
 	defer cancel()
 	// Ignore errors: for a server that does not respond, the row counts from its last heartbeat are
 	// used.
 	consumers, _ := c.src.Consumers(ctx)
+	rows := map[segmentKey]int64{}
 	for _, k := range consumers {
 		if key := (segmentKey{rawName(k.Table), k.Segment}); k.Rows >= 0 {
-			current[key] = max(current[key], k.Rows)
+			rows[key] = max(rows[key], k.Rows)
 		}
 	}
-	for _, s := range c.src.Segments() {
-		if !s.Visible() {
+	return rows
+}
+
+// tableStats are sums over the segments of a table.
+type tableStats struct {
+	segments, consuming, rows, bytes int64
+	// hidden counts the rows that are stored, but deleted or superseded.
+	hidden int64
+	// partial is true if no server reported the size of some consuming segment.
+	partial bool
+}
+
+func (s tableStats) plus(o tableStats) tableStats {
+	return tableStats{s.segments + o.segments, s.consuming + o.consuming, s.rows + o.rows, s.bytes + o.bytes, s.hidden + o.hidden, s.partial || o.partial}
+}
+
+// statsByTable is keyed by table ID.
+type statsByTable map[uint32]tableStats
+
+func (m statsByTable) sum(tables []*schema.Table) (sum tableStats) {
+	for _, t := range tables {
+		sum = sum.plus(m[t.ID])
+	}
+	return sum
+}
+
+// stats returns the sums over the visible segments of some distinct tables. It visits only the segments
+// whose row counts come from the servers: consuming segments, and all segments of a table with a key
+// index, in which any row may be superseded. current, if not nil, returns more recent row counts of
+// consuming segments than the heartbeats have.
+func (c *Catalog) stats(ctx context.Context, tables []*schema.Table, current func() map[segmentKey]int64) statsByTable {
+	out, keyed := statsByTable{}, map[uint32]bool{}
+	var consuming []Segment
+	for _, t := range tables {
+		if t.Model().HasKeyIndex() {
+			keyed[t.ID] = true
 			continue
 		}
-		name := rawName(s.Table)
-		rows, bytes, known := seen.Size(&s)
-		if n, ok := current[segmentKey{name, s.Name}]; ok && s.State == "CONSUMING" {
-			rows, known = max(rows, n), true
-		}
-		size := sizes[name]
-		size.rows += seen.LiveRows(&s, rows)
-		size.bytes += max(bytes, min(rows, 1))
-		size.partial = size.partial || !known
-		sizes[name] = size
+		sum := c.src.Totals(t.ID)
+		out[t.ID] = tableStats{segments: sum.Segments, rows: sum.LiveRows, hidden: sum.Rows - sum.LiveRows, bytes: sum.Bytes}
+		consuming = append(consuming, sum.Consuming...)
 	}
-	return sizes
+	add := func(page []Segment) {
+		// Call Observe before current applies its short timeout. Other queries share the cached status
+		// of the instances, so its request must not be cut short.
+		seen := c.src.Observe(ctx, page)
+		for i := range page {
+			if s := &page[i]; s.Visible() {
+				out[s.TableID] = out[s.TableID].plus(segmentStats(s, seen, current))
+			}
+		}
+	}
+	for page := range slices.Chunk(consuming, SegmentsPerPage) {
+		add(page)
+	}
+	if len(keyed) > 0 {
+		next := c.src.Segments(func(t *schema.Table) bool { return keyed[t.ID] })
+		for page := next(); len(page) > 0; page = next() {
+			add(page)
+		}
+	}
+	return out
+}
+
+// segmentStats returns the share of one segment in its table's sums. See Catalog.stats for current.
+func segmentStats(s *Segment, seen Observation, current func() map[segmentKey]int64) tableStats {
+	rows, bytes, known := seen.Size(s)
+	out := tableStats{segments: 1, bytes: bytes}
+	if s.State == "CONSUMING" {
+		out.consuming = 1
+		if current != nil {
+			if n, ok := current()[segmentKey{rawName(s.Table), s.Name}]; ok {
+				rows, known = max(rows, n), true
+			}
+		}
+	}
+	out.rows = seen.LiveRows(s, rows)
+	out.hidden, out.partial = rows-out.rows, !known
+	return out
 }

@@ -21,8 +21,6 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *relationDef) (*colum
 	"pg_catalog.pg_sequences":             pgSequencesRows,
 	"pg_catalog.pg_prepared_statements":   preparedRows,
 	"pg_catalog.pg_stat_activity":         activityRows,
-	"pg_catalog.pg_stat_user_tables":      statTableRows,
-	"pg_catalog.pg_stat_all_tables":       statTableRows,
 	"pg_catalog.pg_timezone_names":        timezoneNameRows,
 	"pg_catalog.pg_timezone_abbrevs":      timezoneAbbrevRows,
 	"information_schema.enabled_roles":    enabledRoleRows,
@@ -32,10 +30,7 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *relationDef) (*colum
 	"information_schema.view_column_usage":                 viewColumnRows,
 	"information_schema.routine_column_usage":              routineColumnRows,
 
-	"system.tables":               systemTables,
 	"system.dropped_tables":       systemDroppedTables,
-	"system.keys":                 systemKeys,
-	"system.segments":             systemSegments,
 	"system.instances":            systemInstances,
 	"system.consumers":            systemConsumers,
 	"system.remote_reads":         systemRemoteReads,
@@ -56,7 +51,6 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *relationDef) (*colum
 	"system.holds":                systemHolds,
 	"system.usage":                systemUsage,
 	"system.quotas":               systemQuotas,
-	"system.lineage":              systemLineage,
 }
 
 // optional maps "" to NULL.

@@ -179,16 +179,10 @@ func (e *entry) sequence() *Sequence {
 
 func (e *entry) materialized() bool { return e.view != nil && e.view.Kind == KindMaterialized }
 
-// storageTable returns the name in the cluster state of the table that stores the relation's rows,
-// or "".
-func (e *entry) storageTable() string {
-	switch {
-	case e.isTable():
-		return schema.JoinSchema(e.namespace, e.name)
-	case e.store != nil:
-		return e.store.Name
-	}
-	return ""
+// parts returns the tables that store the relation's rows: its REALTIME and OFFLINE parts, or the
+// backing table of a materialized view.
+func (e *entry) parts() []*schema.Table {
+	return slices.DeleteFunc([]*schema.Table{e.realtime, e.offline, e.store}, func(t *schema.Table) bool { return t == nil })
 }
 
 // kind returns the value of pg_class.relkind.

@@ -33,12 +33,16 @@ type Source interface {
 	Users() []*pb.User
 	// Instances lists the processes of the cluster.
 	Instances() []Instance
-	// Segments lists the segments with their desired replicas.
-	Segments() []Segment
-	// Keys lists the encryption keys of each table.
-	Keys() []Key
-	// Observe returns the instances' status from their latest heartbeats.
-	Observe(ctx context.Context) Observation
+	// Segments lists the segments of the wanted tables with their desired replicas, as of the call.
+	// Each call of next returns up to SegmentsPerPage of them, or none at the end.
+	Segments(want TableFilter) (next func() []Segment)
+	// Totals returns the sums over a table's visible segments, without visiting the sealed ones.
+	Totals(table uint32) Totals
+	// Keys lists the encryption keys of the wanted tables.
+	Keys(want TableFilter) []Key
+	// Observe returns the instances' status from their latest heartbeats, with their reports on the
+	// given segments, which are at most SegmentsPerPage.
+	Observe(ctx context.Context, segments []Segment) Observation
 	// QueryStats lists this broker's statistics per statement fingerprint.
 	QueryStats() []QueryStat
 	// Routes lists the health and latency of each server, as observed by this broker.
@@ -50,9 +54,9 @@ type Source interface {
 	// Erasures returns, in ascending order, the numbers of a table's ERASE commits that are greater
 	// than after. Table 0 means all tables.
 	Erasures(table uint32, after uint64) []uint64
-	// Lineage lists the segments of temporal tables, each with the range of commits whose rows it
-	// contains.
-	Lineage() []LineageEntry
+	// Lineage lists the segments of the wanted temporal tables, each with the range of commits whose
+	// rows it contains.
+	Lineage(want TableFilter) []LineageEntry
 	// DroppedTables fetches the dropped tables from the controllers; see pb.DroppedTablesRequest.
 	DroppedTables(ctx context.Context, names []string) ([]*pb.DroppedTableInfo, error)
 	// Usage fetches metered table usage from the controllers.
@@ -88,6 +92,22 @@ type Source interface {
 	StreamReads(ctx context.Context) ([]StreamRead, error)
 }
 
+// TableFilter reports whether a query wants the rows about a table.
+type TableFilter func(*schema.Table) bool
+
+// SegmentsPerPage bounds the segments that a catalog query holds, and asks the controllers about, at a
+// time.
+const SegmentsPerPage = 2048
+
+// Totals describes the visible segments of a table.
+type Totals struct {
+	// Segments, Rows, LiveRows and Bytes cover the segments that have ended. LiveRows excludes deleted
+	// rows, but not superseded ones.
+	Segments, Rows, LiveRows, Bytes int64
+	// Consuming lists the other segments, whose size only their servers know.
+	Consuming []Segment
+}
+
 // Instance is a process of the cluster.
 type Instance struct {
 	ID       string // instance ID, for example Server_<host>_<port>
@@ -114,6 +134,7 @@ type QueryStat struct {
 
 // Segment is a segment of a table. A zero time means unknown.
 type Segment struct {
+	TableID   uint32
 	Table     string // includes the type suffix, as in events_REALTIME
 	Name      string
 	Partition int32

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -9,19 +10,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-func systemTables(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
-	stats := c.stats(ctx)
+func systemTables(c *Catalog, ctx *fn.Context, d *relationDef, names nameFilter) (*column.Batch, error) {
 	r := newRowset(d, "table_name", "table_type", "table_id", "version", "columns", "segments", "consuming_segments",
 		"rows", "bytes", "time_column", "retention", "replication", "broker_tenant", "server_tenant", "stream_kind",
 		"stream_topic", "on_gap", "paused", "storage_quota", "query_quota", "time_boundary")
 	tables, _ := c.src.Tables()
-	control := c.src.Control()
+	tables = slices.DeleteFunc(slices.Clone(tables), func(t *schema.Table) bool { return !names.hasTable(t) })
+	stats, control := c.stats(ctx, tables, nil), c.src.Control()
 	for _, t := range tables {
-		st := stats[t.NameWithType()]
-		if st == nil {
-			st = &tableStats{}
-		}
-		cfg := t.Config
+		st, cfg := stats[t.ID], t.Config
 		if cfg == nil {
 			cfg = &schema.TableConfig{}
 		}
@@ -58,12 +55,22 @@ func retentionOf(d time.Duration) any {
 	return column.Interval{Days: int32(d / day), Micros: (d % day).Microseconds()}
 }
 
-func systemSegments(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+func systemSegments(c *Catalog, ctx *fn.Context, d *relationDef, names nameFilter) batchIterator {
+	next := c.src.Segments(names.hasTable)
+	return func() (*column.Batch, error) {
+		page := next()
+		if len(page) == 0 {
+			return nil, nil
+		}
+		return segmentRows(d, page, c.src.Observe(ctx, page)), nil
+	}
+}
+
+func segmentRows(d *relationDef, page []Segment, seen Observation) *column.Batch {
 	r := newRowset(d, "table_name", "segment_name", "partition", "state", "rows", "bytes", "min_time", "max_time",
 		"start_offset", "end_offset", "created_at", "uri", "replicas", "online_replicas", "servers", "errors", "encryption", "kms_key", "tier", "remote",
 		"base_table_name")
-	seen := c.src.Observe(ctx)
-	for _, s := range c.src.Segments() {
+	for _, s := range page {
 		online, allReported, errs := seen.Serving(&s)
 		errs = append(errs, s.Warnings...)
 		rows, bytes, known := seen.Size(&s)
@@ -71,13 +78,13 @@ func systemSegments(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch,
 			optional(s.End), s.Created, optional(s.URI), len(s.Servers), ifKnown(allReported, online), append([]string{}, s.Servers...), errs,
 			optional(s.Encryption), optional(s.KMSKey), optional(s.Tier), s.Remote, rawName(s.Table))
 	}
-	return r.Done(nil), nil
+	return r.Done(nil)
 }
 
 func systemInstances(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	r := newRowset(d, "instance_id", "role", "host", "port", "grpc_port", "http_port", "tags", "state", "version", "started_at", "seen_at",
 		"processor", "kernels")
-	seen := c.src.Observe(ctx)
+	seen := c.src.Observe(ctx, nil)
 	for _, i := range c.src.Instances() {
 		in := seen[i.ID]
 		r.Add(i.ID, i.Role, i.Host, i.Port, i.GRPCPort, i.HTTPPort, i.Tags, cmp.Or(in.State, "UNKNOWN"), optional(i.Version), i.Started, in.Seen,

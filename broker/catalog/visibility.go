@@ -82,6 +82,11 @@ func (c *Catalog) seesValues(ctx *fn.Context, tables ...string) bool {
 // publicSystemTables lists the system tables that need no privilege.
 var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true, "dropped_tables": true}
 
+// seesAllRows reports whether a relation that shows runtime state needs no filtering by visibleRows.
+func seesAllRows(privileges *access.EffectivePrivileges, d *relationDef) bool {
+	return d.Schema != "system" || publicSystemTables[d.Name] || privileges == nil || privileges.Can(access.Administer)
+}
+
 // exposesRowValues lists the system tables that can contain data from the rows of user tables, such
 // as a rejected record.
 var exposesRowValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true, "json_paths": true}

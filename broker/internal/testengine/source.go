@@ -36,10 +36,17 @@ func (c *Cluster) Users() []*pb.User { return nil }
 func (c *Cluster) Instances() []catalog.Instance { return nil }
 
 // Segments implements catalog.Source.
-func (c *Cluster) Segments() []catalog.Segment { return nil }
+func (c *Cluster) Segments(catalog.TableFilter) func() []catalog.Segment {
+	return func() []catalog.Segment { return nil }
+}
+
+// Totals implements catalog.Source.
+func (c *Cluster) Totals(uint32) catalog.Totals { return catalog.Totals{} }
 
 // Observe implements catalog.Source.
-func (c *Cluster) Observe(context.Context) catalog.Observation { return catalog.Observation{} }
+func (c *Cluster) Observe(context.Context, []catalog.Segment) catalog.Observation {
+	return catalog.Observation{}
+}
 
 // QueryStats implements catalog.Source.
 func (c *Cluster) QueryStats() []catalog.QueryStat { return nil }
@@ -54,13 +61,13 @@ func (c *Cluster) Commits() commitlog.Log { return commitlog.Log{State: &cluster
 func (c *Cluster) Erasures(uint32, uint64) []uint64 { return nil }
 
 // Keys implements catalog.Source.
-func (c *Cluster) Keys() []catalog.Key { return nil }
+func (c *Cluster) Keys(catalog.TableFilter) []catalog.Key { return nil }
 
 // Gaps implements catalog.Source.
 func (c *Cluster) Gaps() []catalog.Gap { return nil }
 
 // Lineage implements catalog.Source.
-func (c *Cluster) Lineage() []catalog.LineageEntry { return nil }
+func (c *Cluster) Lineage(catalog.TableFilter) []catalog.LineageEntry { return nil }
 
 // Jobs implements catalog.Source.
 func (c *Cluster) Jobs() []catalog.Job { return nil }

@@ -163,7 +163,7 @@ func New(cfg Config) *Broker {
 	b.scatter.ShareQuotas(func() int { return int(b.brokers.Load()) })
 	b.scatter.SetMeter(cfg.Meter)
 	b.scatter.CloseTimeWith(b.closeTime)
-	src := &source{b: b, servers: cfg.Servers, observer: observer{status: cfg.Controller.Status,
+	src := &source{b: b, servers: cfg.Servers, observer: observer{status: cfg.Controller.SelectedStatus,
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
 	b.deepStore.open = cfg.OpenDeepStore
 	b.writer = write.New(b.view, cfg.Controller, b.deepStore.get, cfg.Keys, cfg.Logger)
@@ -280,6 +280,7 @@ func (b *Broker) Start(l net.Listener) {
 	safego.Daemon(&b.wg, b.runHeartbeatLoop)
 	safego.Daemon(&b.wg, b.runLeaseLoop)
 	safego.Daemon(&b.wg, func() { b.scatter.MonitorProgress(b.ctx) })
+	safego.Daemon(&b.wg, func() { b.scatter.FollowState(b.ctx) })
 	safego.Daemon(&b.wg, b.dropAbandonedTables)
 	b.recorder.Start()
 	safego.Daemon(&b.wg, func() {

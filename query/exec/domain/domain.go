@@ -43,6 +43,7 @@ type domain struct {
 	dict   *Dict
 	tables map[*segment.Identity]*Codes
 	shares uint64 // number of Share calls, used as a logical clock
+	widest int    // most segment dictionaries in one Share call
 	sorted int    // number of leading values of dict that are known to be in ascending order
 	// merged is used instead of dict when dict would take too much memory. It points into the
 	// segment dictionaries instead of copying their values. tooLarge is the number of values at
@@ -246,16 +247,27 @@ func (d *domain) lookUp(codes []uint32, vals *segment.Values) []uint32 {
 	return codes
 }
 
+// spareMappings leaves room for many small queries that each read different segments.
+const spareMappings = 4096
+
 // expire evicts the ID-to-code mappings of segments that have not been queried for a long time. It
 // does nothing unless the number of mappings far exceeds inUse, the number of segments in the
 // current query.
+//
+// A segment that is open for only one query has a new identity each time. Such mappings arrive
+// faster than they age, so beyond a limit only those of the current query stay.
 func (d *domain) expire(inUse int) {
 	n := len(d.tables)
+	d.widest = max(d.widest, inUse)
 	if n <= 4*inUse+64 {
 		return
 	}
+	maxAge := uint64(n)
+	if n > 4*d.widest+spareMappings {
+		maxAge = 0
+	}
 	for id, codes := range d.tables {
-		if codes.used+uint64(n) < d.shares {
+		if codes.used+maxAge < d.shares {
 			delete(d.tables, id)
 		}
 	}

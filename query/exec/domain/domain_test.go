@@ -192,3 +192,20 @@ func TestDomainSeededWithIntegers(t *testing.T) {
 		}
 	}
 }
+
+// Segments that each query opens anew have new identities every time.
+func TestMappingsOfReopenedSegmentsAreBounded(t *testing.T) {
+	const segments = 100
+	c, values := New(cache.New(64<<20)), segment.ValuesOf(wordsOf(0, 3))
+	for range 100 {
+		dicts := make([]Source, segments)
+		for i := range dicts {
+			dicts[i] = Source{Identity: new(segment.Identity), Values: values}
+		}
+		dict, tables := c.Share(Key{Table: 1, Column: 2, Type: schema.Text}, dicts, true, never)
+		checkCodes(t, dict, tables[0], values)
+		if n := c.Dictionaries(); n < segments || n > 4*segments+spareMappings {
+			t.Fatalf("%d mappings are cached", n)
+		}
+	}
+}

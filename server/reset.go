@@ -10,6 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
+// stepRecheck names the task queue of the file checks that reset starts.
+const stepRecheck = "recheck"
+
 // serveReset resets the segments named in a JSON array.
 func (s *Server) serveReset(w http.ResponseWriter, r *http.Request) {
 	const maxBodyBytes = 64 << 20
@@ -40,7 +43,7 @@ func (s *Server) reset(table uint32, names []string) []string {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			reopen = true
 		} else if h := s.segments.Get(name); h != nil && h.HasFile() {
-			s.env.StartTask(name, func(ctx context.Context) error { return s.sealed.Recheck(ctx, seg) })
+			s.env.QueueTask(stepRecheck, name, func(ctx context.Context) error { return s.sealed.Recheck(ctx, seg) })
 		}
 	}
 	if reopen {

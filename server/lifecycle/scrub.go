@@ -218,7 +218,7 @@ func (sc *scrubber) check(ctx context.Context, t *scrubTarget) {
 	s.env.Metrics.ScrubDamaged.WithLabelValues(t.location).Inc()
 	s.env.Log.Error("segment copy is damaged; restoring it from another copy", "segment", t.seg.Name, "copy", t.location, "err", damage)
 	t.copyState.version, t.copyState.damaged = "", true
-	s.env.StartTask(t.seg.Name, func(ctx context.Context) error {
+	s.env.QueueTask(metrics.StepScrub, t.seg.Name, func(ctx context.Context) error {
 		var err error
 		if t.location == placeFile {
 			err = s.repairFile(ctx, t, damage)

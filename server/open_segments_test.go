@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/segment/format"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
@@ -105,6 +106,32 @@ func TestClosedFileIsLost(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestUnmappedFileIsCorrupt(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newWithSegments(t, 1)
+		seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
+		c.mappingsUsed.Store(95)
+		c.awaitOpen(0)
+		path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
+		data, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		trailer, err := format.ReadTrailer(data[len(data)-format.TrailerBytes:], uint64(len(data)))
+		for i := uint64(format.HeaderBytes); i < trailer.FooterOffset; i++ {
+			data[i] ^= 1
+		}
+		if err := errors.Join(err, os.WriteFile(path, data, 0o644)); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := c.total(); sqlerr.Code(err) != sqlerr.DataCorrupted {
+			t.Errorf("the query failed with %v", err)
+		}
+		eventually(t, "the file is replaced", func() bool { return c.srv.sealed.CheckFile(seg) == nil })
+		c.awaitEvents(10)
+	})
 }
 
 func TestDurableSegmentsSettle(t *testing.T) {

@@ -115,7 +115,9 @@ func (s *Server) reportServing(ctx context.Context, on, off []string) error {
 		if err := s.sendServing(ctx, on[:n], off[:m]); err != nil {
 			return err
 		}
-		on, off = on[n:], off[m:]
+		if on, off = on[n:], off[m:]; s.serving.leaving.Load() || s.env.Draining.Load() {
+			on = nil // some of these may have been handed over meanwhile
+		}
 	}
 	return nil
 }

@@ -232,7 +232,7 @@ func (c *Cache) write(f *file, raw []byte) error {
 
 // load reads p from f into raw. It removes an unreadable or corrupt file and returns false.
 func (c *Cache) load(f *file, p *Piece, raw []byte) bool {
-	if c.readFile(f, raw) == nil && p.check(raw) == nil {
+	if c.readFile(f, raw) == nil && p.check(nil, raw) == nil {
 		return true
 	}
 	c.mu.Lock()

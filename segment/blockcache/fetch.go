@@ -140,7 +140,7 @@ func (f *fetch) fromSource(ctx context.Context) error {
 		if err := f.read(ctx, from, first.raw); err != nil {
 			return err
 		}
-		return first.piece.check(first.raw)
+		return first.piece.check(first.object, first.raw)
 	}
 	run := coalesceBuffers.Get().(*[]byte)
 	defer coalesceBuffers.Put(run)
@@ -151,7 +151,7 @@ func (f *fetch) fromSource(ctx context.Context) error {
 	for _, e := range f.entries {
 		e.raw = aligned(e.piece.Length)
 		copy(e.raw, (*run)[e.piece.Offset-from:])
-		if err := e.piece.check(e.raw); err != nil {
+		if err := e.piece.check(e.object, e.raw); err != nil {
 			return err
 		}
 	}
@@ -209,26 +209,29 @@ func (s *Session) attempt(ctx context.Context, o *Object, off int64, p []byte) e
 		err = fmt.Errorf("no response within %v: %v", limit, err) //nolint:errorlint // this deadline is not the query's
 	}
 	s.count(o, func(c *Counters) { c.Failures.Add(1) })
-	return &SourceError{err}
+	return &SourceError{o, err}
 }
 
 // SourceError reports that a source request failed or returned corrupt data.
-type SourceError struct{ Err error }
+type SourceError struct {
+	Object *Object
+	Err    error
+}
 
 func (e *SourceError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the error of the source.
 func (e *SourceError) Unwrap() error { return e.Err }
 
-// check compares the bytes of a piece with its checksums.
-func (p *Piece) check(raw []byte) error {
+// check compares the bytes of a piece with its checksums. An error names o, which may be nil.
+func (p *Piece) check(o *Object, raw []byte) error {
 	parts := p.Parts
 	if len(parts) == 0 {
 		parts = []Sum{p.Sum}
 	}
 	for _, s := range parts {
 		if crc32c.Sum(raw[s.Offset-p.Offset:][:s.Length]) != s.CRC {
-			return &SourceError{segment.Corruptf("checksum mismatch in bytes %d to %d of the object", s.Offset, s.Offset+s.Length)}
+			return &SourceError{o, segment.Corruptf("checksum mismatch in bytes %d to %d of the object", s.Offset, s.Offset+s.Length)}
 		}
 	}
 	return nil

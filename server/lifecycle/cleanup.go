@@ -95,6 +95,7 @@ func (s *Service) RemoveDeleted(st *clusterview.State) {
 	for _, seg := range s.deletions.all() {
 		if st.Segment(seg.TableId, seg.Name) == nil { // otherwise st is older than the deletion
 			s.removeUnopenedFiles(seg)
+			s.lost.Delete(seg.Name)
 			s.deletions.drop(seg.Name)
 		}
 	}

@@ -42,10 +42,17 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	file, err := s.openOrFetch(ctx, t, seg)
 	release()
 	if isLost(err) && canRebuild(t, seg) {
+		if _, known := s.lost.LoadOrStore(seg.Name, true); !known {
+			return nil // the next attempt waits in another queue; see loadStep
+		}
 		s.env.Log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream",
 			"segment", seg.Name, "err", err)
-		return s.rebuild(ctx, t, seg)
+		if err = s.rebuild(ctx, t, seg); err == nil {
+			s.lost.Delete(seg.Name)
+		}
+		return err
 	}
+	s.lost.Delete(seg.Name)
 	if err != nil {
 		return instance.StepFailed(metrics.StepLoad, err)
 	}
@@ -58,6 +65,15 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	}
 	s.warm(ctx, seg, h)
 	return nil
+}
+
+// loadStep returns the step in whose queue a segment's load waits. Rebuilds are slow and run one at a
+// time, so those of one table must not hold up the loads of all others.
+func (s *Service) loadStep(seg *pb.Segment, usual string) string {
+	if _, lost := s.lost.Load(seg.Name); lost {
+		return metrics.StepRebuild
+	}
+	return usual
 }
 
 func (s *Service) openOrFetch(ctx context.Context, t *clusterview.Table, seg *pb.Segment) (*immutable.Segment, error) {
@@ -154,7 +170,7 @@ func (s *Service) OpenClosed(ctx context.Context, h *segstore.Handle, mapped boo
 	}
 	if object := h.RemoteObject(); object != nil {
 		if opened, err = s.openObject(ctx, seg, object); err != nil {
-			return nil, &blockcache.SourceError{Err: fmt.Errorf("segment %s: %w", seg.Name, err)}
+			return nil, &blockcache.SourceError{Object: object, Err: fmt.Errorf("segment %s: %w", seg.Name, err)}
 		}
 		return opened, nil
 	}

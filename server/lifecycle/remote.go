@@ -135,8 +135,8 @@ func (s *Service) EndRemote(q RemoteQuery) {
 	}
 }
 
-// Used reports whether the fragment has any remote segment.
-func (q RemoteQuery) Used() bool { return q.session != nil }
+// Used reports whether the fragment reads any segment through the block cache.
+func (q RemoteQuery) Used() bool { return len(q.viewed) > 0 }
 
 // Stats returns the statistics of the reads so far.
 func (q RemoteQuery) Stats() stats.Remote {
@@ -151,7 +151,7 @@ func (q RemoteQuery) Stats() stats.Remote {
 
 // RemoteFailure converts a failed remote read to a SQL error, and returns nil for other errors. The
 // SQLSTATE makes the broker retry on another replica, or reroute in case the segment was just
-// deleted.
+// deleted. A local file that was read through the block cache is quarantined if it is corrupt.
 func (s *Service) RemoteFailure(ctx context.Context, tableID uint32, err error) error {
 	var failed *blockcache.SourceError
 	switch {
@@ -160,6 +160,11 @@ func (s *Service) RemoteFailure(ctx context.Context, tableID uint32, err error) 
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
 		return instance.CancellationError(ctx)
 	case !errors.As(err, &failed):
+		return nil
+	case failed.Object.Local && errors.Is(err, segment.ErrCorrupt):
+		s.quarantine(failed.Object.Name, err)
+		return sqlerr.New(sqlerr.DataCorrupted, "%w", err)
+	case failed.Object.Local:
 		return nil
 	}
 	text := err.Error()

@@ -78,6 +78,8 @@ type Service struct {
 	// suspects holds the names of quarantined segments, whose committed file must be verified
 	// before it is served again.
 	suspects sync.Map
+	// lost holds the names of the committed segments of which the last load found no copy.
+	lost sync.Map
 
 	// The fields below are owned by the reconcile loop.
 	swept time.Time
@@ -134,13 +136,13 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 	}
 	switch {
 	case h == nil && clusterstate.IsRemote(t.Def, seg, time.Now().UnixMicro()):
-		return metrics.StepOpen, func(ctx context.Context) error { return s.loadRemote(ctx, t, seg) }
+		return s.loadStep(seg, metrics.StepOpen), func(ctx context.Context) error { return s.loadRemote(ctx, t, seg) }
 	case h == nil && ended && s.awaitsPeerBuild(seg):
 		return "", nil // another replica is building the file
 	case h == nil && ended:
 		return metrics.StepRebuild, func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }
 	case h == nil:
-		return metrics.StepLoad, func(ctx context.Context) error { return s.load(ctx, t, seg) }
+		return s.loadStep(seg, metrics.StepLoad), func(ctx context.Context) error { return s.load(ctx, t, seg) }
 	case !h.HasFile():
 		return metrics.StepBuild, func(ctx context.Context) error { return s.buildAndPublish(ctx, t, seg, h) }
 	case ended:

@@ -35,6 +35,10 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 		t.dropRejected(j.TableId)
 	case j.Kind == clusterstate.JobWipe:
 		t.fenceBlocks()
+		// A request may have raced with the purge, and no later event is certain to discard its records.
+		for tab := range t.Tables() {
+			t.dropRejected(tab.Id)
+		}
 		// A clone that still had the rows may have been dropped since the purge.
 		for purge := range t.Jobs() {
 			if purge.Kind == clusterstate.JobPurge {

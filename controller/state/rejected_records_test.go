@@ -39,6 +39,9 @@ func TestRejectedRecords(t *testing.T) {
 	m.beginJob(clusterstate.JobPurge, tab)
 	expect(m.st, 0)
 	log()
+	m.beginJob(clusterstate.JobWipe, 0)
+	expect(m.st, 0)
+	log()
 	m.must(deleteTable(m.st.Table(tab).Name))
 	expect(m.st, 0)
 }

@@ -98,14 +98,14 @@ func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
 		digest := sha256.Sum256(fmt.Appendf(nil, "%q %s %x", in.Key, in.Format, sha256.Sum256(in.Body)))
 		err = c.txn.CommitOnce(c.ex.Ctx, c.table.ID, key[:hashBytes], digest[:hashBytes], write)
 	}
+	if IsDataError(err) && report.Rejected > 0 {
+		err = cmp.Or(c.logRejected(report.logged), err)
+	} else if rest := c.writer.Rejected().List; err == nil && len(rest) > 0 {
+		_ = c.logRejected(rest) // the rows are committed, so the request must not fail
+	}
 	// Rejected records count only if the outcome is final. After any other error, the client sends them again.
 	if (err == nil || IsDataError(err)) && report.Rejected > 0 {
 		in.Rejected.WithLabelValues(c.table.Name, "http").Add(float64(report.Rejected))
-		if err != nil {
-			err = cmp.Or(c.logRejected(report.logged), err)
-		} else if rest := c.writer.Rejected().List; len(rest) > 0 {
-			_ = c.logRejected(rest) // the rows are committed, so the request must not fail
-		}
 	}
 	switch {
 	case errors.Is(err, txn.ErrDuplicateRequest):

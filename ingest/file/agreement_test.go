@@ -254,4 +254,7 @@ func TestInferredColumns(t *testing.T) {
 	if _, err := infer("a.csv", "id,na\x00me\n1,x\n"); err == nil || !strings.Contains(err.Error(), "NUL") {
 		t.Errorf("a NUL in the header: %v", err)
 	}
+	if inf, err := infer("a.json", `{"$alluvium":{"id":true},"id":1,"v":2}`); err != nil || len(inf.Schema.Fields) != 2 {
+		t.Errorf("an annotated row: %+v, %v", inf, err)
+	}
 }

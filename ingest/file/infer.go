@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
+	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -279,6 +280,9 @@ func (inf *inferrer) members(b []byte) error {
 			return err
 		}
 		name, _ := key.(string)
+		if name == ndjson.AnnotationKey && bytes.HasPrefix(b, []byte(ndjson.AnnotationPrefix)) {
+			continue
+		}
 		inf.keys.add(name)
 		c := inf.column(name)
 		c.guess.value(v)

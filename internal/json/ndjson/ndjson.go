@@ -15,7 +15,10 @@ import (
 // AnnotationPrefix begins a row that ingestion would otherwise misread. The annotation is an object whose keys
 // are column names. true makes a column read the row's member of its own name, whatever the column's path
 // is. A string is the column's value in PostgreSQL's text format.
-const AnnotationPrefix = `{"$alluvium":{`
+const AnnotationPrefix = `{"` + AnnotationKey + `":{`
+
+// AnnotationKey is the name of the member that holds the annotation.
+const AnnotationKey = "$alluvium"
 
 // The errors describe values that need an annotation.
 var (
@@ -24,6 +27,7 @@ var (
 	ErrWhitespace = errors.New("the whitespace around a JSON scalar would be lost")
 	ErrSurrogate  = errors.New("a JSON string with an unpaired Unicode surrogate could not be loaded")
 	ErrNotObject  = errors.New("a document that is not a JSON object could not be loaded as a record")
+	ErrAnnotation = errors.New("a document that begins with the member " + AnnotationKey + " would be loaded without it")
 )
 
 // AppendValue appends the valid JSON text doc as the value of a field or as an array element. An object
@@ -61,6 +65,9 @@ func LoadsUnchanged(doc []byte) bool {
 func AppendRecord(dst, doc []byte) ([]byte, error) {
 	if !bytes.HasPrefix(doc, []byte("{")) {
 		return dst, ErrNotObject
+	}
+	if bytes.HasPrefix(doc, []byte(AnnotationPrefix)) {
+		return dst, ErrAnnotation
 	}
 	return append(dst, doc...), nil
 }

@@ -86,7 +86,8 @@ func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (
 	if cmd.Key != "" {
 		tx.results.Add(&pb.CachedResult{Key: cmd.Key, Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Response})
 	}
-	return &tx.State, res
+	next := tx.State // a pointer into tx would keep tx.base reachable, and with it every earlier state
+	return &next, res
 }
 
 func errorStatus(err error) (uint32, string) {

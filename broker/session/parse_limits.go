@@ -36,7 +36,7 @@ func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
 	var stmts []sql.Statement
 	safego.Go(nil, func() error {
 		defer memory.Close()
-		err := memory.Reserve(sql.TreeBytes(text))
+		err := memory.Reserve(sql.ParseBytes(text))
 		if err == nil {
 			stmts, err = sql.ParseUntil(text, pinot, ctx.Canceled)
 		}

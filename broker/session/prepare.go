@@ -24,6 +24,21 @@ import (
 
 // Parse parses any number of statements. The result may be cached and must not be modified.
 func (s *Session) Parse(text string) ([]sql.Statement, error) {
+	stmts, err := s.parseCached(text)
+	if err == nil && len(text) > maxUnchargedText { // even a cached tree, which can be evicted while it is in use
+		err = s.resize(&s.memory.tree, sql.TreeBytes(text))
+	}
+	if err != nil {
+		s.eng.metrics.failed(err)
+		return nil, err
+	}
+	return stmts, nil
+}
+
+// maxUnchargedText is the length in bytes up to which the syntax tree of a request is not charged.
+const maxUnchargedText = 512
+
+func (s *Session) parseCached(text string) ([]sql.Statement, error) {
 	if s.settings.Parsed().Escapes {
 		text = sql.Unescape(text)
 	}
@@ -35,17 +50,10 @@ func (s *Session) Parse(text string) ([]sql.Statement, error) {
 		return stmts, nil
 	}
 	stmts, err := s.parse(text, key.pinot)
-	if err == nil && len(text) > maxParsedText {
-		err = s.resize(&s.memory.tree, sql.TreeBytes(text))
-	}
-	if err != nil {
-		s.eng.metrics.failed(err)
-		return nil, err
-	}
-	if len(text) <= maxParsedText && len(stmts) == 1 {
+	if err == nil && len(text) <= maxParsedText && len(stmts) == 1 {
 		putText(s.eng.texts, key, stmts)
 	}
-	return stmts, nil
+	return stmts, err
 }
 
 // Prepare analyzes and plans a statement. types are the parameter types that the client declared;

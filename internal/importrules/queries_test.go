@@ -46,7 +46,7 @@ func TestOneWayToRunAQuery(t *testing.T) {
 		"rel.Run":          {"RunPlan"},
 		// These parse the text of a client's statement, view, function, index or mask.
 		"sql.Parse":  {"SecurityLabel", "copyIndexes", "parse", "readSelect"},
-		"s.parse":    {"Parse", "planParameterized", "reparse"},
+		"s.parse":    {"parseCached", "planParameterized", "reparse"},
 		"readSelect": {"createFunction", "defineView"},
 	}
 	got := map[string][]string{}

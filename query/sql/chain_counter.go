@@ -52,8 +52,13 @@ func (c *chainCounter) next(t token, keyword string) {
 	case tokWord:
 		c.keyword(keyword)
 	}
-	c.top().tokens++
-	c.sum++
+	c.add(1)
+}
+
+// add counts tokens that extend the current chain.
+func (c *chainCounter) add(tokens int) {
+	c.top().tokens += tokens
+	c.sum += tokens
 	c.deepest = max(c.deepest, c.sum+c.joins+c.bodies)
 }
 

@@ -55,10 +55,26 @@ func TreeBytes(text string) int64 {
 	n, s := 2*int64(len(text)), scanner{text: text}
 	for t := s.next(); t.kind != tokEnd; t = s.next() {
 		if t.kind != ',' && t.kind != ')' {
-			n += bytesPerToken
+			n += bytesPerToken * int64(1+attachedSigns(text, t))
 		}
 	}
 	return n
+}
+
+// ParseBytes estimates the memory that parsing text needs, including its syntax tree.
+func ParseBytes(text string) int64 {
+	const bytesPerCharacter = 16 // the parser allocates a token for every three characters in advance
+	return TreeBytes(text) + bytesPerCharacter*int64(len(text))
+}
+
+// attachedSigns returns the number of + and - that end an operator token, apart from its first
+// character. PostgreSQL's lexer may read each of them as a prefix operator, as in a*-+b.
+func attachedSigns(text string, t token) int {
+	if t.kind != tokOp {
+		return 0
+	}
+	rest := text[t.start+1 : t.end]
+	return len(rest) - len(strings.TrimRight(rest, "+-"))
 }
 
 // summary is the result of the token scan that precedes parsing.
@@ -87,7 +103,7 @@ func checkLimits(text string) (summary, error) {
 	var lists listFinder
 	var runs comparisonFinder
 	var buf [longestKeyword]byte
-	chains := newChainCounter()
+	chains, retries := newChainCounter(), newBacktracking(text)
 	s := scanner{text: text}
 	operand := false // the token before ended an operand
 	var before token
@@ -115,6 +131,9 @@ func checkLimits(text string) (summary, error) {
 			if !operand {
 				n.operator(text[t.start:t.end])
 			}
+			signs := attachedSigns(text, t)
+			n.signs += signs
+			chains.add(signs)
 			operand = false
 		case ',':
 			n.prefix, n.signs, operand = 0, 0, false
@@ -135,6 +154,10 @@ func checkLimits(text string) (summary, error) {
 		}
 		if chains.deepest > maxChainTokens {
 			return sum, sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", maxTreeDepth).At(t.start)
+		}
+		if !retries.next(t, keyword) {
+			return sum, sqlerr.New(sqlerr.StatementTooComplex, "statement is too complex to parse").At(t.start).
+				WithHint("Use fewer or less deeply nested calls of substring, overlay and json_object, and subqueries in double parentheses.")
 		}
 	}
 }

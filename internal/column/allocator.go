@@ -97,6 +97,21 @@ func (b *Batch) Detached() *Batch {
 	return out
 }
 
+// BufferBytes estimates the memory of a vector of type t that its allocator does not charge for. See
+// resource.Buffers.
+func BufferBytes(t schema.Type, rows int) int64 {
+	width := int64(24) // a decimal or a short string
+	switch t.Kind() {
+	case schema.KindBool:
+		width = 1
+	case schema.KindInt32, schema.KindFloat32:
+		width = 4
+	case schema.KindInt64, schema.KindFloat64:
+		width = 8
+	}
+	return int64(unsafe.Sizeof(Vector{})) + width*int64(rows)
+}
+
 // isVariable reports whether the rows of v may differ in size.
 func (v *Vector) isVariable() bool { return len(v.Offsets) > 0 || len(v.Data) > 0 }
 

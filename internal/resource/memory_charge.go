@@ -63,13 +63,17 @@ func (e chargeEntry) unreachable() bool { return e.charge.Value() == nil }
 // nil, and the holder replaces it with the result. Charge fails and blocks like Reserve. A nil or
 // closed account charges nothing, because a vector may outlive its statement.
 func (a *Account) Charge(earlier *Charge, g Growth) (*Charge, error) {
+	if peak := g.Added + g.Copied; a.Limit() > 0 && peak > a.limit && !a.closing.Load() {
+		return earlier, overLimit(a.used.Load()+peak, a.limit)
+	}
+	return a.charge(earlier, g)
+}
+
+func (a *Account) charge(earlier *Charge, g Growth) (*Charge, error) {
 	if a == nil || a.closing.Load() {
 		return earlier, nil
 	}
 	peak := g.Added + g.Copied
-	if a.limit > 0 && peak > a.limit {
-		return earlier, overLimit(a.used.Load()+peak, a.limit)
-	}
 	a.countCharged(peak)
 	err := a.take(peak)
 
@@ -96,6 +100,30 @@ func (a *Account) Charge(earlier *Charge, g Growth) (*Charge, error) {
 		l.provisional.Store(true)
 	}
 	return c, nil
+}
+
+// Buffers is the charge for buffers that their holder reuses for each batch. One vector of a batch is
+// too small to be charged by its allocator, but a plan can have millions of them. The zero value is
+// ready to use.
+type Buffers struct {
+	account *Account
+	charge  *Charge
+}
+
+// minBufferBytes is the smallest growth that Buffers charges for.
+const minBufferBytes = 4 << 10
+
+// Cover raises the charge to n bytes of a, which may be nil. It fails and blocks like Reserve. Like
+// all charges, buffers may exceed the account's limit by garbageAllowance, so a statement with a tiny
+// limit can still process a batch.
+func (b *Buffers) Cover(a *Account, n int64) (err error) {
+	if a != b.account {
+		*b = Buffers{account: a}
+	}
+	if more := n - b.charge.Total(); more >= minBufferBytes {
+		b.charge, err = a.charge(b.charge, Growth{Added: more})
+	}
+	return err
 }
 
 // countCharged records that n more of the used bytes are due to charges.

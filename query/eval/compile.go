@@ -18,9 +18,15 @@ type scope struct {
 	// variables is a linked list of the values bound by the enclosing plan.Let expressions,
 	// innermost first. It is nil outside any Let.
 	variables *variable
+	program   *Program // the program that is being compiled
 }
 
 func compile(e plan.Expr, h scope) (node, error) {
+	switch e.(type) {
+	case *plan.ColRef, *plan.Const, *plan.Variable, *plan.Let:
+	default:
+		h.program.results = append(h.program.results, e.Type())
+	}
 	switch e := e.(type) {
 	case *plan.ColRef:
 		return &colRef{index: e.Index}, nil

@@ -10,6 +10,7 @@ import (
 	"errors"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -36,6 +37,28 @@ type Program struct {
 	fr   frame
 	nul  column.Bitmap
 	wide batchSlicer
+	// results lists the type of each node that has an output vector. buffers is the charge for those
+	// vectors, at the largest batch size so far.
+	results []schema.Type
+	buffers resource.Buffers
+	largest int
+}
+
+// reserve charges for the vectors that evaluating a batch of the given size allocates.
+func (p *Program) reserve(ctx *fn.Context, rows int) error {
+	const maxRows = 8192 // the allocator charges for longer vectors
+	if rows = min(rows, maxRows); rows <= p.largest {
+		return nil
+	}
+	var bytes int64
+	for _, t := range p.results {
+		bytes += column.BufferBytes(t, rows)
+	}
+	err := p.buffers.Cover(ctx.Account(), bytes)
+	if err == nil {
+		p.largest = rows
+	}
+	return err
 }
 
 // frame is the input batch and selection of one evaluation.
@@ -64,11 +87,12 @@ type predicateNode interface {
 // Compile compiles e. If h is nil and e contains a subquery or an outer reference, it returns an
 // error.
 func Compile(e plan.Expr, h Hooks) (*Program, error) {
-	root, err := compile(e, scope{hooks: h})
-	if err != nil {
+	p := &Program{typ: e.Type()}
+	var err error
+	if p.root, err = compile(e, scope{hooks: h, program: p}); err != nil {
 		return nil, err
 	}
-	return &Program{root: root, typ: e.Type()}, nil
+	return p, nil
 }
 
 // CompileAll compiles a list of expressions.
@@ -92,6 +116,9 @@ func (p *Program) Type() schema.Type { return p.typ }
 // read-only and valid until p's next use. Rows outside sel are undefined.
 // Errors such as division by zero are raised only for rows of sel.
 func (p *Program) Eval(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
+	if err := p.reserve(ctx, in.N); err != nil {
+		return nil, err
+	}
 	if p.wide.rows > 0 && p.wide.rows < in.N {
 		return p.evalInSlices(ctx, in, sel)
 	}
@@ -110,6 +137,9 @@ func (p *Program) EvalScaled(ctx *fn.Context, in *column.Batch, sel column.Bitma
 	if !ok || p.wide.rows > 0 {
 		return p.Eval(ctx, in, sel)
 	}
+	if err := p.reserve(ctx, in.N); err != nil {
+		return nil, err
+	}
 	p.fr = frame{ctx: ctx, in: in, n: in.N, sel: sel}
 	v, err := x.scaled(&p.fr)
 	if in.N > 1 && errors.Is(err, fn.ErrWide) {
@@ -123,6 +153,9 @@ func (p *Program) EvalScaled(ctx *fn.Context, in *column.Batch, sel column.Bitma
 // expression is TRUE and clears the others. dst has column.Words(in.N) words
 // and may be sel itself.
 func (p *Program) Filter(ctx *fn.Context, in *column.Batch, sel, dst column.Bitmap) error {
+	if err := p.reserve(ctx, in.N); err != nil {
+		return err
+	}
 	if p.wide.rows > 0 {
 		return p.filterInSlices(ctx, in, sel, dst)
 	}

@@ -2,6 +2,7 @@ package rel
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -46,6 +47,18 @@ func (rt *queryRuntime) newOutput(types []schema.Type) *column.Batch {
 		b.Cols[i] = column.NewCharged(rt.Ctx.Memory, t, 0)
 	}
 	return b
+}
+
+// coverOutput charges b for an output batch with the given number of rows and columns of the given
+// types.
+func (rt *queryRuntime) coverOutput(b *resource.Buffers, rows int, types ...[]schema.Type) error {
+	var bytes int64
+	for _, list := range types {
+		for _, t := range list {
+			bytes += column.BufferBytes(t, rows)
+		}
+	}
+	return b.Cover(rt.Ctx.Memory, bytes)
 }
 
 // newState returns an empty batch for rows whose memory the operator reserves.

@@ -2,18 +2,22 @@ package rel
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // filter keeps the rows for which a condition is true.
 type filter struct {
-	rt    *queryRuntime
-	input operator
-	cond  *eval.Program
-	bits  column.Bitmap
-	pos   []uint32
-	g     gatherer
+	rt      *queryRuntime
+	input   operator
+	cond    *eval.Program
+	bits    column.Bitmap
+	pos     []uint32
+	g       gatherer
+	types   []schema.Type
+	buffers resource.Buffers
 }
 
 func (b *builder) filter(n *plan.Filter) (operator, error) {
@@ -62,7 +66,11 @@ func (f *filter) apply(b *column.Batch) (*column.Batch, error) {
 		return b, nil
 	}
 	if f.g.out.Cols == nil {
-		f.g.out = *f.rt.newOutput(vectorTypes(b.Cols))
+		f.types = vectorTypes(b.Cols)
+		f.g.out = *f.rt.newOutput(f.types)
+	}
+	if err := f.rt.coverOutput(&f.buffers, len(f.pos), f.types); err != nil {
+		return nil, err
 	}
 	return f.g.Take(b, f.pos), nil
 }

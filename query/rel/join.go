@@ -2,6 +2,7 @@ package rel
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -51,6 +52,7 @@ type joiner struct {
 	cond       column.Bitmap
 	out        column.Batch
 	cols       []*column.Vector // reusable vectors for out
+	buffers    resource.Buffers
 }
 
 func (b *builder) join(n *plan.Join) (operator, error) {
@@ -319,6 +321,9 @@ func (j *joiner) step() (*column.Batch, error) {
 		return j.endBatch(), nil
 	}
 	if err := j.countPairs(n); err != nil {
+		return nil, err
+	}
+	if err := j.rt.coverOutput(&j.buffers, n, j.leftTypes, j.rightTypes); err != nil {
 		return nil, err
 	}
 	j.lpos, j.rpos = j.lpos[:n], j.rpos[:n]

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -15,7 +16,8 @@ type remote struct {
 	batches chan *column.Batch // carries the producer goroutine's output; nil if it is not running
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
-	err     error // set before batches is closed
+	err     error            // set before batches is closed
+	buffers resource.Buffers // charge for the batches between the producer and the consumer
 }
 
 // start runs f in a goroutine. f must return when emit fails.
@@ -28,6 +30,14 @@ func (r *remote) start(ctx *fn.Context, f func(ctx *fn.Context, emit func(*colum
 	safego.Go(&r.wg, func() error {
 		return f(&own, func(b *column.Batch) error {
 			b.SetAccount(ctx.Memory)
+			var bytes int64
+			for _, v := range b.Cols {
+				bytes += column.BufferBytes(v.Type, b.N)
+			}
+			// Besides the queued batches and b, the producer and the consumer each have one.
+			if err := r.buffers.Cover(ctx.Memory, int64(len(batches)+3)*bytes); err != nil {
+				return err
+			}
 			select {
 			case batches <- b:
 				return nil
@@ -54,6 +64,6 @@ func (r *remote) close() {
 	if r.batches != nil {
 		r.stop()
 		r.wg.Wait()
-		r.batches, r.err = nil, nil
+		r.batches, r.err, r.buffers = nil, nil, resource.Buffers{}
 	}
 }

@@ -102,8 +102,14 @@ func defaultOptions(r *http.Request) requestOptions {
 	return requestOptions{rules: plan.PinotRules{Defaults: true, Multistage: r.URL.Path == "/query"}, cursor: wantsCursor(r)}
 }
 
+// maxOptionsBytes limits queryOptions, which take many times their size once they are parsed.
+const maxOptionsBytes = 64 << 10
+
 // parseOptions reads queryOptions: "k=v;k=v" or a JSON object.
 func parseOptions(raw json.RawMessage) (map[string]string, error) {
+	if len(raw) > maxOptionsBytes {
+		return nil, &optionError{fmt.Sprintf("queryOptions is longer than %d bytes", maxOptionsBytes)}
+	}
 	if len(raw) == 0 || string(raw) == "null" {
 		return nil, nil
 	}

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -34,14 +36,14 @@ func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage) ([]c
 			}
 			text = []byte(s)
 		case len(text) > 0 && text[0] == '[' && t.List:
-			list, err := listText(text)
+			list, err := listText(text, schema.MaxDimensions)
 			if err != nil {
 				return nil, &optionError{fmt.Sprintf("invalid value for parameter $%d: %v", i+1, err)}
 			}
 			text = list
 		}
 		v, err := textio.ParseText(ctx, text, t)
-		if err != nil {
+		if err = cmp.Or(err, ctx.Canceled(), ctx.Memory.Reserve(int64(fn.ValueBytes(v)))); err != nil {
 			return nil, sqlerr.New(sqlerr.Code(err), "invalid value for parameter $%d: %w", i+1, err)
 		}
 		out[i] = v
@@ -50,7 +52,11 @@ func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage) ([]c
 }
 
 // listText converts a JSON array to a PostgreSQL array literal, for example [1,null] to {"1",NULL}.
-func listText(raw []byte) ([]byte, error) {
+// It fails if the array has more than the given number of dimensions.
+func listText(raw []byte, dimensions int) ([]byte, error) {
+	if dimensions == 0 {
+		return nil, fmt.Errorf("an array can have at most %d dimensions", schema.MaxDimensions)
+	}
 	var items []json.RawMessage
 	if err := json.Unmarshal(raw, &items); err != nil {
 		return nil, err
@@ -65,7 +71,7 @@ func listText(raw []byte) ([]byte, error) {
 			continue
 		}
 		if item[0] == '[' {
-			part, err := listText(item)
+			part, err := listText(item, dimensions-1)
 			if err != nil {
 				return nil, err
 			}

@@ -3,7 +3,6 @@ package pgwire
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/binary"
 	"math"
 	"unicode/utf8"
@@ -142,9 +141,9 @@ func badBinary(t schema.Type) error {
 }
 
 // decodeBinary reads a parameter in binary format.
-func decodeBinary(b []byte, t schema.Type) (column.Value, error) {
+func decodeBinary(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error) {
 	if t.List || t.ID == schema.TypeInt2Vector || t.ID == schema.TypeOIDVector {
-		return decodeBinaryList(b, t)
+		return decodeBinaryList(ctx, b, t)
 	}
 	if want := binarySize(t); want > 0 && len(b) != want {
 		return column.Value{}, badBinary(t)
@@ -179,13 +178,13 @@ func decodeBinary(b []byte, t schema.Type) (column.Value, error) {
 		if len(b) == 0 || b[0] != 1 {
 			return column.Value{}, badBinary(t)
 		}
-		return decodeText(b[1:], t)
+		return decodeText(ctx, b[1:], t)
 	case schema.TypeJSON:
-		return decodeText(b, t)
+		return decodeText(ctx, b, t)
 	case schema.TypeBytea, schema.TypeUUID:
 		return column.BytesValue(t, append([]byte(nil), b...)), nil
 	}
-	if v, ok, err := decodeBinaryRare(b, t); ok {
+	if v, ok, err := decodeBinaryRare(ctx, b, t); ok {
 		return v, err
 	}
 	if err := checkText(b); err != nil {
@@ -195,11 +194,12 @@ func decodeBinary(b []byte, t schema.Type) (column.Value, error) {
 }
 
 // decodeText parses the text embedded in a binary value.
-func decodeText(b []byte, t schema.Type) (column.Value, error) {
+func decodeText(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error) {
 	if err := checkText(b); err != nil {
 		return column.Value{}, err
 	}
-	return textio.ParseText(&fn.Context{Context: context.Background()}, append([]byte(nil), b...), t)
+	// The binary format does not depend on the session's settings.
+	return textio.ParseText(&fn.Context{Context: ctx.Context, Memory: ctx.Memory}, append([]byte(nil), b...), t)
 }
 
 // invalidByteSequence is the SQLSTATE character_not_in_repertoire.
@@ -252,7 +252,7 @@ func elementType(oid uint32, t schema.Type) (schema.Type, error) {
 // client can make the broker allocate.
 const maxArrayElems = 1 << 20
 
-func decodeBinaryList(b []byte, t schema.Type) (column.Value, error) {
+func decodeBinaryList(ctx *fn.Context, b []byte, t schema.Type) (column.Value, error) {
 	be := binary.BigEndian
 	if len(b) < 12 {
 		return column.Value{}, badBinary(t)
@@ -272,7 +272,7 @@ func decodeBinaryList(b []byte, t schema.Type) (column.Value, error) {
 	if len(lengths) == 0 || n == 0 {
 		lengths, n = nil, 0
 	}
-	if rest, err = decodeElements(rest, n, t, list); err != nil || len(rest) > 0 {
+	if rest, err = decodeElements(ctx, rest, n, t, list); err != nil || len(rest) > 0 {
 		return column.Value{}, cmp.Or(err, badBinary(t))
 	}
 	list = pgtype.Nest(list, lengths)
@@ -307,7 +307,9 @@ func decodeDimensions(b []byte, t schema.Type) (lengths []int, rest []byte, err 
 
 // decodeElements appends n elements to list and returns the remaining bytes. t is the parameter's
 // type, for errors.
-func decodeElements(b []byte, n int, t schema.Type, list *column.Vector) ([]byte, error) {
+func decodeElements(ctx *fn.Context, b []byte, n int, t schema.Type, list *column.Vector) ([]byte, error) {
+	memory := fn.GrowingVector{Ctx: ctx}
+	defer memory.Release()
 	for range n {
 		if len(b) < 4 {
 			return nil, badBinary(t)
@@ -321,11 +323,14 @@ func decodeElements(b []byte, n int, t schema.Type, list *column.Vector) ([]byte
 		if size < 0 || int(size) > len(b) {
 			return nil, badBinary(t)
 		}
-		x, err := decodeBinary(b[:size], list.Type)
+		x, err := decodeBinary(ctx, b[:size], list.Type)
 		if err != nil {
 			return nil, err
 		}
 		list.Append(x)
+		if err := memory.Track(list); err != nil {
+			return nil, err
+		}
 		b = b[size:]
 	}
 	return b, nil

@@ -40,7 +40,7 @@ func TestBinaryFormat(t *testing.T) {
 		if hex.EncodeToString(got) != wantHex {
 			t.Errorf("%v: encoded as %x, want %s", v.Type, got, wantHex)
 		}
-		back, err := decodeBinary(got, v.Type)
+		back, err := decodeBinary(&fn.Context{}, got, v.Type)
 		if err != nil {
 			t.Fatalf("%v: %v", v.Type, err)
 		}
@@ -78,7 +78,7 @@ func TestBinaryRejectsBadLengths(t *testing.T) {
 	f := func(typ schema.Type, raw string) {
 		t.Helper()
 		b, _ := hex.DecodeString(raw)
-		if _, err := decodeBinary(b, typ); sqlerr.Code(err) != sqlerr.InvalidBinary {
+		if _, err := decodeBinary(&fn.Context{}, b, typ); sqlerr.Code(err) != sqlerr.InvalidBinary {
 			t.Errorf("%v %s: error %v", typ, raw, err)
 		}
 	}
@@ -102,7 +102,7 @@ func FuzzDecodeBinary(f *testing.F) {
 		if typ.Kind() == schema.KindInvalid {
 			return
 		}
-		v, err := decodeBinary(raw, typ)
+		v, err := decodeBinary(&fn.Context{}, raw, typ)
 		if err != nil {
 			return
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtime"
 )
@@ -94,7 +95,7 @@ func appendBinaryBits(dst, b []byte) []byte {
 }
 
 // decodeBinaryRare decodes a parameter of a less common type. ok is false for other types.
-func decodeBinaryRare(b []byte, t schema.Type) (v column.Value, ok bool, err error) {
+func decodeBinaryRare(ctx *fn.Context, b []byte, t schema.Type) (v column.Value, ok bool, err error) {
 	be := binary.BigEndian
 	bad := func(is bool) (column.Value, bool, error) {
 		if is {
@@ -153,6 +154,6 @@ func decodeBinaryRare(b []byte, t schema.Type) (v column.Value, ok bool, err err
 	default:
 		return bad(false)
 	}
-	v, err = decodeText([]byte(text), t)
+	v, err = decodeText(ctx, []byte(text), t)
 	return v, true, err
 }

@@ -1,6 +1,7 @@
 package pgwire
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/jackc/pgproto3/v2"
@@ -25,10 +26,12 @@ func (c *conn) decodeParams(m *pgproto3.Bind, types []schema.Type) ([]column.Val
 	if len(types) == 0 {
 		return nil, nil
 	}
-	ctx, out := c.session.ParameterContext(c.ctx), make([]column.Value, len(types))
+	ctx, done := c.session.ParameterContext(c.ctx)
+	defer done()
+	out := make([]column.Value, len(types))
 	for i, raw := range m.Parameters {
 		v, err := decodeParam(ctx, raw, types[i], formatOf(m.ParameterFormatCodes, i))
-		if err != nil {
+		if err = cmp.Or(err, ctx.Canceled(), ctx.Memory.Reserve(int64(fn.ValueBytes(v)))); err != nil {
 			return nil, withParam(err, i)
 		}
 		out[i] = v
@@ -55,7 +58,7 @@ func decodeParam(ctx *fn.Context, raw []byte, t schema.Type, format int16) (colu
 		}
 		return emptyAs(v, t), err
 	case formatBinary:
-		v, err := decodeBinary(raw, t)
+		v, err := decodeBinary(ctx, raw, t)
 		if v = emptyAs(v, t); err != nil || v.Type == t {
 			return v, err
 		}

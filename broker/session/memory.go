@@ -107,12 +107,10 @@ func (s *Session) Retain(bytes int64) error {
 // Release undoes Retain.
 func (s *Session) Release(bytes int64) { s.memory.frontEnd -= bytes }
 
-// ParameterContext is like FnContext, but limits allocations to the session's budget. It is for
-// decoding the parameters of a statement that has not started yet.
-func (s *Session) ParameterContext(ctx context.Context) *fn.Context {
-	c := s.FnContext(ctx)
-	c.Memory = s.memory.reservation.Account
-	return c
+// ParameterContext returns the context for decoding the parameters of a statement that has not started
+// yet. It has the limits of planning. The caller must call done.
+func (s *Session) ParameterContext(ctx context.Context) (_ *fn.Context, done func()) {
+	return s.beginPlanning(ctx, "")
 }
 
 // evict cancels a statement whose memory the pool needs. Only the session's goroutine can release that

@@ -261,6 +261,30 @@ func (c *Call) TrackGrowth(list *column.Vector) error {
 	return c.Reserve(int(2*n - c.reserved))
 }
 
+// GrowingVector reserves the memory of a vector that is built outside a Call, such as an array that is
+// being parsed. Unlike CheckMemory, it holds the reservation, so concurrent statements cannot each use
+// the same free memory.
+type GrowingVector struct {
+	Ctx  *Context // may be nil
+	held int64
+}
+
+// Track is called after an append to v. It fails if the memory limit is exceeded or the statement was
+// canceled.
+func (g *GrowingVector) Track(v *column.Vector) error {
+	// The old and the new array coexist while the vector grows.
+	if n := 2 * v.MemoryBytes(); n > max(SmallBytes, g.held) {
+		if err := g.Ctx.Account().Reserve(n - g.held); err != nil {
+			return err
+		}
+		g.held = n
+	}
+	return g.Ctx.Canceled()
+}
+
+// Release ends the reservation. From then on, the owner of the vector accounts for it.
+func (g *GrowingVector) Release() { g.Ctx.Account().Release(g.held) }
+
 // Reserved returns the number of bytes that the current row has reserved.
 func (c *Call) Reserved() int64 { return c.reserved }
 

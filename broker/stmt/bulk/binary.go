@@ -118,7 +118,7 @@ func (f *copyField) addBinary(c *CopyIn, raw []byte) error {
 	case v.Type == schema.Float64 && len(raw) == 8:
 		v.Float64s = append(v.Float64s, math.Float64frombits(be.Uint64(raw)))
 	default:
-		x, err := c.Binary(raw, constraint.ParamType(f.field.Type))
+		x, err := c.Binary(c.ex.FnCtx, raw, constraint.ParamType(f.field.Type))
 		if err == nil && x.Type != v.Type {
 			x, err = castfn.CastValue(c.ex.FnCtx, x, v.Type)
 		}

@@ -18,9 +18,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/hive"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -126,10 +128,11 @@ type CopyIn struct {
 	txn    *txn.Txn
 	writer *dml.Load
 	// Binary decodes a value. The caller must set it if IsBinary returns true.
-	Binary func(raw []byte, t schema.Type) (column.Value, error)
+	Binary func(ctx *fn.Context, raw []byte, t schema.Type) (column.Value, error)
 
-	fields []copyField // parses and buffers the values of each input column
-	rest   []byte      // input after the last complete row
+	fields  []copyField      // parses and buffers the values of each input column
+	rest    []byte           // input after the last complete row
+	buffers resource.Buffers // charge for fields and rest
 	// need is the length that rest must reach before it is searched again for a complete row.
 	need  int
 	n     int             // buffered rows
@@ -172,6 +175,10 @@ func (c *CopyIn) Write(data []byte) error {
 		return c.ex.ClientError(err)
 	}
 	if len(c.rest) > 0 {
+		// The old and the new array coexist while rest grows.
+		if err := c.buffers.Cover(c.ex.Memory, int64(c.size()+2*(len(c.rest)+len(data)))); err != nil {
+			return err
+		}
 		c.rest = append(c.rest, data...)
 		if len(c.rest) < c.need {
 			return nil
@@ -180,6 +187,9 @@ func (c *CopyIn) Write(data []byte) error {
 	}
 	used, err := c.parseRows(data, false)
 	if err != nil {
+		return err
+	}
+	if err := c.buffers.Cover(c.ex.Memory, int64(c.size()+len(data)-used)); err != nil {
 		return err
 	}
 	if c.need = 0; used == 0 {

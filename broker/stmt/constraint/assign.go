@@ -69,12 +69,30 @@ func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 		v = pgtime.RoundTimes(v, f.TimeDigits())
 	}
 	v = roundWideNumerics(v)
+	if f.Type.ID == schema.TypeChar {
+		if err := ctx.CheckMemory(paddingBytes(t, v)); err != nil {
+			return nil, err
+		}
+	}
 	if v.Type == f.Type {
 		return v, checkLength(f, v)
 	}
 	own := *v
 	own.Type = f.Type
 	return &own, checkLength(f, &own)
+}
+
+// paddingBytes estimates the memory that pads all char(n) columns of t, if each has as many values as v.
+func paddingBytes(t *schema.Table, v *column.Vector) (n int64) {
+	for v.Kind() == schema.KindList {
+		v = v.Elems
+	}
+	for i := range t.Schema.Fields {
+		if typ := t.Schema.Fields[i].Type; typ.ID == schema.TypeChar {
+			n += int64(typ.Length) * int64(len(v.Offsets)-1)
+		}
+	}
+	return 2 * n // the old and the new array coexist while a column grows
 }
 
 // roundWideNumerics applies pgtype.RoundWide to each numeric. The write rejects those that stay wide.

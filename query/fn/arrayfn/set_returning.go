@@ -47,17 +47,19 @@ var errSeriesEndless = sqlerr.Unsupported("a series of timestamps without a fini
 var errStepZero = sqlerr.New(sqlerr.InvalidParameter, "step size cannot equal zero")
 
 // checkSeriesLimits checks the row limit, the memory limit and cancellation once every 65,536 rows.
-func checkSeriesLimits(ctx *fn.Context, out *column.Vector) error {
+func checkSeriesLimits(memory *fn.GrowingVector, out *column.Vector) error {
 	if out.N&0xffff != 0 {
 		return nil
 	}
 	if out.N > maxSetRows {
 		return errSetRows
 	}
-	return ctx.CheckMemory(2 * out.MemoryBytes())
+	return memory.Track(out)
 }
 
 func seriesInt(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
+	memory := fn.GrowingVector{Ctx: ctx}
+	defer memory.Release()
 	out := column.New(args[0].Type, 0)
 	if fn.AnyNull(args) {
 		return fn.OneColumn(out), nil
@@ -71,7 +73,7 @@ func seriesInt(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
 	}
 	for x := from; by > 0 && x <= to || by < 0 && x >= to; {
 		out.Append(column.IntValue(out.Type, x))
-		if err := checkSeriesLimits(ctx, out); err != nil {
+		if err := checkSeriesLimits(&memory, out); err != nil {
 			return nil, err
 		}
 		next := x + by
@@ -84,6 +86,8 @@ func seriesInt(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
 }
 
 func seriesNumeric(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
+	memory := fn.GrowingVector{Ctx: ctx}
+	defer memory.Release()
 	out := column.New(schema.Numeric, 0)
 	if fn.AnyNull(args) {
 		return fn.OneColumn(out), nil
@@ -103,7 +107,7 @@ func seriesNumeric(ctx *fn.Context, args []column.Value) (*column.Batch, error) 
 	alignScales(&x, &to, &by)
 	for x.Cmp(to)*sign <= 0 {
 		out.Append(column.DecimalValue(x))
-		if err := checkSeriesLimits(ctx, out); err != nil {
+		if err := checkSeriesLimits(&memory, out); err != nil {
 			return nil, err
 		}
 		next, err := kernel.AddDecimal(x, by)
@@ -119,6 +123,8 @@ func seriesNumeric(ctx *fn.Context, args []column.Value) (*column.Batch, error) 
 // seriesWide implements generate_series for numerics of more than 38 digits. It appends the values
 // to out.
 func seriesWide(ctx *fn.Context, out *column.Vector, args []column.Value) (*column.Batch, error) {
+	memory := fn.GrowingVector{Ctx: ctx}
+	defer memory.Release()
 	x, to, by := args[0].Numeric(), args[1].Numeric(), column.Numeric{Coef: big.NewInt(1)}
 	if len(args) > 2 {
 		by = args[2].Numeric()
@@ -136,7 +142,7 @@ func seriesWide(ctx *fn.Context, out *column.Vector, args []column.Value) (*colu
 	steps.Quo(steps, by.Scaled(scale))
 	for i := int64(0); !steps.IsInt64() || i <= steps.Int64(); i++ {
 		out.AppendNumeric(x)
-		if err := checkSeriesLimits(ctx, out); err != nil {
+		if err := checkSeriesLimits(&memory, out); err != nil {
 			return nil, err
 		}
 		if len(out.Data) > next {
@@ -170,6 +176,8 @@ func alignScales(list ...*column.Decimal) {
 }
 
 func seriesTime(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
+	memory := fn.GrowingVector{Ctx: ctx}
+	defer memory.Release()
 	out := column.New(args[0].Type, 0)
 	if fn.AnyNull(args) {
 		return fn.OneColumn(out), nil
@@ -189,7 +197,7 @@ func seriesTime(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
 	}
 	for x := args[0].I; sign > 0 && x <= to || sign < 0 && x >= to; {
 		out.Append(column.IntValue(out.Type, x))
-		if err := checkSeriesLimits(ctx, out); err != nil {
+		if err := checkSeriesLimits(&memory, out); err != nil {
 			return nil, err
 		}
 		next, err := pgtime.AddInterval(loc, x, iv, 1)

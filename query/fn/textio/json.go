@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"math"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -36,7 +38,17 @@ func parseJSONBInput(ctx *fn.Context, s []byte) ([]byte, error) {
 	if ctx != nil && ctx.UncheckedJSONB {
 		return ParseJSONB(s)
 	}
-	doc, err := new(jsonb.Parser).Append(make([]byte, 0, len(s)+len(s)/8), s)
+	doc, end := new(jsonb.Parser).AppendPrefix(make([]byte, 0, len(s)+len(s)/8), s, math.MaxInt)
+	if end >= 0 && jsontext.SkipSpace(s, end) == len(s) {
+		return doc, nil
+	}
+	// A document that the fast path cannot handle is decoded into a tree.
+	tree := int64(fn.ParsedBytes(s))
+	if err := ctx.Account().Reserve(tree); err != nil {
+		return nil, err
+	}
+	defer ctx.Account().Release(tree)
+	doc, err := new(jsonb.Parser).Append(doc[:0], s)
 	return doc, jsonbError(s, err)
 }
 

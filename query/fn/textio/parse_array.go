@@ -1,6 +1,7 @@
 package textio
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -13,10 +14,11 @@ import (
 
 // ParseList parses '{a,"b c",NULL}', or 'a b' for int2vector and oidvector.
 func ParseList(ctx *fn.Context, s string, t schema.Type) (column.Value, error) {
-	elems := column.New(t.Elem(), 4)
 	if !t.List {
-		for _, word := range strings.Fields(s) {
-			if err := appendParsed(ctx, elems, word, t.Elem()); err != nil {
+		elems, memory := column.New(t.Elem(), 4), fn.GrowingVector{Ctx: ctx}
+		defer memory.Release()
+		for word := range strings.FieldsSeq(s) {
+			if err := cmp.Or(appendParsed(ctx, elems, word, t.Elem()), memory.Track(elems)); err != nil {
 				return column.Value{}, err
 			}
 		}
@@ -24,7 +26,7 @@ func ParseList(ctx *fn.Context, s string, t schema.Type) (column.Value, error) {
 	}
 	p := listParser{s: s}
 	p.skipBounds()
-	for _, bound := range strings.Split(s[:p.pos], "[")[1:] {
+	for bound := range strings.SplitSeq(s[:p.pos], "[") {
 		if lower, _, ok := strings.Cut(bound, ":"); ok && strings.TrimSpace(lower) != "1" {
 			return column.Value{}, sqlerr.Unsupported("an array with a lower bound other than 1")
 		}
@@ -40,7 +42,7 @@ func ParseList(ctx *fn.Context, s string, t schema.Type) (column.Value, error) {
 // list parses one level of braces, and recurses if t has more dimensions.
 func (p *listParser) list(ctx *fn.Context, t schema.Type) (*column.Vector, error) {
 	elems := column.New(t.Elem(), 4)
-	err := p.items(func() error {
+	item := func() error {
 		if t.More > 0 {
 			part, err := p.list(ctx, t.Elem())
 			if err == nil && (part.N == 0 || elems.N > 0 && !slices.Equal(pgtype.Lengths(part), pgtype.Lengths(elems.Value(0).List))) {
@@ -60,8 +62,10 @@ func (p *listParser) list(ctx *fn.Context, t schema.Type) (*column.Vector, error
 			return nil
 		}
 		return appendParsed(ctx, elems, text, t.Elem())
-	})
-	return elems, err
+	}
+	memory := fn.GrowingVector{Ctx: ctx}
+	defer memory.Release()
+	return elems, p.items(func() error { return cmp.Or(item(), memory.Track(elems)) })
 }
 
 func appendParsed(ctx *fn.Context, elems *column.Vector, text string, t schema.Type) error {

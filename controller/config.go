@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/attestation"
@@ -125,6 +126,8 @@ type Config struct {
 	PreviewRecord func(t *schema.Table, record []byte) (rows []map[string]string, rejection string, err error)
 	// CheckCondition validates a predicate on a table's rows. It may be nil.
 	CheckCondition func(t *schema.Table, where string) error
+	// Memory is the pool that the HTTP requests of ordinary users are charged to; nil means unlimited.
+	Memory *resource.Pool
 	// TableNames returns the tables that a statement reads. It may be nil.
 	TableNames func(sql string) ([]string, error)
 	// RenameColumns renames columns in stored expressions. If it is nil, the columns of a table with

@@ -128,7 +128,7 @@ func (c *Controller) newResolver() *httpapi.Resolver {
 func (c *Controller) newHandler() http.Handler {
 	server := &httpapi.Server{
 		Cluster: c.cluster, Resolve: c.newResolver(), Log: c.log, Gate: c.gate, Recorder: c.recorder,
-		Requests: c.metrics.requests, RequestSeconds: c.metrics.requestSeconds,
+		Requests: c.metrics.requests, RequestSeconds: c.metrics.requestSeconds, Memory: c.cfg.Memory,
 	}
 	return server.Mount(c.routes())
 }

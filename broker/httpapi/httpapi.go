@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -134,6 +135,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.mux.ServeHTTP(w, r)
 }
 
+// withMemory returns a handler that calls f with an httpmemory.Request in the request's context.
+func (h *Handler) withMemory(f http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) { httpmemory.Serve(h.cfg.Memory, h.cfg.User(r), w, r, f) }
+}
+
 // request is the body of POST /query/sql.
 type request struct {
 	SQL          string          `json:"sql"`
@@ -174,7 +180,11 @@ func (h *Handler) get(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) post(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(chargedReader{http.MaxBytesReader(w, r.Body, h.cfg.MaxBodyBytes), accountOf(r.Context())})
+	const copies = 4 // the growing buffer, the decoded SQL and the decoded parameters
+	memory := httpmemory.Of(r.Context())
+	body, err := io.ReadAll(memory.Body(http.MaxBytesReader(w, r.Body, h.cfg.MaxBodyBytes), func(b []byte) int64 {
+		return int64(copies*len(b) + fn.ParsedBytes(b))
+	}))
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
@@ -296,8 +306,8 @@ func (h *Handler) openInDialect(r *http.Request, dialect fn.Dialect, limit int64
 		TLS: r.TLS, Dialect: dialect, DefaultLimit: limit, SingleRequest: true, ReadsOnly: header != "", Author: author,
 		Params: map[string]string{"application_name": r.UserAgent()},
 	})
-	if m, ok := r.Context().Value(requestMemoryKey{}).(*requestMemory); ok && err == nil {
-		s.OnTermination(m.abort)
+	if m := httpmemory.Of(r.Context()); m != nil && err == nil {
+		s.OnTermination(m.Abort)
 	}
 	return s, err
 }
@@ -367,7 +377,9 @@ func (h *Handler) prepare(
 	if err != nil || len(given)+len(p.ParamTypes) == 0 {
 		return p, nil, err
 	}
-	params, err := parameters(s.ParameterContext(ctx), p, given)
+	decoding, done := s.ParameterContext(ctx)
+	defer done()
+	params, err := parameters(decoding, p, given)
 	return p, params, err
 }
 

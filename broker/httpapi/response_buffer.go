@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -23,7 +24,7 @@ type rowBlocks struct {
 
 // newRowBlocks returns a buffer that is charged to the request with the given context.
 func newRowBlocks(ctx context.Context, limit int64) rowBlocks {
-	return rowBlocks{limit: limit, memory: resource.Reservation{Account: accountOf(ctx)}}
+	return rowBlocks{limit: limit, memory: resource.Reservation{Account: httpmemory.Of(ctx).Account()}}
 }
 
 // rowBlockBytes is the initial capacity of a block.

@@ -42,8 +42,10 @@ type responseStore struct {
 }
 
 type storedResponse struct {
-	user  string
-	timer *time.Timer // expires the result
+	user string // see Handler.identity
+	// account is the user name, which maxStoredPerUser applies to. A user can create any number of tokens.
+	account string
+	timer   *time.Timer // expires the result
 
 	mu     sync.Mutex // serializes page reads with drop; never acquired before responseStore.mu
 	result *cursor.StoredResult
@@ -101,7 +103,7 @@ func (h *Handler) storeResult(
 	if err != nil {
 		return nil, err
 	}
-	sr := &storedResponse{user: h.identity(r), result: answer, resp: *newResponse(answer.QueryID())}
+	sr := &storedResponse{user: h.identity(r), account: h.cfg.User(r), result: answer, resp: *newResponse(answer.QueryID())}
 	sr.resp.addStats(answer.Stats())
 	sr.resp.NumRowsResultSet, sr.resp.BrokerID = answer.Count(), h.cfg.BrokerID
 	sr.resp.cursorPage = &cursorPage{
@@ -152,7 +154,7 @@ func (s *responseStore) add(sr *storedResponse) error {
 	defer s.mu.Unlock()
 	own := 0
 	for _, o := range s.stored {
-		if o.user == sr.user {
+		if o.account == sr.account {
 			own++
 		}
 	}

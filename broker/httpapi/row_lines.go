@@ -58,8 +58,8 @@ func (l *rowLines) add(b *column.Batch) (all bool, err error) {
 	if l.maxRows > 0 {
 		n = int(min(int64(n), l.maxRows-l.rows))
 	}
-	for i := range n {
-		l.buf = append(appendRow(l.buf, l.ctx, b, i), '\n')
+	if err := writeRows(l.out, &l.buf, n, func(dst []byte, i int) []byte { return append(appendRow(dst, l.ctx, b, i), '\n') }); err != nil {
+		return false, err
 	}
 	l.rows += int64(n)
 	return n == b.N, l.flush()

@@ -110,9 +110,9 @@ func (f *rowFormat) writer(w io.Writer, ctx *fn.Context, cols []plan.OutCol) (ro
 	}
 	if f.mediaType == "application/vnd.apache.parquet" {
 		p, err := columnar.NewParquet(w, named, groupRows)
-		return columnarWriter{&rowGroups{ParquetWriter: p, memory: ctx.Memory}}, err
+		return &columnarWriter{w: &rowGroups{ParquetWriter: p, memory: ctx.Memory}, memory: ctx.Memory}, err
 	}
-	return columnarWriter{columnar.NewArrow(w, named)}, nil
+	return &columnarWriter{w: columnar.NewArrow(w, named), memory: ctx.Memory}, nil
 }
 
 // groupRows and groupBytes limit a Parquet row group, which is buffered until it is complete.
@@ -149,9 +149,18 @@ type columnarWriter struct {
 		Add(cols []*column.Vector, rows int) error
 		Close() error
 	}
+	memory  *resource.Account
+	buffers resource.Buffers
 }
 
-func (c columnarWriter) add(b *column.Batch) error {
+func (c *columnarWriter) add(b *column.Batch) error {
+	var size int64
+	for _, v := range b.Cols {
+		size += int64(fn.TextBytes(v, 0, b.N))
+	}
+	if err := c.buffers.Cover(c.memory, size); err != nil {
+		return err
+	}
 	cols := make([]*column.Vector, len(b.Cols))
 	for i, v := range b.Cols {
 		cols[i] = v.Flatten()
@@ -159,7 +168,7 @@ func (c columnarWriter) add(b *column.Batch) error {
 	return c.w.Add(cols, b.N)
 }
 
-func (c columnarWriter) end() error { return c.w.Close() }
+func (c *columnarWriter) end() error { return c.w.Close() }
 
 // csvLines writes CSV as COPY does: NULL is an empty field, and an empty string is "".
 type csvLines struct {
@@ -179,11 +188,21 @@ func newCSVLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol, header bool) 
 }
 
 func (c *csvLines) add(b *column.Batch) error {
-	c.buf = c.buf[:0]
-	for i := range b.N {
-		c.buf = c.rows.AppendRow(c.buf, b, i)
+	return writeRows(c.w, &c.buf, b.N, func(dst []byte, i int) []byte { return c.rows.AppendRow(dst, b, i) })
+}
+
+// writeRows writes n rows, which appendRow encodes. It uses *buf for about rowBlockBytes at a time,
+// because the buffer is not charged and a client that does not read keeps it in memory.
+func writeRows(w io.Writer, buf *[]byte, n int, appendRow func(dst []byte, i int) []byte) (err error) {
+	for i := 0; i < n && err == nil; i++ {
+		if *buf = appendRow(*buf, i); len(*buf) >= rowBlockBytes || i == n-1 {
+			_, err = w.Write(*buf)
+			*buf = (*buf)[:0]
+		}
 	}
-	_, err := c.w.Write(c.buf)
+	if cap(*buf) > 4*rowBlockBytes {
+		*buf = nil
+	}
 	return err
 }
 
@@ -210,18 +229,15 @@ func newJSONLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol) *jsonLines {
 }
 
 func (j *jsonLines) add(b *column.Batch) error {
-	j.buf = j.buf[:0]
-	for i := range b.N {
+	return writeRows(j.w, &j.buf, b.N, func(dst []byte, i int) []byte {
 		for k, v := range b.Cols {
-			j.buf = appendExact(append(j.buf, j.names[k]...), j.ctx, v, i)
+			dst = appendExact(append(dst, j.names[k]...), j.ctx, v, i)
 		}
 		if len(b.Cols) == 0 {
-			j.buf = append(j.buf, '{')
+			dst = append(dst, '{')
 		}
-		j.buf = append(j.buf, '}', '\n')
-	}
-	_, err := j.w.Write(j.buf)
-	return err
+		return append(dst, '}', '\n')
+	})
 }
 
 // appendExact is like appendValue, except for the types that Pinot's JSON shortens or makes ambiguous.

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
@@ -82,6 +83,8 @@ func ReadBody(r *http.Request) ([]byte, error) {
 	switch {
 	case errors.As(err, &tooLong):
 		return nil, api.Errorf(http.StatusRequestEntityTooLarge, "request body exceeds %d bytes", tooLong.Limit)
+	case err != nil && sqlerr.Code(err) == sqlerr.OutOfMemory:
+		return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	case err != nil:
 		return nil, apierr.Invalid("could not read request body: %v", err)
 	case len(b) == 0:

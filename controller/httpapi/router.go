@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/ui"
 	"github.com/alluviumdb/alluvium/internal/invariants"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/security/audit"
 	"github.com/alluviumdb/alluvium/security/auth"
@@ -37,7 +38,7 @@ type Server struct {
 	Recorder       *audit.Recorder
 	Requests       *prometheus.CounterVec   // request counts by route and HTTP status
 	RequestSeconds *prometheus.HistogramVec // request latency by route
-
+	Memory         *resource.Pool
 }
 
 const (
@@ -109,7 +110,7 @@ func (srv *Server) Mount(routes []Route) http.Handler {
 // add mounts a route behind authentication and metrics.
 func (ro *router) add(rt *Route) {
 	ro.srv.applyHybridRule(rt)
-	h := ro.srv.auditIntent(rt, rt.handler(ro.srv.Log))
+	h := ro.srv.chargeRequest(rt, ro.srv.auditIntent(rt, rt.handler(ro.srv.Log)))
 	switch {
 	case rt.Public:
 	case rt.mutates():

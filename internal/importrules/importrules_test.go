@@ -51,6 +51,7 @@ var rules = []rule{
 	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
+	{"internal/httpmemory", []string{"internal/resource"}},
 	{"internal/disk", []string{"internal/resource", "internal/vfs"}},
 	{"internal/vfs", []string{"internal/invariants"}},
 	{"internal/invariants", nil},

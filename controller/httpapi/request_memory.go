@@ -1,0 +1,45 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/httpmemory"
+	"github.com/alluviumdb/alluvium/security/auth"
+)
+
+// chargeRequest is middleware that charges users other than administrators for the memory that decoding
+// their requests takes. Uploaded files are written to disk instead.
+func (srv *Server) chargeRequest(rt *Route, next http.Handler) http.Handler {
+	charged := func(w http.ResponseWriter, r *http.Request) {
+		memory := httpmemory.Of(r.Context())
+		if err := memory.Account().Reserve(decodedBytes([]byte(r.URL.RawQuery))); err != nil {
+			WriteError(w, api.Errorf(http.StatusServiceUnavailable, "%v", err))
+			return
+		}
+		r.Body = memory.Body(r.Body, decodedBytes)
+		next.ServeHTTP(w, r)
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if rt.File || auth.IsAdmin(r.Context()) {
+			next.ServeHTTP(w, r)
+			return
+		}
+		httpmemory.Serve(srv.Memory, auth.User(r.Context()), w, r, charged)
+	})
+}
+
+// decodedBytes estimates the memory of a part of a request once it is decoded. Any string may be SQL
+// that a handler parses, so each word and each punctuation mark counts as a node of a syntax tree.
+func decodedBytes(part []byte) int64 {
+	const bytesPerCharacter, bytesPerToken = 20, 384
+	tokens, inWord := 0, false
+	for _, c := range part {
+		letter := c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z' || c == '_' || c >= 0x80
+		if c > ' ' && (!letter || !inWord) {
+			tokens++
+		}
+		inWord = letter
+	}
+	return int64(bytesPerCharacter*len(part) + bytesPerToken*tokens)
+}

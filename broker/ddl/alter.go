@@ -45,7 +45,7 @@ func (t *Table) Alter(cmds []*pg.Node) error {
 	}
 	for p := range numPasses {
 		for _, step := range t.steps[p] { // a step can schedule others, but only in later passes
-			if err := step(); err != nil {
+			if err := cmp.Or(step(), t.interrupted()); err != nil {
 				return err
 			}
 		}

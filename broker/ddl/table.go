@@ -4,6 +4,7 @@
 package ddl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,6 +44,8 @@ type Table struct {
 	// IsRelation, if not nil, reports whether this table, or another table, view or sequence of the SQL
 	// schema, has the given name.
 	IsRelation func(name string) bool
+	// Interrupt, if not nil, is called between the clauses of a statement, and ends it with its error.
+	Interrupt func() error
 	// Fills lists the columns whose values must be written to the existing rows.
 	Fills []Fill
 	// AdoptedIndexes names the unique indexes that USING INDEX has turned into constraints.
@@ -145,7 +148,17 @@ func (t *Table) AddField(name string, typ schema.Type) error {
 	return t.checkNames()
 }
 
+func (t *Table) interrupted() error {
+	if t.Interrupt == nil {
+		return nil
+	}
+	return t.Interrupt()
+}
+
 func (t *Table) checkNames() error {
+	if err := t.interrupted(); err != nil {
+		return err
+	}
 	seen := map[string]bool{}
 	for i := range t.Schema.Fields {
 		name := t.Schema.Fields[i].Name
@@ -194,7 +207,7 @@ func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table,
 		default:
 			err = sqlerr.Unsupported("this CREATE TABLE clause")
 		}
-		if err != nil {
+		if err = cmp.Or(err, t.interrupted()); err != nil {
 			return err
 		}
 	}
@@ -406,6 +419,9 @@ func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Typ
 
 // constraint applies a constraint of column f, or a table constraint if f is nil.
 func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
+	if err := t.interrupted(); err != nil {
+		return err
+	}
 	loc := int(c.Location)
 	if c.WithoutOverlaps && (t.Versioning == nil || c.Contype != pg.ConstrType_CONSTR_PRIMARY) {
 		return sqlerr.New(sqlerr.FeatureNotSupported,

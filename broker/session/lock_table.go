@@ -99,8 +99,17 @@ func (s *Session) lockForSchemaChange(ctx context.Context, p *stmt.Prepared) err
 	if s.eng.cfg.Locks == nil || p.Statement == nil || s.txn.CheckWritable() != nil || s.authz.CheckNotReadOnly() != nil {
 		return nil
 	}
+	names := alteredRelations(p.Parsed.Node)
+	if len(names) == 0 {
+		return nil
+	}
+	lookups, done := s.beginPlanning(ctx, "") // each unknown name takes a request to the controllers
+	defer done()
 	var wanted []locks.Table
-	for _, name := range alteredRelations(p.Parsed.Node) {
+	for _, name := range names {
+		if err := lookups.Canceled(); err != nil {
+			return err
+		}
 		rel, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
 		if err == nil && rel != nil && rel.Table != nil && !rel.Temporary {
 			wanted = append(wanted, locks.Table{ID: rel.ID, Mode: clusterstate.SchemaChange})

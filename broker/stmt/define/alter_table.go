@@ -49,6 +49,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	}
 	defer object.ReportNotices(ex, t)
 	setTakenNames(env, t, rel.Raw, rel.Table)
+	t.Interrupt = ctx.Err
 	if err := t.Alter(a.Cmds); err != nil {
 		return err
 	}

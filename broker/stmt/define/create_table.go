@@ -46,6 +46,7 @@ func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
 	t.Versioning = p.Parsed.Versioning()
 	setTakenNames(env, t, at.Raw, nil)
+	t.Interrupt = ctx.Err
 	if err := t.Create(c, like); err != nil {
 		return tag, err
 	}

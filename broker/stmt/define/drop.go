@@ -42,6 +42,9 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 	dp := dropPlan{env: env, ex: ex, cascade: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
 	if relationKinds[d.RemoveType] != "" {
 		for _, n := range d.Objects {
+			if err := ctx.Err(); err != nil {
+				return tag, err
+			}
 			// The loop below reports lookup errors.
 			if rel, err := object.FindRelation(ctx, env, syntax.RangeVarOf(syntax.NameParts(n))); err == nil && rel != nil {
 				dp.named = append(dp.named, rel.ID)
@@ -71,7 +74,7 @@ func dropOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, d *pg.Drop
 			}
 			ex.NoticeSkipped(strings.ToLower(what), strings.Join(syntax.NameParts(n), "."), false)
 		}
-		if err != nil {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return tag, err
 		}
 	}

@@ -34,6 +34,19 @@ func createTemporaryIndex(env *stmt.Env, ex *stmt.Execution, rel *catalog.Resolv
 	return nil
 }
 
+// maxTemporaryColumns is PostgreSQL's limit. It bounds the memory of a batch of rows.
+const maxTemporaryColumns = 1600
+
+// limitTemporary ends the definition of t if the statement is canceled or t has too many columns.
+func limitTemporary(ctx context.Context, t *ddl.Table) {
+	t.Interrupt = func() error {
+		if len(t.Schema.Fields) > maxTemporaryColumns {
+			return sqlerr.New("54011", "temporary tables can have at most %d columns", maxTemporaryColumns)
+		}
+		return context.Cause(ctx)
+	}
+}
+
 // createTemporary executes CREATE TEMPORARY TABLE.
 func createTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table, error)) error {
 	if taken, err := tempNameTaken(env, ex, c.Relation, c.IfNotExists); taken || err != nil {
@@ -41,6 +54,7 @@ func createTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c *
 	}
 	t := ddl.New(c.Relation.Relname)
 	t.Temporary, t.UnenforcedKeys = true, !env.Settings.Bool("enforce_constraints")
+	limitTemporary(ctx, t)
 	if err := t.Create(c, like); err != nil {
 		return err
 	}
@@ -127,6 +141,7 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 		return sqlerr.Unsupported("changing the type of a column of a temporary table").
 			WithHint("Use CREATE TEMPORARY TABLE … AS SELECT with a cast instead.")
 	}
+	limitTemporary(ctx, t)
 	if err := t.Alter(a.Cmds); err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 const (
 	ringEntries = 8192
 	ringChanges = 1 << 16
-	// ringUnit converts inline row data to a number of changes for the buffer's size limit: every
-	// ringUnit bytes count as one change.
+	// ringUnit converts inline rows and definitions of objects to a number of changes for the buffer's
+	// size limit: every ringUnit bytes count as one change.
 	ringUnit = 256
 )
 
@@ -55,11 +55,11 @@ func (r *changeRing) add(index uint64, changes []*pb.Change, before []*pb.Segmen
 }
 
 // weight returns how much a list of changes counts towards the buffer's size limit: one per change,
-// plus one per ringUnit bytes of inline row data.
+// plus one per ringUnit bytes of inline rows or of an object's definition.
 func weight(changes []*pb.Change) int {
 	n := len(changes)
 	for _, c := range changes {
-		n += len(c.GetWriteBlock().GetData()) / ringUnit
+		n += (len(c.GetWriteBlock().GetData()) + len(c.GetObject().GetDefinition())) / ringUnit
 	}
 	return n
 }

@@ -46,12 +46,17 @@ func Account(u *pb.User, now time.Time) (a auth.Account, ok bool) {
 }
 
 // Verifier returns the SCRAM verifier to store. A precomputed verifier, as psql sends, is returned
-// unchanged.
+// unchanged. Any user can set one, so its size and the cost of checking a password are limited.
 func Verifier(password string) (string, error) {
-	if _, err := auth.ParseVerifier(password); err == nil {
-		return password, nil
+	const maxIterations, maxSaltBytes = 1 << 16, 256
+	stored, err := auth.ParseVerifier(password)
+	if err != nil {
+		return auth.NewVerifier(password)
 	}
-	return auth.NewVerifier(password)
+	if stored.Iters > maxIterations || len(stored.Salt) > maxSaltBytes {
+		return "", fmt.Errorf("a SCRAM verifier can have at most %d iterations and a salt of at most %d bytes", maxIterations, maxSaltBytes)
+	}
+	return password, nil
 }
 
 // Attributes returns a copy of given with lower-case keys, or nil if it is empty.

@@ -32,6 +32,10 @@ const (
 // them are held in memory.
 const maxDocuments = 1000
 
+// maxBytesPerOwner limits the total size of the dashboards, and separately of the saved queries, that
+// a user other than an administrator can add to the cluster state.
+const maxBytesPerOwner = 4 << 20
+
 func (h *handlers) dashboardRoutes() []httpapi.Route {
 	const (
 		one     = "/v1/dashboards/{dashboard}"
@@ -181,6 +185,15 @@ func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor
 		put.ExpectedVersion = old.Version
 	case len(h.docs(kind)) >= maxDocuments:
 		return nil, apierr.Conflict("cannot save more than %d objects of type %s: delete some first", maxDocuments, kind)
+	}
+	owned := len(next.Definition)
+	for _, o := range h.docs(kind) {
+		if o.Owner == next.Owner && o.Id != next.Id {
+			owned += len(o.Definition)
+		}
+	}
+	if owned > maxBytesPerOwner && !auth.IsAdmin(r.Context()) {
+		return nil, apierr.Conflict("a user cannot save more than %d bytes in objects of type %s: delete some first", maxBytesPerOwner, kind)
 	}
 	if text := r.URL.Query().Get("version"); text != "" {
 		version, err := strconv.ParseUint(text, 10, 32)

@@ -30,6 +30,9 @@ func (s *connectionSlots) acquire(cfg *Config, user string, admin bool) error {
 		return sqlerr.New(sqlerr.TooManyConnections, "sorry, too many clients already")
 	case !admin && s.total >= cfg.MaxConnections-reservedConnections:
 		return sqlerr.New(sqlerr.TooManyConnections, "remaining connection slots are reserved for administrators")
+	case !admin && s.total >= cfg.MaxConnections-cfg.MaxConnections/10 && s.byUser[user] > s.total/2:
+		// One user must not be able to lock out all others.
+		return sqlerr.New(sqlerr.TooManyConnections, "remaining connection slots are reserved for users other than %q", user)
 	case limit >= 0 && s.byUser[user] >= limit:
 		return sqlerr.New(sqlerr.TooManyConnections, "too many connections for role %q", user)
 	}

@@ -32,3 +32,14 @@ func TestConnectionSlots(t *testing.T) {
 	}
 	f("admin", false)
 }
+
+func TestOneUserCannotTakeAllConnections(t *testing.T) {
+	var slots connectionSlots
+	cfg, taken := &Config{MaxConnections: 100}, 0
+	for slots.acquire(cfg, "ann", false) == nil {
+		taken++
+	}
+	if err := slots.acquire(cfg, "bob", false); taken != 90 || err != nil {
+		t.Errorf("ann has %d connections, and bob gets %v", taken, err)
+	}
+}

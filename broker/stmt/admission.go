@@ -80,7 +80,7 @@ func (ex *Execution) Admit() (err error) {
 	if ex.Admitted() {
 		return nil
 	}
-	ex.releaseSlot, err = ex.env.Admission.Enter(ex.Ctx, ex.workloadClass)
+	ex.releaseSlot, err = ex.env.Admission.Enter(ex.Ctx, ex.env.Authz.User, ex.workloadClass)
 	return err
 }
 

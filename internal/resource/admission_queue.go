@@ -9,10 +9,15 @@ import (
 
 // AdmissionQueue limits concurrent statements, in total and per workload class (lane). Statements
 // wait in FIFO order. It is safe for concurrent use, and nil admits everything.
+//
+// A statement keeps its slot for as long as its client takes to read the rows, so one user could hold
+// all slots. A user with few statements therefore takes a spare slot instead of waiting.
 type AdmissionQueue struct {
-	mu    sync.Mutex
-	all   queue
-	lanes map[string]*queue
+	mu     sync.Mutex
+	all    queue
+	spare  int            // spare slots in use; there are as many as ordinary slots
+	byUser map[string]int // running and waiting statements, apart from those that wait for a lane
+	lanes  map[string]*queue
 }
 
 // queue is a FIFO semaphore.
@@ -25,16 +30,20 @@ const (
 	// slotsPerCore is the concurrency limit per core. It is high because statements mostly wait for
 	// servers or clients.
 	slotsPerCore = 64
+	// fewStatements is how many statements a user can have and still take a spare slot for the last.
+	fewStatements = 8
 	// maxWaiting limits the length of the global queue.
 	maxWaiting = 10_000
 )
 
 // NewAdmissionQueue returns an empty queue.
-func NewAdmissionQueue() *AdmissionQueue { return &AdmissionQueue{lanes: map[string]*queue{}} }
+func NewAdmissionQueue() *AdmissionQueue {
+	return &AdmissionQueue{lanes: map[string]*queue{}, byUser: map[string]int{}}
+}
 
-// Enter blocks until a statement may run. lane may be nil. The caller must call leave exactly once.
+// Enter blocks until a user's statement may run. lane may be nil. The caller must call leave exactly once.
 // Enter fails with SQLSTATE 53300 if the queue is full, or with the cause of ctx.
-func (aq *AdmissionQueue) Enter(ctx context.Context, lane *Rule) (leave func(), err error) {
+func (aq *AdmissionQueue) Enter(ctx context.Context, user string, lane *Rule) (leave func(), err error) {
 	if aq == nil {
 		return func() {}, nil
 	}
@@ -45,18 +54,49 @@ func (aq *AdmissionQueue) Enter(ctx context.Context, lane *Rule) (leave func(), 
 			return nil, err
 		}
 	}
-	if err := aq.enter(ctx, &aq.all, slotsPerCore*Cores(), maxWaiting, ""); err != nil {
+	slots := slotsPerCore * Cores()
+	spare := aq.arrive(user, slots)
+	if !spare {
+		err = aq.enter(ctx, &aq.all, slots, maxWaiting, "")
+	}
+	ordinary := !spare && err == nil
+	release := func() {
+		aq.depart(user, spare)
+		if ordinary {
+			aq.leave(&aq.all)
+		}
 		if mine != nil {
 			aq.leave(mine)
 		}
+	}
+	if err != nil {
+		release()
 		return nil, err
 	}
-	return func() {
-		aq.leave(&aq.all)
-		if mine != nil {
-			aq.leave(mine)
-		}
-	}, nil
+	return release, nil
+}
+
+// arrive counts a statement of a user, and reports whether it has taken a spare slot.
+func (aq *AdmissionQueue) arrive(user string, slots int) (spare bool) {
+	aq.mu.Lock()
+	defer aq.mu.Unlock()
+	aq.byUser[user]++
+	if spare = aq.all.running >= slots && aq.byUser[user] <= fewStatements && aq.spare < slots; spare {
+		aq.spare++
+	}
+	return spare
+}
+
+// depart undoes arrive.
+func (aq *AdmissionQueue) depart(user string, spare bool) {
+	aq.mu.Lock()
+	defer aq.mu.Unlock()
+	if aq.byUser[user]--; aq.byUser[user] == 0 {
+		delete(aq.byUser, user)
+	}
+	if spare {
+		aq.spare--
+	}
 }
 
 func (aq *AdmissionQueue) lane(name string) *queue {

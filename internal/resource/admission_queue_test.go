@@ -78,23 +78,23 @@ func TestAdmissionQueue(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		aq, lane := NewAdmissionQueue(), &Rule{Name: "scans", Slots: 1, Queue: 1}
 		ctx := context.Background()
-		leave, err := aq.Enter(ctx, lane)
+		leave, err := aq.Enter(ctx, "u", lane)
 		if err != nil {
 			t.Fatal(err)
 		}
 		entered := make(chan func())
 		go func() {
-			next, err := aq.Enter(ctx, lane)
+			next, err := aq.Enter(ctx, "u", lane)
 			if err != nil {
 				t.Error(err)
 			}
 			entered <- next
 		}()
 		synctest.Wait()
-		if _, err := aq.Enter(ctx, lane); sqlerr.Code(err) != sqlerr.TooManyConnections {
+		if _, err := aq.Enter(ctx, "u", lane); sqlerr.Code(err) != sqlerr.TooManyConnections {
 			t.Errorf("a third statement: %v", err)
 		}
-		free, err := aq.Enter(ctx, nil)
+		free, err := aq.Enter(ctx, "u", nil)
 		if err != nil {
 			t.Errorf("a dashboard waits for a scan: %v", err)
 		}
@@ -103,7 +103,7 @@ func TestAdmissionQueue(t *testing.T) {
 		next := <-entered
 		stopped, stop := context.WithCancelCause(ctx)
 		go stop(errors.New("enough"))
-		if _, err := aq.Enter(stopped, lane); err == nil || err.Error() != "enough" {
+		if _, err := aq.Enter(stopped, "u", lane); err == nil || err.Error() != "enough" {
 			t.Errorf("a cancelled one: %v", err)
 		}
 		next()
@@ -111,4 +111,29 @@ func TestAdmissionQueue(t *testing.T) {
 			t.Errorf("left over: %+v", aq.all)
 		}
 	})
+}
+
+func TestOneUserCannotHoldAllSlots(t *testing.T) {
+	aq := NewAdmissionQueue()
+	noWait, cancel := context.WithCancel(t.Context())
+	cancel()
+	var leaves []func()
+	fill := func(user string) (n int) {
+		for ; ; n++ {
+			leave, err := aq.Enter(noWait, user, nil)
+			if err != nil {
+				return n
+			}
+			leaves = append(leaves, leave)
+		}
+	}
+	if ann, bob := fill("ann"), fill("bob"); ann != slotsPerCore*Cores() || bob != fewStatements {
+		t.Errorf("ann runs %d statements and bob %d", ann, bob)
+	}
+	for _, leave := range leaves {
+		leave()
+	}
+	if aq.all.running+aq.spare+len(aq.byUser) != 0 {
+		t.Errorf("left over: %d slots, %d spare slots, users %v", aq.all.running, aq.spare, aq.byUser)
+	}
 }

@@ -22,6 +22,9 @@ type Spill struct {
 	limit int64
 	used  atomic.Int64
 	last  atomic.Uint64
+	// open counts the files up to maxOpen, which leaves file descriptors for connections and data.
+	open    atomic.Int64
+	maxOpen int64
 }
 
 // OpenSpill creates or empties dir. limit bounds the total size in bytes; 0 means half of the free
@@ -43,7 +46,7 @@ func OpenSpill(fsys vfs.FS, dir string, limit int64) (*Spill, error) {
 			limit = fallbackBytes
 		}
 	}
-	return &Spill{fs: fsys, dir: dir, limit: limit}, nil
+	return &Spill{fs: fsys, dir: dir, limit: limit, maxOpen: fileLimit() / 2}, nil
 }
 
 // Used returns the bytes of all files.
@@ -67,9 +70,15 @@ type SpillFile struct {
 
 // Create creates a spill file. owner names the operator in error messages.
 func (s *Spill) Create(owner string) (*SpillFile, error) {
+	if s.open.Add(1) > s.maxOpen {
+		s.open.Add(-1)
+		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "could not spill the %s: all queries together can have %d temporary files", owner, s.maxOpen).
+			WithHint("Close cursors, or raise the process's limit on open files.")
+	}
 	name := filepath.Join(s.dir, strconv.FormatUint(s.last.Add(1), 10)+".tmp")
 	f, err := s.fs.Create(name)
 	if err != nil {
+		s.open.Add(-1)
 		return nil, s.failed(owner, err)
 	}
 	if s.fs.Remove(name) == nil {
@@ -124,5 +133,6 @@ func (f *SpillFile) Close() {
 		f.s.fs.Remove(f.name) // if this fails, the next OpenSpill removes the file
 	}
 	f.s.used.Add(-f.size)
+	f.s.open.Add(-1)
 	f.f, f.size = nil, 0
 }

@@ -115,3 +115,21 @@ func TestUnderPressure(t *testing.T) {
 		t.Error("want memory pressure when less than a quarter of the pool would be free")
 	}
 }
+
+func TestSpillLimitsOpenFiles(t *testing.T) {
+	s, err := OpenSpill(vfs.OS, t.TempDir(), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.maxOpen = 1
+	for range 2 {
+		f, err := s.Create("cursor")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.Create("cursor"); sqlerr.Code(err) != sqlerr.ConfigLimitExceeded {
+			t.Errorf("a second file: %v", err)
+		}
+		f.Close()
+	}
+}

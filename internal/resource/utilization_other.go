@@ -2,9 +2,14 @@
 
 package resource
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 func processorTime() time.Duration { return 0 }
+
+func fileLimit() int64 { return math.MaxInt32 }
 
 // DiskBytes returns zeros on this platform.
 func DiskBytes(string) (used, total uint64) { return 0, 0 }

@@ -3,6 +3,7 @@
 package resource
 
 import (
+	"math"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,6 +16,15 @@ func processorTime() time.Duration {
 		return 0
 	}
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
+}
+
+// fileLimit returns how many files the process may have open.
+func fileLimit() int64 {
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
+		return math.MaxInt32
+	}
+	return int64(min(limit.Cur, math.MaxInt32))
 }
 
 // DiskBytes returns the used and total bytes of the file system of dir, or zeros on error.

@@ -142,7 +142,10 @@ func (g *Gate) authenticate(w http.ResponseWriter, r *http.Request) (*http.Reque
 		writeError(w, status, err.Error())
 		return nil, false
 	}
-	admitConn(w, r)
+	if !admitConn(w, r, l) {
+		writeError(w, http.StatusTooManyRequests, "too many connections for user "+l.Principal.User)
+		return nil, false
+	}
 	storeCapturedUser(r.Context(), l)
 	return r.WithContext(context.WithValue(r.Context(), loginKey{}, l)), true
 }

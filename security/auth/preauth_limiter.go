@@ -23,12 +23,15 @@ const (
 // PreAuthTimeout. When all slots are taken, a new connection evicts one from the address with the
 // most slots, preferring silent connections, then the oldest. Logins take milliseconds, so a
 // connection flood does not lock out other clients. It is safe for concurrent use.
+//
+// Its Listener also limits the authenticated connections of each user, to twice the number of slots.
 type PreAuthLimiter struct {
 	slots int
 
 	mu      sync.Mutex
 	pending list.List       // the *Slot of each unauthenticated connection, oldest first
 	from    map[string]*int // number of unauthenticated connections per client address
+	byUser  map[string]int  // number of authenticated connections, except those of administrators
 }
 
 // Slot is a connection's entry in a PreAuthLimiter.
@@ -42,6 +45,8 @@ type Slot struct {
 	at     *list.Element // position in limiter.pending; nil once the slot is released
 	peers  *int          // the counter in limiter.from for this client's address
 	active bool
+	user   string // the key under which limiter.byUser counts the connection, or ""
+	closed bool
 }
 
 // NewPreAuthLimiter returns a limiter. If slots is 0, it is derived from the file descriptor limit,
@@ -50,7 +55,7 @@ func NewPreAuthLimiter(slots int) *PreAuthLimiter {
 	if slots == 0 {
 		slots = min(defaultSlots, fileBudget())
 	}
-	return &PreAuthLimiter{slots: slots, from: map[string]*int{}}
+	return &PreAuthLimiter{slots: slots, from: map[string]*int{}, byUser: map[string]int{}}
 }
 
 // Acquire assigns c a slot. The caller must release it when closing c.
@@ -169,14 +174,38 @@ func (pc *pendingConn) NetConn() net.Conn { return pc.Conn }
 
 // Close implements net.Conn.
 func (pc *pendingConn) Close() error {
-	pc.slot.Release()
+	s, l := pc.slot, pc.slot.limiter
+	l.mu.Lock()
+	s.releaseLocked()
+	if s.user != "" {
+		if l.byUser[s.user]--; l.byUser[s.user] == 0 {
+			delete(l.byUser, s.user)
+		}
+	}
+	s.user, s.closed = "", true
+	l.mu.Unlock()
 	return pc.Conn.Close()
 }
 
-func (pc *pendingConn) admit() {
-	if !pc.admitted.Swap(true) {
-		pc.slot.Release()
+// admit counts the connection against the user of its first login, and releases its slot. It returns
+// false if that user has too many connections. The user "" has no limit.
+func (pc *pendingConn) admit(user string) bool {
+	if pc.admitted.Load() {
+		return true
 	}
+	s, l := pc.slot, pc.slot.limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if user != "" && !s.closed && s.user == "" {
+		if l.byUser[user] >= 2*l.slots {
+			return false
+		}
+		l.byUser[user]++
+		s.user = user
+	}
+	s.releaseLocked()
+	pc.admitted.Store(true)
+	return true
 }
 
 type pendingConnKey struct{}
@@ -200,10 +229,18 @@ func CloseUnauthenticated(next http.Handler) http.Handler {
 	})
 }
 
-// admitConn releases the connection's slot and re-enables keep-alive.
-func admitConn(w http.ResponseWriter, r *http.Request) {
+// admitConn releases the connection's slot and re-enables keep-alive. It returns false if the user
+// has too many connections.
+func admitConn(w http.ResponseWriter, r *http.Request, login *Login) bool {
 	if pc, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok {
-		pc.admit()
+		user := login.Principal.User
+		if login.Admin {
+			user = ""
+		}
+		if !pc.admit(user) {
+			return false
+		}
 		w.Header().Del("Connection")
 	}
+	return true
 }

@@ -128,3 +128,26 @@ func TestPreAuthLimiterOverHTTP(t *testing.T) {
 		t.Errorf("%d unauthenticated connections with a limit of 8", n)
 	}
 }
+
+func TestConnectionsPerUser(t *testing.T) {
+	limiter := NewPreAuthLimiter(1)
+	f := func(user string, want bool) net.Conn {
+		t.Helper()
+		c, _ := net.Pipe()
+		pc := &pendingConn{Conn: c, slot: limiter.Acquire(c)}
+		t.Cleanup(func() { pc.Close() })
+		if got := pc.admit(user); got != want {
+			t.Errorf("%s is admitted: %v", user, got)
+		}
+		return pc
+	}
+	first := f("ann", true)
+	f("ann", true)
+	f("ann", false)
+	f("bob", true)
+	first.Close()
+	f("ann", true)
+	for range 3 {
+		f("", true)
+	}
+}

@@ -7,7 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"slices"
 	"strconv"
@@ -53,7 +55,7 @@ func TestHostileUser(t *testing.T) {
 	seed := hostile.Seed()
 	t.Logf("replay with -hostile-seed %d", seed)
 	a := &attack{standalone: s, running: map[int]string{}}
-	work := []func(context.Context){a.watchMemory, a.runSmallQueries}
+	work := []func(context.Context){a.watchMemory, a.runSmallQueries, a.runRequests(rand.New(rand.NewPCG(seed, math.MaxUint64)))}
 	for i := range 4 {
 		work = append(work, func(ctx context.Context) { a.runShapes(ctx, i, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
@@ -136,14 +138,46 @@ func (a *attack) runShapes(ctx context.Context, attacker int, rng *rand.Rand) {
 		idle[n%maxIdle] = conn
 		shape := shapes[rng.IntN(len(shapes))]
 		text := shape.Random(rng)
-		a.mu.Lock()
-		a.running[attacker] = fmt.Sprintf("%s (%d bytes)", shape.Name, len(text))
-		a.attacks++
-		a.mu.Unlock()
+		a.begin(attacker, shape.Name, text)
 		if err := runShape(ctx, conn, text); err != nil {
 			a.fail(ctx, "%s: %v", shape.Name, err)
 		}
 	}
+}
+
+// runRequests returns a function that sends a random HTTP request every second.
+func (a *attack) runRequests(rng *rand.Rand) func(context.Context) {
+	return func(ctx context.Context) {
+		client := &http.Client{Timeout: stallTimeout}
+		defer client.CloseIdleConnections()
+		for n := 0; retry.Sleep(ctx, time.Second); n++ {
+			r := hostile.Pick(rng, hostile.Requests)
+			body, path := r.Random(rng), strings.ReplaceAll(r.Path, "@", strconv.Itoa(n))
+			a.begin(-1, r.Name, body)
+			req, err := http.NewRequestWithContext(ctx, r.Method, "http://"+a.addr(r.Listener)+path, strings.NewReader(body))
+			if err != nil {
+				a.fail(ctx, "%s: %v", r.Name, err)
+				return
+			}
+			req.SetBasicAuth("guest", Password)
+			// The process may close the connection while the body is being sent.
+			res, err := client.Do(req)
+			if err == nil {
+				res.Body.Close()
+			}
+			if os.IsTimeout(err) || err == nil && res.StatusCode == http.StatusInternalServerError {
+				a.fail(ctx, "%s: no response or an internal error: %v", r.Name, err)
+			}
+		}
+	}
+}
+
+// begin records what an attacker is running.
+func (a *attack) begin(attacker int, name, text string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.running[attacker] = fmt.Sprintf("%s (%d bytes)", name, len(text))
+	a.attacks++
 }
 
 // runShape runs a text once, or repeatedly for a second if it has a placeholder for a number. The

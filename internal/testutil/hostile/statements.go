@@ -21,6 +21,9 @@ func (s Shape) Random(rng *rand.Rand) string { return s.Text(max(s.Size>>rng.Int
 
 // each joins n copies of item with sep. In copy i, # stands for i and ¤ for i-1.
 func each(n int, item, sep string) string {
+	if !strings.ContainsAny(item, "#¤") {
+		return strings.Repeat(item+sep, n-1) + item
+	}
 	parts := make([]string, n)
 	for i := range parts {
 		parts[i] = strings.ReplaceAll(strings.ReplaceAll(item, "#", strconv.Itoa(i+1)), "¤", strconv.Itoa(i))
@@ -76,6 +79,17 @@ var PlanningShapes = []Shape{
 	repeated("deep nesting", 100_000, "SELECT %s 1 %s", "(", "", ")", ""),
 	repeated("many commands", 30_000, "%s", "SHOW SNAPSHOT", ";"),
 	repeated("time clauses", 10_000, "SELECT 1 FROM %s", "numbers FOR SYSTEM_TIME AS OF VERSION #", ","),
+	repeated("retried calls", 100, "SELECT %s 'a' %s", "substring(", "", ", 1)", ""),
+	repeated("retried subqueries", 100, "SELECT %s 1 %s", "((SELECT", " ", ") + 1)", ""),
+	repeated("many retries", 100_000, "/* %s */ SELECT ARRAY[%s]", strings.Repeat("a", 80), "", "substring('a', 1)", ","),
+	repeated("attached signs", 1_000_000, "SELECT %s 1", "+-", ""),
+	repeated("long literal", 1_000_000, "SELECT length('%s')", "aaaaaaaaaaaaaaa", ""),
+	repeated("array literal", 100_000, "SELECT cardinality('{%s}'::numeric[])", "9e131000", ","),
+	repeated("deep jsonb literal", 2_000_000, "SELECT '"+strings.Repeat("[", 300)+"%s"+strings.Repeat("]", 300)+"'::jsonb IS NULL", "{}", ","),
+	repeated("constraints", 20_000, "CREATE TEMP TABLE t (n bigint, %s)", "CHECK (n > -#)", ","),
+	repeated("slow defaults", 1600, "CREATE TEMP TABLE t (%s)", "c# numeric DEFAULT 9e131000", ","),
+	repeated("added columns", 50_000, "CREATE TEMP TABLE t (a int); ALTER TABLE t %s", "ADD c# int", ","),
+	repeated("missing tables", 300_000, "DROP TABLE IF EXISTS %s", "t#", ","),
 }
 
 // ExecutionShapes are short, but expensive to run.
@@ -101,6 +115,11 @@ var ExecutionShapes = []Shape{
 	sized("wide window", 100_000, "SELECT max(length(m)) FROM (SELECT max(repeat('x', 1000000 / i / i)) OVER (ORDER BY i) m FROM generate_series(1, #) i) s"),
 	sized("subquery cache", 20_000,
 		"SELECT sum(length((SELECT repeat('a', 300000) || j FROM generate_series(i, i + 1) j ORDER BY j LIMIT 1))) FROM generate_series(1, #) i"),
+	sized("array cast", 100_000, "SELECT cardinality(('{' || repeat('9e131000,', # + n::int) || '1}')::numeric[]) FROM numbers"),
+	repeated("many vectors", 30_000, "SELECT %s FROM generate_series(1, 5000::bigint) i OFFSET 5000", "i + #", ","),
+	repeated("many filters", 100, "SELECT count(t.*) FROM %s (SELECT "+each(1000, "n + #", ",")+" FROM numbers) t %s",
+		"(SELECT * FROM", " ", "WHERE random() < 0.999 OFFSET 0) t", " "),
+	sized("padding", 10_000_000, "CREATE TEMP TABLE padded (c char(#)); INSERT INTO padded SELECT n::text FROM numbers"),
 }
 
 // SessionShapes leave memory behind in the session. A client can run each text many times, with a
@@ -110,10 +129,33 @@ var SessionShapes = []Shape{
 	repeated("prepared plans", 100, "PREPARE s@ AS SELECT %s", "repeat('#', 20000)", ","),
 	repeated("cursors", 100, "DECLARE c@ CURSOR WITH HOLD FOR SELECT %s", "repeat('#', 2000)", ","),
 	sized("open queries", 1000, "BEGIN; DECLARE c@ CURSOR FOR SELECT repeat('x', 10000) || i FROM generate_series(1, #) i ORDER BY 1; MOVE c@"),
+	repeated("cursors over expressions", 1000,
+		"BEGIN; DECLARE c@ NO SCROLL CURSOR FOR SELECT %s FROM generate_series(1, 5000::bigint) i; MOVE c@", "i + #", ","),
+	repeated("cursors over scans", 1000, "BEGIN; DECLARE c@ NO SCROLL CURSOR FOR SELECT %s FROM numbers; MOVE c@", "n + #", ","),
+	repeated("cursors over joins", 200, "BEGIN; DECLARE c@ NO SCROLL CURSOR FOR SELECT * FROM %s; MOVE c@", "generate_series(1, 2) t#", ","),
 	sized("settings", 1000, "SELECT count(set_config('s@.n' || i, repeat('x', 10000), false)) FROM generate_series(1, #) i"),
 	sized("savepoints", 1_000_000, "BEGIN; SELECT set_config('a.b', repeat('x', #), false) IS NULL; SAVEPOINT s"),
 	sized("notifications", 1000, "BEGIN; SELECT count(pg_notify('c@', repeat('x', 7000) || i)) FROM generate_series(1, #) i"),
 	repeated("channels", 2000, "%s", "LISTEN c@_#", ";"),
 	repeated("temporary tables", 1000, "CREATE TEMP TABLE t@ (%s)", "c# int", ","),
 	{"temporary views", 20_000, func(n int) string { return "CREATE TEMP VIEW v@ AS SELECT '" + strings.Repeat("a", n) + "' a" }},
+}
+
+// Request is a Shape whose text is the body of an HTTP request that needs no privileges.
+type Request struct {
+	Listener, Method, Path string // Listener is "broker" or "controller"
+	Shape
+}
+
+// Requests are expensive to decode or to keep. As in SessionShapes, @ in a path stands for any number.
+var Requests = []Request{
+	{"broker", "POST", "/query/sql", repeated("many parameters", 7_000_000, `{"sql": "SELECT 1", "parameters": [%s]}`, "1", ",")},
+	{"broker", "POST", "/query/sql", repeated("deep parameter", 5000, `{"sql": "SELECT $1::text[]", "parameters": [%s "%s" %s]}`,
+		"[", "", strings.Repeat("a", 1000), "", "]", "")},
+	{"broker", "POST", "/query/sql", repeated("slow parameter", 100_000, `{"sql": "SELECT $1::numeric[]", "parameters": [[%s]]}`, "9e131000", ",")},
+	{"broker", "POST", "/query/sql", repeated("many options", 1_000_000, `{"sql": "SELECT 1", "queryOptions": "%s"}`, "o#=;;;;;;", "")},
+	{"controller", "POST", "/sql", repeated("proxied SQL", 1_900_000, `{"sql": "SELECT %s"}`, "n+n", ",")},
+	{"controller", "PUT", "/v1/dashboards/d", repeated("many panels", 2_000_000, `{"panels": [%s]}`, "{}", ",")},
+	{"controller", "PUT", "/v1/dashboards/d@", repeated("dashboards", 40, `{"title": "t", "panels": [%s]}`,
+		`{"title": "p", "sql": "SELECT '`+strings.Repeat("a", 32_000)+`'"}`, ",")},
 }

@@ -13,7 +13,8 @@ import (
 // A dropped table is kept for the restore window, so that UNDROP TABLE can bring it back under its old
 // ID. To watchers it is gone. Its segments lose their replicas and refer to their files as a backup
 // does. Its partitions and blocks stay where they are, so the leader uploads, scrubs and collects the
-// blocks like those of any table.
+// blocks like those of any table. Its versions stay too, so that a purge can recognize a predecessor that
+// was renamed and then dropped, as dbt does.
 //
 // An undropped table is in the same position as one of a restored cluster: servers download its durable
 // segments, and rebuild the others from the blocks or the stream.
@@ -178,26 +179,9 @@ func (s *State) addDroppedSegment(seg *pb.Segment) {
 	}
 }
 
-// versionsBeforeRenames returns the last version under each former name of a table. A dropped table keeps
-// them, so that a purge can recognize a predecessor that was renamed and then dropped, as dbt does.
-func (s *State) versionsBeforeRenames(id uint32) (list []*pb.TableVersion) {
-	var last *pb.TableVersion
-	for v := range s.TableVersions(id) {
-		if last != nil && last.Schema.GetName() != v.Schema.GetName() {
-			list = append(list, last)
-		}
-		last = v
-	}
-	return list
-}
-
-// takeDropped removes a dropped table's record, its versions and its references to files, and returns
-// its segments.
+// takeDropped removes a dropped table's record and its references to files, and returns its segments.
 func (t *tx) takeDropped(id uint32) (segments []*pb.Segment) {
 	t.dropped.Delete(key32(id))
-	for key := range entriesWithPrefix(t.versions, key32(id)) {
-		t.versions.Delete(key)
-	}
 	for key, seg := range entriesWithPrefix(t.droppedSegments, key32(id)) {
 		t.droppedSegments.Delete(key)
 		if seg.Uri != "" {
@@ -227,6 +211,9 @@ func (t *tx) keepLateUpload(r *pb.DurableSegmentRequest) bool {
 func (t *tx) purgeDropped(id uint32) {
 	for _, d := range t.DroppedParts(id) {
 		t.deleteWrites(d.Table.Id)
+		for key := range entriesWithPrefix(t.versions, key32(d.Table.Id)) {
+			t.versions.Delete(key)
+		}
 		for _, seg := range t.takeDropped(d.Table.Id) {
 			if seg.Uri != "" && !t.hasFile(seg) {
 				t.window.Release(t.entry(), seg.TableId, seg.Uri)
@@ -266,6 +253,11 @@ func (t *tx) restoreDropped(d *pb.DroppedTable) {
 	t.tables.Set(key32(tab.Id), d.Table) // define continues from its version
 	t.tableNames.Set(nameKey(tab.Name, tab.Type), tab.Id)
 	t.define(tab, "undropped")
+	for v := range t.TableVersions(tab.Id) {
+		if v.Version < tab.Version {
+			t.changed(versionChange(v))
+		}
+	}
 	t.window.Edit(tab.Id).ChangedMicros = t.cmd.TimeMicros
 	for c := range t.writeEntities(tab.Id) {
 		t.changed(c)

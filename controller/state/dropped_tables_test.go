@@ -184,6 +184,10 @@ func TestErasureDeletesOnlyOwnPredecessors(t *testing.T) {
 		m.must(deleteTable("t"))
 		// dbt renames a table before it drops it.
 		m.must(changeTable(create(owner), renamed(owner+"_backup")))
+		id := m.st.TableByName(owner + "_backup").Id
+		m.must(deleteTable(owner + "_backup"))
+		// The former name survives UNDROP TABLE.
+		m.must(&pb.Command{Body: &pb.Command_UndropTable{UndropTable: &pb.UndropTable{TableId: id}}})
 		m.must(deleteTable(owner + "_backup"))
 		m.must(changeTable(create(owner), renamed(owner+"_late")))
 	}

@@ -50,6 +50,7 @@ func TestChangeTable(t *testing.T) {
 		t.Errorf("%d versions are kept", n)
 	}
 	m.must(deleteTable("t"))
+	m.must(purgeDropped(id))
 	if n := m.st.versions.Len(); n != 0 {
 		t.Errorf("%d versions of a deleted table", n)
 	}

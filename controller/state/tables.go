@@ -177,7 +177,7 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	var versions []*pb.TableVersion
 	for _, d := range kept {
 		t.setAsideContents(d)
-		versions = append(versions, t.versionsBeforeRenames(d.Table.Id)...)
+		versions = slices.AppendSeq(versions, t.TableVersions(d.Table.Id))
 	}
 	for _, tab := range list {
 		t.dropTable(tab, kept != nil)

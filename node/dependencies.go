@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -92,7 +93,7 @@ func (n *Node) advertisedDeepStore() (string, error) {
 // format check, because it uploads only to a store that the leader has marked. The marker is all
 // that it reads, and is unencrypted if the cluster enabled encryption later.
 func (n *Node) openUploadStore(ctx context.Context, uri string) (objstore.Store, error) {
-	deep, err := objstore.Open(ctx, uri, n.s3Options())
+	deep, err := objstore.Open(ctx, uri, n.deepStoreOptions())
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +105,7 @@ func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	deep, err := objstore.Open(ctx, uri, n.s3Options())
+	deep, err := objstore.Open(ctx, uri, n.deepStoreOptions())
 	if err != nil {
 		return nil, err
 	}
@@ -115,6 +116,30 @@ func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
 }
 
 func (n *Node) s3Options() objstore.Options { return objstore.Options{S3Endpoint: n.cfg.S3Endpoint} }
+
+func (n *Node) deepStoreOptions() objstore.Options {
+	o := n.s3Options()
+	o.OnRequest = n.countS3Request
+	return o
+}
+
+// newS3Counter registers the metrics of requests to the deep store, and returns the function that
+// updates them.
+func newS3Counter(r prometheus.Registerer) func(objstore.Request) {
+	counter := func(name, help string) *prometheus.CounterVec {
+		c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"purpose", "kind"})
+		r.MustRegister(c)
+		return c
+	}
+	requests := counter("alluvium_s3_requests_total", "Total number of requests to a deep store in S3, including retries.")
+	bytes := counter("alluvium_s3_bytes_total", "Total bytes uploaded to and downloaded from a deep store in S3.")
+	return func(req objstore.Request) {
+		requests.WithLabelValues(req.Purpose, req.Kind).Inc()
+		if req.Bytes > 0 {
+			bytes.WithLabelValues(req.Purpose, req.Kind).Add(float64(req.Bytes))
+		}
+	}
+}
 
 // checkTable runs the table validations that need the query engine or the decoders, which the
 // controller does not import.

@@ -27,6 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/disk"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -140,6 +141,7 @@ type Node struct {
 	log            *slog.Logger
 	registry       *prometheus.Registry
 	brokerRegistry *prometheus.Registry // the broker's metrics, which are not in registry
+	countS3Request func(objstore.Request)
 	started        time.Time
 	// standalone is true if all roles share this process and its data directory.
 	standalone bool
@@ -187,10 +189,12 @@ func newNode(cfg Config) *Node {
 	if n := len(cfg.Secret); n > 0 && n < minSecret {
 		cfg.Logger.Warn("cluster secret is short and could be guessed; generate a random one with openssl rand -hex 32")
 	}
+	registry := obs.NewRegistry()
 	return &Node{
 		cfg:            cfg,
 		log:            cfg.Logger,
-		registry:       obs.NewRegistry(),
+		registry:       registry,
+		countS3Request: newS3Counter(registry),
 		brokerRegistry: prometheus.NewRegistry(),
 		started:        time.Now(),
 		memory:         resource.NewPool(resource.Process().Queries),

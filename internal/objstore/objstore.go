@@ -104,6 +104,8 @@ type Options struct {
 	Storage Storage
 	// ReadOnly opens a directory without creating it or deleting its old temporary files.
 	ReadOnly bool
+	// OnRequest, if not nil, is called for every request to S3, from the goroutine that makes it.
+	OnRequest func(Request)
 }
 
 // Set sets an awsconf.Access property, endpoint or requesterPays by name, and reports whether the

@@ -53,6 +53,9 @@ func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, er
 			opt.BaseEndpoint = aws.String(o.S3Endpoint)
 			opt.UsePathStyle = true
 		}
+		if o.OnRequest != nil {
+			opt.HTTPClient = observedClient{s, o.OnRequest}
+		}
 		if o.RequesterPays {
 			opt.APIOptions = append(opt.APIOptions, smithyhttp.SetHeaderValue("X-Amz-Request-Payer", "requester"))
 		}

@@ -219,6 +219,10 @@ func TestLeaderReportsDamagedSegments(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.awaitArchiveHealth(t, key+" is missing")
+		res, err := l.Heartbeat(ctx, &pb.HeartbeatRequest{InstanceId: loadServer})
+		if err != nil || res.SuspectObjects["a"] != seg.TableId {
+			t.Errorf("the server receives %v, %v", res, err)
+		}
 		if err := l.store.Put(ctx, key, bytes.NewReader(content), int64(len(content))); err != nil {
 			t.Fatal(err)
 		}

@@ -94,6 +94,9 @@ type Config struct {
 	// KeyCheck is the interval between checks that the tables' encryption keys are still usable;
 	// zero means keyring.DefaultCheckEvery.
 	KeyCheck time.Duration
+	// ScrubInterval is the shortest time between two listings of all segment files in the deep store;
+	// zero or less means 5 minutes.
+	ScrubInterval time.Duration
 	// TempFS holds temporary files; nil means the operating system's file system.
 	TempFS vfs.FS
 	// Meter counts deep store uploads by table. It may be nil.
@@ -161,6 +164,9 @@ type Config struct {
 func (c *Config) setDefaults() {
 	if c.KeyCheck == 0 {
 		c.KeyCheck = keyring.DefaultCheckEvery
+	}
+	if c.ScrubInterval <= 0 {
+		c.ScrubInterval = 5 * time.Minute
 	}
 	if c.TempFS == nil {
 		c.TempFS = vfs.OS

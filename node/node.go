@@ -104,9 +104,10 @@ type Config struct {
 	// TLSDir is where a broker without TLSCert stores a self-signed certificate. A standalone
 	// process uses DataDir.
 	TLSDir string
-	// ScrubInterval and ScrubBytes set how often and how fast servers check segments for
-	// corruption; see server.Config.
+	// ScrubInterval, ScrubAge and ScrubBytes set how often and how fast segments are checked for
+	// corruption; see server.Config and controller.Config.
 	ScrubInterval time.Duration
+	ScrubAge      time.Duration
 	ScrubBytes    int64
 	// MaxConsumingBytes bounds the memory of consuming segments; 0 means the
 	// server's default.

@@ -82,7 +82,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		ID: inst.Id, DataDir: controllerDir(n.cfg.DataDir),
 		HTTPListener: httpL, GRPCListener: grpcL, RaftListener: n.tls.Roles(raftL), Dial: n.dialer(),
 		AdvertiseHTTP: n.advertise(httpL), AdvertiseGRPC: n.advertise(grpcL), AdvertiseRaft: raftAddr,
-		Keys: n.keys, KeyCheck: n.cfg.Encryption.CheckEvery, TempFS: n.temp,
+		Keys: n.keys, KeyCheck: n.cfg.Encryption.CheckEvery, TempFS: n.temp, ScrubInterval: n.cfg.ScrubInterval,
 		DeepStore: deep, DeepStoreURI: deepURI, Signer: signer, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers,
 		Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword,
 		Demo: n.cfg.Demo, Version: obs.BuildVersion(),

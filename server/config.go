@@ -84,10 +84,11 @@ type Config struct {
 	// StuckAfter is how long a consumer may receive nothing from a stream that has new records
 	// before it is considered stuck; 0 means 2 min.
 	StuckAfter time.Duration
-	// ScrubInterval is the time between scrubs of local files and deep-store objects; 0 means 5
-	// min, and a negative value disables scrubbing. ScrubBytes is the read rate per second; 0 means
-	// 8 MiB.
+	// ScrubInterval is the time between checks for missing or modified local files; 0 means 5 min,
+	// and a negative value disables scrubbing. ScrubAge is the time after which an unchanged file or
+	// object is read again; 0 means 7 days. ScrubBytes is the read rate per second; 0 means 8 MiB.
 	ScrubInterval time.Duration
+	ScrubAge      time.Duration
 	ScrubBytes    int64
 	// OnRejected is called when the cluster rejects this process because another one uses a copy of
 	// its data directory. It may be nil.
@@ -126,6 +127,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.ScrubInterval == 0 {
 		c.ScrubInterval = 5 * time.Minute
+	}
+	if c.ScrubAge <= 0 {
+		c.ScrubAge = 7 * 24 * time.Hour
 	}
 	if c.ScrubBytes <= 0 {
 		c.ScrubBytes = 8 << 20

@@ -110,6 +110,7 @@ func testScrubRestores(t *testing.T) {
 	cut := func(path string) error { return os.Truncate(path, int64(len(whole)/2)) }
 	for _, place := range []struct{ name, path string }{{"file", file}, {"object", object}} {
 		for i, damage := range []func(string) error{os.Remove, flip, cut} {
+			time.Sleep(6 * time.Second) // the leader's next listing records the object's version
 			if err := damage(place.path); err != nil {
 				t.Fatal(err)
 			}
@@ -119,6 +120,44 @@ func testScrubRestores(t *testing.T) {
 			})
 			c.awaitEvents(1500)
 		}
+	}
+}
+
+// An unchanged object is read once per ScrubAge, however often the server restarts, and even if the
+// server is down at the scheduled time. That read finds corruption that no listing shows.
+func TestScrubSchedule(t *testing.T) { testutil.VirtualTime(t, testScrubSchedule) }
+
+func testScrubSchedule(t *testing.T) {
+	c := newCluster(t, 1, 1000, "")
+	c.add(0, 0, 1500)
+	c.awaitDurable(1)
+	c.scrub, c.scrubAge = 100*time.Millisecond, 10*time.Second
+	c.restart()
+	eventually(t, "the first read", func() bool { return c.deep.gets.Load() == 1 })
+	for range 3 {
+		time.Sleep(2 * time.Second)
+		c.restart()
+	}
+	time.Sleep(time.Second)
+	if gets, lists := c.deep.gets.Load(), c.deep.lists.Load(); gets != 1 || lists != 0 {
+		t.Fatalf("the server made %d GET and %d LIST requests, want 1 and 0", gets, lists)
+	}
+
+	c.srv.Close()
+	object := strings.TrimPrefix(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Uri, "file://")
+	info, err := os.Stat(object)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(os.WriteFile(object, make([]byte, info.Size()), 0o600), os.Chtimes(object, time.Time{}, info.ModTime())); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(5 * time.Second)
+	puts := c.deep.puts.Load()
+	c.start()
+	time.Sleep(2 * time.Second)
+	if n := c.deep.puts.Load() - puts; n != 1 {
+		t.Errorf("the object was uploaded %d times, want once", n)
 	}
 }
 

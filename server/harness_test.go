@@ -52,17 +52,18 @@ func TestMain(m *testing.M) {
 type cluster struct {
 	version uint32 // version of the last table definition that define created
 
-	t       testing.TB
-	dir     string
-	ctl     *controller.Controller
-	link    *link
-	stream  *servertest.Stream
-	deep    *flakyStore
-	fs      vfs.FS               // the server's file system; nil means the operating system's
-	disk    *killableDisk        // wraps fs
-	monitor *disk.Monitor        // Config.Disk; may be nil
-	open    func() ingest.Source // opens the server's source; nil uses the stream field
-	scrub   time.Duration        // Config.ScrubInterval; 0 means the default
+	t        testing.TB
+	dir      string
+	ctl      *controller.Controller
+	link     *link
+	stream   *servertest.Stream
+	deep     *flakyStore
+	fs       vfs.FS               // the server's file system; nil means the operating system's
+	disk     *killableDisk        // wraps fs
+	monitor  *disk.Monitor        // Config.Disk; may be nil
+	open     func() ingest.Source // opens the server's source; nil uses the stream field
+	scrub    time.Duration        // Config.ScrubInterval; 0 means the default
+	scrubAge time.Duration        // Config.ScrubAge; 0 means the default
 	// diskUsed is the simulated disk usage, in GiB out of 100.
 	diskUsed *atomic.Uint64
 	// mappingsUsed is the simulated number of memory mappings, out of 100.
@@ -227,10 +228,16 @@ func (l *link) DurableSegment(ctx context.Context, r *pb.DurableSegmentRequest) 
 // flakyStore is a deep store with injectable outages.
 type flakyStore struct {
 	objstore.Store
-	down      atomic.Bool // nothing can be written
-	failReads atomic.Bool // nothing can be read
-	slow      gate        // blocks reads and writes while held
-	puts      atomic.Int32
+	down        atomic.Bool // nothing can be written
+	failReads   atomic.Bool // nothing can be read
+	slow        gate        // blocks reads and writes while held
+	puts        atomic.Int32
+	gets, lists atomic.Int32
+}
+
+func (f *flakyStore) List(ctx context.Context, prefix string, each func(objstore.Info) error) error {
+	f.lists.Add(1)
+	return f.Store.List(ctx, prefix, each)
 }
 
 func (f *flakyStore) Get(ctx context.Context, key string) (io.ReadCloser, error) {
@@ -239,6 +246,7 @@ func (f *flakyStore) Get(ctx context.Context, key string) (io.ReadCloser, error)
 	if f.failReads.Load() {
 		return nil, errors.New("deep store is away")
 	}
+	f.gets.Add(1)
 	return f.Store.Get(ctx, key)
 }
 
@@ -298,7 +306,8 @@ func newController(t testing.TB, partitions int, options ...func(*cluster, *cont
 	cfg := controller.Config{ID: "Controller_test_1", HTTPListener: ls[0], GRPCListener: ls[1], RaftListener: ls[2],
 		// WholeCommits is low so that most tests of temporal history also read commits whose full
 		// records have left the cluster state.
-		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8, DeepStore: store, DeepStoreURI: uri}
+		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8, DeepStore: store, DeepStoreURI: uri,
+		ScrubInterval: 5 * time.Second}
 	for _, set := range options {
 		set(c, &cfg)
 	}
@@ -360,7 +369,7 @@ func (c *cluster) tryStart() error {
 			}
 			return c.stream, nil, nil
 		},
-		StuckAfter: c.stuckAfter, ScrubInterval: c.scrub, ScrubBytes: 1 << 30,
+		StuckAfter: c.stuckAfter, ScrubInterval: c.scrub, ScrubAge: c.scrubAge, ScrubBytes: 1 << 30,
 		DiskBytes:         func(string) (used, total uint64) { return c.diskUsed.Load() << 30, 100 << 30 },
 		Mappings:          func() (used, limit int64) { return c.mappingsUsed.Load(), 100 },
 		DiscoveryInterval: 50 * time.Millisecond, HeartbeatInterval: 50 * time.Millisecond, Secret: testSecret, Logger: quiet(),

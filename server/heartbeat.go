@@ -67,6 +67,7 @@ func (s *Server) sendHeartbeat(registered *registration) error {
 	}
 	registered.known = !res.UnknownInstance
 	s.deltas.acknowledge(res.Acknowledged)
+	s.scrubber.Suspect(res.SuspectObjects)
 	return nil
 }
 

@@ -63,6 +63,7 @@ type Server struct {
 	feeds     *feed.Service
 	consumers *consume.Service
 	sealed    *lifecycle.Service
+	scrubber  *lifecycle.Scrubber
 	fragments *executor.Service
 
 	usage     resource.Usage
@@ -135,6 +136,7 @@ func New(cfg Config) (*Server, error) {
 		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes, Mappings: cfg.Mappings,
 		ScrubInterval: cfg.ScrubInterval, ScrubBytes: cfg.ScrubBytes,
 	})
+	s.scrubber = lifecycle.NewScrubber(s.sealed, cfg.ScrubAge)
 	engine := exec.New(cfg.engine(scheduler))
 	s.temporals = visibility.NewTemporalCache(env.Log, cfg.temporalBytes(), arenaDir)
 	s.fragments = executor.New(env, s.segments, s.peers, s.writes, s.consumers, s.sealed, executor.Config{
@@ -173,7 +175,7 @@ func (s *Server) Start() error {
 	safego.Daemon(&s.env.WG, s.runHeartbeatLoop)
 	safego.Daemon(&s.env.WG, s.runJournalLoop)
 	safego.Daemon(&s.env.WG, s.runReconcileLoop)
-	safego.Daemon(&s.env.WG, s.sealed.RunScrubLoop)
+	safego.Daemon(&s.env.WG, s.scrubber.Run)
 	safego.Daemon(&s.env.WG, s.runKeyStatsLoop)
 	return nil
 }

@@ -101,8 +101,7 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 		"prefixes of the environment variables that stream configs may reference as ${env:NAME}")
 	fs.Int64Var(&f.cfg.MaxConsumingBytes, "max-consuming-bytes", 0,
 		"memory limit for all consuming segments combined; when it is exceeded, segments are sealed early (default: 1/8 of memory, at most 4 GiB)")
-	fs.DurationVar(&f.cfg.ScrubInterval, "scrub-interval", 0,
-		"interval between integrity checks of local and deep store segment files; a negative value disables them (default 5m)")
+	fs.DurationVar(&f.cfg.ScrubAge, "scrub-age", 0, "time after which the checksum of an unchanged segment file is verified again (default 168h)")
 	fs.Int64Var(&f.cfg.ScrubBytes, "scrub-bytes", 0, "maximum bytes per second that integrity checks read (default 8 MiB)")
 	fs.IntVar(&f.cfg.Workers, "query-workers", 0, "number of query worker goroutines (default: the number of CPU cores minus 1)")
 	fs.Int64Var(&f.cfg.CacheBytes, "cache-bytes", 0,
@@ -118,6 +117,12 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 
 // deepStore adds the flags for the deep store, the object store that holds the durable copy of
 // segments and of large writes. Brokers learn its location from the controllers.
+func (f *roleFlags) scrub(cmd *cobra.Command) {
+	cmd.Flags().DurationVar(&f.cfg.ScrubInterval, "scrub-interval", 0,
+		"interval between checks for missing or modified segment files, on a server's disk or by the leading controller in the deep store; "+
+			"a negative value disables a server's checks and repairs (default 5m)")
+}
+
 func (f *roleFlags) deepStore(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.cfg.DeepStore, "deep-store", "",
@@ -174,6 +179,7 @@ func (f *roleFlags) standalone(cmd *cobra.Command) {
 	f.controller(cmd)
 	f.broker(cmd)
 	f.server(cmd)
+	f.scrub(cmd)
 	f.spill(cmd)
 	f.deepStore(cmd)
 	f.minion(cmd)
@@ -205,6 +211,7 @@ func newController() *cobra.Command {
 	f.common(cmd)
 	f.dataDir(cmd)
 	f.controller(cmd)
+	f.scrub(cmd)
 	f.deepStore(cmd)
 	cmd.Flags().StringSliceVar(&f.cfg.Peers, "peers", nil, "all controllers of a new cluster, including this one, each as id=raft-address=grpc-address")
 	cmd.Flags().StringSliceVar(&f.cfg.Join, "join", nil,
@@ -241,6 +248,7 @@ func newServer() *cobra.Command {
 	f.common(cmd)
 	f.dataDir(cmd)
 	f.server(cmd)
+	f.scrub(cmd)
 	f.spill(cmd)
 	f.deepStore(cmd)
 	f.controllers(cmd)

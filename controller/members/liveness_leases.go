@@ -18,6 +18,8 @@ type Leases struct {
 	mu    sync.Mutex // guards the fields below
 	since time.Time  // when this controller began to lead
 	seen  map[string]report
+	// suspects holds, by server, what is yet to be sent in HeartbeatResponse.suspect_objects.
+	suspects map[string]map[string]uint32
 }
 
 // report is the latest heartbeat of an instance. heartbeat is nil if the instance has registered
@@ -30,7 +32,7 @@ type report struct {
 }
 
 func newLeases(lease time.Duration, now func() time.Time) *Leases {
-	return &Leases{lease: lease, now: now, seen: map[string]report{}}
+	return &Leases{lease: lease, now: now, seen: map[string]report{}, suspects: map[string]map[string]uint32{}}
 }
 
 // Reset discards all heartbeats at the start of a leader's term.
@@ -39,6 +41,7 @@ func (l *Leases) Reset() {
 	defer l.mu.Unlock()
 	l.since = l.now()
 	l.seen = map[string]report{}
+	clear(l.suspects)
 }
 
 // record stores a heartbeat. It returns the heartbeat number that the instance may use as the base
@@ -62,6 +65,41 @@ func (l *Leases) record(r *pb.HeartbeatRequest) uint64 {
 	}
 	l.seen[r.InstanceId] = latest
 	return next
+}
+
+// ReportSuspect asks the replicas of seg, in the responses to their next heartbeats, to verify its deep
+// store object. seg may be nil.
+func (l *Leases) ReportSuspect(seg *pb.Segment) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, id := range seg.GetReplicas() {
+		if l.suspects[id] == nil {
+			l.suspects[id] = map[string]uint32{}
+		}
+		l.suspects[id][seg.Name] = seg.TableId
+	}
+}
+
+// maxSuspectsPerResponse bounds the size of a heartbeat response.
+const maxSuspectsPerResponse = 1000
+
+// takeSuspects removes and returns some of the segments that ReportSuspect has queued for a server.
+func (l *Leases) takeSuspects(id string) map[string]uint32 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	queued := l.suspects[id]
+	if len(queued) <= maxSuspectsPerResponse {
+		delete(l.suspects, id)
+		return queued
+	}
+	taken := map[string]uint32{}
+	for name, table := range queued {
+		delete(queued, name)
+		if taken[name] = table; len(taken) == maxSuspectsPerResponse {
+			break
+		}
+	}
+	return taken
 }
 
 // Touch renews the lease of an instance that has registered.

@@ -140,7 +140,7 @@ func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse 
 		LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId), DeepStore: t.DeepStoreURI,
 	}
 	if known {
-		res.Acknowledged = t.Leases.record(r)
+		res.Acknowledged, res.SuspectObjects = t.Leases.record(r), t.Leases.takeSuspects(r.InstanceId)
 	}
 	return res
 }

@@ -41,6 +41,8 @@ type Archive struct {
 	TempFS    vfs.FS
 	Now       func() time.Time
 
+	ScrubInterval time.Duration
+
 	recovery     recoveryPoint
 	wipedArchive atomic.Uint64
 	wiping       atomic.Bool
@@ -78,7 +80,7 @@ func (arc *Archive) Run(ctx context.Context) {
 	defer a.wg.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	a.wg.Go(func() { (&scrubber{arc: arc}).run(ctx) })
+	a.wg.Go(func() { (&scrubber{arc: arc}).run(objstore.WithPurpose(ctx, objstore.PurposeScrub)) })
 	if arc.Signer != nil {
 		a.archived = make(chan *state.State)
 		a.wg.Go(func() { (&headSigner{arc: arc}).run(ctx, a.archived) })
@@ -100,7 +102,7 @@ func (arc *Archive) Run(ctx context.Context) {
 // scrub checks the snapshots and journals if that is due. It reports damage before the round repairs
 // it, because the repair may hang.
 func (a *archiver) scrub(ctx context.Context) error {
-	err := a.states.Scrub(ctx)
+	err := a.states.Scrub(objstore.WithPurpose(ctx, objstore.PurposeScrub))
 	a.arc.recovery.reportFault(a.arc.Log, a.states.Fault())
 	return err
 }

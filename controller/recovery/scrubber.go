@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -17,9 +19,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// fullScrubPeriod is how often the scrubber checks all objects, which takes one request per 1,000
-// of them. It checks those with unsealed rows every archive.ScrubPeriod.
-const fullScrubPeriod = 10 * time.Minute
+// fullScrubTimePerObject stretches the interval between two checks of all objects in a large cluster.
+// A check takes one LIST request per 1,000 objects, so this limits them to 1,000 requests an hour. The
+// objects with unsealed rows are checked every archive.ScrubPeriod.
+const fullScrubTimePerObject = time.Hour / 1_000_000
 
 // reference is a deep store object that a cluster state needs.
 type reference struct {
@@ -29,6 +32,8 @@ type reference struct {
 	bytes int64
 	// unsealed is the ID of the table whose unsealed rows the object holds, or 0 for other objects.
 	unsealed uint32
+	// segment is the name of the segment that the object is the file of, if a server may have it.
+	segment string
 }
 
 // fits reports whether a listed object has the size that r requires.
@@ -58,16 +63,16 @@ func references(st *state.State, deep objstore.Store, all bool) (refs []referenc
 	}
 	for seg := range st.Segments() {
 		if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
-			refs = appendURI(refs, deep, seg.Uri, seg.Bytes)
+			refs = appendURI(refs, deep, seg.Uri, seg.Bytes, seg.Name)
 		}
 	}
 	for seg := range st.DroppedSegments() {
 		if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
-			refs = appendURI(refs, deep, seg.Uri, seg.Bytes)
+			refs = appendURI(refs, deep, seg.Uri, seg.Bytes, "")
 		}
 	}
 	for b := range st.Backups() {
-		refs = appendURI(refs, deep, b.Uri, 0)
+		refs = appendURI(refs, deep, b.Uri, 0, "")
 	}
 	for _, run := range st.CommitLog().RunsFrom(0) {
 		if run.Object != "" {
@@ -83,27 +88,29 @@ func references(st *state.State, deep objstore.Store, all bool) (refs []referenc
 }
 
 // appendURI adds the object at uri to refs, unless it is outside the deep store.
-func appendURI(refs []reference, deep objstore.Store, uri string, bytes uint64) []reference {
+func appendURI(refs []reference, deep objstore.Store, uri string, bytes uint64, segment string) []reference {
 	key, err := deep.Key(uri)
 	if err != nil {
 		return refs
 	}
-	return append(refs, reference{key: key, bytes: int64(bytes)})
+	return append(refs, reference{key: key, bytes: int64(bytes), segment: segment})
 }
 
 // scrubber checks that the objects that the cluster state refers to exist and have the right size.
-// archive.Writer does the same for snapshots and journals. The content of segment files is left to
-// the servers, which also upload a damaged file again. A scrubber runs on the leader.
+// archive.Writer does the same for snapshots and journals. A scrubber runs on the leader, and is the only
+// process that lists segment files regularly. It reports the damaged and the modified ones to their
+// servers, which verify the content and upload a damaged file again.
 type scrubber struct {
 	arc      *Archive
-	lastFull time.Time
+	nextFull time.Time
+	versions map[uint64]uint64      // the version of each object in the last full pass, by key; both are hashed
 	damaged  []reference            // what the last pass found; checked in every pass until repaired
 	sealed   map[reference]bool     // the damaged objects whose table has been sealed
 	backups  map[string][]reference // the segment files of each backup, by the URI of its manifest
 }
 
 func (s *scrubber) run(ctx context.Context) {
-	for s.arc.Cluster.Sleep(ctx, archive.ScrubPeriod) {
+	for s.arc.Cluster.Sleep(ctx, min(archive.ScrubPeriod, s.arc.ScrubInterval)) {
 		if err := s.pass(ctx); err != nil && ctx.Err() == nil {
 			s.arc.Log.Warn("could not scrub the deep store", "err", err)
 		}
@@ -111,16 +118,28 @@ func (s *scrubber) run(ctx context.Context) {
 }
 
 func (s *scrubber) pass(ctx context.Context) error {
-	full := time.Since(s.lastFull) >= fullScrubPeriod
+	full := !time.Now().Before(s.nextFull)
 	if full {
 		s.readManifests(ctx)
 	}
-	faults, err := findFaults(ctx, s.arc.DeepStore, append(s.references(full), s.damaged...))
+	refs, versions, modified := append(s.references(full), s.damaged...), map[uint64]uint64{}, map[string]bool{}
+	faults, err := findFaults(ctx, s.arc.DeepStore, refs, func(listed objstore.Info) {
+		key, version := xxhash.Sum64String(listed.Key), xxhash.Sum64String(listed.Version)
+		if was, known := s.versions[key]; known && was != version {
+			modified[listed.Key] = true
+		}
+		versions[key] = version
+	})
 	if err != nil {
 		return err
 	}
 	if full {
-		s.lastFull = time.Now()
+		s.versions, s.nextFull = versions, time.Now().Add(max(s.arc.ScrubInterval, time.Duration(len(versions))*fullScrubTimePerObject))
+	}
+	for _, r := range refs {
+		if r.segment != "" && (faults[r.key] != "" || modified[r.key]) {
+			s.arc.Liveness.Leases.ReportSuspect(s.arc.Cluster.State().Segment(r.segment))
+		}
 	}
 	// The cluster deletes an object only after it has left the state, so an object is damaged only if
 	// the state still refers to it after the listing.
@@ -163,7 +182,7 @@ func (s *scrubber) readManifests(ctx context.Context) {
 				continue
 			}
 			for _, seg := range slices.Concat(m.GetSegments(), m.GetOffline().GetSegments()) {
-				files = appendURI(files, s.arc.DeepStore, seg.Uri, seg.Bytes)
+				files = appendURI(files, s.arc.DeepStore, seg.Uri, seg.Bytes, "")
 			}
 		}
 		s.backups[b.Uri] = files
@@ -220,8 +239,8 @@ func (s *scrubber) tablesWithLostRows(ctx context.Context) map[uint32]bool {
 }
 
 // findFaults returns what is wrong with each damaged object, by key. It scans each top-level
-// directory that refs point into.
-func findFaults(ctx context.Context, deep objstore.Store, refs []reference) (map[string]string, error) {
+// directory that refs point into, and calls visit for the objects that it comes across.
+func findFaults(ctx context.Context, deep objstore.Store, refs []reference, visit func(objstore.Info)) (map[string]string, error) {
 	faults, longest, prefixes := map[string]string{}, map[string]reference{}, map[string]string{}
 	for _, r := range refs {
 		if faults[r.key] = "is missing"; r.bytes > longest[r.key].bytes {
@@ -240,6 +259,7 @@ func findFaults(ctx context.Context, deep objstore.Store, refs []reference) (map
 	wanted := slices.Sorted(maps.Keys(faults))
 	for _, prefix := range prefixes {
 		err := objstore.Scan(ctx, deep, prefix, "", func(listed objstore.Info) (skipTo string) {
+			visit(listed)
 			if r := longest[listed.Key]; r.fits(listed) {
 				delete(faults, listed.Key)
 			} else {

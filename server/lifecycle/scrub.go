@@ -8,19 +8,23 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
+	"sync"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/security/crypt"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -33,191 +37,222 @@ const (
 	placeObject = "object"
 )
 
-// scrubber detects missing or corrupt local files and deep-store objects, and repairs each from the
+// scrubCursorFile persists Scrubber.cursor in the data directory.
+const scrubCursorFile = "scrub-cursor"
+
+var errMissing = errors.New("the segment file is missing")
+
+// Scrubber detects missing or corrupt local files and deep-store objects, and repairs each from the
 // other copy.
 //
-// Every pass checks the existence, size and version of all copies. It reads changed copies first,
-// and then the least recently verified ones, at a limited rate. One goroutine owns all fields.
-type scrubber struct {
-	env      *instance.Env
-	svc      *Service
-	interval time.Duration
-	rate     int64
-	seen     map[string]*copyState // earlier findings for each copy, by location (local file or deep store) and segment
+// Every pass checks the existence, size and modification time of the local files. The leader does the
+// same for the objects, so that only one process lists the deep store, and reports its findings through
+// Suspect. A copy that appears unchanged is read once per age, at a time that a hash of the segment's
+// name determines. That spreads the reads evenly and needs no record of when each copy was read.
+type Scrubber struct {
+	env *instance.Env
+	svc *Service
+	age time.Duration
+
+	mu       sync.Mutex
+	reported map[string]uint32 // table IDs by segment name, from Suspect
+	wake     chan struct{}
+
+	// The fields below are owned by Run. Times are in Unix nanoseconds.
+	cursor   int64            // the scheduled reads up to this time are done
+	modified map[string]int64 // modification time of each local file in the last pass, by segment name
+	// unresolved holds the copies to check in every pass: those that were found damaged (true), and
+	// those that could not be read (false).
+	unresolved map[copyID]bool
 }
 
-// copyState records the scrubber's findings for one copy of a segment.
-type copyState struct {
-	version string    // file modification time or object version at the last verification, or ""
-	read    time.Time // time of the last verification
-	damaged bool      // found damaged and not verified since
+// copyID identifies one copy of a segment.
+type copyID struct {
+	location, name string
+	table          uint32
 }
 
 // scrubTarget is one copy of a segment to verify: a local file or a deep-store object.
 type scrubTarget struct {
-	t            *clusterview.Table
-	seg          *pb.Segment
-	location     string
-	size         int64
-	version      string
-	missing      bool
-	metadataOnly bool // check only existence and size, without reading the contents
-	*copyState
+	t        *clusterview.Table
+	seg      *pb.Segment
+	location string
+	// unmetered omits the read from the table's usage. Each usage report is a log entry, which the leader of
+	// an otherwise idle cluster would archive with a PUT.
+	unmetered bool
 }
 
-// RunScrubLoop verifies and repairs segment copies until the server closes.
-func (s *Service) RunScrubLoop() {
-	sc := &scrubber{env: s.env, svc: s, interval: s.cfg.ScrubInterval, rate: s.cfg.ScrubBytes, seen: map[string]*copyState{}}
-	for sc.interval > 0 && retry.Sleep(s.env.Ctx, sc.interval) {
-		if st := s.env.View.State(); st.Synced {
-			sc.pass(s.env.Ctx, st)
-		}
+// scheduledRead is a copy that is to be read at a time in Unix nanoseconds.
+type scheduledRead struct {
+	copyID
+	due int64
+}
+
+// NewScrubber returns a Scrubber that reads each unchanged copy once per age.
+func NewScrubber(s *Service, age time.Duration) *Scrubber {
+	return &Scrubber{env: s.env, svc: s, age: age, reported: map[string]uint32{}, wake: make(chan struct{}, 1), unresolved: map[copyID]bool{}}
+}
+
+// Suspect schedules a check of the objects of the given segments, which map to their table IDs. It is
+// safe for concurrent use and does not block.
+func (sc *Scrubber) Suspect(segments map[string]uint32) {
+	if len(segments) == 0 {
+		return
+	}
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	maps.Copy(sc.reported, segments)
+	select {
+	case sc.wake <- struct{}{}:
+	default:
 	}
 }
 
-// pass checks copies in order of priority until its read budget is spent.
-func (sc *scrubber) pass(ctx context.Context, st *clusterview.State) {
-	copies := append(sc.files(st), sc.objects(ctx, st)...)
-	known := make(map[string]*copyState, len(copies))
-	for _, t := range copies {
-		key := t.location + " " + t.seg.Name
-		if t.copyState = sc.seen[key]; t.copyState == nil {
-			t.copyState = &copyState{}
-		}
-		known[key] = t.copyState
+// Run verifies and repairs segment copies until the server closes.
+func (sc *Scrubber) Run() {
+	if sc.svc.cfg.ScrubInterval <= 0 {
+		return
 	}
-	// Keep the state of an object whose repair is running or has failed, even if another replica
-	// checks it in this pass.
-	for key, c := range sc.seen {
-		if name, ok := strings.CutPrefix(key, placeObject+" "); ok && c.damaged && (sc.env.Tasks.Busy(name) || sc.env.Tasks.Failed(name)) {
-			known[key] = c
-		}
+	ctx, path := objstore.WithPurpose(sc.env.Ctx, objstore.PurposeScrub), filepath.Join(sc.env.DataDir, scrubCursorFile)
+	saved, _ := vfs.ReadFile(sc.env.FS, path) // without a readable cursor, the schedule starts now
+	var err error
+	if sc.cursor, err = strconv.ParseInt(string(saved), 10, 64); err != nil {
+		sc.cursor = time.Now().UnixNano()
 	}
-	sc.seen = known
-	slices.SortStableFunc(copies, func(x, y *scrubTarget) int {
-		return cmp.Or(-cmp.Compare(x.urgency(), y.urgency()), x.read.Compare(y.read))
-	})
-	budget := int64(sc.interval.Seconds() * float64(sc.rate))
-	for _, t := range copies {
-		if budget <= 0 && t.urgency() == 0 || ctx.Err() != nil {
+	tick := time.NewTicker(sc.svc.cfg.ScrubInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
 			return
+		case <-sc.wake:
+			sc.checkReported(ctx)
+		case <-tick.C:
+			if st := sc.env.View.State(); st.Synced && sc.pass(ctx, st) {
+				if err := vfs.WriteFile(sc.env.FS, path, strconv.AppendInt(nil, sc.cursor, 10)); err != nil {
+					sc.env.Log.Warn("could not save the progress of the scrubber", "err", err)
+				}
+			}
 		}
-		if t.metadataError() == nil && !t.metadataOnly {
-			budget -= t.size
+	}
+}
+
+// checkReported checks the objects that were passed to Suspect. The leader repeats its report until an
+// object is repaired, but a failed repair is retried only once per pass.
+func (sc *Scrubber) checkReported(ctx context.Context) {
+	sc.mu.Lock()
+	reported := sc.reported
+	sc.reported = map[string]uint32{}
+	sc.mu.Unlock()
+	for name, table := range reported {
+		id := copyID{placeObject, name, table}
+		if _, known := sc.unresolved[id]; !known {
+			sc.check(ctx, id)
 		}
-		sc.check(ctx, t)
 	}
 }
 
-// metadataError returns the damage that is evident without reading the copy.
-func (t *scrubTarget) metadataError() error {
-	switch {
-	case t.missing:
-		return errors.New("the segment file is missing")
-	case uint64(t.size) != t.seg.Bytes:
-		return fmt.Errorf("the segment file has %d bytes, expected %d", t.size, t.seg.Bytes)
+// pass checks the changed and unresolved copies, and then reads those that are due, for about one
+// interval. It reports whether any were due.
+func (sc *Scrubber) pass(ctx context.Context, st *clusterview.State) bool {
+	// An idle server makes no other request that would update its health.
+	sc.env.RecordDeepStoreResult(ctx, blockstore.CheckMarked(ctx, sc.env.DeepStore, st.ClusterID))
+	now := time.Now()
+	urgent, due := sc.survey(st, now.UnixNano())
+	maps.Copy(urgent, sc.unresolved)
+	for id := range urgent {
+		sc.check(ctx, id)
 	}
-	return nil
+	slices.SortFunc(due, func(x, y scheduledRead) int { return cmp.Compare(x.due, y.due) })
+	for i, t := range due {
+		sc.check(ctx, t.copyID)
+		if ctx.Err() != nil {
+			return true
+		}
+		if i+1 < len(due) && due[i+1].due > t.due {
+			if sc.cursor = t.due; time.Since(now) >= sc.svc.cfg.ScrubInterval {
+				return true
+			}
+		}
+	}
+	sc.cursor = now.UnixNano()
+	return len(due) > 0
 }
 
-// urgency is above 0 for copies that are damaged or changed since they were read.
-func (t *scrubTarget) urgency() int {
-	if t.metadataError() != nil || t.copyState.version != "" && t.copyState.version != t.version {
-		return 1
-	}
-	return 0
-}
-
-// files lists the local segment files to scrub.
-func (sc *scrubber) files(st *clusterview.State) (out []*scrubTarget) {
+// survey returns the local files that have changed or disappeared since the last pass, and the copies
+// whose scheduled read is due.
+func (sc *Scrubber) survey(st *clusterview.State, now int64) (changed map[copyID]bool, due []scheduledRead) {
+	changed = map[copyID]bool{}
+	modified, age := make(map[string]int64, len(sc.modified)), int64(sc.age)
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			h := sc.svc.segments.Get(seg.Name)
-			if seg.Status < pb.SegmentStatus_SEGMENT_COMMITTED || h == nil || !h.HasFile() || seg.Bytes == 0 {
+			offset := int64(xxhash.Sum64String(seg.Name) % uint64(age))
+			round := (sc.cursor-offset)/age + 1
+			at := round*age + offset
+			// Replicas take turns, so that one with an intact file eventually checks each object.
+			if n := int64(len(seg.Replicas)); at <= now && n > 0 && seg.Replicas[round%n] == sc.env.Instance.Id && !sc.svc.skipsChecksum(t, seg) {
+				due = append(due, scheduledRead{copyID{placeObject, seg.Name, seg.TableId}, at})
+			}
+			if !sc.hasCopy(placeFile, seg) {
 				continue
+			}
+			file := copyID{placeFile, seg.Name, seg.TableId}
+			if at <= now {
+				due = append(due, scheduledRead{file, at})
 			}
 			info, err := sc.env.FS.Stat(sc.env.SegmentPath(seg.TableId, seg.Name))
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				continue // this error does not prove that the file is damaged
+			modified[seg.Name] = info.ModTime.UnixNano()
+			if was, known := sc.modified[seg.Name]; err != nil || uint64(info.Size) != seg.Bytes || known && was != modified[seg.Name] {
+				changed[file] = true
 			}
-			out = append(out, &scrubTarget{t: t, seg: seg, location: placeFile, size: info.Size, missing: err != nil,
-				version: strconv.FormatInt(info.ModTime.UnixNano(), 36)})
 		}
 	}
-	return out
+	sc.modified = modified
+	return changed, due
 }
 
-// objects lists the deep-store objects for this server to check. Replicas take turns, so that one
-// with an intact file eventually checks each object.
-func (sc *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*scrubTarget) {
-	turn := int(time.Now().UnixNano() / int64(sc.interval))
-	wanted := map[string]*scrubTarget{}
-	for _, t := range st.Tables {
-		for _, seg := range t.Segments {
-			if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || len(seg.Replicas) == 0 || seg.Replicas[turn%len(seg.Replicas)] != sc.env.Instance.Id {
-				continue
-			}
-			if key, err := sc.env.DeepStore.Key(seg.Uri); err == nil && seg.Bytes > 0 {
-				wanted[key] = &scrubTarget{t: t, seg: seg, location: placeObject, missing: true, metadataOnly: sc.svc.skipsChecksum(t, seg)}
-			}
-		}
+// hasCopy reports whether seg, which may be nil, should have a copy at a location that this server
+// looks after.
+func (sc *Scrubber) hasCopy(location string, seg *pb.Segment) bool {
+	switch {
+	case seg.GetBytes() == 0 || !sc.env.Assigned(seg):
+		return false
+	case location == placeObject:
+		return seg.Status == pb.SegmentStatus_SEGMENT_DURABLE
 	}
-	if len(wanted) == 0 {
-		return nil
-	}
-	note := func(o objstore.Info) error {
-		if t := wanted[o.Key]; t != nil {
-			t.missing, t.size, t.version = false, o.Bytes, o.Version
-			if sc.svc.cfg.Keys != nil && o.Bytes == crypt.StoredBytes(int64(t.seg.Bytes)) { // listings can report the encrypted size
-				t.size = int64(t.seg.Bytes)
-			}
-		}
-		return nil
-	}
-	err := errors.Join(sc.env.DeepStore.List(ctx, "segments/", note), sc.env.DeepStore.List(ctx, "loads/", note))
-	sc.env.RecordDeepStoreResult(ctx, err)
-	if err != nil {
-		return nil
-	}
-	for _, t := range wanted {
-		out = append(out, t)
-	}
-	return out
+	h := sc.svc.segments.Get(seg.Name)
+	return seg.Status >= pb.SegmentStatus_SEGMENT_COMMITTED && h != nil && h.HasFile()
 }
 
 // check verifies a copy, and starts a repair if the copy is damaged.
-func (sc *scrubber) check(ctx context.Context, t *scrubTarget) {
-	damage := t.metadataError()
-	if damage == nil {
-		var err error
-		if !t.metadataOnly {
-			err = sc.svc.readCopy(ctx, t, sc.rate)
-		}
+func (sc *Scrubber) check(ctx context.Context, id copyID) {
+	s, st := sc.svc, sc.env.View.State()
+	t := &scrubTarget{t: st.Tables[id.table], seg: st.Segment(id.table, id.name), location: id.location, unmetered: true}
+	if ctx.Err() != nil || !sc.hasCopy(id.location, t.seg) {
+		delete(sc.unresolved, id)
+		return
+	}
+	damage, wasDamaged := sc.verify(ctx, t), sc.unresolved[id]
+	if errors.Is(damage, fs.ErrNotExist) || errors.Is(damage, objstore.ErrNotFound) {
+		damage = errMissing
+	} else if !errors.Is(damage, segment.ErrCorrupt) {
 		switch {
-		case err == nil:
-			t.copyState.version, t.copyState.read = t.version, time.Now()
-			// The copy is intact again. Clear the damaged flag, unless the segment's task is still
-			// running or has failed.
-			if t.copyState.damaged {
-				sc.env.Tasks.ClearStep(t.seg.Name, metrics.StepScrub)
-				t.copyState.damaged = sc.env.Tasks.Busy(t.seg.Name) || sc.env.Tasks.Failed(t.seg.Name)
-			}
-			return
-		case !errors.Is(err, segment.ErrCorrupt):
-			return // transient error; the next pass retries
+		case objstore.IsTransient(damage), wasDamaged && (damage != nil || s.env.Tasks.Busy(id.name)):
+			sc.unresolved[id] = wasDamaged
+		case wasDamaged:
+			s.env.Tasks.ClearStep(id.name, metrics.StepScrub)
+			fallthrough
+		default:
+			delete(sc.unresolved, id)
 		}
-		damage = err
+		return
 	}
-	s := sc.svc
-	if now := s.env.View.State().Segment(t.seg.TableId, t.seg.Name); now == nil || !s.env.Assigned(now) || ctx.Err() != nil {
-		return // deleted or moved meanwhile
-	}
-	if h := s.segments.Get(t.seg.Name); t.location == placeFile && h != nil && h.RemoteForm() != nil {
-		return // moved to a remote tier meanwhile
+	if now := s.env.View.State().Segment(id.table, id.name); !sc.hasCopy(id.location, now) || now.Crc != t.seg.Crc {
+		return // deleted, moved or replaced meanwhile
 	}
 	s.env.Metrics.ScrubDamaged.WithLabelValues(t.location).Inc()
 	s.env.Log.Error("segment copy is damaged; restoring it from another copy", "segment", t.seg.Name, "copy", t.location, "err", damage)
-	t.copyState.version, t.copyState.damaged = "", true
+	sc.unresolved[id] = true
 	s.env.StartTask(t.seg.Name, func(ctx context.Context) error {
 		var err error
 		if t.location == placeFile {
@@ -232,6 +267,22 @@ func (sc *scrubber) check(ctx context.Context, t *scrubTarget) {
 		s.env.Log.Info("damaged segment copy restored", "segment", t.seg.Name, "copy", t.location)
 		return nil
 	})
+}
+
+// verify compares the checksum of a copy, or only the size of an object that is not to be read.
+func (sc *Scrubber) verify(ctx context.Context, t *scrubTarget) error {
+	if t.location == placeFile || !sc.svc.skipsChecksum(t.t, t.seg) {
+		return sc.svc.readCopy(ctx, t, sc.svc.cfg.ScrubBytes)
+	}
+	key, err := sc.env.DeepStore.Key(t.seg.Uri)
+	if err != nil {
+		return err
+	}
+	info, err := sc.env.DeepStore.Head(ctx, key)
+	if err == nil && uint64(info.Bytes) != t.seg.Bytes {
+		return segment.Corruptf("the segment file has %d bytes, expected %d", info.Bytes, t.seg.Bytes)
+	}
+	return err
 }
 
 // readCopy reads a copy at a bounded rate and compares its checksum.
@@ -259,16 +310,24 @@ func (s *Service) openCopy(ctx context.Context, t *scrubTarget) (io.ReadCloser, 
 		if err != nil {
 			return nil, err
 		}
+		if t.unmetered {
+			return s.env.DeepStore.Get(ctx, key)
+		}
 		return s.getObject(ctx, t.seg, key)
 	}
 	f, err := s.env.FS.Open(s.env.SegmentPath(t.seg.TableId, t.seg.Name))
 	if err != nil {
 		return nil, err
 	}
+	size, err := f.Size()
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
 	return struct {
 		io.Reader
 		io.Closer
-	}{io.NewSectionReader(f, 0, t.size), f}, nil
+	}{io.NewSectionReader(f, 0, size), f}, nil
 }
 
 // throttledReader reads at most rate bytes per second.
@@ -320,7 +379,7 @@ func (s *Service) RepairObject(ctx context.Context, seg *pb.Segment) error {
 // repairFile restores the local file. A deleted file stays in service and is rewritten from its
 // mapping or downloaded. A corrupt file is quarantined and reloaded.
 func (s *Service) repairFile(ctx context.Context, t *scrubTarget, cause error) error {
-	if !t.missing {
+	if !errors.Is(cause, errMissing) {
 		s.quarantine(t.seg.Name, cause)
 		return s.load(ctx, t.t, t.seg)
 	}

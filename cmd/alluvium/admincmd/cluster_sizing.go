@@ -44,20 +44,32 @@ const (
 	memoryPerCore = 4     // GB of server memory per CPU core
 )
 
+// Properties of the cluster that determine its segments and its S3 requests.
+const (
+	segmentRows, segmentBytes = 5_000_000, 200 << 20 // a segment is sealed at the first of these limits
+	partBytes                 = 16 << 20             // of a multipart upload
+	keyBytes                  = 20                   // in the primary-key index of an upsert table
+	day, month                = 24 * 3600, 30 * day  // in seconds
+)
+
+// Prices of S3 Standard in us-east-1, in dollars. A LIST costs as much as a PUT, and a HEAD as much as a GET.
+const pricePerGB, pricePerMillionPuts, pricePerMillionGets = 0.023, 5, 0.4
+
 // workload holds the flags of alluvium size.
 type workload struct {
 	rows, recordBytes, storedBytes float64
 	retention                      string
 	queries, queryMs               float64
 	kind, covers                   string
-	replicas                       int
+	replicas, partitions           int
+	keys, writes                   float64
 	cores, diskGB, busy            float64
 }
 
 func newSize() *cobra.Command {
 	w := &workload{}
 	cmd := &cobra.Command{
-		Use: "size", Short: "Estimate the servers, brokers and disks that a workload needs", Args: cobra.NoArgs,
+		Use: "size", Short: "Estimate the servers, brokers and disks that a workload needs, and its S3 bill", Args: cobra.NoArgs,
 		Long: `Estimate the size of a cluster from benchmark results, and show the calculation.
 
 Your data and queries will differ from the benchmarks. Once a small cluster runs your workload,
@@ -75,6 +87,9 @@ take the values for --stored-bytes and --query-ms from system.usage.`,
 	f.StringVar(&w.covers, "query-covers", "1h", "time range that a typical query scans")
 	f.Float64Var(&w.queryMs, "query-ms", 0, "CPU time per query in milliseconds; overrides --query-kind and --query-covers")
 	f.IntVar(&w.replicas, "replicas", 2, "number of replicas of each segment")
+	f.IntVar(&w.partitions, "partitions", 1, "number of stream partitions and buckets of all tables")
+	f.Float64Var(&w.keys, "keys", 0, "number of distinct primary keys in upsert and dedup tables")
+	f.Float64Var(&w.writes, "writes-per-second", 0, "rate of commits by SQL, HTTP ingestion and transactional streams")
 	f.Float64Var(&w.cores, "server-cores", 8, "CPU cores per server")
 	f.Float64Var(&w.diskGB, "server-disk-gb", 1000, "disk size per server in GB")
 	f.Float64Var(&w.busy, "busy", 0.7, "target CPU utilization, from 0 to 1")
@@ -107,8 +122,9 @@ func (w *workload) check() error {
 		}
 	}
 	must(positive(w.rows), "--rows-per-second is required and must be greater than 0")
-	must(positive(w.recordBytes) && positive(w.cores) && positive(w.diskGB) && w.replicas > 0,
-		"--record-bytes, --server-cores, --server-disk-gb and --replicas must be greater than 0")
+	must(positive(w.recordBytes) && positive(w.cores) && positive(w.diskGB) && w.replicas > 0 && w.partitions > 0,
+		"--record-bytes, --server-cores, --server-disk-gb, --partitions and --replicas must be greater than 0")
+	must(positive(1+w.keys+w.writes) && min(w.keys, w.writes) >= 0, "--keys and --writes-per-second must be finite and not negative")
 	must(positive(1+w.storedBytes+w.queries+w.queryMs) && min(w.storedBytes, w.queries, w.queryMs) >= 0,
 		"--stored-bytes, --queries-per-second and --query-ms must be finite and not negative")
 	must(w.busy > 0 && w.busy <= 1, "--busy must be greater than 0 and at most 1")
@@ -156,6 +172,9 @@ func (w *workload) size(out io.Writer) error {
 	cores := w.totalCores(ws, min(covers, retention))
 	fmt.Fprintln(ws, "Storage")
 	deep, disks := w.storage(ws, retention)
+	rows := w.rows * retention
+	segments := ws.step("segments", math.Ceil(max(rows/segmentRows, deep*1e9/segmentBytes, float64(w.partitions)*retention/day)), "",
+		"one per %s rows or %s MiB, and at least one per partition and day", segmentRows, segmentBytes>>20)
 	fmt.Fprintln(ws, "Machines")
 	byCores := ws.step("servers for CPU", math.Ceil(cores/w.cores), "", "%s cores / %s each, rounded up", cores, w.cores)
 	byDisks := ws.step("servers for storage", math.Ceil(disks/w.diskGB), "", "%s GB / %s GB each, rounded up", disks, w.diskGB)
@@ -163,6 +182,11 @@ func (w *workload) size(out io.Writer) error {
 	brokerCores := ws.step("cores per broker", max(math.Ceil(w.queries*brokerQueryMs/1000/w.busy), 2),
 		"", "%s queries/s × %s ms / %s utilization, at least 2; either broker can carry the full load",
 		w.queries, brokerQueryMs, w.busy)
+	if w.keys > 0 {
+		ws.step("key memory per server", w.keys*keyBytes*copies/servers/1e9, "GB", "%s keys × %s B × %s / %s servers", w.keys, keyBytes, copies, servers)
+	}
+	fmt.Fprintln(ws, "S3 per month")
+	w.bill(ws, deep, retention, segments, servers)
 	fmt.Fprintf(ws,
 		"\n%s servers with %s cores, %s GB of memory and %s GB of disk; 2 brokers with %s cores; 3 controllers with 2 cores; %s GB in the deep store.\n",
 		rounded(servers), rounded(w.cores), rounded(w.cores*memoryPerCore), rounded(w.diskGB), rounded(brokerCores), rounded(deep))
@@ -208,4 +232,21 @@ func (w *workload) storage(ws worksheet, retention float64) (deep, disks float64
 	deep = ws.step("deep store", w.rows*retention*row/1e9, "GB", "%s rows/s × %s s × %s B", w.rows, retention, row)
 	return deep, ws.step("disks", deep*copies/diskFill,
 		"GB", "%s GB × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s utilization", deep, copies, diskFill)
+}
+
+// bill prints the monthly cost of a deep store of that many GB. docs/operations/deep-store.md lists the
+// requests.
+func (w *workload) bill(ws worksheet, deep, retention, segments, servers float64) {
+	cost := func(name string, puts, gets float64) float64 {
+		return ws.step(name, (puts*pricePerMillionPuts+gets*pricePerMillionGets)/1e6, "USD", "%s PUT or LIST × %s + %s GET × %s per million",
+			math.Ceil(puts), pricePerMillionPuts, math.Ceil(gets), pricePerMillionGets)
+	}
+	storage := ws.step("storage", deep*pricePerGB, "USD", "%s GB × %s", deep, pricePerGB)
+	// Each partition seals at least four segments a day, and each seal is archived with about two journals.
+	seals := max(segments/retention, 4*float64(w.partitions)/day)
+	puts := 3*seals + deep*1e9/retention/partBytes + w.writes + min(w.writes, 0.5)
+	ingestion := cost("ingestion", month*puts, month*w.writes*float64(w.replicas))
+	lists := 2.0/15 + 2.0/120 + min(math.Ceil(segments/1000)/300, 1000.0/3600)
+	housekeeping := cost("housekeeping", month*lists, month*(segments/(7*day)+servers/300))
+	ws.step("total", storage+ingestion+housekeeping, "USD", "%s + %s + %s", storage, ingestion, housekeeping)
 }

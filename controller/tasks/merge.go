@@ -16,9 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Streams and SQL writes keep producing small segments, each of which adds query overhead, so
-// adjacent segments of a partition are merged automatically. A merge must at least double its
-// largest input, which keeps write amplification logarithmic. Levels in a MergeRollupTask config
+// Streams, SQL writes and small file loads keep producing small segments, each of which adds query
+// overhead, so adjacent segments of a partition are merged automatically. A merge must at least double
+// its largest input, which keeps write amplification logarithmic. Levels in a MergeRollupTask config
 // replace this policy. In both cases, a segment with many deleted rows is rewritten on its own.
 
 func init() {
@@ -45,6 +45,9 @@ const (
 	mergeRows      = 5_000_000
 	mergeBytes     = 512 << 20
 	maxMergeInputs = 100
+	// smallLoadRows is the size below which a file load is merged. A larger load keeps the segment size
+	// that the user chose.
+	smallLoadRows = 500_000
 	// maxDeletedShare is the share of deleted rows from which a segment is rewritten without them.
 	// A rewrite then copies at most two live rows for each row that it removes.
 	maxDeletedShare = 1.0 / 3
@@ -68,11 +71,11 @@ func planMerge(s *Scope) ([]Subtask, error) {
 	}
 	if len(levels) == 0 {
 		for run := range m.runs() {
-			// Batch-loaded segments are not merged automatically, so that they keep the size that
-			// the user chose.
 			if m.inPlace(run[0]) {
-				m.planAutomaticMerges(run)
+				m.planAutomaticMerges(run, mergeSettings{})
 				m.aggregate(run)
+			} else {
+				m.mergeSmallLoads(run)
 			}
 		}
 	}
@@ -228,7 +231,7 @@ func (m *merger) inPlace(seg *pb.Segment) bool {
 }
 
 // planAutomaticMerges adds a merge subtask for each window of adjacent segments in run that is worth merging.
-func (m *merger) planAutomaticMerges(run []*pb.Segment) {
+func (m *merger) planAutomaticMerges(run []*pb.Segment, how mergeSettings) {
 	span := mergeSpan
 	if r := m.s.Def.Config.Retention; r > 0 {
 		span = min(span, r/10)
@@ -255,10 +258,49 @@ func (m *merger) planAutomaticMerges(run []*pb.Segment) {
 			continue
 		}
 		if to-from >= minMergeInputs || w.exceedsSpan && to-from > 1 {
-			m.add(run[from:to], mergeSettings{})
+			m.add(run[from:to], how)
 		}
 		from = to
 	}
+}
+
+// loadsLevel is the merge level recorded for a segment that was merged from small file loads.
+const loadsLevel = "loads"
+
+// mergeSmallLoads plans the merges of a run of batch-loaded segments. It combines only segments that cover
+// the same UTC days, because a load can replace a time range only if no segment straddles its ends.
+func (m *merger) mergeSmallLoads(run []*pb.Segment) {
+	def := m.s.Def
+	if len(def.Config.Indexing.Partition) > 0 || def.Config.Ingestion.RollsUp() || def.Model().Versioned() {
+		return // a merge would mix the partitions, or change the rows
+	}
+	byDays := map[[2]int64][]*pb.Segment{}
+	for _, seg := range run {
+		if seg.MergeLevel != loadsLevel && !m.isFromSmallLoad(seg) {
+			continue
+		}
+		oldest, newest, ok := clusterstate.SegmentTimes(def, seg)
+		if !ok {
+			oldest, newest = seg.EndedMicros, seg.EndedMicros
+		}
+		day := func(micros int64) int64 { return time.UnixMicro(micros).Truncate(24 * time.Hour).Unix() }
+		days := [2]int64{day(oldest), day(newest)}
+		byDays[days] = append(byDays[days], seg)
+	}
+	for _, days := range slices.SortedFunc(maps.Keys(byDays), func(a, b [2]int64) int { return slices.Compare(a[:], b[:]) }) {
+		// The largest come first, so that a segment that is too large to merge does not separate the others.
+		slices.SortStableFunc(byDays[days], func(a, b *pb.Segment) int { return cmp.Compare(b.Rows, a.Rows) })
+		m.planAutomaticMerges(byDays[days], mergeSettings{Level: loadsLevel})
+	}
+}
+
+// isFromSmallLoad reports whether a small load has appended seg from input files. That excludes uploaded
+// segments, which clients replace by name.
+func (m *merger) isFromSmallLoad(seg *pb.Segment) bool {
+	// The state forgets a load that has no file fingerprints, but its ID is in the names that it generated.
+	l := m.s.State.Load(seg.Load)
+	return (l == nil || l.Mode == pb.LoadMode_LOAD_APPEND && l.Rows < smallLoadRows) &&
+		(len(l.GetFiles()) > 0 || strings.Contains(seg.Name, fmt.Sprintf("_load_%d_", seg.Load)))
 }
 
 // window accumulates adjacent segments up to the merge limits.

@@ -75,7 +75,7 @@ func testMovedStoreKeepsLoads(t *testing.T) {
 	}
 }
 
-func newLoader(t *testing.T) *loader {
+func newLoader(t *testing.T, options ...func(*Config)) *loader {
 	l := &loader{t: t, dir: t.TempDir()}
 	l.now.Store(time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC).UnixMicro())
 	var err error
@@ -86,6 +86,9 @@ func newLoader(t *testing.T) *loader {
 	l.testNode = startSingleNode(t, func(c *Config) {
 		c.DeepStore, c.DataDir = l.store, t.TempDir()
 		c.Now = func() time.Time { return time.UnixMicro(l.now.Load()) }
+		for _, set := range options {
+			set(c)
+		}
 	})
 	if _, err := l.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
 		t.Fatal(err)

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -27,12 +29,17 @@ type LoadClient struct {
 	Addresses    []string
 	RetryTimeout time.Duration
 	OnRetry      func(error) // called before each retry; must not be nil
+	// MinDirectBytes is the size from which Stage tries to upload a file directly to S3.
+	MinDirectBytes int64
+
+	indirect bool // a direct upload was not possible, so later files go through the controller
 }
 
 // NewLoadClient returns a client with the credentials of c. c.Address may list several controllers,
 // separated by commas.
 func NewLoadClient(c *Client) (*LoadClient, error) {
 	l := &LoadClient{client: Client{User: c.User, Password: c.Password}, RetryTimeout: initialRetryTimeout, OnRetry: func(error) {}}
+	l.MinDirectBytes = 1 << 20 // for a smaller file, the additional requests cost more than they save
 	l.client.SetCredentials(c.Credentials)
 	for _, base := range strings.Split(c.Address, ",") {
 		u, err := url.Parse(NodeURL(base, c.Credentials))
@@ -137,10 +144,61 @@ func loadPath(table string, id uint64) string {
 	return fmt.Sprintf("%s/loads/%d", TablePath(table), id)
 }
 
-// Stage uploads the segment file at path to an open load.
+// Stage uploads the segment file at path to an open load: directly to the deep store if that is possible,
+// and otherwise through the controller.
 func (l *LoadClient) Stage(ctx context.Context, table string, id uint64, name, path string, crc uint32) error {
-	to := fmt.Sprintf("%s/segments/%s?crc=%08x", loadPath(table, id), url.PathEscape(name), crc)
-	return l.retry(ctx, func() error { return l.put(ctx, l.Addresses[0]+to, path) })
+	to, query := loadPath(table, id)+"/segments/"+url.PathEscape(name), fmt.Sprintf("?crc=%08x", crc)
+	if info, err := os.Stat(path); err == nil && !l.indirect && info.Size() >= l.MinDirectBytes {
+		var signed PresignedUpload
+		if err := l.Call(ctx, "POST", fmt.Sprintf("%s/presign%s&bytes=%d", to, query, info.Size()), nil, &signed); err != nil {
+			return err
+		}
+		if signed.URL != "" && signed.send(ctx, path, info.Size()) == nil {
+			if err := l.Call(ctx, "POST", to+query, nil, nil); !HasStatus(err, http.StatusNotFound) {
+				return err
+			}
+		}
+		l.indirect = true
+	}
+	return l.retry(ctx, func() error { return l.put(ctx, l.Addresses[0]+to+query, path) })
+}
+
+// PresignedUpload is a PUT request that uploads one segment file to S3. URL is empty if the file must be
+// sent to the controller.
+type PresignedUpload struct {
+	URL    string              `json:"url,omitempty"`
+	Header map[string][]string `json:"header,omitempty"`
+}
+
+// s3ConnectTimeout is short, because a firewall may drop the packets and the controller is an alternative.
+const s3ConnectTimeout = 3 * time.Second
+
+// send uploads the file at path. It does not use the client's credentials or certificates, which are for
+// the cluster.
+func (u *PresignedUpload) send(ctx context.Context, path string, size int64) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, u.URL, f)
+	if err != nil {
+		return err
+	}
+	req.ContentLength = size
+	maps.Copy(req.Header, u.Header)
+	res, err := (&http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: s3ConnectTimeout}).DialContext,
+		TLSHandshakeTimeout: s3ConnectTimeout, ResponseHeaderTimeout: time.Minute, DisableKeepAlives: true,
+	}).RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode >= 300 && res.StatusCode != http.StatusPreconditionFailed { // 412: an earlier run has uploaded it
+		return NewError(res.StatusCode, nil)
+	}
+	return nil
 }
 
 func (l *LoadClient) put(ctx context.Context, url, path string) error {

@@ -36,6 +36,10 @@ const (
 // KeyPrefix returns the deep store prefix of a load's files.
 func KeyPrefix(table string, load uint64) string { return fmt.Sprintf("loads/%s/%d/", table, load) }
 
+func objectKey(tab *pb.Table, l *pb.Load, name string, crc uint32) string {
+	return fmt.Sprintf("%s%s-%08x.seg", KeyPrefix(tab.Name, l.Id), name, crc)
+}
+
 // Stage adds a segment file to an open load. It spools and validates the file, uploads it under a
 // content-derived key, and records it in the log. wantCRC, if not nil, is the expected CRC32C.
 func (mgr *Manager) Stage(ctx context.Context, tab *pb.Table, l *pb.Load, name string, wantCRC *uint32, body io.Reader) (*pb.Segment, error) {
@@ -77,14 +81,11 @@ func (mgr *Manager) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, na
 	if err != nil {
 		return nil, err
 	}
-	seg, err := f.describe(tab, name, mgr.partitionsOf(def, name, f))
-	if err == nil {
-		err = mgr.Boundaries.ExtendImportedRange(tab, seg)
-	}
+	seg, err := mgr.describe(tab, name, f.file, f.Size, f.CRC, mgr.partitionsOf(def, name, f))
 	if err != nil {
 		return nil, err
 	}
-	key := fmt.Sprintf("%s%s-%08x.seg", KeyPrefix(tab.Name, l.Id), name, f.CRC)
+	key := objectKey(tab, l, name, f.CRC)
 	seg.Uri = mgr.DeepStore.URI(key)
 	if old := mgr.Cluster.State().Segment(name); old != nil && old.Load == l.Id && old.Uri == seg.Uri {
 		return old, nil // a retry: the same file is already staged
@@ -188,8 +189,11 @@ func (u *Upload) drop() {
 }
 
 // describe validates the footer against the table and returns the segment's metadata.
-func (u *Upload) describe(tab *pb.Table, name string, partitions map[uint32]*segment.Partitions) (*pb.Segment, error) {
-	f, err := readFooter(u.file, u.Size)
+func (mgr *Manager) describe(tab *pb.Table, name string, file io.ReaderAt, size int64, crc uint32, parts map[uint32]*segment.Partitions) (*pb.Segment, error) {
+	f, err := readFooter(file, size)
+	if unreadable, ok := errors.AsType[*api.Error](err); ok {
+		return nil, unreadable
+	}
 	if err != nil {
 		return nil, apierr.Invalid("segment %s: %v", name, err)
 	}
@@ -197,11 +201,12 @@ func (u *Upload) describe(tab *pb.Table, name string, partitions map[uint32]*seg
 		return nil, err
 	}
 	m := f.Meta
-	return &pb.Segment{
+	seg := &pb.Segment{
 		Name: name, Rows: uint64(m.NumDocs), Records: m.Records, Rejected: m.Rejected, SchemaVersion: m.SchemaVersion,
-		Crc: u.CRC, Bytes: uint64(u.Size), RowSum: m.RowSum, HasTime: m.HasTime, MinTime: m.MinTime, MaxTime: m.MaxTime,
-		ColumnStats: segment.EncodeStats(m, partitions),
-	}, nil
+		Crc: crc, Bytes: uint64(size), RowSum: m.RowSum, HasTime: m.HasTime, MinTime: m.MinTime, MaxTime: m.MaxTime,
+		ColumnStats: segment.EncodeStats(m, parts),
+	}
+	return seg, mgr.Boundaries.ExtendImportedRange(tab, seg)
 }
 
 // maxFooterBytes guards against a corrupt footer length.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -310,6 +311,11 @@ func (ds *dirStore) Delete(_ context.Context, key string) error {
 }
 
 func (ds *dirStore) base() string { return "file://" + filepath.ToSlash(ds.root) }
+
+// PresignPut implements Store.
+func (ds *dirStore) PresignPut(context.Context, string, int64, uint32, ...PutOption) (string, http.Header, error) {
+	return "", nil, errors.ErrUnsupported
+}
 
 // ClusterKey implements Store.
 func (ds *dirStore) ClusterKey() string { return "" }

@@ -42,7 +42,7 @@ type Hooks struct {
 // WithHooks returns a store that passes operations on to inner and calls hooks.
 func WithHooks(inner Store, hooks Hooks) Store { return &hooked{inner, hooks} }
 
-// hooked is a Store with hooks. URI, Key, ClusterKey and Close bypass them.
+// hooked is a Store with hooks. PresignPut, URI, Key, ClusterKey and Close bypass them.
 type hooked struct {
 	Store
 	hooks Hooks

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"path/filepath"
 	"regexp"
@@ -65,6 +66,10 @@ type Store interface {
 	Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error
 	// PutIfAbsent is like Put but fails with ErrExists if the key already exists.
 	PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error
+	// PresignPut returns a request with which a client without credentials can create this one object,
+	// whose content has the given CRC32C. It fails with errors.ErrUnsupported if the store is not in S3
+	// or uses client-side encryption.
+	PresignPut(ctx context.Context, key string, size int64, crc uint32, opts ...PutOption) (url string, header http.Header, err error)
 	// Rewrite changes an object's class or encryption by server-side copy, preserving unspecified
 	// attributes. A no-op costs one Head. The object stays readable, but its Version may change.
 	Rewrite(ctx context.Context, key string, opts ...PutOption) error

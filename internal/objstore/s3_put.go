@@ -2,14 +2,18 @@ package objstore
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sync/errgroup"
@@ -88,6 +92,35 @@ func (s *s3Store) put(ctx context.Context, t *target, r io.ReadSeeker, opts []Pu
 		})
 	})
 	return err
+}
+
+// presignedLifetime is how long a client has to start a presigned request.
+const presignedLifetime = 5 * time.Minute
+
+// PresignPut implements Store. The signature covers If-None-Match, so that the client cannot replace the
+// object after it has been validated.
+func (s *s3Store) PresignPut(ctx context.Context, key string, size int64, crc uint32, opts ...PutOption) (_ string, _ http.Header, err error) {
+	t := &target{}
+	if t.name, err = s.full(key); err != nil {
+		return "", nil, err
+	}
+	if t.Storage, err = s.storage.with(opts); err != nil {
+		return "", nil, err
+	}
+	req, err := s3.NewPresignClient(s.client.Load()).PresignPutObject(ctx, &s3.PutObjectInput{
+		Bucket: &s.bucket, Key: t.name, ContentLength: &size, IfNoneMatch: aws.String("*"),
+		ChecksumCRC32C: aws.String(base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc))),
+		StorageClass:   types.StorageClass(t.Class), ServerSideEncryption: types.ServerSideEncryption(t.SSE),
+		SSEKMSKeyId: t.kmsKey(), BucketKeyEnabled: t.bucketKey(),
+	}, func(o *s3.PresignOptions) {
+		o.Expires = presignedLifetime
+		// S3 honors some of the options only as headers, so they must not move to the query string.
+		o.Presigner = v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping, o.DisableHeaderHoisting = true, true })
+	})
+	if err != nil {
+		return "", nil, err
+	}
+	return req.URL, req.SignedHeader, nil
 }
 
 func (s *s3Store) putParts(ctx context.Context, t *target, r io.ReaderAt) error {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"sync"
 
@@ -70,6 +71,11 @@ func (s *store) Put(ctx context.Context, key string, r io.ReadSeeker, size int64
 // PutIfAbsent implements objstore.Store.
 func (s *store) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
 	return s.put(ctx, s.Store.PutIfAbsent, key, r, size, opts)
+}
+
+// PresignPut implements objstore.Store. A client has no keys, so it could upload only plaintext.
+func (s *store) PresignPut(context.Context, string, int64, uint32, ...objstore.PutOption) (string, http.Header, error) {
+	return "", nil, errors.ErrUnsupported
 }
 
 func (s *store) put(ctx context.Context, put putFunc, key string, r io.ReadSeeker, size int64, opts []objstore.PutOption) error {

@@ -52,6 +52,10 @@ func (h *Handlers) loadRoutes() []httpapi.Route {
 		{Method: "GET", Path: one, Summary: "Get a batch load and its segments", Out: rest.LoadInfo{}, Handle: h.getLoad},
 		{Method: "PUT", Path: one + "/segments/{segment}", Summary: "Stage a segment: servers load it, but it is not yet visible to queries", File: true,
 			Params: [][2]string{{"crc", "CRC32C of the file in hexadecimal, checked on arrival"}}, Out: rest.StagedSegment{}, Handle: h.putStaged},
+		{Method: "POST", Path: one + "/segments/{segment}/presign", Summary: "Get a signed request that uploads a segment directly to S3",
+			Params: [][2]string{{"crc", "CRC32C of the file in hexadecimal"}, {"bytes", "size of the file"}}, Out: rest.PresignedUpload{}, Handle: h.presign},
+		{Method: "POST", Path: one + "/segments/{segment}", Summary: "Stage a segment that has been uploaded directly to S3",
+			Params: [][2]string{{"crc", "CRC32C of the file in hexadecimal"}}, Out: rest.StagedSegment{}, Handle: h.postStaged},
 		{Method: "POST", Path: one + "/commit", Summary: "Commit a batch load, making all staged segments visible atomically",
 			Params: [][2]string{
 				{"segments", "expected number of segments; the commit fails if a different number is staged"},
@@ -263,15 +267,56 @@ func (h *Handlers) putStaged(r *http.Request) (any, error) {
 		return nil, err
 	}
 	var crc *uint32
-	if text := r.URL.Query().Get("crc"); text != "" {
-		n, err := strconv.ParseUint(text, 16, 32)
+	if r.URL.Query().Get("crc") != "" {
+		sum, err := crcParam(r)
 		if err != nil {
-			return nil, apierr.Invalid("parameter crc must be a hexadecimal number, not %q", text)
+			return nil, err
 		}
-		sum := uint32(n)
 		crc = &sum
 	}
 	seg, err := h.Loads.Stage(r.Context(), tab, l, r.PathValue("segment"), crc, r.Body)
+	if err != nil {
+		return nil, err
+	}
+	return stagedOf(seg), nil
+}
+
+func crcParam(r *http.Request) (uint32, error) {
+	text := r.URL.Query().Get("crc")
+	n, err := strconv.ParseUint(text, 16, 32)
+	if err != nil {
+		return 0, apierr.Invalid("parameter crc must be a hexadecimal number, not %q", text)
+	}
+	return uint32(n), nil
+}
+
+func (h *Handlers) presign(r *http.Request) (any, error) {
+	tab, l, err := h.load(r)
+	if err != nil {
+		return nil, err
+	}
+	crc, err := crcParam(r)
+	if err != nil {
+		return nil, err
+	}
+	size, err := strconv.ParseInt(r.URL.Query().Get("bytes"), 10, 64)
+	if err != nil {
+		return nil, apierr.Invalid("parameter bytes must be the size of the file, not %q", r.URL.Query().Get("bytes"))
+	}
+	url, header, err := h.Loads.PresignUpload(r.Context(), tab, l, r.PathValue("segment"), size, crc)
+	return rest.PresignedUpload{URL: url, Header: header}, err
+}
+
+func (h *Handlers) postStaged(r *http.Request) (any, error) {
+	tab, l, err := h.load(r)
+	if err != nil {
+		return nil, err
+	}
+	crc, err := crcParam(r)
+	if err != nil {
+		return nil, err
+	}
+	seg, err := h.Loads.StageUploaded(r.Context(), tab, l, r.PathValue("segment"), crc)
 	if err != nil {
 		return nil, err
 	}

@@ -882,6 +882,11 @@ export interface PolicyList {
   "rowSecurity": string[];
 }
 
+export interface PresignedUpload {
+  "header"?: Record<string, string[]>;
+  "url"?: string;
+}
+
 export interface Preview {
   "bytes": number;
   "checks": CheckInfo[];
@@ -2102,8 +2107,12 @@ export interface Operations {
   "GET /v1/tables/{table}/loads/{load}": { path: "table" | "load"; query: never; in: undefined; out: LoadInfo };
   /** Commit a batch load, making all staged segments visible atomically */
   "POST /v1/tables/{table}/loads/{load}/commit": { path: "table" | "load"; query: "segments" | "timeout"; in: undefined; out: LoadInfo };
+  /** Stage a segment that has been uploaded directly to S3 */
+  "POST /v1/tables/{table}/loads/{load}/segments/{segment}": { path: "table" | "load" | "segment"; query: "crc"; in: undefined; out: StagedSegment };
   /** Stage a segment: servers load it, but it is not yet visible to queries */
   "PUT /v1/tables/{table}/loads/{load}/segments/{segment}": { path: "table" | "load" | "segment"; query: "crc"; in: undefined; out: StagedSegment };
+  /** Get a signed request that uploads a segment directly to S3 */
+  "POST /v1/tables/{table}/loads/{load}/segments/{segment}/presign": { path: "table" | "load" | "segment"; query: "crc" | "bytes"; in: undefined; out: PresignedUpload };
   /** Change the stream offsets of a table's partitions. Moving forward skips records. Moving back ingests records again and replaces the existing rows */
   "POST /v1/tables/{table}/offsets": { path: "table"; query: "dryRun"; in: MoveRequest; out: MovePlan };
   /** Run a JSON record through the table's decoder, transforms and filter without storing it */

@@ -93,7 +93,7 @@ func writeLatest(ctx context.Context, w io.Writer, a *alluvium, o LatestOptions,
 // countSegments counts the segments of a table by whether they are consuming.
 func (s *store) countSegments(ctx context.Context, table string) (sealed, consuming int, err error) {
 	var doc struct{ Segments []struct{ Status string } }
-	if err := s.get(ctx, "/v1/tables/"+table+"/segments", &doc); err != nil {
+	if err := s.get(ctx, "/v1/tables/"+table+"/segments?limit=0", &doc); err != nil {
 		return 0, 0, err
 	}
 	for _, g := range doc.Segments {

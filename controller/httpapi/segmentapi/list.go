@@ -85,7 +85,7 @@ func (h *Handlers) v1Segments(r *http.Request, tab *pb.Table) (any, error) {
 	if err := httpapi.SortBy(found, q.Get("sort"), segmentOrders); err != nil {
 		return nil, err
 	}
-	page, err := httpapi.PageOf(r, found, 0)
+	page, err := httpapi.PageOf(r, found, 1000)
 	if err != nil {
 		return nil, err
 	}

@@ -73,7 +73,7 @@ func (h *Handlers) segmentRoutes() []httpapi.Route {
 				{"faulty", "if true, list only segments that are missing or failing on a server"},
 				{"sort", "sort key: name, rows, bytes, created or time; prefix with - for descending order"},
 				{"offset", "number of results to skip"},
-				{"limit", "maximum number of results; default: all"},
+				{"limit", "maximum number of segments; 1000 by default, 0 for all"},
 			},
 		},
 	}

@@ -193,6 +193,7 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 	c.placement.Reset()
 	c.boundaries.Reset()
 	var lastScanned *state.State
+	var lastExpired time.Time
 	for {
 		var err error
 		select {
@@ -201,7 +202,10 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 		case <-c.wake:
 			err = c.placement.Reconcile(ctx)
 		case <-retention.C:
-			err = errors.Join(c.gc.Expire(ctx), c.usage.EnforceQuotas(ctx), c.gc.AdvanceHorizons(ctx), c.liveness.RemoveUnresponsive(ctx),
+			if time.Since(lastExpired) >= state.ScanInterval(c.State().NumSegments()) {
+				lastExpired, err = time.Now(), c.gc.Expire(ctx)
+			}
+			err = errors.Join(err, c.usage.EnforceQuotas(ctx), c.gc.AdvanceHorizons(ctx), c.liveness.RemoveUnresponsive(ctx),
 				c.backups.ExpireDroppedTables(ctx))
 		case <-loads.C:
 			if err = errors.Join(c.reconcileLoads(ctx), c.tables.DropPending(ctx)); err == nil {

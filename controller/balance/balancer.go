@@ -292,7 +292,7 @@ func (bal *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.
 		if w == nil || busy[tab.Id] || budget < 0 || open >= openAutoJobs {
 			continue
 		}
-		aged := w.rules.DependsOnAge() && now.Sub(w.aged) >= agePeriod
+		aged := w.rules.DependsOnAge() && now.Sub(w.aged) >= max(agePeriod, state.ScanInterval(st.Stored(tab.Id).Segments))
 		if w.balanced && !aged {
 			continue
 		}

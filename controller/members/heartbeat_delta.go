@@ -12,9 +12,8 @@ import (
 // reports of the previous heartbeat, last. The reports end up sorted by name. It returns false if r
 // does not directly follow last.
 func mergeHeartbeat(last, r *pb.HeartbeatRequest) bool {
-	byName := func(a, b *pb.SegmentReport) int { return strings.Compare(a.Name, b.Name) }
+	slices.SortFunc(r.Segments, func(a, b *pb.SegmentReport) int { return strings.Compare(a.Name, b.Name) })
 	if !r.Delta {
-		slices.SortFunc(r.Segments, byName)
 		return true
 	}
 	if last == nil || last.Incarnation != r.Incarnation || last.Number+1 != r.Number {
@@ -24,16 +23,36 @@ func mergeHeartbeat(last, r *pb.HeartbeatRequest) bool {
 		r.Segments = last.Segments
 		return true
 	}
-	all := make(map[string]*pb.SegmentReport, len(last.Segments)+len(r.Segments))
-	for _, s := range last.Segments {
-		all[s.Name] = s
-	}
+	changed := make(map[string]*pb.SegmentReport, len(r.Segments)+len(r.RemovedSegments)) // nil for a removed segment
 	for _, name := range r.RemovedSegments {
-		delete(all, name)
+		changed[name] = nil
 	}
 	for _, s := range r.Segments {
-		all[s.Name] = s
+		changed[s.Name] = s
 	}
-	r.Segments, r.RemovedSegments = slices.SortedFunc(maps.Values(all), byName), nil
+	// The unchanged reports between two changes are copied as a block, without being visited.
+	merged, rest := make([]*pb.SegmentReport, 0, len(last.Segments)+len(r.Segments)), last.Segments
+	for _, name := range slices.Sorted(maps.Keys(changed)) {
+		i, found := findReport(rest, name)
+		if merged, rest = append(merged, rest[:i]...), rest[i:]; found {
+			rest = rest[1:]
+		}
+		if s := changed[name]; s != nil {
+			merged = append(merged, s)
+		}
+	}
+	r.Segments, r.RemovedSegments = append(merged, rest...), nil
 	return true
+}
+
+func findReport(sorted []*pb.SegmentReport, name string) (int, bool) {
+	return slices.BinarySearchFunc(sorted, name, func(s *pb.SegmentReport, name string) int { return strings.Compare(s.Name, name) })
+}
+
+// Report returns the instance's latest report on a segment, or nil.
+func (o Observation) Report(segment string) *pb.SegmentReport {
+	if i, found := findReport(o.Heartbeat.GetSegments(), segment); found {
+		return o.Heartbeat.Segments[i]
+	}
+	return nil
 }

@@ -89,12 +89,8 @@ func (mgr *Manager) HealthOf(st *state.State, observed map[string]members.Observ
 			return max(int64(u.DiskTotal-u.DiskTotal/diskReserve)-int64(u.DiskUsed), 0)
 		},
 		Reports: func(id, segment string) bool {
-			for _, s := range observed[id].Heartbeat.GetSegments() {
-				if s.Name == segment {
-					return s.State == "ONLINE" || s.State == "CONSUMING" || s.State == "BUILDING"
-				}
-			}
-			return false
+			reported := observed[id].Report(segment).GetState()
+			return reported == "ONLINE" || reported == "CONSUMING" || reported == "BUILDING"
 		},
 	}
 }

@@ -341,15 +341,28 @@ func (m *segmentIndex) ChangedTables(before *segmentIndex) (ids []uint32) {
 // Consumes reports whether server is ingesting seg's partition, meaning that it holds a segment of
 // that partition that is not in the deep store yet.
 func (m *segmentIndex) Consumes(server string, seg *pb.Segment) bool {
-	for k := range treemap.From(m.pending, segmentKey{position: position{table: seg.TableId, partition: seg.Partition}}) {
-		if k.table != seg.TableId || k.partition != seg.Partition {
-			return false
-		}
-		if holdsSegment(m.Get(k.name), server) {
+	for pending := range m.PendingIn(seg.TableId, seg.Partition) {
+		if holdsSegment(pending, server) {
 			return true
 		}
 	}
 	return false
+}
+
+// PendingIn iterates over the segments of a partition that are not in the deep store yet.
+func (m *segmentIndex) PendingIn(tableID, partition uint32) iter.Seq[*pb.Segment] {
+	return m.pendingFrom(position{table: tableID, partition: partition}, func(at position) bool { return at.table == tableID && at.partition == partition })
+}
+
+// pendingFrom is like from, for the segments that are not in the deep store yet.
+func (m *segmentIndex) pendingFrom(first position, more func(position) bool) iter.Seq[*pb.Segment] {
+	return func(yield func(*pb.Segment) bool) {
+		for k := range treemap.From(m.pending, segmentKey{position: first}) {
+			if !more(k.position) || !yield(m.Get(k.name)) {
+				return
+			}
+		}
+	}
 }
 
 // At iterates over the segments at one sequence number of a partition.

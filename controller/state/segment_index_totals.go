@@ -13,6 +13,8 @@ type SegmentTotals struct {
 	// held is the number and size of the segments assigned to each instance, by table ID and
 	// instance. Table ID 0 holds the sum over all tables.
 	held sortedMap[Held]
+	// stored is the number and size of the segments that are not retired, by table ID.
+	stored sortedMap[Stored]
 	// unsettled is the set of names of the segments that are moving, have no replica, or are served
 	// by only some of their replicas.
 	unsettled sortedMap[struct{}]
@@ -34,6 +36,25 @@ func (t *SegmentTotals) NextRowNumber(tableID uint32) uint64 {
 func rowNumberEnd(seg *pb.Segment) (key string, end uint64) {
 	end = seg.FirstRowNumber + max(seg.Rows, 1)
 	return key32(seg.TableId) + key64(^end), end
+}
+
+// Stored totals one replica of the segments of a table, except the retired ones.
+type Stored struct {
+	Segments int
+	Bytes    int64
+}
+
+// store adds seg, which may be nil, to the totals of its table, or subtracts it if sign is -1.
+func (t *SegmentTotals) store(seg *pb.Segment, sign int) {
+	if seg == nil || seg.RetiredMicros != 0 {
+		return
+	}
+	key := key32(seg.TableId)
+	if old, _ := t.stored.Get(key); old.Segments+sign > 0 {
+		t.stored.Set(key, Stored{old.Segments + sign, old.Bytes + int64(sign)*int64(seg.Bytes)})
+	} else {
+		t.stored.Delete(key)
+	}
 }
 
 // Held totals the segments assigned to an instance.
@@ -83,6 +104,8 @@ func isUnsettled(seg *pb.Segment) bool {
 
 // Update accounts for a segment change. Either argument may be nil.
 func (t *SegmentTotals) Update(old, next *pb.Segment) {
+	t.store(old, -1)
+	t.store(next, 1)
 	if was, is := isUnsettled(old), isUnsettled(next); is && !was {
 		t.unsettled.Set(next.Name, struct{}{})
 	} else if was && !is {
@@ -131,6 +154,7 @@ func (t *SegmentTotals) hold(tableID uint32, instance string, h Held, sign int) 
 func (t *SegmentTotals) Rebuild(segments iter.Seq[*pb.Segment]) {
 	sums := map[string]Held{}
 	for seg := range segments {
+		t.store(seg, 1)
 		if isUnsettled(seg) {
 			t.unsettled.Set(seg.Name, struct{}{})
 		}

@@ -9,6 +9,7 @@ package state
 
 import (
 	"iter"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 )
@@ -188,6 +189,24 @@ func (s *State) ChangedTables(before *State) (ids []uint32) {
 // all tables. The totals are maintained incrementally, so that placement need not scan segments.
 func (s *State) Held(tableID uint32, instance string) Held {
 	return s.totals.Held(tableID, instance)
+}
+
+// Stored returns the totals of a table's segments, without scanning them.
+func (s *State) Stored(tableID uint32) Stored {
+	stored, _ := s.totals.stored.Get(key32(tableID))
+	return stored
+}
+
+// ScanInterval returns the time that background work should leave between two scans of that many
+// segments. It grows with their number, so that the CPU time per second does not, up to 5 minutes.
+func ScanInterval(segments int) time.Duration {
+	return min(time.Duration(segments/1000)*3*time.Second, 5*time.Minute)
+}
+
+// PendingSegments iterates over the segments of a table that are not in the deep store yet, without
+// scanning the others.
+func (s *State) PendingSegments(tableID uint32) iter.Seq[*pb.Segment] {
+	return s.segments.pendingFrom(position{table: tableID}, func(at position) bool { return at.table == tableID })
 }
 
 // Holds iterates, in ID order, over the instances that are assigned segments of a table. It yields

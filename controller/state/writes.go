@@ -278,7 +278,7 @@ func checkWriteGap(seg *pb.Segment, r *pb.EndSegmentRequest, resume *pb.Partitio
 
 // writeSegment returns the consuming segment that receives a bucket's SQL writes, or nil.
 func (s *State) writeSegment(tableID uint32, b schema.Bucket) *pb.Segment {
-	for seg := range s.PartitionSegments(tableID, b.Partition()) {
+	for seg := range s.segments.PendingIn(tableID, b.Partition()) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			return seg
 		}

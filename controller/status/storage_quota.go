@@ -14,16 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// storedBytes returns the size of one replica of a table, excluding retired segments.
-func storedBytes(st *state.State, tableID uint32) (n int64) {
-	for seg := range st.TableSegments(tableID) {
-		if seg.RetiredMicros == 0 {
-			n += int64(seg.Bytes)
-		}
-	}
-	return n
-}
-
 // overQuota returns a description of the violation for each table that exceeds a cluster-level
 // storage quota, by table ID. To check a planned load, it first adds more bytes to the size of the
 // table whose ID is growing.
@@ -39,7 +29,7 @@ func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[
 		if err != nil {
 			continue // the health check reports tables that cannot be decoded
 		}
-		t := metering.StoredOf(def, a.Authz.Model(st), storedBytes(st, tab.Id))
+		t := metering.StoredOf(def, a.Authz.Model(st), st.Stored(tab.Id).Bytes)
 		if tab.Id == growing {
 			t.Bytes += more
 		}
@@ -62,10 +52,7 @@ func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 		if err != nil || !def.Source().HasStream() {
 			continue
 		}
-		quota, used := def.Config.Quota.StorageBytes, int64(0)
-		if quota > 0 {
-			used = storedBytes(st, tab.Id)
-		}
+		quota, used := def.Config.Quota.StorageBytes, st.Stored(tab.Id).Bytes
 		why := full[tab.Id]
 		if quota > 0 && used > quota {
 			why = fmt.Sprintf("its segments use %d bytes, but quota.storage allows %d", used, quota)
@@ -90,7 +77,7 @@ func (a *Accountant) CheckQuota(tab *pb.Table, size int64) error {
 		return err
 	}
 	quota := def.Config.Quota.StorageBytes
-	if used := storedBytes(a.Cluster.State(), tab.Id); quota > 0 && used+size > quota {
+	if used := a.Cluster.State().Stored(tab.Id).Bytes; quota > 0 && used+size > quota {
 		return api.Errorf(http.StatusForbidden,
 			"storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes",
 			tab.Name, used, size, quota)

@@ -271,7 +271,7 @@ func sealForKeyChange(st *state.State, tab *pb.Table, changed int64) *pb.CommitS
 		return nil
 	}
 	end := &pb.CommitSegments{TableId: tab.Id}
-	for seg := range st.TableSegments(tab.Id) {
+	for seg := range st.PendingSegments(tab.Id) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.CreatedMicros < changed && len(seg.CommitJobs) == 0 {
 			end.Partitions = append(end.Partitions, seg.Partition)
 		}

@@ -25,6 +25,7 @@ type Planner struct {
 	mu          sync.Mutex
 	last        *state.State          // cluster state at the previous call of Due
 	checked     map[uint32]time.Time  // when each table was last checked for due tasks
+	changed     map[uint32]bool       // the tables that have changed since they were checked
 	lastStarted map[uint32]string     // by table: the task type that was started last, for round-robin
 	runs        map[subject]time.Time // when each task's cron schedule was last evaluated
 	notes       map[subject]Note
@@ -53,6 +54,7 @@ type Note struct {
 func NewPlanner() *Planner {
 	return &Planner{
 		checked:     map[uint32]time.Time{},
+		changed:     map[uint32]bool{},
 		lastStarted: map[uint32]string{},
 		runs:        map[subject]time.Time{},
 		notes:       map[subject]Note{},
@@ -88,10 +90,9 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 			}
 		}
 	}
-	changed := map[uint32]bool{}
 	if p.last != nil {
 		for _, id := range st.ChangedTables(p.last) {
-			changed[id] = true
+			p.changed[id] = true
 		}
 	}
 	p.last = st
@@ -100,9 +101,11 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 		if d := p.defs[tab.Id]; encrypts && d != nil && d.msg != tab {
 			// The table's metadata changed, so its encryption key may have been replaced or become
 			// available. Check the table for due tasks now.
-			changed[tab.Id] = true
+			p.changed[tab.Id] = true
 		}
-		idle := !changed[tab.Id] && now.Sub(p.checked[tab.Id]) < idleCheckInterval
+		// A check scans the table's segments, so a large table is not checked after every seal.
+		since := now.Sub(p.checked[tab.Id])
+		idle := since < idleCheckInterval && (!p.changed[tab.Id] || since < state.ScanInterval(st.Stored(tab.Id).Segments))
 		if locked[Lock(tab.Id)] {
 			// A job has locked the table. Clear the check time, so that the table is checked as
 			// soon as that job ends.
@@ -134,6 +137,7 @@ func (p *Planner) nextJob(st *state.State, tab *pb.Table, now time.Time, idle bo
 	}
 	if !idle {
 		p.checked[tab.Id] = now
+		delete(p.changed, tab.Id)
 	}
 	kinds := Names()
 	next := slices.Index(kinds, p.lastStarted[tab.Id]) + 1
@@ -222,6 +226,7 @@ func (p *Planner) Prune(st *state.State) {
 	gone := func(table uint32) bool { return table != 0 && st.Table(table) == nil }
 	maps.DeleteFunc(p.defs, func(id uint32, _ *definition) bool { return gone(id) })
 	maps.DeleteFunc(p.checked, func(id uint32, _ time.Time) bool { return gone(id) })
+	maps.DeleteFunc(p.changed, func(id uint32, _ bool) bool { return gone(id) })
 	maps.DeleteFunc(p.lastStarted, func(id uint32, _ string) bool { return gone(id) })
 	maps.DeleteFunc(p.notes, func(s subject, _ Note) bool { return gone(s.table) })
 	maps.DeleteFunc(p.runs, func(s subject, _ time.Time) bool { return gone(s.table) })

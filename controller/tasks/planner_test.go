@@ -81,7 +81,7 @@ func TestMergeLevels(t *testing.T) {
 	}
 	at := func(d int, h int64) [2]int64 { return [2]int64{day(d) + h*hour, day(d) + (h+1)*hour - 1} }
 	two := [][2]int64{at(3, 1), at(4, 1), at(3, 5), at(4, 9)}
-	f(`{}`, "", two...) // batch tables are not merged unless a merge task is configured
+	f(`{}`, "", two...) // too few for an automatic merge
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...)
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","enabled":"false"}}`, "", two...)
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","tableMaxNumTasks":"1"}}`, "s0+s2", two...)
@@ -132,5 +132,22 @@ func TestTaskTypesRoundRobin(t *testing.T) {
 	}
 	if want := "MergeRollupTask RefreshSegmentTask MergeRollupTask"; strings.Join(got, " ") != want {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+// A change of a large table is checked late, but is not forgotten.
+func TestLargeTableIsCheckedLessOften(t *testing.T) {
+	st, p, start := offline(t, `{}`, make([][2]int64, 1001)...), NewPlanner(), time.UnixMicro(day(10))
+	p.Due(st, start)
+	st, res := st.Apply(st.Index+1, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: 1, Segments: []string{"s0"}}}})
+	if err := res.Err(); err != nil || st.Stored(1).Segments != 1000 {
+		t.Fatalf("the table has %+v, %v", st.Stored(1), err)
+	}
+	wait := state.ScanInterval(1000)
+	for _, step := range []struct{ at, checked time.Duration }{{time.Second, 0}, {wait, wait}, {3 * wait, wait}} {
+		p.Due(st, start.Add(step.at))
+		if got := p.LastCheck(schema.TaskMerge, 1).At.Sub(start); got != step.checked {
+			t.Errorf("after %v, the last check was at %v, want %v", step.at, got, step.checked)
+		}
 	}
 }

@@ -63,6 +63,7 @@ type Server struct {
 	feeds     *feed.Service
 	consumers *consume.Service
 	sealed    *lifecycle.Service
+	scrubber  *lifecycle.Scrubber
 	fragments *executor.Service
 
 	usage     resource.Usage
@@ -138,6 +139,7 @@ func New(cfg Config) (*Server, error) {
 	})
 	s.segments.Limits = segstore.OpenLimits{Bytes: cfg.OpenSegmentBytes, Mappings: cfg.Mappings}
 	s.segments.Opener, s.segments.OnChange = s.sealed.OpenClosed, env.Unsettled.Mark
+	s.scrubber = lifecycle.NewScrubber(s.sealed, cfg.ScrubAge)
 	engine := exec.New(cfg.engine(scheduler))
 	s.temporals = visibility.NewTemporalCache(env.Log, cfg.temporalBytes(), arenaDir)
 	s.fragments = executor.New(env, s.segments, s.peers, s.writes, s.consumers, s.sealed, executor.Config{
@@ -176,7 +178,7 @@ func (s *Server) Start() error {
 	safego.Daemon(&s.env.WG, s.runHeartbeatLoop)
 	safego.Daemon(&s.env.WG, s.runJournalLoop)
 	safego.Daemon(&s.env.WG, s.runReconcileLoop)
-	safego.Daemon(&s.env.WG, s.sealed.RunScrubLoop)
+	safego.Daemon(&s.env.WG, s.scrubber.Run)
 	safego.Daemon(&s.env.WG, s.runKeyStatsLoop)
 	return nil
 }

@@ -85,5 +85,11 @@ func (a *count) State(from, to int, dst []*column.Vector) error {
 }
 
 func (a *count) Final(from, to int, dst *column.Vector) error {
+	if dst.Kind() == schema.KindInt32 { // Pinot's count(DISTINCT x), after its sets have spilled
+		for _, n := range a.n[from:to] {
+			dst.Append(column.IntValue(dst.Type, n))
+		}
+		return nil
+	}
 	return a.State(from, to, []*column.Vector{dst})
 }

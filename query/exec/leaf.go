@@ -69,9 +69,9 @@ func (e *Engine) runLeaf(
 	defer q.Release()
 	err := pool.Guard(func() error { return q.run(segs, parts, emit) })
 	q.stats.PeakBytes += q.Mem.Peak()
-	if q.remote != nil {
-		// Remote segments may be aggregated in several batches, each with its own call to runLeaf.
-		// Release the memory for the next batch.
+	if q.remote != nil || err != nil {
+		// Remote segments may be aggregated in several batches, each with its own call to runLeaf, and
+		// a leaf that ran out of memory may run again in another form. Release the memory for that call.
 		q.Mem.ReleaseAll()
 	}
 	return q.stats, q.cost, err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/peterstace/simplefeatures/geom"
@@ -22,6 +23,11 @@ const (
 	// crossingBytes is the estimated memory that a union of geometries needs per vertex and per
 	// edge intersection.
 	crossingBytes = 2 << 10
+	// maxOverlayWork limits one overlay, which cannot be interrupted, to a few seconds. The unit is
+	// a vertex or an edge intersection.
+	maxOverlayWork = 250_000
+	// comparisonsPerVertex is how many comparisons of two rings or edges take as long as one vertex.
+	comparisonsPerVertex = 32
 )
 
 // unionOf is the final step of ST_UNION: the planar union of an array of geometries.
@@ -63,7 +69,7 @@ func unionOf(c *fn.Call, i int) error {
 }
 
 func unite(ctx *fn.Context, parts []geo.Geometry) (*geo.Geometry, error) {
-	if err := checkOverlayMemory(ctx, &geo.Geometry{Parts: parts}); err != nil {
+	if err := checkOverlay(ctx, &geo.Geometry{Parts: parts}); err != nil {
 		return nil, err
 	}
 	shapes := make([]geom.Geometry, len(parts))
@@ -113,33 +119,84 @@ func linesOf(g *geo.Geometry) iter.Seq[[]geo.Point] {
 	}
 }
 
-// checkOverlayMemory checks that memory for an overlay is available. The number of intersections can be
-// quadratic, and is estimated as the pairs of segments with overlapping bounding boxes.
-func checkOverlayMemory(ctx *fn.Context, g *geo.Geometry) error {
-	type box struct{ left, right, bottom, top float64 }
-	var boxes []box
+// box is the bounding box of an edge from p to q, or of a whole line.
+type box struct {
+	left, right, bottom, top float64
+	p, q                     geo.Point
+}
+
+func (a box) union(b box) box {
+	return box{left: min(a.left, b.left), right: max(a.right, b.right), bottom: min(a.bottom, b.bottom), top: max(a.top, b.top)}
+}
+
+// isCollinear reports whether two edges are on one straight line, apart from rounding.
+func (a box) isCollinear(b box) bool {
+	onLine := func(r geo.Point) bool {
+		x, y := (a.q.X-a.p.X)*(r.Y-a.p.Y), (a.q.Y-a.p.Y)*(r.X-a.p.X)
+		return math.Abs(x-y) <= 1e-9*math.Abs(x)
+	}
+	return a.p != a.q && onLine(b.p) && onLine(b.q)
+}
+
+// checkOverlay checks that an overlay is short and that its memory is available. The number of
+// intersections can be quadratic, and is estimated as the pairs of edges with overlapping bounding
+// boxes. Nested rings take quadratic time even without intersections, and collinear edges cubic time.
+func checkOverlay(ctx *fn.Context, g *geo.Geometry) error {
+	var edges, lines []box
 	for line := range linesOf(g) {
 		for k, p := range line {
 			q := line[max(k-1, 0)]
-			boxes = append(boxes, box{min(p.X, q.X), max(p.X, q.X), min(p.Y, q.Y), max(p.Y, q.Y)})
+			edge := box{min(p.X, q.X), max(p.X, q.X), min(p.Y, q.Y), max(p.Y, q.Y), p, q}
+			if edges = append(edges, edge); k == 0 {
+				lines = append(lines, edge)
+			}
+			lines[len(lines)-1] = lines[len(lines)-1].union(edge)
 		}
 	}
-	slices.SortFunc(boxes, func(a, b box) int { return cmp.Compare(a.left, b.left) })
-	n := int64(len(boxes))
-	for k, a := range boxes {
-		for _, b := range boxes[k+1:] {
-			if b.left >= a.right {
-				break
-			}
-			if b.bottom <= a.top && a.bottom <= b.top {
-				n++
+	n, comparisons := int64(len(edges)), int64(0)
+	check := func() error {
+		if n+comparisons/comparisonsPerVertex > maxOverlayWork {
+			return sqlerr.New("54000", "geometries are too complex for a union: the limit is about %d vertices and intersections", maxOverlayWork).
+				WithHint("Simplify the geometries, or compute the union of smaller groups.")
+		}
+		return cmp.Or(ctx.Canceled(), ctx.CheckMemory(n*crossingBytes))
+	}
+	err := eachOverlap(edges, check, func(a box, others []box) {
+		var collinear int64
+		for _, b := range others {
+			if a.isCollinear(b) {
+				collinear++
 			}
 		}
-		if k%64 == 0 || k == len(boxes)-1 {
-			if err := cmp.Or(ctx.Canceled(), ctx.CheckMemory(n*crossingBytes)); err != nil {
+		n, comparisons = n+int64(len(others)), comparisons+collinear*collinear
+	})
+	if err != nil {
+		return err
+	}
+	return eachOverlap(lines, check, func(_ box, others []box) { comparisons += int64(len(others)) })
+}
+
+// eachOverlap sorts boxes from left to right, and calls f for each with the later boxes that overlap it.
+// It calls check periodically and at the end.
+func eachOverlap(boxes []box, check func() error, f func(a box, others []box)) error {
+	slices.SortFunc(boxes, func(a, b box) int { return cmp.Compare(a.left, b.left) })
+	var others []box
+	for k, a := range boxes {
+		if k%64 == 0 {
+			if err := check(); err != nil {
 				return err
 			}
 		}
+		others = others[:0]
+		for _, b := range boxes[k+1:] {
+			if b.left >= a.right && b.left > a.left { // a vertical edge overlaps those at the same x
+				break
+			}
+			if b.bottom <= a.top && a.bottom <= b.top {
+				others = append(others, b)
+			}
+		}
+		f(a, others)
 	}
-	return nil
+	return check()
 }

@@ -1,0 +1,30 @@
+package pinotfn
+
+import (
+	"math"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/geo"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+func TestSlowOverlaysAreRejected(t *testing.T) {
+	f := func(what string, rejected bool, n int, line func(x float64) []geo.Point) {
+		t.Helper()
+		g := &geo.Geometry{}
+		for i := range n {
+			g.Parts = append(g.Parts, geo.Geometry{Points: line(float64(i))})
+		}
+		if err := checkOverlay(nil, g); (err != nil) != rejected || rejected && sqlerr.Code(err) != "54000" {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	square := func(x, y, side float64) []geo.Point {
+		return []geo.Point{{X: x, Y: y}, {X: x + side, Y: y}, {X: x + side, Y: y + side}, {X: x, Y: y + side}, {X: x, Y: y}}
+	}
+	f("adjacent squares", false, 2500, func(i float64) []geo.Point { return square(math.Mod(i, 50), math.Floor(i/50), 1) })
+	f("points", true, maxOverlayWork+1, func(i float64) []geo.Point { return []geo.Point{{X: i}} })
+	f("crossing lines", true, 1000, func(i float64) []geo.Point { return []geo.Point{{Y: i}, {X: 1, Y: -i * i}} })
+	f("collinear lines", true, 400, func(i float64) []geo.Point { return []geo.Point{{Y: i}, {Y: i + 400}} })
+	f("nested rings", true, 4500, func(i float64) []geo.Point { return square(-i, -i, 2*i+1) })
+}

@@ -38,29 +38,41 @@ func TestLeavesChargeRepeatedValues(t *testing.T) {
 	}
 }
 
-func TestDistinctAggregatesOfTablesSpill(t *testing.T) {
+func TestAggregatesOfTablesSpill(t *testing.T) {
+	testutil.Slow(t)
 	c, rows := testengine.New(t), make([][]string, 150_000)
 	for i := range rows {
-		rows[i] = []string{fmt.Sprint(i % 140_000 * 1_000_003), fmt.Sprint(i % 2)}
+		id := i % 140_000 * 1_000_003
+		rows[i] = []string{fmt.Sprint(id), fmt.Sprint(i % 2), fmt.Sprintf("{%d,%d}", id, -id)}
 	}
 	rows[0][0] = testengine.Null
-	c.Put(t, "ids", []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "odd", Type: schema.Int64}}, rows...)
+	c.Put(t, "ids", []schema.Field{
+		{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "odd", Type: schema.Int64}, {ID: 3, Name: "list", Type: schema.Int64.AsList()},
+	}, rows...)
 	spill, err := resource.OpenSpill(vfs.OS, t.TempDir(), 1<<30)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := openSession(t, c.Engine(session.Config{Spill: spill}), session.Options{})
 	mustAsk(t, s, "SET result_cache = off")
-	for _, sql := range []string{
-		"SELECT count(DISTINCT id + 1) FROM ids",
-		"SELECT avg(id), sum(DISTINCT id + 1), count(*), count(DISTINCT id + 1) FILTER (WHERE odd = 1) FROM ids",
-		"SELECT odd, count(DISTINCT id::text), min(id) FROM ids GROUP BY odd ORDER BY odd",
-	} {
+	f := func(sql string) {
+		t.Helper()
 		mustAsk(t, s, "SET memory_limit = '1GB'")
 		want, files := mustAsk(t, s, sql), spill.Files()
-		mustAsk(t, s, "SET memory_limit = '3MB'")
+		mustAsk(t, s, "SET memory_limit = '4MB'")
 		if got := mustAsk(t, s, sql); got != want || spill.Files() == files {
 			t.Errorf("%s: got %s, want %s; %d spill files", sql, got, want, spill.Files()-files)
 		}
 	}
+	f("SELECT avg(id), sum(DISTINCT id + 1), count(*), count(DISTINCT id / odd) FILTER (WHERE odd = 1) FROM ids")
+	f("SELECT odd, count(DISTINCT id::text), min(id) FROM ids GROUP BY odd ORDER BY odd")
+	f("SELECT odd, mode() WITHIN GROUP (ORDER BY id::text DESC) FROM ids GROUP BY ROLLUP (odd) ORDER BY odd")
+	f("SELECT median(id), percentile_disc(0.9) WITHIN GROUP (ORDER BY id::text) FROM (SELECT id FROM ids UNION ALL SELECT -id FROM ids) u")
+	c.Spread(3, spill)
+	f("SELECT odd, percentile_disc(0.3) WITHIN GROUP (ORDER BY id::text) FROM ids GROUP BY odd ORDER BY odd")
+	mustAsk(t, s, "SET exchange = on")
+	f("SELECT mode() WITHIN GROUP (ORDER BY id::text) FROM ids GROUP BY CASE WHEN id % 10000 = 1 THEN id END ORDER BY 1")
+	f("SELECT median(a.id), count(DISTINCT b.id::text) FROM ids a JOIN ids b ON a.id = b.id")
+	mustAsk(t, s, "SET dialect = pinot")
+	f("SELECT distinctCountMV(list), percentileMV(list, 75), distinctCount(id) FROM ids")
 }

@@ -38,6 +38,8 @@ type valueCounts struct {
 	// wide interns values wider than 64 bits, so that the frequency tables can store their IDs. It
 	// is nil for narrower types.
 	wide *internTable
+	// evicted is the number of values that Evict has removed from each group.
+	evicted []int64
 }
 
 // tally is one group's frequency table. words holds the distinct encoded values in sorted order,
@@ -115,7 +117,7 @@ func (t *internTable) id(v *column.Vector, i int) uint64 {
 func (a *valueCounts) Grow(n int) { a.st = accum.Extend(a.st, n) }
 
 func (a *valueCounts) Bytes() int64 {
-	b := a.bytes + int64(cap(a.st))*72 + a.counter.bytes()
+	b := a.bytes + int64(cap(a.st))*72 + int64(cap(a.evicted))*8 + a.counter.bytes()
 	if a.wide != nil {
 		b += a.wide.ids.Bytes() + a.wide.vals.MemoryBytes()
 	}

@@ -17,6 +17,8 @@ type ranking struct {
 	N        int64   // number of values, including duplicates
 	unsorted [][]uint64
 	desc     bool // if true, rank 0 is the largest value in unsorted instead of the smallest
+	// lookup, if set, returns the value of a rank, and replaces all other fields except N.
+	lookup func(rank int64) column.Value
 }
 
 // reversed returns the ranking in descending order.
@@ -33,6 +35,9 @@ func (r ranking) reversed() ranking {
 
 // At returns the value with the given zero-based rank.
 func (r ranking) At(row int64) column.Value {
+	if r.lookup != nil {
+		return r.lookup(row)
+	}
 	if r.unsorted != nil {
 		if r.desc {
 			row = r.N - 1 - row

@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
@@ -35,7 +37,12 @@ type aggregate struct {
 	level    int
 	spilling bool
 	set      int
-	rest     *aggregate
+	rest     operator
+
+	// A partial aggregation that collects values spills differently: it writes the states of all groups
+	// to flushed and starts over, so it may return a group several times.
+	flushes bool
+	flushed *rowFile
 }
 
 // aggCall is a compiled aggregate call.
@@ -47,6 +54,8 @@ type aggCall struct {
 	keys  []*eval.Program
 	order []reduce.SortKey
 	types []schema.Type // types of args, then of keys
+	// distinctOn reads the group and the arguments of a buffered row, if the call also has DISTINCT.
+	distinctOn []*eval.Program
 }
 
 func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
@@ -62,6 +71,7 @@ func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
 		sets:    n.GroupingSets,
 		number:  n.NumberSets,
 		partial: n.Partial,
+		flushes: n.Partial && b.Runtime().CanSpill() && slices.ContainsFunc(n.Aggs, collectsValues),
 	}
 	if a.groupBy, err = b.CompileAll(n.GroupBy); err != nil {
 		return nil, err
@@ -104,7 +114,17 @@ func (b *builder) aggCall(n *plan.AggCall) (aggCall, error) {
 		c.keys = append(c.keys, p)
 		c.types = append(c.types, k.Expr.Type())
 	}
-	return c, nil
+	if c.order == nil || !n.Spec.Distinct {
+		return c, nil
+	}
+	// Sort by the group first and by the arguments last, so that duplicates are adjacent.
+	on := []plan.Expr{&plan.ColRef{Typ: schema.Int64}}
+	c.order = slices.Insert(c.order, 0, reduce.SortKey{})
+	for i, a := range n.Args {
+		on, c.order = append(on, &plan.ColRef{Index: 1 + i, Typ: a.Type()}), append(c.order, reduce.SortKey{Col: 1 + i})
+	}
+	c.distinctOn, err = b.CompileAll(on)
+	return c, err
 }
 
 func (a *aggregate) keyTypes() []schema.Type {
@@ -134,7 +154,8 @@ func (a *aggregate) release() {
 	if a.rest != nil {
 		a.rest.Close()
 	}
-	a.grouped, a.rest, a.spilling, a.set = nil, nil, false, 0
+	a.flushed.Close()
+	a.grouped, a.rest, a.flushed, a.spilling, a.set = nil, nil, nil, false, 0
 }
 
 func (a *aggregate) dropGroups() {
@@ -168,12 +189,29 @@ func (a *aggregate) Next() (*column.Batch, error) {
 
 // run reads all input and finishes the groups of each grouping set.
 func (a *aggregate) run() error {
-	for _, set := range a.sets {
-		a.grouped = append(a.grouped, newGrouping(a, set))
-	}
+	a.newGroupings()
 	if err := drain(a.rt, a.input, func(b *column.Batch, _ bool) error { return a.add(b) }); err != nil {
 		return err
 	}
+	if a.flushed == nil {
+		return a.finish()
+	}
+	if err := a.flush(); err != nil {
+		return err
+	}
+	a.rest, a.flushed = a.flushed, nil
+	return a.rest.Open()
+}
+
+func (a *aggregate) newGroupings() {
+	a.grouped = nil
+	for _, set := range a.sets {
+		a.grouped = append(a.grouped, newGrouping(a, set))
+	}
+}
+
+// finish sets a.out to the groups that are in memory.
+func (a *aggregate) finish() error {
 	var parts []*column.Batch
 	for i, g := range a.grouped {
 		if err := g.parts.Flush(); err != nil {

@@ -16,7 +16,7 @@ type grouping struct {
 	table        *kernel.RowTable // group keys; unused for the empty set
 	parts        *spillPartitions // input rows of the groups that did not fit in memory, or nil
 	accs         []accum.Accumulator
-	orderedInput []*buffer // buffered input of each aggregate with ORDER BY: group, arguments, sort keys
+	orderedInput []*sorter // input of each aggregate with ORDER BY: group, arguments, sort keys
 	n            int
 	grown        int
 	ids          []uint32
@@ -32,18 +32,14 @@ func newGrouping(a *aggregate, set []int) *grouping {
 	g := &grouping{a: a, set: set, table: kernel.NewRowTable(types)}
 	for i := range a.calls {
 		c := &a.calls[i]
-		spec := c.spec
-		var kept *buffer
+		var kept *sorter
 		if c.order != nil {
-			// An aggregate with ORDER BY is deduplicated when its buffered rows are replayed, so
-			// the accumulator does not need DISTINCT.
-			spec = spec.WithoutDistinct()
-			kept = newBuffer(a.rt, append([]schema.Type{schema.Int64}, c.types...))
+			kept = newAggregateSorter(a.rt, append([]schema.Type{schema.Int64}, c.types...), c.order)
 		}
 		if a.partial {
-			g.accs = append(g.accs, spec.New())
+			g.accs = append(g.accs, c.spec.New())
 		} else {
-			g.accs = append(g.accs, a.rt.newAccumulator(spec, false))
+			g.accs = append(g.accs, a.rt.newAccumulator(c.spec))
 		}
 		g.orderedInput = append(g.orderedInput, kept)
 	}
@@ -88,7 +84,7 @@ func (g *grouping) resultBytes() int64 {
 			n += a.Bytes()
 		}
 		if g.orderedInput[i] != nil {
-			n += sortBytes(g.orderedInput[i].Batch)
+			n += sortBytes(g.orderedInput[i].buf.Batch)
 		}
 	}
 	return n
@@ -98,7 +94,7 @@ func (g *grouping) free() {
 	g.parts.Close()
 	for _, k := range g.orderedInput {
 		if k != nil {
-			k.Free()
+			k.Close()
 		}
 	}
 }
@@ -127,7 +123,7 @@ func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error 
 			continue
 		}
 		if g.orderedInput[i] != nil {
-			if err := g.bufferOrdered(i, ids, in.vecs, rows); err != nil {
+			if err := g.orderedInput[i].addKeyed(withGroups(ids[:rows], in.vecs)); err != nil {
 				return err
 			}
 			continue
@@ -168,25 +164,18 @@ func (g *grouping) pick(rows []uint32) []uint32 {
 	return g.sub
 }
 
-// bufferOrdered buffers rows for aggregate i, which has an ORDER BY.
-func (g *grouping) bufferOrdered(i int, ids []uint32, vecs []*column.Vector, n int) error {
-	group := column.New(schema.Int64, n)
-	for _, id := range ids[:n] {
-		group.Int64s = append(group.Int64s, int64(id))
-	}
-	group.N = n
-	return g.orderedInput[i].Add(&column.Batch{N: n, Cols: append([]*column.Vector{group}, vecs...)})
-}
-
 // finish returns the groups with their results, in the order of Aggregate.Out:
 // all group columns, NULL for those outside the set, then the results.
 func (g *grouping) finish() (*column.Batch, error) {
 	out := reduce.SetRows(&column.Batch{N: g.n, Cols: g.table.Rows()}, g.a.keyTypes(), g.set)
 	for i, acc := range g.accs {
 		if g.orderedInput[i] != nil {
-			if err := g.replay(i); err != nil {
+			v, err := g.replay(i)
+			if err != nil {
 				return nil, err
 			}
+			out.Cols = append(out.Cols, v)
+			continue
 		}
 		if g.a.partial {
 			states := statesOf(g.a.calls[i].spec, g.n)
@@ -214,28 +203,13 @@ func statesOf(s *agg.Spec, n int) []*column.Vector {
 	return out
 }
 
-// replay sorts the buffered rows of aggregate i and feeds them to its accumulator.
-func (g *grouping) replay(i int) error {
-	c := &g.a.calls[i]
-	b := reduce.Sort(g.orderedInput[i].Batch, c.order, -1)
-	if b.N == 0 {
-		return nil
-	}
+// replay returns the results of aggregate i, which has an ORDER BY.
+func (g *grouping) replay(i int) (*column.Vector, error) {
+	c, rows := &g.a.calls[i], operator(g.orderedInput[i])
+	defer rows.Close()
 	if c.spec.Distinct {
-		b = firstOfEach(b, 1+len(c.args))
+		rows = &sortedDistinct{rt: g.a.rt, input: rows, on: c.distinctOn}
 	}
-	ids := make([]uint32, b.N)
-	for k, id := range b.Cols[0].Int64s[:b.N] {
-		ids[k] = uint32(id)
-	}
-	return g.accs[i].Update(ids, b.N, b.Cols[1:1+len(c.args)])
-}
-
-// firstOfEach deduplicates b by its first n columns, keeping the first row of each key.
-func firstOfEach(b *column.Batch, n int) *column.Batch {
-	seen, ids := kernel.NewRowTable(vectorTypes(b.Cols[:n])), make([]uint32, b.N)
-	seen.Number(b.Cols[:n], ids)
-	pos := kernel.Fresh(ids, 0, nil)
-	g := gatherer{}
-	return g.Take(b, pos)
+	v := column.New(c.spec.ResultType(), g.n)
+	return v, g.a.rt.aggregateRows(c.spec.WithoutDistinct(), rows, g.n, v)
 }

@@ -1,13 +1,9 @@
 package rel
 
 import (
-	"cmp"
-
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/agg"
-	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
@@ -33,12 +29,11 @@ type mergeAgg struct {
 	// depth.
 	level int
 	parts *spillPartitions
-	rest  *mergeAgg
+	rest  operator
 
-	// builder builds another input if the sets of DISTINCT aggregates do not fit in memory, and
-	// hasValues is then true. See valuesInsteadOfSets. builder is nil in a nested operator.
-	builder   *builder
-	hasValues bool
+	// builder builds the plan of aggregateOnBroker, which then runs as rest. It is nil in a nested
+	// operator.
+	builder *builder
 }
 
 func (b *builder) mergeAgg(n *plan.MergeAgg) (operator, error) {
@@ -77,7 +72,7 @@ func (m *mergeAgg) Next() (*column.Batch, error) {
 	if !m.ready {
 		err := m.run()
 		if sqlerr.Code(err) == sqlerr.OutOfMemory {
-			err = m.retryWithValues(err)
+			err = m.retryOnBroker(err)
 		}
 		if err != nil {
 			return nil, nameOperator(err, "aggregation")
@@ -103,33 +98,33 @@ func (m *mergeAgg) Next() (*column.Batch, error) {
 			return nil, nil
 		}
 		m.drop()
-		m.rest = &mergeAgg{rt: m.rt, input: in, node: m.node, types: m.types, level: m.level + 1, hasValues: m.hasValues}
+		m.rest = &mergeAgg{rt: m.rt, input: in, node: m.node, types: m.types, level: m.level + 1}
 		if err := m.rest.Open(); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// retryWithValues starts over with an input that needs less memory. It returns cause if there is none.
-func (m *mergeAgg) retryWithValues(cause error) error {
-	if m.builder == nil || m.hasValues || !m.rt.CanSpill() {
+// retryOnBroker starts over with a plan that needs less memory. It returns cause if there is none.
+func (m *mergeAgg) retryOnBroker(cause error) error {
+	if m.builder == nil || !m.rt.CanSpill() {
 		return cause
 	}
-	n := valuesInsteadOfSets(m.node)
+	n := aggregateOnBroker(m.node)
 	if n == nil {
 		return cause
 	}
-	input, err := m.builder.Build(n)
+	rest, err := m.builder.Build(n)
 	if err != nil {
 		return err
 	}
 	m.Close()
-	m.input, m.types, m.hasValues = input, typesOf(n.Columns()), true
+	m.rest = rest
 	// Reserve returns the freed memory to the pool, which servers in this process share.
-	if err := cmp.Or(m.rt.Mem.Reserve(0), m.Open()); err != nil {
+	if err := m.rt.Mem.Reserve(0); err != nil {
 		return err
 	}
-	return m.run()
+	return rest.Open()
 }
 
 // run consumes the input, merging partial groups and buffering finalized ones.
@@ -191,7 +186,7 @@ type partialMerger struct {
 func (m *mergeAgg) merger() partialMerger {
 	n := m.node
 	if n.GroupingSets == nil {
-		x := reduce.NewMergerWith(n.Groups, m.types, n.Aggs, func(s *agg.Spec) accum.Accumulator { return m.rt.newAccumulator(s, m.hasValues) })
+		x := reduce.NewMergerWith(n.Groups, m.types, n.Aggs, m.rt.newAccumulator)
 		p := partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes,
 			finish: func() (*column.Batch, error) { return x.Finish(m.rt.Check) }}
 		if n.Groups > 0 {

@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -107,19 +109,44 @@ func (a *aggregate) openSpilledPartition() (bool, error) {
 // add aggregates a batch into every grouping set. It switches to spilling to disk if the hash
 // tables would grow under memory pressure.
 func (a *aggregate) add(b *column.Batch) error {
-	if !a.spilling && a.held > 0 && a.rt.CanSpill() && a.level < maxSpillLevel && len(a.groupBy) > 0 {
+	if a.flushes {
+		// Leave memory to encode the states.
+		if a.held > a.rt.minSpillBytes() && a.rt.Mem.UnderPressure(2*a.held) {
+			if err := a.flush(); err != nil {
+				return err
+			}
+		}
+	} else if !a.spilling && a.held > 0 && a.rt.CanSpill() && a.level < maxSpillLevel && len(a.groupBy) > 0 {
 		more := int64(0)
 		for _, g := range a.grouped {
 			// Growing a hash table doubles its arrays and frees the old ones, so only half of the
 			// allocation is a net increase. Also leave memory for the final results.
 			more += g.growth(b.N)/2 + g.resultBytes()
+			// A sorter that has spilled relieves the pressure, but the results may be as large as its rows.
+			a.spilling = a.spilling || slices.ContainsFunc(g.orderedInput, func(s *sorter) bool { return s != nil && len(s.runs) > 0 })
 		}
-		a.spilling = a.rt.Mem.UnderPressure(more)
+		a.spilling = a.spilling || a.rt.Mem.UnderPressure(more)
 	}
 	if a.spilling {
 		return a.addOrSpill(b)
 	}
 	return a.fold(b, a.grouped)
+}
+
+// flush moves the states of all groups to a.flushed.
+func (a *aggregate) flush() (err error) {
+	if a.flushed == nil {
+		if a.flushed, err = a.rt.NewRowFile("aggregation", a.types); err != nil {
+			return err
+		}
+	}
+	if err := a.finish(); err != nil {
+		return err
+	}
+	states := a.out.Batch
+	a.dropGroups()
+	a.newGroupings()
+	return a.flushed.Add(states)
 }
 
 // addOrSpill aggregates the rows of existing groups and spills the rest.

@@ -23,6 +23,8 @@ type sorter struct {
 	runs  []*rowFile
 	ready bool
 	codes *keyCodes
+	// minRunBytes is the size up to which buf does not spill.
+	minRunBytes int64
 	// pruned is set while the first limit rows of buf are sorted. The last of those rows is then
 	// the top-N cutoff: new rows that do not sort before it are dropped.
 	pruned bool
@@ -205,7 +207,7 @@ func (s *sorter) addKeyed(b *column.Batch) error {
 		}
 		keyed = s.kept.Take(keyed, s.before)
 	}
-	if s.buf.Batch.N > 0 && s.rt.CanSpill() && s.rt.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N)) {
+	if s.buf.Held > s.minRunBytes && s.rt.CanSpill() && s.rt.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N)) {
 		if err := s.writeRun(); err != nil {
 			return err
 		}

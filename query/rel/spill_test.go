@@ -79,6 +79,11 @@ var spillQueries = []string{
 	"select g from generate_series(1, 30000) g where not exists (select 1 from generate_series(10000, 70000) h where h = g)",
 	"select g % 2, count(distinct 'x' || g % 50000), sum(distinct nullif(g, 7)), count(*) from generate_series(1, 60000) g group by rollup (1)",
 	"select count(distinct g * 1000003::int8 % 140000000), avg(distinct g) filter (where g % 2 = 0) from generate_series(1, 150000) g",
+	"select percentile_cont(array[0.9, 0, null, 0.33333, 1]) within group (order by g::float8 / 7), median(nullif(g % 3, 0)) from (select i * 1000 + j as g from generate_series(1, 400) i, generate_series(1, 1000) j) s",
+	"select g % 3, percentile_disc(array[0.5, 0.1, 0.1]) within group (order by 'x' || g % 50021 desc) filter (where g % 3 > 0) from generate_series(1, 90000) g group by rollup (1)",
+	"select mode() within group (order by g % 70001 / 2.0), mode() within group (order by g % 70001 desc), median(g * interval '1s') from generate_series(1, 150000) g",
+	"select g % 20011, median(g), mode() within group (order by 'x' || g) from generate_series(1, 90000) g group by 1",
+	"select g % 2, string_agg(distinct 'x' || g % 7, ',' order by 'x' || g % 7 desc), sum(1 / g::float8 order by -g) from generate_series(1, 90000) g group by 1",
 }
 
 func TestSpillingPreservesResults(t *testing.T) {

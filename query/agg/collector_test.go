@@ -1,0 +1,87 @@
+package agg
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+)
+
+// uniqueValue returns a value that differs for each i. ok is false for an unsupported type.
+func uniqueValue(t schema.Type, i int) (v column.Value, ok bool) {
+	switch t {
+	case schema.Int32, schema.Int64:
+		return column.IntValue(t, int64(i)*7919), true
+	case schema.Float64:
+		return column.FloatValue(t, float64(i)), true
+	case schema.Text:
+		return column.TextValue(fmt.Sprint(i)), true
+	}
+	if !t.List {
+		return v, false
+	}
+	v, ok = uniqueValue(t.Elem(), i)
+	if ok {
+		v = hostile.List(t, v)
+	}
+	return v, ok
+}
+
+// TestEveryAggregateCanSpill adds unique values to one group of every registered aggregate, with and
+// without DISTINCT. The state must be bounded, grow with the result, or shrink when it is evicted.
+func TestEveryAggregateCanSpill(t *testing.T) {
+	testutil.Slow(t)
+	const rows, batchRows = 1 << 15, 1 << 10
+	values := hostile.NewGenerator(func(text string, t schema.Type) (column.Value, error) { return textio.ParseText(nil, []byte(text), t) })
+	check := func(spec Spec, row []column.Value) {
+		acc, args := spec.New(), make([]*column.Vector, len(row))
+		acc.Grow(1)
+		var early int64
+		for from := 0; from < rows; from += batchRows {
+			if from == rows/2 {
+				early = acc.Bytes()
+			}
+			for k, x := range row {
+				args[k] = column.New(spec.Args[k], batchRows)
+				for i := range batchRows {
+					if k == 0 {
+						x, _ = uniqueValue(spec.Args[0], from+i)
+					}
+					args[k].Append(x)
+				}
+			}
+			err := acc.Update(nil, batchRows, args)
+			if c := CollectorOf(acc); err == nil && c != nil {
+				err = c.Evict(batchRows, func([]uint32, []*column.Vector) error { return nil })
+			}
+			if err != nil {
+				t.Fatalf("%s%v: %v", spec.Name, spec.Args, err)
+			}
+		}
+		growth, result := acc.Bytes()-early, column.New(spec.ResultType(), 0)
+		if growth < rows {
+			return
+		}
+		if err := acc.Final(0, 1, result); err != nil || result.MemoryBytes() < 2*rows {
+			t.Errorf("%s%v, DISTINCT %t: the state grew by %d bytes for a small result, so it needs a Collector; error: %v",
+				spec.Name, spec.Args, spec.Distinct, growth, err)
+		}
+	}
+	checked := map[string]bool{}
+	for _, c := range seedCalls(t, values) {
+		// This skips aggregates of booleans and of serialized sketches.
+		if _, ok := uniqueValue(c.spec.Args[0], 0); !ok || checked[c.spec.Name] {
+			continue
+		}
+		checked[c.spec.Name] = true
+		check(c.spec, c.row)
+		if def := byID(c.spec.ID); !def.orderedSet && !def.ignoresDistinct {
+			c.spec.Distinct = true
+			check(c.spec, c.row)
+		}
+	}
+}

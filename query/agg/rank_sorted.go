@@ -1,0 +1,116 @@
+package agg
+
+import (
+	"cmp"
+	"io"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// FinalSorted implements RankCollector. Of each group, it keeps only the values that the result needs.
+func (a *valueCounts) FinalSorted(next func() (*column.Batch, error), n int, dst *column.Vector) error {
+	rows, result := &sortedValues{next: next, batch: &column.Batch{}}, a.sortedMode
+	if a.cfg.RanksOnly {
+		result = a.sortedRanks
+	}
+	for _, total := range a.evicted[:n] {
+		if total == 0 {
+			dst.AppendNull()
+		} else if err := result(rows, total, dst); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sortedRanks appends the result of the next group, which has total values. It calls finish twice:
+// first to learn which ranks finish reads, and then with the values at those ranks.
+func (a *valueCounts) sortedRanks(rows *sortedValues, total int64, dst *column.Vector) error {
+	ascending := func(rank int64) int64 {
+		if a.cfg.Descending {
+			return total - 1 - rank
+		}
+		return rank
+	}
+	var ranks []int64
+	err := a.finish(column.New(dst.Type, 0), ranking{N: total, lookup: func(rank int64) column.Value {
+		ranks = append(ranks, ascending(rank))
+		return column.NullValue(a.cfg.Type)
+	}})
+	if err != nil {
+		return err
+	}
+	slices.Sort(ranks)
+	ranks = slices.Compact(ranks)
+
+	// Value i of kept is the value of the ranks below ends[i] that no earlier value covers.
+	kept, ends, seen := column.New(a.cfg.Type, 0), []int64(nil), int64(0)
+	err = rows.each(total, func(v *column.Vector, i int, count int64) {
+		if seen += count; len(ranks) > 0 && ranks[0] < seen {
+			kept.AppendFrom(v, i)
+			covered, _ := slices.BinarySearch(ranks, seen)
+			ends, ranks = append(ends, seen), ranks[covered:]
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return a.finish(dst, ranking{N: total, lookup: func(rank int64) column.Value {
+		i, _ := slices.BinarySearch(ends, ascending(rank)+1)
+		return kept.Value(i)
+	}})
+}
+
+// sortedMode appends the most frequent value of the next group, which has total values.
+func (a *valueCounts) sortedMode(rows *sortedValues, total int64, dst *column.Vector) error {
+	current, best := column.New(a.cfg.Type, 1), column.New(a.cfg.Type, 1)
+	var run, longest int64
+	endRun := func() {
+		if run > longest || run == longest && a.cfg.Descending {
+			current, best, longest = best, current, run
+		}
+		current.Reset(a.cfg.Type)
+		run = 0
+	}
+	err := rows.each(total, func(v *column.Vector, i int, count int64) {
+		if run > 0 && kernel.CompareRows(current, 0, v, i) != 0 {
+			endRun()
+		}
+		if run == 0 {
+			current.AppendFrom(v, i)
+		}
+		run += count
+	})
+	if err != nil {
+		return err
+	}
+	endRun()
+	dst.AppendFrom(best, 0)
+	return nil
+}
+
+// sortedValues reads the rows that valueCounts has evicted: group, value and frequency.
+type sortedValues struct {
+	next  func() (*column.Batch, error)
+	batch *column.Batch
+	at    int
+}
+
+// each calls f for the next rows, until their frequencies add up to total.
+func (r *sortedValues) each(total int64, f func(v *column.Vector, i int, count int64)) error {
+	for ; total > 0; r.at++ {
+		for r.at == r.batch.N {
+			b, err := r.next()
+			if b == nil || err != nil {
+				return cmp.Or(err, io.ErrUnexpectedEOF)
+			}
+			r.batch, r.at = b, 0
+		}
+		count := r.batch.Cols[2].Value(r.at).I
+		f(r.batch.Cols[1], r.at, count)
+		total -= count
+	}
+	return nil
+}

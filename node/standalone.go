@@ -19,7 +19,7 @@ func StartStandalone(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.standalone = true
-	n.builder = load.NewJobRunner(nil)
+	n.builder = load.NewJobRunner(n.memory)
 	return n.finishStart(nil, n.startStandalone(ctx))
 }
 

@@ -75,7 +75,7 @@ type Config struct {
 	Mappings func() (used, limit int64)
 	// Disk monitors the disk of DataDir. It may be nil.
 	Disk *disk.Monitor
-	// Memory is the pool that this process's statements share; nil means unlimited.
+	// Memory is the pool that this process's statements and segment builds share; nil means unlimited.
 	Memory *resource.Pool
 	// Spill is where exchange stages spill to disk. If nil, they fail when they run out of memory.
 	Spill *resource.Spill

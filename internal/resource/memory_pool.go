@@ -25,6 +25,7 @@ type Pool struct {
 
 	mu       sync.Mutex
 	accounts map[*Account]struct{}
+	held     int64 // bytes taken by Hold
 	// freed wakes the statements that wait for memory. If there are any when memory is released,
 	// the channel is closed and replaced.
 	freed   chan struct{}
@@ -55,6 +56,31 @@ func (p *Pool) OpenFor(user string, done <-chan struct{}, limit int64, end func(
 		p.mu.Unlock()
 	}
 	return a
+}
+
+// Hold takes n bytes for work that must not fail because of statements, such as a segment build, and
+// returns a function that releases them. If the pool is exhausted, Hold cancels the largest statement.
+// It overdraws the pool if that frees nothing in time, or once done is closed.
+//
+// Callers limit their own concurrency. So that small statements can always run, all holds together
+// count for at most three quarters of the pool.
+func (p *Pool) Hold(done <-chan struct{}, n int64) (release func()) {
+	if p == nil {
+		return func() {}
+	}
+	p.mu.Lock()
+	n = min(n, p.size/4*3-p.held)
+	p.held += n
+	p.mu.Unlock()
+	if p.reserve(&Account{done: done}, n) != nil { // the pool does not know the account, so it never cancels it
+		p.used.Add(n)
+	}
+	return func() {
+		p.mu.Lock()
+		p.held -= n
+		p.mu.Unlock()
+		p.release(n)
+	}
 }
 
 // Size returns the bytes of the pool.

@@ -68,6 +68,27 @@ func TestAccount(t *testing.T) {
 
 // TestPoolCancelsLargestStatement checks that an exhausted pool cancels the statement that uses the most
 // memory.
+func TestHoldTakesMemoryFromStatements(t *testing.T) {
+	p := NewPool(1000)
+	first := p.Hold(nil, 600)
+	var statement *Account
+	statement = p.Open(nil, 0, func(error) { statement.Close() })
+	if err := statement.Reserve(500); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("a statement took held memory: %v", err)
+	}
+	if err := statement.Reserve(400); err != nil {
+		t.Fatal(err)
+	}
+	second := p.Hold(nil, 600)
+	if statement.Used() != 0 || p.Used() != 750 {
+		t.Errorf("the statement has %d bytes, and the pool %d", statement.Used(), p.Used())
+	}
+	first()
+	if second(); p.Used() != 0 {
+		t.Errorf("%d bytes are left over", p.Used())
+	}
+}
+
 func TestPoolCancelsLargestStatement(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		p := NewPool(1000)

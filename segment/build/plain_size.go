@@ -20,8 +20,7 @@ func (s PlainSizes) Add(other PlainSizes) {
 	}
 }
 
-// LargestWith returns the size of the largest column if other, which may be nil, were added. A merge
-// holds one column at a time, and needs about twice its size.
+// LargestWith returns the size of the largest column if other, which may be nil, were added.
 func (s PlainSizes) LargestWith(other PlainSizes) (most int64) {
 	for _, sizes := range []PlainSizes{s, other} {
 		for id := range sizes {
@@ -30,6 +29,10 @@ func (s PlainSizes) LargestWith(other PlainSizes) (most int64) {
 	}
 	return most
 }
+
+// BuildBytes estimates the peak memory of a build with the given number of input rows. A build holds
+// one column at a time, both plain and encoded, and a few numbers for each row.
+func (s PlainSizes) BuildBytes(rows int64) int64 { return 2*s.LargestWith(nil) + 32*rows }
 
 // MeasurePlain decodes the variable-length columns of seg, a few rows at a time, to find their sizes.
 func MeasurePlain(ctx context.Context, seg segment.Segment) (PlainSizes, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
@@ -25,8 +26,9 @@ import (
 type Config struct {
 	Instance   *pb.Instance
 	DataDir    string
-	FS         vfs.FS        // encrypts if the server has keys
-	Disk       *disk.Monitor // may be nil
+	FS         vfs.FS         // encrypts if the server has keys
+	Disk       *disk.Monitor  // may be nil
+	Memory     *resource.Pool // the pool from which builds take their memory; may be nil
 	Controller api.Controller
 	DeepStore  objstore.Store
 	Meter      *metering.Meter // may be nil

@@ -62,7 +62,7 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	for _, p := range seg.QueriedPaths {
 		cfg.QueriedPaths = append(cfg.QueriedPaths, segment.QueriedPath{Column: p.ColumnId, Keys: p.Keys})
 	}
-	if _, err := build.Segment(ctx, s.env.FS, path, src, cfg); err != nil {
+	if err := s.writeFile(ctx, path, src, cfg); err != nil {
 		return err
 	}
 	h.Overflows.Store(s.lacksMappings() && !t.Def.Model().Versioned())
@@ -84,6 +84,17 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	s.env.Meter.Add(t.Def, &pb.UsageCounts{IngestSeconds: (took - throttle.waited).Seconds()})
 	s.env.Log.Info("segment built", "table", t.Name, "segment", seg.Name, "rows", seg.Rows, "bytes", file.SizeBytes(), "took", took)
 	return nil
+}
+
+// writeFile builds a file from src with memory from the process's pool.
+func (s *Service) writeFile(ctx context.Context, path string, src segment.Segment, cfg build.Config) error {
+	sizes, err := build.MeasurePlain(ctx, src)
+	if err != nil {
+		return err
+	}
+	defer s.env.Memory.Hold(ctx.Done(), sizes.BuildBytes(int64(src.NumDocs())))()
+	_, err = build.Segment(ctx, s.env.FS, path, src, cfg)
+	return err
 }
 
 // publish commits the checksum and statistics of a built file for all replicas. It does nothing if

@@ -75,7 +75,7 @@ func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	if file, err := s.openDerived(def, seg); err == nil {
 		return file, nil
 	}
-	if _, err := build.Segment(ctx, s.env.FS, s.derivedPath(seg.TableId, seg.Name), src, build.Config{Table: def, StarTrees: startree.Compiler{}}); err != nil {
+	if err := s.writeFile(ctx, s.derivedPath(seg.TableId, seg.Name), src, build.Config{Table: def, StarTrees: startree.Compiler{}}); err != nil {
 		if errors.Is(err, segment.ErrCorrupt) {
 			s.quarantine(seg.Name, err)
 		}

@@ -21,8 +21,27 @@ import (
 const maxRowErrors = 1000
 
 // mergeLimit returns the most that the merges of this process may load together, measured as in
-// build.PlainSizes. A column of a segment cannot exceed 4 GiB however much memory there is.
-func mergeLimit() int64 { return min(resource.Process().Query, 2<<30) }
+// build.PlainSizes. They need twice as much, which is the default limit of one statement. A column of
+// a segment cannot exceed 4 GiB however much memory there is.
+func mergeLimit() int64 { return min(resource.Process().Query/2, 2<<30) }
+
+// reserve waits until pieces, whose values have the given sizes, fit in memory beside other merges,
+// and takes that memory from the process's pool.
+func (w *Work) reserve(ctx context.Context, pieces []build.MergeInput, sizes build.PlainSizes) (release func(), err error) {
+	share := min(sizes.LargestWith(nil), mergeLimit())
+	if err := w.m.merging.Acquire(ctx, share); err != nil {
+		return nil, err
+	}
+	var rows int64
+	for _, p := range pieces {
+		rows += int64(p.NumDocs())
+	}
+	free := w.m.cfg.Memory.Hold(ctx.Done(), sizes.BuildBytes(rows))
+	return func() {
+		free()
+		w.m.merging.Release(share)
+	}, nil
+}
 
 // mergeSettings are the parameters of a merge subtask.
 type mergeSettings struct {
@@ -54,8 +73,8 @@ func merge(ctx context.Context, w *Work) error {
 		}
 	}
 	for from := 0; from < len(pieces); {
-		n, size := mergeableInputs(sizes[from:], mergeLimit())
-		if err := w.mergeInto(ctx, w.Attempt.Replaces[from:from+n], pieces[from:from+n], size, how); err != nil {
+		n, total := mergeableInputs(sizes[from:], mergeLimit())
+		if err := w.mergeInto(ctx, w.Attempt.Replaces[from:from+n], pieces[from:from+n], total, how); err != nil {
 			return err
 		}
 		from += n
@@ -63,26 +82,26 @@ func merge(ctx context.Context, w *Work) error {
 	return nil
 }
 
-// mergeableInputs returns how many leading inputs fit within limit, which is at least one, and the
-// size of their largest column.
-func mergeableInputs(inputs []build.PlainSizes, limit int64) (n int, size int64) {
-	total := build.PlainSizes{}
+// mergeableInputs returns how many leading inputs fit within limit, which is at least one, and their
+// total sizes.
+func mergeableInputs(inputs []build.PlainSizes, limit int64) (n int, total build.PlainSizes) {
+	total = build.PlainSizes{}
 	for ; n < len(inputs) && (n == 0 || total.LargestWith(inputs[n]) <= limit); n++ {
 		total.Add(inputs[n])
 	}
-	return n, total.LargestWith(nil)
+	return n, total
 }
 
-// mergeInto merges consecutive inputs, whose largest column has the given size, into one segment.
-func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build.MergeInput, size int64, how mergeSettings) error {
-	share := min(size, mergeLimit())
-	if err := w.m.merging.Acquire(ctx, share); err != nil {
+// mergeInto merges consecutive inputs, whose values have the given sizes, into one segment.
+func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build.MergeInput, sizes build.PlainSizes, how mergeSettings) error {
+	free, err := w.reserve(ctx, pieces, sizes)
+	if err != nil {
 		return err
 	}
-	defer w.m.merging.Release(share)
+	defer free()
 	seg, meta := w.mergedMetadata(segs, pieces)
 	// Of two neighbors that did not fit together, one is full, so they are not tried again.
-	seg.MergeLevel, seg.Full = how.Level, size > mergeLimit()/2
+	seg.MergeLevel, seg.Full = how.Level, sizes.LargestWith(nil) > mergeLimit()/2
 	if len(how.Round) > 0 {
 		extendMaxTime(seg, segs)
 	}

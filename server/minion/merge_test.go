@@ -25,7 +25,8 @@ func TestMergeKeepsRereadOfLastInput(t *testing.T) {
 func TestMergeableInputs(t *testing.T) {
 	f := func(wantInputs int, wantSize int64, inputs ...build.PlainSizes) {
 		t.Helper()
-		if n, size := mergeableInputs(inputs, 100); n != wantInputs || size != wantSize {
+		n, total := mergeableInputs(inputs, 100)
+		if size := total.LargestWith(nil); n != wantInputs || size != wantSize {
 			t.Errorf("%v: %d inputs of size %d, want %d of size %d", inputs, n, size, wantInputs, wantSize)
 		}
 	}

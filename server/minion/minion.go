@@ -28,6 +28,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -51,6 +52,8 @@ type Config struct {
 	Dir string
 	// Disk monitors the disk of Dir. It may be nil.
 	Disk *disk.Monitor
+	// Memory is the process's pool, from which merges take their memory. It may be nil.
+	Memory *resource.Pool
 	// Keys, if set, encrypts scratch files.
 	Keys *keyring.Ring
 	// MaxSubtasks is the maximum number of concurrent subtasks. Zero means one.

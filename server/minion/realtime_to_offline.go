@@ -30,7 +30,7 @@ func move(ctx context.Context, w *Work) error {
 	if err != nil {
 		return fmt.Errorf("could not compile the time bucket predicate: %w", err)
 	}
-	m := &mover{w: w, how: how}
+	m := &mover{w: w, how: how, sizes: build.PlainSizes{}}
 	defer func() { release(m.pieces) }()
 	var moved uint64
 	for i, seg := range w.Attempt.Reads {
@@ -69,12 +69,14 @@ type moveSettings struct {
 	Round  map[string]int64  `json:"round"`
 }
 
-// mover buffers rows of a REALTIME table until they fill a segment of the OFFLINE table.
+// mover buffers rows of a REALTIME table until they fill a segment of the OFFLINE table, or
+// the memory of a merge.
 type mover struct {
 	w      *Work
 	how    *moveSettings
 	pieces []build.MergeInput
 	rows   int
+	sizes  build.PlainSizes // of the whole files of pieces, because a merge loads dropped rows too
 }
 
 // take adds the rows of file that are not in drop. It takes ownership of the file reference.
@@ -84,6 +86,16 @@ func (m *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 	keep.AddRange(0, uint64(file.NumDocs()))
 	keep.AndNot(drop)
 	rows = keep.GetCardinality()
+	if rows == 0 {
+		return 0, nil
+	}
+	sizes, err := build.MeasurePlain(ctx, file)
+	if err == nil && m.sizes.LargestWith(sizes) > mergeLimit() {
+		err = m.flush(ctx)
+	}
+	if err != nil {
+		return 0, err
+	}
 	for left := keep.ToArray(); len(left) > 0; {
 		n := min(len(left), m.how.Rows-m.rows)
 		part := roaring.New()
@@ -93,7 +105,7 @@ func (m *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 			return 0, segment.Corruptf("the segment file was closed while it was still in use")
 		}
 		m.pieces, m.rows, left = append(m.pieces, build.MergeInput{Segment: file, Drop: part}), m.rows+n, left[n:]
-		if m.rows == m.how.Rows {
+		if m.sizes.Add(sizes); m.rows == m.how.Rows {
 			if err := m.flush(ctx); err != nil {
 				return 0, err
 			}
@@ -114,6 +126,11 @@ func (m *mover) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	free, err := w.reserve(ctx, m.pieces, m.sizes)
+	if err != nil {
+		return err
+	}
+	defer free()
 	path := w.file()
 	var res build.Result
 	if m.how.RollUp {
@@ -130,6 +147,6 @@ func (m *mover) flush(ctx context.Context) error {
 		seg.MaxTime = min(seg.MaxTime, m.how.Newest)
 	}
 	release(m.pieces)
-	m.pieces, m.rows = nil, 0
+	m.pieces, m.rows, m.sizes = nil, 0, build.PlainSizes{}
 	return w.Add(ctx, path, res, cfg.Table, seg)
 }

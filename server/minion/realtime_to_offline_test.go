@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -40,7 +41,7 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 	m := &Minion{
 		fs:      vfs.OS,
 		view:    clusterview.New("m", slog.New(slog.DiscardHandler)),
-		cfg:     Config{Dir: t.TempDir(), DeepStore: store},
+		cfg:     Config{Dir: t.TempDir(), DeepStore: store, Memory: resource.NewPool(1000)},
 		metrics: newMetrics(nil),
 		merging: semaphore.NewWeighted(mergeLimit()),
 	}
@@ -72,9 +73,17 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.Table, a.Prefix = offline, fmt.Sprintf("loads/t/%d/", a.Load)
+		var statement *resource.Account // fills the pool until the task needs memory
+		statement = m.cfg.Memory.Open(nil, 0, func(error) { statement.Close() })
+		if err := statement.Reserve(1000); err != nil {
+			t.Fatal(err)
+		}
 		w := newWork(m, a)
 		if err := w.execute(t.Context()); err != nil {
 			t.Fatalf("%s: %v", what, err)
+		}
+		if used := m.cfg.Memory.Used(); used != 0 {
+			t.Fatalf("%s did not take its memory from the pool and return it: %d bytes are in use", what, used)
 		}
 		if len(w.outputs) != 1 || w.outputs[0].MinTime != from || w.outputs[0].MaxTime != to {
 			t.Errorf("%s: %v, want times from %d to %d", what, w.outputs, from, to)

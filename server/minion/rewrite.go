@@ -72,6 +72,15 @@ func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece buil
 	if err != nil {
 		return err
 	}
+	sizes, err := build.MeasurePlain(ctx, piece.Segment)
+	if err != nil {
+		return fmt.Errorf("segment %s: %w", seg.Name, err)
+	}
+	free, err := w.reserve(ctx, []build.MergeInput{piece}, sizes)
+	if err != nil {
+		return err
+	}
+	defer free()
 	path := w.file()
 	res, err := build.Merge(ctx, w.m.fs, path, []build.MergeInput{piece}, cfg)
 	if err != nil {

@@ -90,7 +90,8 @@ func (r *Redactor) redact(m protoreflect.Message, erased bool) {
 		// The commit was accepted, and could not be checked without the key hashes.
 		info.Reads = slices.DeleteFunc(info.Reads, r.erased)
 	}
-	if erased {
+	// A rejected record may name the erased subject in any table, even one without the searched columns.
+	if _, rejected := m.Interface().(*pb.RejectedRecords); erased || rejected {
 		clearValues(m.Interface())
 	}
 	m.Range(func(d protoreflect.FieldDescriptor, v protoreflect.Value) bool {

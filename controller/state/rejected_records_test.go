@@ -31,7 +31,7 @@ func TestRejectedRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(restored, 3)
-	_, redacted, err := NewRedactor(m.st, func(uint32) bool { return true }, func(s string) string { return s })
+	_, redacted, err := NewRedactor(m.st, func(uint32) bool { return false }, func(s string) string { return s })
 	if err != nil || len(snapshotOf(t, redacted)) > maxRejectedBytes/4 {
 		t.Errorf("the redacted state has the records (error %v)", err)
 	}

@@ -135,7 +135,12 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 	}
 	at := r.in.b
 	for _, to := range n.targets {
-		r.in.b = at
+		if r.in.b = at; to.keepsNested(n) {
+			if err := r.in.Skip(t, depth); err != nil {
+				return "", err
+			}
+			continue
+		}
 		if reason, err = r.in.Fill(t, to.beginValue(), depth); err != nil {
 			return "", err
 		}

@@ -12,6 +12,7 @@
 package decode
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -61,8 +62,7 @@ type Options struct {
 	Lenient bool
 	// Strict names the fields that are exempt from Lenient.
 	Strict map[string]bool
-	// Delimiter, if set, lets a path also match its flattened key. For example, with "_" the path
-	// a.b matches the key a_b.
+	// Delimiter joins the keys of a path in FlatKey. The default is a dot.
 	Delimiter string
 	// Format holds the settings of formats that are not self-describing.
 	Format schema.RecordFormat
@@ -72,6 +72,9 @@ type Options struct {
 
 // ContinueOnErrorFor reports whether a row is kept if its value for a field is invalid.
 func (o *Options) ContinueOnErrorFor(f *schema.Field) bool { return o.Lenient && !o.Strict[f.Name] }
+
+// FlatKey returns the top-level key, such as "a.b", that a nested path reads if the nested value is missing.
+func (o *Options) FlatKey(keys []string) string { return strings.Join(keys, cmp.Or(o.Delimiter, ".")) }
 
 // factories holds the record formats by name.
 var factories = map[string]func(*schema.Schema, Options) (ingest.Decoder, error){

@@ -81,10 +81,10 @@ func (b *fileBinding) bind(n *node, typ *ingest.ValueType) {
 		b.bind(n.children[i], typ.Values)
 	}
 	// A field whose name matches exactly wins over one that differs in case.
-	fields := map[*node]*ingest.ValueType{}
+	fields, exact := map[*node]*ingest.ValueType{}, map[*node]bool{}
 	for _, f := range typ.Fields {
-		if kid := n.find([]byte(f.Name)); kid != nil && (fields[kid] == nil || kid.key == f.Name) {
-			fields[kid] = f.Type
+		if kid := n.find([]byte(f.Name)); kid != nil && !exact[kid] {
+			fields[kid], exact[kid] = f.Type, kid.key == f.Name
 		}
 	}
 	for _, kid := range n.children {

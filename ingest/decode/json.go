@@ -3,7 +3,6 @@ package decode
 import (
 	"bytes"
 	"fmt"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
@@ -132,9 +131,8 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 			return err
 		}
 		n.targets = append(n.targets, t)
-		if keys, err := PathKeys(f); err == nil && len(keys) > 1 && opt.Delimiter != "" {
-			flat := d.root.child(strings.Join(keys, opt.Delimiter))
-			flat.targets = append(flat.targets, t)
+		if keys, err := PathKeys(f); err == nil {
+			d.root.addFlatKey(t, keys, &opt)
 		}
 	}
 	t.at = n.at
@@ -473,7 +471,7 @@ func (d *jsonDecoder) member(b []byte, i int, n *node, depth int) int {
 	if i >= len(b) {
 		return d.Unexpected(b, i, "a value")
 	}
-	if len(n.targets) == 1 && len(n.children) == 0 && n.items == nil {
+	if len(n.targets) == 1 && len(n.children) == 0 && n.items == nil && !n.flat {
 		return d.field(b, i, n.targets[0], depth)
 	}
 	return d.branch(b, i, n, depth)
@@ -482,7 +480,8 @@ func (d *jsonDecoder) member(b []byte, i int, n *node, depth int) int {
 // branch reads the JSON value for a node that has nested paths below it, or whose value goes into
 // several columns.
 func (d *jsonDecoder) branch(b []byte, i int, n *node, depth int) int {
-	if (len(n.children) > 0 || n.items != nil) && n.row == n.at.stamp {
+	duplicate := n.row == n.at.stamp
+	if (len(n.children) > 0 || n.items != nil) && duplicate {
 		d.discardDuplicate(n)
 	}
 	n.row = n.at.stamp
@@ -499,7 +498,9 @@ func (d *jsonDecoder) branch(b []byte, i int, n *node, depth int) int {
 		if end < 0 {
 			return -1
 		}
-		end = d.field(b, i, t, depth)
+		if duplicate || !t.keepsNested(n) {
+			end = d.field(b, i, t, depth)
+		}
 	}
 	return end
 }

@@ -6,11 +6,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Name matching. SQL folds an unquoted name to lower case, so a column whose name has no upper-case
 // letter matches a field in any case. A field that is spelled exactly like the column wins, wherever
-// it is in the record.
+// it is in the record. Otherwise the last field that matches wins.
 //
 // Keys that the schema does not contain are added to the tree as foreign nodes when they are first
 // seen. From then on they are predicted and looked up like the schema's own keys, so case folding
@@ -135,6 +136,61 @@ func (d *jsonDecoder) matchNames(n *node, names []string) []*node {
 			}
 		}
 		out[i] = k
+	}
+	return out
+}
+
+// Match is the column of a file at which a field's path ends, or at which the rest of the path is not
+// in the file's schema.
+type Match[C any] struct {
+	Column *C       // nil if the file lacks even the first key
+	Rest   []string // the unmatched keys of the path
+}
+
+// Complete reports whether the file has a column for the whole path.
+func (m Match[C]) Complete() bool { return m.Column != nil && len(m.Rest) == 0 }
+
+// MatchColumns returns the match of each field of s, for readers that decode a file column by column.
+// It uses the path tree of the record decoders, so both choose the same column. members lists the
+// columns within row or within a nested column. The path "$" and paths with [*] match nothing.
+func MatchColumns[C any](s *schema.Schema, opt *Options, row *C, members func(*C) ([]string, []*C)) []Match[C] {
+	d, paths := &jsonDecoder{root: node{at: &level{}}}, make([][]string, len(s.Fields))
+	for i := range s.Fields {
+		paths[i], _ = PathKeys(&s.Fields[i]) // an invalid path has no keys
+		t, n := &target{column: i}, &d.root
+		for _, key := range paths[i] {
+			n = n.child(key)
+		}
+		n.targets = append(n.targets, t)
+		d.root.addFlatKey(t, paths[i], opt)
+	}
+	d.root.seal()
+	out, flat := make([]Match[C], len(paths)), make([]*C, len(paths))
+	var visit func(n *node, c *C, depth int)
+	visit = func(n *node, c *C, depth int) {
+		if len(n.children) == 0 {
+			return
+		}
+		names, columns := members(c)
+		for i, kid := range d.matchNames(n, names) {
+			if kid == nil {
+				continue
+			}
+			for _, t := range kid.leaves {
+				if t.flatKey == kid {
+					flat[t.column] = columns[i]
+				} else {
+					out[t.column] = Match[C]{columns[i], paths[t.column][depth:]}
+				}
+			}
+			visit(kid, columns[i], depth+1)
+		}
+	}
+	visit(&d.root, row, 1)
+	for i, c := range flat {
+		if c != nil && !out[i].Complete() {
+			out[i] = Match[C]{Column: c}
+		}
 	}
 	return out
 }

@@ -19,6 +19,7 @@ type node struct {
 	// targets are the columns that take the value at this node.
 	targets  []*target
 	children []*node
+	flat     bool // the node is the flatKey of a target
 	// items is the element node if the value is an unnested array.
 	items *node
 	at    *level
@@ -64,6 +65,17 @@ func (n *node) child(key string) *node {
 	n.children = append(n.children, k)
 	return k
 }
+
+// addFlatKey makes t, which reads the nested path keys below n, read the path's flat key too.
+func (n *node) addFlatKey(t *target, keys []string, opt *Options) {
+	if len(keys) > 1 {
+		t.flatKey = n.child(opt.FlatKey(keys))
+		t.flatKey.targets, t.flatKey.flat = append(t.flatKey.targets, t), true
+	}
+}
+
+// keepsNested reports whether n is t's flat key and must not replace the value that t has for the current row.
+func (t *target) keepsNested(n *node) bool { return t.flatKey == n && t.vec.N > t.at.row }
 
 func newNode(key string) *node {
 	k := &node{key: key}

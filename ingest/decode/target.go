@@ -52,6 +52,7 @@ type target struct {
 	probe         bool    // the column only records whether the value is an explicit null (see NullProbe)
 	lenient       bool    // treat an inconvertible value as a null (Options.Lenient)
 	automatic     bool    // an inconvertible value goes to the unknown fields (schema.Field.Automatic)
+	flatKey       *node   // the top-level key that also stands for the column's nested path, or nil
 	pinot         bool    // Pinot's formats are accepted too (see Options.PostgresInput)
 	filler        *Filler // appends values from non-JSON formats to this column
 	absent        int     // number of missing values in the batch, including those of rejected rows

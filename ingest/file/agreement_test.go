@@ -2,6 +2,7 @@ package file
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -52,9 +53,14 @@ func writeBelow(t *testing.T, name string, data []byte) string {
 // error.
 func readEveryWay(t *testing.T, name string, data []byte, fields ...schema.Field) (string, error) {
 	t.Helper()
+	return readEveryWayWith(t, decode.Options{}, name, data, fields...)
+}
+
+func readEveryWayWith(t *testing.T, opt decode.Options, name string, data []byte, fields ...schema.Field) (string, error) {
+	t.Helper()
 	s, root := &schema.Schema{Name: "t", Fields: fields}, writeBelow(t, name, data)
 	loaded := ""
-	b, loadErr := readAll(root, s, Options{})
+	b, loadErr := readAll(root, s, Options{Decode: opt})
 	if loadErr == nil {
 		loaded = formatRows(b)
 	}
@@ -66,7 +72,7 @@ func readEveryWay(t *testing.T, name string, data []byte, fields ...schema.Field
 		records = append(records, r)
 		return nil
 	})
-	d, err := decode.NewJSON(s, decode.Options{})
+	d, err := decode.NewJSON(s, opt)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,6 +136,43 @@ func TestPathsAgree(t *testing.T) {
 	f("a.parquet", nested, "$.map.x", "1.5 NULL NULL")
 	f("a.parquet", nested, "$.st.a", "7 8 NULL")
 	f("a.avro", writeAvro(testRows(3), "null"), "$.tags[*]", "t1 t2 t3")
+}
+
+// TestNamesAgree reads a path from files whose two columns have the values 1 and 2.
+func TestNamesAgree(t *testing.T) {
+	f := func(first, second, path, delimiter, want string) {
+		t.Helper()
+		elements := []thriftValue{groupElement("root", 2), int32Element(first), int32Element(second)}
+		for name, data := range map[string][]byte{
+			"a.csv":     fmt.Appendf(nil, "%s,%s\n1,2\n", first, second),
+			"a.json":    fmt.Appendf(nil, `{%q:1,%q:2}`, first, second),
+			"a.avro":    avroFile(fmt.Sprintf(`{"name":%q,"type":"int"},{"name":%q,"type":"int"}`, first, second), 1, "\x02\x04"),
+			"a.parquet": buildParquet(1, elements, int32Chunk("", "", 1), int32Chunk("", "", 2)),
+		} {
+			got, err := readEveryWayWith(t, decode.Options{Delimiter: delimiter}, name, data, schema.Field{Name: "x", Path: path, Type: schema.Int32})
+			if got != want || err != nil {
+				t.Errorf("%s from %s,%s in %s: %q, want %q (%v)", path, first, second, name, got, want, err)
+			}
+		}
+	}
+	f("a.b", "b", "$.a.b", "", "1")
+	f("A.B", "b", "a.b", "", "1")
+	f("a.b", "A.B", "a.b", "", "1")
+	f("a_b", "a", "a.b", "_", "1")
+	f("ID", "Id", "id", "", "2")
+	f("id", "Id", "id", "", "1")
+
+	// The nested value wins over the flat key, in either order.
+	const nested, flat = `{"name":"a","type":{"type":"record","name":"a","fields":[{"name":"b","type":"int"}]}}`, `{"name":"a.b","type":"int"}`
+	for name, data := range map[string][]byte{
+		"a.json": []byte(`{"a":{"b":1},"a.b":2}`), "b.json": []byte(`{"a.b":2,"a":{"b":1}}`),
+		"a.avro": avroFile(nested+","+flat, 1, "\x02\x04"), "b.avro": avroFile(flat+","+nested, 1, "\x04\x02"),
+	} {
+		got, err := readEveryWay(t, name, data, schema.Field{Name: "x", Path: "a.b", Type: schema.Int32}, schema.Field{Name: "a.b", Type: schema.Int32})
+		if got != "1|2" || err != nil {
+			t.Errorf("%s: %q (%v)", name, got, err)
+		}
+	}
 }
 
 func TestFieldsShareColumn(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"slices"
 
 	"github.com/klauspost/compress/flate"
 	"github.com/klauspost/compress/snappy"
@@ -109,9 +108,12 @@ func (r *avroReader) checkColumns(s *schema.Schema, opt Options) error {
 	if err != nil {
 		return err
 	}
-	for i := range s.Fields {
-		keys, _ := decode.PathKeys(&s.Fields[i]) // not empty, or s would need records
-		rows.found[i] = slices.ContainsFunc(r.root.Fields, func(f avroschema.Field) bool { return decode.NameMatches(keys[0], f.Name) })
+	var names []string
+	for _, f := range r.root.Fields {
+		names = append(names, f.Name)
+	}
+	for i, m := range matchNames(s, &opt.Decode, names) {
+		rows.found[i] = m.Column != nil
 	}
 	if r.at < len(r.buf) || !r.eof { // a file without rows needs no values for the columns that it lacks
 		rows.batch.N = 1

@@ -100,7 +100,12 @@ func (r *csvReader) bind(s *schema.Schema) (err error) {
 		return err
 	}
 	r.opt.reportUnused(s, columnsOf(r.names))
-	r.fields = r.rows.bind(r.names)
+	r.fields = make([][]int, len(r.names))
+	for f, m := range matchNames(s, &r.opt.Decode, r.names) {
+		if m.Complete() {
+			r.fields[*m.Column], r.rows.found[f] = append(r.fields[*m.Column], f), true
+		}
+	}
 	taken := map[string]bool{}
 	for i, name := range r.names {
 		if taken[name] {

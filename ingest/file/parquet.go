@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
@@ -70,11 +69,9 @@ func (p *ParquetFile) resolve() error {
 		inf.addParquetColumns(p.file.Root)
 		p.opt.reportUnused(p.schema, inf.cols)
 	}
-	columns, nodes := p.indexColumns(p.schema)
 	found := false
-	for i := range p.schema.Fields {
+	for i, c := range p.locate(p.schema) {
 		f := &p.schema.Fields[i]
-		c := locate(f, columns, nodes)
 		found = found || c.node != nil
 		var partition *column.Vector
 		var err error
@@ -113,52 +110,48 @@ func (p *ParquetFile) columnNames() (names []string) {
 	return names
 }
 
-// indexColumns returns the nodes of the file and an index of their dotted names.
-func (p *ParquetFile) indexColumns(s *schema.Schema) (*columnIndex, []*parquetNode) {
-	var nodes []*parquetNode
-	var names []string
-	p.file.Root.Walk(nil, func(n *parquetNode, path []string) bool {
-		nodes, names = append(nodes, n), append(names, strings.Join(path, "."))
-		return true
-	})
-	return newColumnIndex(names, s), nodes
-}
-
 // HasColumns reports for each field of s whether the file has the column that the field reads.
 func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
-	s = decode.WithOwnColumns(s, p.columnNames())
-	columns, nodes := p.indexColumns(s)
+	s = decode.WithOwnColumns(s, p.columnNames()).Clone()
 	has := make([]bool, len(s.Fields))
-	for i, f := range s.Fields {
-		keys, err := decode.OuterKeys(&f)
-		if err != nil {
-			continue
+	for i := range s.Fields {
+		if keys, err := decode.OuterKeys(&s.Fields[i]); err == nil && s.Fields[i].Path != "" {
+			has[i] = len(keys) == 0
+			s.Fields[i].Path, _ = keyPath(keys) // cannot fail: the keys were parsed from a path
 		}
-		if f.Path != "" {
-			f.Path, _ = keyPath(keys) // cannot fail: the keys were parsed from a path
-		}
-		has[i] = len(keys) == 0 || locate(&f, columns, nodes).node != nil
+	}
+	for i, c := range p.locate(s) {
+		has[i] = has[i] || c.node != nil
 	}
 	return has
 }
 
-// locate resolves a field's path to a node of the Parquet schema. If the path points into a map, it
+// locate resolves each field's path to a node of the Parquet schema. If the path points into a map, it
 // returns the map's node and the remaining keys.
-func locate(f *schema.Field, columns *columnIndex, nodes []*parquetNode) parquetColumn {
-	if i := columns.find(fieldPath(f)); i >= 0 {
-		c := parquetColumn{node: nodes[i]}
-		if (c.node.Kind == listNode) == f.Type.List {
-			c.leaf = c.node.ColumnLeaf()
-		}
-		return c
-	}
-	keys, _ := decode.PathKeys(f) // An invalid path matches no column.
-	for n := len(keys) - 1; n > 0; n-- {
-		if i := columns.find(strings.Join(keys[:n], ".")); i >= 0 && (nodes[i].Kind == mapNode || nodes[i].Unsupported != nil) {
-			return parquetColumn{node: nodes[i], mapKeys: keys[n:]}
+func (p *ParquetFile) locate(s *schema.Schema) []parquetColumn {
+	out := make([]parquetColumn, len(s.Fields))
+	for i, m := range decode.MatchColumns(s, &p.opt.Decode, p.file.Root, (*parquetNode).members) {
+		switch n := m.Column; {
+		case m.Complete():
+			if out[i].node = n; (n.Kind == listNode) == s.Fields[i].Type.List {
+				out[i].leaf = n.ColumnLeaf()
+			}
+		case n != nil && (n.Kind == mapNode || n.Unsupported != nil):
+			out[i] = parquetColumn{node: n, mapKeys: m.Rest}
 		}
 	}
-	return parquetColumn{}
+	return out
+}
+
+// members returns the columns of a struct.
+func (n *parquetNode) members() (names []string, columns []*parquetNode) {
+	if n.Kind != structNode {
+		return nil, nil
+	}
+	for _, child := range n.Children {
+		names = append(names, child.name)
+	}
+	return names, n.Children
 }
 
 // check rejects a column whose type can never be converted to the field's.

@@ -194,16 +194,19 @@ func (r *pinotReader) resolve(opt *Options) error {
 	for _, c := range r.seg.Columns {
 		names = append(names, c.Name)
 	}
-	columns := newColumnIndex(names, r.rows.schema)
-	for i := range fields {
-		at := columns.find(fields[i].Name)
-		if at < 0 {
-			at = columns.find(fieldPath(&fields[i]))
+	unmapped := r.rows.schema.Clone()
+	for i := range unmapped.Fields {
+		unmapped.Fields[i].Path = ""
+	}
+	byPath := matchNames(r.rows.schema, &opt.Decode, names)
+	for i, m := range matchNames(unmapped, &opt.Decode, names) {
+		if !m.Complete() {
+			m = byPath[i]
 		}
-		if at < 0 {
+		if !m.Complete() {
 			continue
 		}
-		c := r.seg.Columns[at]
+		c := r.seg.Columns[*m.Column]
 		if c.List && !fields[i].Type.List {
 			return &Error{
 				Path:   r.rows.in.Path,

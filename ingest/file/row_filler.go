@@ -109,16 +109,18 @@ func (r *rowFiller) corrupt(format string, args ...any) error {
 	return &Error{Path: r.in.Path, Row: r.row, Err: corruptf(format, args...)}
 }
 
-// bind matches the file's column names to the table's fields. Element i of the result lists the
-// indexes of the fields that read column names[i]. bind also sets r.found for these fields.
-func (r *rowFiller) bind(names []string) [][]int {
-	fields, columns := make([][]int, len(names)), newColumnIndex(names, r.schema)
-	for f := range r.schema.Fields {
-		if i := columns.find(fieldPath(&r.schema.Fields[f])); i >= 0 {
-			fields[i], r.found[f] = append(fields[i], f), true
-		}
+// matchNames matches the fields of s to the positions of a file's top-level columns.
+func matchNames(s *schema.Schema, opt *decode.Options, names []string) []decode.Match[int] {
+	columns := make([]*int, len(names))
+	for i := range columns {
+		columns[i] = new(i)
 	}
-	return fields
+	return decode.MatchColumns(s, opt, nil, func(parent *int) ([]string, []*int) {
+		if parent != nil {
+			return nil, nil
+		}
+		return names, columns
+	})
 }
 
 // anyFound returns an error if no file column matches the schema.

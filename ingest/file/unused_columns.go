@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -29,22 +28,20 @@ func Unused(ctx context.Context, inputs []Input, s *schema.Schema, opt Options) 
 		}
 		s = decode.WithOwnColumns(s, names)
 	}
-	return append(unusedOf(s, inf.cols), inf.skipped...), nil
+	return append(opt.unusedOf(s, inf.cols), inf.skipped...), nil
 }
 
 // unusedOf returns a message for each column that no field reads. It ignores invalid paths, which
 // readers report.
-func unusedOf(s *schema.Schema, cols []*sourceColumn) (out []string) {
+func (o *Options) unusedOf(s *schema.Schema, cols []*sourceColumn) (out []string) {
 	var taken [][]string
 	for i := range s.Fields {
 		if keys, err := decode.OuterKeys(&s.Fields[i]); err == nil {
-			taken = append(taken, keys)
+			taken = append(taken, keys, []string{o.Decode.FlatKey(keys)})
 		}
 	}
 	for _, c := range cols {
-		if !slices.ContainsFunc(taken, func(keys []string) bool {
-			return overlap(keys, c.keys) || nameMatches(strings.Join(keys, "."), c.name)
-		}) {
+		if !slices.ContainsFunc(taken, func(keys []string) bool { return overlap(keys, c.keys) }) {
 			out = append(out, noField(c.name))
 		}
 	}
@@ -58,7 +55,7 @@ func (o *Options) reportUnused(s *schema.Schema, cols []*sourceColumn) {
 	if o.Unused == nil {
 		return
 	}
-	for _, what := range unusedOf(s, cols) {
+	for _, what := range o.unusedOf(s, cols) {
 		o.Unused(what)
 	}
 }

@@ -26,8 +26,8 @@ func Unused(ctx context.Context, inputs []file.Input, t *schema.Table, opt file.
 	if len(inputs) > 0 && inputs[0].Format == file.JSON {
 		s = t.WithDocumentPath(s)
 	}
-	if ChangesFiles(t) {
-		p, err := compile(t.Config, s, FileOptions(t, opt).Decode, false)
+	if opt = FileOptions(t, opt); ChangesFiles(t) {
+		p, err := compile(t.Config, s, opt.Decode, false)
 		if err != nil {
 			return nil, err
 		}

@@ -426,6 +426,9 @@ func TestExportsOfMappedTables(t *testing.T) {
 	const withNames = "dir_parquet dir_iceberg http_csv http_json http_arrow file_csv file_json file_parquet"
 	for i, c := range []struct{ definition, rows, exports, options string }{
 		{"(id int, v text) WITH (paths = 'v = a.b')", "(1, 'x')", withNames, ""},
+		{"(id int, v text, doc jsonb, n int[]) WITH (paths = 'v = v.b, doc = doc.b, n = n[*]')", `(1, 'x', '{"b": 1}', '{1,2}')`,
+			"dir_parquet http_csv http_arrow file_csv file_parquet", ""},
+		{"(id int, v text) WITH (paths = 'v = v.b')", "(1, 'x')", "http_json file_json", ""},
 		{"(id int, extra jsonb) WITH (unknown_fields = extra)", `(1, '{"a": 1}'), (2, NULL), (3, 'null')`, withNames, ""},
 		{"(doc jsonb)", `('{"doc": 1}'), ('{}'), ('[1]'), ('null')`, withNames, ""},
 		{"(doc jsonb, at date DEFAULT current_date) WITH (paths = 'doc = $')", `('{"at": 1}', NULL), (NULL, '2020-01-01')`, "http_json file_json", ""},
@@ -509,6 +512,13 @@ func TestRoutesDecideAlike(t *testing.T) {
 	r.load("file", "file", "csv", "id,other\n6,x")
 	expectAnswer(t, r.conn, "SELECT at::date, seen::date FROM http WHERE id = 6", "2024-03-01|1970-01-02")
 	awaitAnswer(t, r.conn, "SELECT status, extra FROM file WHERE id = 6", `open|{"other": "x"}`)
+
+	script(t, r.conn, "CREATE TABLE names (id int, v int) WITH (paths = 'v = a.b')")
+	for _, route := range []string{"http", "file"} {
+		r.load(route, "names", "csv", "ID,Id,a.b\n1,2,3")
+		r.load(route, "names", "json", `{"ID":1,"Id":2,"a.b":3}`)
+	}
+	awaitAnswer(t, r.conn, "SELECT id, v, count(*) FROM names GROUP BY 1, 2", "2|3|4")
 
 	script(t, r.conn, "CREATE TABLE docs (doc jsonb)")
 	r.load("file", "docs", "json", `{"page":1}`)

@@ -4,22 +4,25 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// WithOwnColumns adapts s to an input that declares the names of its top-level columns, such as a CSV
+// WithOwnColumns adapts s to an input that declares the type of its rows, such as a CSV
 // or Parquet file. An export names each column after the table's column and not after its path. A
 // field therefore reads the column of its own name, provided that the path has nothing to read:
 //
-//   - no column matches the first key of the path;
+//   - no column both matches the first key of the path and can contain the rest of the path;
 //   - for the field that collects unknown fields, every column has the name of a field.
 //
-// WithOwnColumns does not modify s.
-func WithOwnColumns(s *schema.Schema, names []string) *schema.Schema {
+// WithOwnColumns does not modify s. row is nil if the input declares no type.
+func WithOwnColumns(s *schema.Schema, row *ingest.ValueType) *schema.Schema {
 	out := s
 	for i := range s.Fields {
 		f := &s.Fields[i]
-		if f.Path == "" || !slices.Contains(names, f.Name) || pathReadsAny(s, f, names) {
+		own := func(c ingest.FieldType) bool { return c.Name == f.Name }
+		read := func(c ingest.FieldType) bool { return pathReads(s, f, c) }
+		if f.Path == "" || row == nil || !slices.ContainsFunc(row.Fields, own) || slices.ContainsFunc(row.Fields, read) {
 			continue
 		}
 		if out == s {
@@ -30,16 +33,32 @@ func WithOwnColumns(s *schema.Schema, names []string) *schema.Schema {
 	return out
 }
 
-func pathReadsAny(s *schema.Schema, f *schema.Field, names []string) bool {
+// pathReads reports whether the path of f can find a value in column c.
+func pathReads(s *schema.Schema, f *schema.Field, c ingest.FieldType) bool {
 	if f.Path == schema.UnknownFieldsPath {
-		return slices.ContainsFunc(names, func(name string) bool { return s.Index(name) < 0 })
+		return s.Index(c.Name) < 0
 	}
-	keys, err := OuterKeys(f)
+	steps, err := pathSteps(f)
 	if err != nil {
 		return true // the decoder reports the invalid path
 	}
-	return len(keys) > 0 && slices.ContainsFunc(names, func(name string) bool {
-		first, _, _ := strings.Cut(name, ".") // a file can have a flattened column a.b for the path a.b
-		return NameMatches(keys[0], name) || NameMatches(keys[0], first)
-	})
+	switch keys, inner := slices.Concat(steps...), innermost(c.Type); {
+	case len(keys) == 0:
+		return false
+	case !NameMatches(keys[0], c.Name):
+		return NameMatches(strings.Join(keys, "."), c.Name)
+	case len(keys) > 1:
+		return inner.Fields != nil || inner.Values != nil || inner.Unreadable != nil
+	}
+	// Unnesting removes a dimension, so an array column needs an array of arrays.
+	return len(steps) == 1 || c.Type.Elem != nil && (!f.Type.List || c.Type.Elem.Elem != nil)
+}
+
+// CSVRow returns the type of the rows of a CSV file with the given header.
+func CSVRow(names []string) *ingest.ValueType {
+	row, cell := &ingest.ValueType{}, &ingest.ValueType{Kind: ingest.CellValue}
+	for _, name := range names {
+		row.Fields = append(row.Fields, ingest.FieldType{Name: name, Type: cell})
+	}
+	return row
 }

@@ -84,7 +84,7 @@ func openCSV(ctx context.Context, in Input, s *schema.Schema, opt Options) (Read
 	if err != nil {
 		return nil, err
 	}
-	if s = decode.WithOwnColumns(s, r.names); s.UnknownFieldsColumn() >= 0 {
+	if s = decode.WithOwnColumns(s, decode.CSVRow(r.names)); s.UnknownFieldsColumn() >= 0 {
 		return newRecordReader(in, s, opt, r.stream, r.eachObject)
 	}
 	if err := r.bind(s); err != nil {

@@ -39,7 +39,7 @@ func openParquetReader(ctx context.Context, in Input, s *schema.Schema, opt Opti
 			return nil, err
 		}
 		defer p.Close()
-		s = decode.WithOwnColumns(s, p.columnNames())
+		s = decode.WithOwnColumns(s, p.file.Root.ValueType())
 	}
 	if !NeedsRecords(s) {
 		return openParquetRows(ctx, in, s, opt)

@@ -63,7 +63,7 @@ func (p *ParquetFile) open(ctx context.Context) error {
 
 // resolve maps each table field to a Parquet column, a partition directory value or a default.
 func (p *ParquetFile) resolve() error {
-	p.schema = decode.WithOwnColumns(p.schema, p.columnNames())
+	p.schema = decode.WithOwnColumns(p.schema, p.file.Root.ValueType())
 	if p.opt.Unused != nil {
 		inf := newInferrer(InferOptions{})
 		inf.addParquetColumns(p.file.Root)
@@ -102,17 +102,9 @@ func (p *ParquetFile) resolve() error {
 	return nil
 }
 
-// columnNames returns the names of the top-level columns.
-func (p *ParquetFile) columnNames() (names []string) {
-	for _, n := range p.file.Root.Children {
-		names = append(names, n.name)
-	}
-	return names
-}
-
 // HasColumns reports for each field of s whether the file has the column that the field reads.
 func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
-	s = decode.WithOwnColumns(s, p.columnNames()).Clone()
+	s = decode.WithOwnColumns(s, p.file.Root.ValueType()).Clone()
 	has := make([]bool, len(s.Fields))
 	for i := range s.Fields {
 		if keys, err := decode.OuterKeys(&s.Fields[i]); err == nil && s.Fields[i].Path != "" {

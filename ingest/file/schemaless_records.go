@@ -124,9 +124,8 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 // eachObject converts each row to a JSON object of strings, which decoders parse by column type.
 func (r *csvReader) eachObject(each EachRecord) error {
 	keys := make([][]byte, len(r.names))
-	info, cell := &ingest.FileInfo{Row: &ingest.ValueType{}, Partitions: r.in.Partitions}, &ingest.ValueType{Kind: ingest.CellValue}
+	info := &ingest.FileInfo{Row: decode.CSVRow(r.names), Partitions: r.in.Partitions}
 	for i, name := range r.names {
-		info.Row.Fields = append(info.Row.Fields, ingest.FieldType{Name: name, Type: cell})
 		keys[i] = append(decode.AppendQuoted(decode.AppendComma(nil, i > 0), []byte(name)), ':')
 	}
 	var record []byte

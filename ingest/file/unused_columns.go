@@ -26,7 +26,7 @@ func Unused(ctx context.Context, inputs []Input, s *schema.Schema, opt Options) 
 		for _, c := range inf.cols {
 			names = append(names, c.name)
 		}
-		s = decode.WithOwnColumns(s, names)
+		s = decode.WithOwnColumns(s, decode.CSVRow(names))
 	}
 	return append(opt.unusedOf(s, inf.cols), inf.skipped...), nil
 }

@@ -51,16 +51,11 @@ func (b *batcher) addArrow(body []byte) error {
 	}
 }
 
-// arrowColumnNames returns the column names of a stream, or nil if addArrow will reject its schema.
-func arrowColumnNames(body []byte) (names []string) {
+// arrowRowType returns the type of a stream's rows, or nil if addArrow will reject its schema.
+func arrowRowType(body []byte) *ingest.ValueType {
 	rows := arrowRows{body: body}
 	_, _ = rows.next() // reads the schema
-	if rows.types.Row != nil {
-		for _, f := range rows.types.Row.Fields {
-			names = append(names, f.Name)
-		}
-	}
-	return names
+	return rows.types.Row
 }
 
 // arrowRows iterates over the rows of an untrusted stream.

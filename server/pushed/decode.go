@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -47,7 +48,7 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 	case "firehose":
 		split = func() error { return b.addFirehose(body) }
 	case "arrow":
-		spec.names = arrowColumnNames(body)
+		spec.row = arrowRowType(body)
 		split = func() error { return b.addArrow(body) }
 	case "csv":
 		length := csvRecordLength(len(body))
@@ -55,8 +56,10 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 		if len(bytes.TrimSpace(header)) == 0 || len(header) > maxHeaderBytes {
 			return nil, invalidBody("CSV must start with a header line of at most %d bytes", maxHeaderBytes)
 		}
-		spec.header, spec.names = string(header), csvFields(header)
-		split = func() error { return b.addCSV(body[len(header):], 1+countLines(header), length, len(spec.names) == 1) }
+		spec.header, spec.row = string(header), decode.CSVRow(csvFields(header))
+		split = func() error {
+			return b.addCSV(body[len(header):], 1+countLines(header), length, len(spec.row.Fields) == 1)
+		}
 	}
 	if b.decoder, err = acquireDecoder(spec); err != nil {
 		return nil, invalidBody("cannot decode rows for table %q: %w", t.Name, err)

@@ -19,8 +19,8 @@ type decoderSpec struct {
 	input  *schema.Schema
 	probed []int
 	format string
-	header string   // CSV header line
-	names  []string // column names of CSV or Arrow input
+	header string            // CSV header line
+	row    *ingest.ValueType // columns of CSV or Arrow input
 }
 
 // rowDecoder decodes records into the input columns, followed by null probes: extra columns that
@@ -45,10 +45,10 @@ var decoderPools [64]sync.Pool
 func (s *decoderSpec) pool() *sync.Pool { return &decoderPools[s.table.ID%uint32(len(decoderPools))] }
 
 // acquireDecoder reuses or compiles a decoder. Table definitions are immutable, so equal pointers
-// imply the same config.
+// imply the same config. The header implies spec.row, because decoders for Arrow are never pooled.
 func acquireDecoder(spec decoderSpec) (*rowDecoder, error) {
 	if d, ok := spec.pool().Get().(*rowDecoder); ok && d.table == spec.table && d.format == spec.format && d.header == spec.header &&
-		slices.Equal(d.input.Fields, spec.input.Fields) && slices.Equal(d.probed, spec.probed) && slices.Equal(d.names, spec.names) {
+		slices.Equal(d.input.Fields, spec.input.Fields) && slices.Equal(d.probed, spec.probed) {
 		return d, nil
 	}
 	return newRowDecoder(spec)
@@ -69,7 +69,7 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	case "json", "ndjson", "firehose":
 		read = *t.WithDocumentPath(&read)
 	}
-	read = *decode.WithOwnColumns(&read, spec.names)
+	read = *decode.WithOwnColumns(&read, spec.row)
 	d := &rowDecoder{decoderSpec: spec}
 	d.storesRecords = slices.ContainsFunc(read.Fields, func(f schema.Field) bool { return f.Path == schema.WholeRecordPath })
 	for _, i := range spec.probed {

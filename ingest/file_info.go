@@ -3,11 +3,11 @@ package ingest
 import "github.com/alluviumdb/alluvium/internal/hive"
 
 // FileInfo describes the file that a record came from. Such a record is one row of the file,
-// converted to JSON. FileInfo carries the type information that JSON loses, so that a decoder
+// in Avro or JSON. FileInfo carries the type information that JSON loses, so that a decoder
 // converts the values exactly as a batch load of the file would. It is immutable and shared by many
 // records.
 type FileInfo struct {
-	// Row is the type of a row, or nil if the file is JSON itself.
+	// Row is the type of a row, or nil if the file is JSON or Avro.
 	Row *ValueType
 	// Partitions are the key=value directories in the file's path. They supply values for columns
 	// that are missing from a record.

@@ -9,6 +9,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Kind is the base type of an Avro value.
@@ -246,4 +248,9 @@ func (p *parser) record(t *Type, d map[string]any, space string, depth int) erro
 		t.Fields = append(t.Fields, field)
 	}
 	return nil
+}
+
+// IsDecimal reports whether values of t are read as decimals.
+func (t *Type) IsDecimal() bool {
+	return t.Logical == "decimal" && t.Scale >= 0 && t.Scale <= schema.MaxPrecision
 }

@@ -3,7 +3,6 @@ package avroschema_test
 import (
 	"testing"
 
-	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
 )
 
@@ -28,18 +27,5 @@ func TestLenientSchemas(t *testing.T) {
 		if _, err := avroschema.Parse(`{"type":"record","name":"R","fields":[{"name":"a","type":` + field + `}]}`); err != nil {
 			t.Errorf("%s: %v", field, err)
 		}
-	}
-}
-
-func TestValueTypeOfRecursiveRecord(t *testing.T) {
-	typ, err := avroschema.Parse(`{"type":"enum","name":"E","symbols":["x"]}`, `{"type":"record","name":"R","fields":[
-		{"name":"next","type":["null","R"]},{"name":"tags","type":{"type":"array","items":"E"}},
-		{"name":"days","type":{"type":"map","values":{"type":"int","connect.name":"io.debezium.time.Date"}}}]}`)
-	if err != nil {
-		t.Fatal(err)
-	}
-	v := typ.ValueType()
-	if f := v.Fields; f[0].Type != v || f[1].Type.Elem.Kind != ingest.TextValue || f[2].Type.Values.Kind != ingest.DateValue {
-		t.Errorf("unexpected fields %+v", f)
 	}
 }

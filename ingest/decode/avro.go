@@ -97,7 +97,6 @@ func (r *avroRows) read(b []byte) (reason string) {
 		b = append(r.resolved, r.in.b...) // surplus bytes are rejected below
 	}
 	r.in.Reset(b)
-	r.in.Textual = r.d.file.info != nil
 	r.d.root.at.begin()
 	row := true
 	if r.envelope != nil {

@@ -16,10 +16,7 @@ import (
 
 // AvroReader reads Avro's binary encoding.
 type AvroReader struct {
-	// Textual makes AppendJSON write times in ISO 8601 and bytes with a leading \x, as needed when
-	// the rows of a file are converted to stream records.
-	Textual bool
-	b       []byte
+	b []byte
 	// steps is the number of values that may still be decoded. Some Avro values occupy zero bytes,
 	// so without this budget a tiny record could declare billions of them.
 	steps int
@@ -201,6 +198,13 @@ func (a *AvroReader) appendWithDefaults(dst []byte, t *avroschema.Type, depth in
 		return err
 	})
 	return append(dst, 0), err
+}
+
+// Raw consumes the next value and returns its encoding.
+func (a *AvroReader) Raw(t *avroschema.Type) ([]byte, error) {
+	b := a.b
+	err := a.Skip(t, 0)
+	return b[:len(b)-len(a.b)], err
 }
 
 // Fill reads a value into f. A nonempty reason means that the value was consumed but could not be
@@ -404,11 +408,6 @@ func (a *AvroReader) AppendJSON(dst []byte, t *avroschema.Type, depth int) ([]by
 		return strconv.AppendBool(dst, b[0] != 0), nil
 	case avroschema.Int, avroschema.Long:
 		v, err := a.long()
-		if a.Textual && t.Logical != "" {
-			if text := avroTimeText(t, v); text != "" {
-				return AppendQuoted(dst, []byte(text)), err
-			}
-		}
 		return appendAvroInt(dst, t, v), err
 	case avroschema.Float:
 		b, err := a.take(4)
@@ -447,10 +446,7 @@ func (a *AvroReader) AppendJSON(dst []byte, t *avroschema.Type, depth int) ([]by
 		}
 		return append(dst, d.String()...), nil
 	}
-	if dst = append(dst, '"'); a.Textual {
-		dst = append(dst, `\\x`...)
-	}
-	return append(hex.AppendEncode(dst, b), '"'), nil
+	return append(hex.AppendEncode(append(dst, '"'), b), '"'), nil
 }
 
 func (a *AvroReader) appendText(dst, text []byte) []byte {

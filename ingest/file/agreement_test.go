@@ -175,6 +175,15 @@ func TestNamesAgree(t *testing.T) {
 	}
 }
 
+func TestAvroInJSONIsAsInStreams(t *testing.T) {
+	data := avroFile(`{"name":"v","type":{"type":"record","name":"v","fields":[
+		{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"b","type":"bytes"}]}}`, 1, "\x06\x02\xff")
+	got, err := readEveryWay(t, "a.avro", data, schema.Field{Name: "v", Type: schema.JSON})
+	if got != `{"at":3,"b":"ff"}` || err != nil {
+		t.Errorf("%s (%v)", got, err)
+	}
+}
+
 func TestFieldsShareColumn(t *testing.T) {
 	for name, data := range testFiles(testRows(3)) {
 		column := testSchema.Fields[0]

@@ -27,8 +27,7 @@ type avroReader struct {
 	root   *avroschema.Type
 	codec  string
 	sync   [16]byte
-	data   []byte            // the current block; never reused, because records point into it
-	block  decode.AvroReader // reads data
+	block  decode.AvroReader // the current block, whose bytes are never reused, because records point into them
 	left   int64             // objects remaining in the block
 	row    int64             // number of the current object, from 1
 
@@ -41,7 +40,7 @@ func newAvroReader(ctx context.Context, in Input, opt Options) (*avroReader, err
 	if err != nil {
 		return nil, err
 	}
-	r := &avroReader{stream: s, block: decode.AvroReader{Textual: true}}
+	r := &avroReader{stream: s}
 	if err := r.header(); err != nil {
 		r.close()
 		return nil, r.wrapError(err)
@@ -82,11 +81,10 @@ func (r *avroRows) findObjects() error {
 		} else if !ok {
 			break
 		}
-		start := len(r.data) - r.block.Remaining()
-		if err := r.block.Skip(r.root, 0); err != nil {
+		object, err := r.block.Raw(r.root)
+		if err != nil {
 			return r.wrapError(corrupt(err))
 		}
-		object := r.data[start : len(r.data)-r.block.Remaining()]
 		r.records, size = append(r.records, ingest.Record{Value: object, File: r.info}), size+len(object)
 	}
 	if r.todo = r.records; len(r.todo) == 0 {
@@ -280,11 +278,11 @@ func (r *avroReader) nextBlock() error {
 	if !bytes.Equal(data[size:], r.sync[:]) {
 		return corruptf("a block is not followed by the sync marker")
 	}
-	r.data, err = r.unpack(data[:size])
-	if r.data == nil {
-		r.data = []byte{} // objects can be empty, and a record with a nil value is a tombstone
+	data, err = r.unpack(data[:size])
+	if data == nil {
+		data = []byte{} // objects can be empty, and a record with a nil value is a tombstone
 	}
-	r.block.Reset(r.data)
+	r.block.Reset(data)
 	r.left = count
 	return err
 }

@@ -25,8 +25,8 @@ type contentBlob struct{ Content }
 
 func (contentBlob) Close() error { return nil }
 
-// EachRecord receives a file row as a JSON record and must not retain its Value. If RejectReason is
-// set, Value holds what could be read of the row.
+// EachRecord receives a file row as a record, which is JSON unless it has a Schema. It must not retain
+// Value. If RejectReason is set, Value holds what could be read of the row.
 type EachRecord func(ingest.Record) error
 
 // Records calls each for every row of a file. It uses no table schema, so row offsets are stable
@@ -168,22 +168,25 @@ func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault str
 	return append(dst, '}'), ""
 }
 
+// avroRecords emits each row as a record with a writer schema, so that it is decoded as in an Avro stream.
 func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
 	r, err := newAvroReader(ctx, in, opt)
 	if err != nil {
 		return err
 	}
 	defer r.close()
-	info := &ingest.FileInfo{Row: r.root.ValueType(), Partitions: in.Partitions}
-	var record []byte
+	info, writer := &ingest.FileInfo{Partitions: in.Partitions}, &ingest.WriterSchema{Format: "AVRO", Text: r.schema}
+	record := make([]byte, ingest.FrameBytes)
 	for {
 		if ok, err := r.nextObject(); !ok {
 			return err
 		}
-		if record, err = r.block.AppendJSON(record[:0], r.root, 0); err != nil {
+		object, err := r.block.Raw(r.root)
+		if err != nil {
 			return corrupt(err)
 		}
-		if err := each(ingest.Record{Value: record, RejectReason: r.block.TakeInvalid(), File: info}); err != nil {
+		record = append(record[:ingest.FrameBytes], object...)
+		if err := each(ingest.Record{Value: record, Schema: writer, File: info}); err != nil {
 			return err
 		}
 	}

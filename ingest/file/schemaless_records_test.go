@@ -43,8 +43,12 @@ func TestRecordsOfFormats(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var records []ingest.Record
-			for _, r := range recordsOf(name, data, Options{}) {
-				records = append(records, ingest.Record{Value: []byte(r)})
+			if err := Records(t.Context(), Input{Path: name, Bytes: int64(len(data))}, memoryBlob(data), Options{}, func(r ingest.Record) error {
+				r.Value = slices.Clone(r.Value)
+				records = append(records, r)
+				return nil
+			}); err != nil {
+				t.Fatal(err)
 			}
 			d, err := decode.NewJSON(scalars, decode.Options{})
 			if err != nil {

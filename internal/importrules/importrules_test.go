@@ -103,7 +103,7 @@ var rules = []rule{
 
 	{"internal/hive", nil},
 	{"internal/csvtext", nil},
-	{"ingest/avroschema", []string{"ingest", "internal/schema"}},
+	{"ingest/avroschema", []string{"internal/schema"}},
 	{"ingest/decode/jsonscan", []string{"internal/column"}},
 	// Ingestion parses text with the input functions of SQL.
 	{"ingest/decode", []string{

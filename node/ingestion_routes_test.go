@@ -520,6 +520,11 @@ func TestRoutesDecideAlike(t *testing.T) {
 	}
 	awaitAnswer(t, r.conn, "SELECT id, v, count(*) FROM names GROUP BY 1, 2", "2|3|4")
 
+	requestAsAdmin(t, n, http.MethodPut, "/tables/names/state?state=disable&type=offline")
+	awaitAnswer(t, r.conn, "SELECT id FROM names", "ERROR 55000")
+	rowsRequest{table: "names", body: `{"id":1}`}.expect(t, n, "503 ")
+	rowsRequest{table: "names", key: "k", body: `{"id":1}`}.expect(t, n, "503 ")
+
 	script(t, r.conn, "CREATE TABLE docs (doc jsonb)")
 	r.load("file", "docs", "json", `{"page":1}`)
 	awaitAnswer(t, r.conn, "SELECT doc FROM docs", `{"page": 1}`)

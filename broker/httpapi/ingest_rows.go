@@ -106,6 +106,9 @@ func ingestStatus(err error) int {
 	if errors.Is(err, sqlerr.ErrQuota) {
 		return http.StatusTooManyRequests
 	}
+	if errors.Is(err, sqlerr.ErrDisabled) { // log shippers would discard the batch after a 400
+		return http.StatusServiceUnavailable
+	}
 	switch sqlerr.Code(err) {
 	case sqlerr.OutOfMemory:
 		return http.StatusTooManyRequests

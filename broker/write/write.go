@@ -293,7 +293,7 @@ func (w *Writer) propose(cmd *pb.Command) error {
 	if errors.Is(err, api.ErrConflict) && writesDisabledTable(w.view.State(), cmd) {
 		// Do not report a serialization failure, which clients would retry: writes keep failing for
 		// as long as the table is disabled.
-		return sqlerr.New(sqlerr.ObjectNotInState, "%w", err)
+		return &sqlerr.Error{Code: sqlerr.ObjectNotInState, Message: err.Error(), Err: errors.Join(err, sqlerr.ErrDisabled)}
 	}
 	if err != nil {
 		return controllerError(err)

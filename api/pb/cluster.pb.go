@@ -5015,6 +5015,8 @@ type RejectedRecord struct {
 	Offset        string                 `protobuf:"bytes,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	Reason        []byte                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // may quote invalid UTF-8
 	Sample        []byte                 `protobuf:"bytes,3,opt,name=sample,proto3" json:"sample,omitempty"`
+	Partition     uint32                 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
+	TimeMicros    int64                  `protobuf:"varint,5,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5068,6 +5070,20 @@ func (x *RejectedRecord) GetSample() []byte {
 		return x.Sample
 	}
 	return nil
+}
+
+func (x *RejectedRecord) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *RejectedRecord) GetTimeMicros() int64 {
+	if x != nil {
+		return x.TimeMicros
+	}
+	return 0
 }
 
 // Commit is one version in the history shared by all temporal tables. Each log entry that writes to
@@ -18528,11 +18544,14 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\arecords\x18\x02 \x03(\v2#.alluvium.cluster.v1.RejectedRecordR\arecords\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x1f\n" +
 	"\vtime_micros\x18\x04 \x01(\x03R\n" +
-	"timeMicros\"X\n" +
+	"timeMicros\"\x97\x01\n" +
 	"\x0eRejectedRecord\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\tR\x06offset\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\fR\x06reason\x12\x16\n" +
-	"\x06sample\x18\x03 \x01(\fR\x06sample\"\xcc\x02\n" +
+	"\x06sample\x18\x03 \x01(\fR\x06sample\x12\x1c\n" +
+	"\tpartition\x18\x04 \x01(\rR\tpartition\x12\x1f\n" +
+	"\vtime_micros\x18\x05 \x01(\x03R\n" +
+	"timeMicros\"\xcc\x02\n" +
 	"\x06Commit\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1f\n" +
 	"\vtime_micros\x18\x02 \x01(\x03R\n" +

@@ -409,7 +409,7 @@ func (s *source) IngestionErrors(ctx context.Context) ([]catalog.IngestionError,
 			for _, r := range t.Rejected[i].Records {
 				e := bulk.Redacted(t.Def, segment.RowError{Reason: string(r.Reason), Sample: string(r.Sample)})
 				out = append(out, catalog.IngestionError{
-					Table: t.Name, Offset: r.Offset, At: micros(t.Rejected[i].TimeMicros), Reason: e.Reason, Record: []byte(e.Sample),
+					Table: t.Name, Partition: int32(r.Partition), Offset: r.Offset, At: micros(r.TimeMicros), Reason: e.Reason, Record: []byte(e.Sample),
 				})
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -534,6 +535,20 @@ func TestRoutesDecideAlike(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitAnswer(t, r.conn, "SELECT doc->>'page', count(received) FROM docs GROUP BY 1 ORDER BY 1", "1|2\n2|2")
+}
+
+// No block of rows follows the rejected record before the restart.
+func TestFeederRejectionsSurviveRestart(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	conn := login(t, n, "admin")
+	address, produce := startKafkaTopics(t, "fed")
+	script(t, conn, "CREATE TABLE fed (id int, KEY (id)) WITH SYSTEM VERSIONING WITH (stream = kafka, stream.topic = fed, "+
+		"stream.start = smallest, stream.commit_marker = done, stream.brokers = '"+address+"')")
+	produce(&kgo.Record{Value: []byte(`{"id":"x"}`), Timestamp: time.Unix(1e9, 0)}, kgo.StringRecord(`{"done":true}`))
+	const logged = "SELECT offset_text, occurred_at FROM system.ingestion_errors WHERE table_name = 'fed'"
+	awaitAnswer(t, conn, logged, "0|2001-09-09 01:46:40+00")
+	awaitAnswer(t, login(t, restart(t, n), "admin"), logged, "0|2001-09-09 01:46:40+00")
 }
 
 func TestHTTPRejectionsAreLogged(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 )
 
 // Rejected input records normally reach a segment in a block of rows. A block cannot be empty, because
-// row sequence numbers identify it, so the state holds the records of requests that write no rows.
+// row sequence numbers identify it, so the state holds the records of requests and stream commits without rows.
 
 // maxRejectedBytes limits these records for each table, because a client can send nothing but invalid ones.
 const maxRejectedBytes = 64 << 10

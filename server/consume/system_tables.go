@@ -41,11 +41,6 @@ func (s *Service) IngestionErrors(ctx context.Context) (*column.Batch, error) {
 		}
 		seg.Release()
 	}
-	for _, rt := range s.runtimes() {
-		for _, e := range rt.feed.PendingErrors() {
-			instance.AppendRow(b, rt.Def().Name, int64(e.Partition), e.Offset, e.Time, e.Reason, e.Sample, "")
-		}
-	}
 	return b, nil
 }
 

@@ -167,8 +167,8 @@ func (fd *Feed) offsetResets() (n uint32) {
 }
 
 // propose commits c, retrying while the controllers are unavailable. Retries are safe because the
-// log accepts each offset range only once.
-func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
+// log accepts each offset range only once. The command also, unless nil, is applied atomically with c.
+func (f *feeder) propose(c *pb.CommitWrites, also *pb.Command) (index uint64, err error) {
 	var wait retry.Backoff
 	for {
 		if err := f.ctx.Err(); err != nil {
@@ -178,7 +178,11 @@ func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 		// Do not cancel the call when the session ends. The server that takes over the partitions
 		// must start after this commit, so the commit's outcome has to be known.
 		ctx, cancel := context.WithTimeout(f.feed.Ctx, instance.ProposeTimeout)
-		res, err := f.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}})
+		cmd := &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}}
+		if also != nil {
+			cmd = &pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{cmd, also}}}}
+		}
+		res, err := f.env.Controller.Propose(ctx, cmd)
 		cancel()
 		var refused *api.Error
 		if err == nil {

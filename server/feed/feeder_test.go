@@ -26,12 +26,11 @@ func TestNothingFollowsLostPart(t *testing.T) {
 
 // All rejected records are counted, but only a bounded number are retained.
 func TestRejectedRecordsAreBounded(t *testing.T) {
-	var s feedStatus
-	batch := writelog.RejectedRecords{Count: 700, List: make([]segment.RowError, 700)}
+	var all writelog.RejectedRecords
 	for range 5 {
-		s.recordCommit(s.pendingRejected(batch))
+		all.Add(writelog.RejectedRecords{Count: 700, List: make([]segment.RowError, 700)})
 	}
-	if s.rejected.Count != 3500 || len(s.rejected.List) != mutable.MaxErrors {
-		t.Errorf("%d refused, %d kept", s.rejected.Count, len(s.rejected.List))
+	if all.Count != 3500 || len(all.List) != mutable.MaxErrors {
+		t.Errorf("%d rejected, %d kept", all.Count, len(all.List))
 	}
 }

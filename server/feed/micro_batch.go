@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -17,8 +18,8 @@ import (
 
 const (
 	// emptyBatchDelay is how long a micro-batch whose records produced no rows waits for more
-	// records. Waiting helps because rejected records can be persisted only together with a block
-	// of rows.
+	// records. Waiting helps because a segment logs more rejected records than the cluster state, and
+	// only a block of rows can carry them there.
 	emptyBatchDelay = 10 * time.Second
 	// maxUnappendedRows is the number of committed rows that a server's consuming segments may lack
 	// before backpressure applies. Queries have to wait for those rows.
@@ -110,8 +111,7 @@ func (f *feeder) commit(mb *microBatch) error {
 	if err := f.restoreOmitted(mb, info); err != nil {
 		return err
 	}
-	rejected := f.feed.status.pendingRejected(mb.rejected)
-	list, err := f.stage(mb.parts, rejected, len(mb.staged) == 0)
+	list, err := f.stage(mb.parts, mb.rejected, len(mb.staged) == 0)
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,11 @@ func (f *feeder) commit(mb *microBatch) error {
 	if limits := f.commitLimits(); mb.periodic && limits.Marker == "" && f.feed.leases.hasPeers() {
 		proposal.Combine = &pb.CombineHint{Feeder: f.env.Instance.Id, IntervalMicros: limits.Time.Microseconds()}
 	}
-	index, err := f.propose(proposal)
+	var log *pb.Command
+	if len(list) == 0 && mb.rejected.Count > 0 {
+		log, proposal.Combine = blockstore.LogRejected(f.table.ID, mb.rejected.List), nil
+	}
+	index, err := f.propose(proposal, log)
 	if err != nil {
 		if errors.Is(err, api.ErrConflict) { // another feeder has committed, or the schema has changed
 			retry.Sleep(f.ctx, f.svc.ElectionInterval/4)
@@ -135,10 +139,7 @@ func (f *feeder) commit(mb *microBatch) error {
 		return err
 	}
 	f.committedIndex.Store(index)
-	if len(list) > 0 {
-		rejected = writelog.RejectedRecords{}
-	}
-	f.feed.status.recordCommit(rejected)
+	f.feed.status.recordCommit()
 	f.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(begun).Seconds())
 	for _, p := range mb.all {
 		for _, a := range p.advances {

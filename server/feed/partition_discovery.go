@@ -113,7 +113,7 @@ func (f *feeder) register(l streams.Listing) error {
 	if len(w.OffsetRanges) == 0 {
 		return nil
 	}
-	index, err := f.propose(&pb.CommitWrites{Tables: []*pb.TableWrites{w}})
+	index, err := f.propose(&pb.CommitWrites{Tables: []*pb.TableWrites{w}}, nil)
 	if err != nil {
 		return err
 	}

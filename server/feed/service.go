@@ -31,11 +31,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/security/keyring"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/peer"
 	"github.com/alluviumdb/alluvium/server/streams"
-	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
 // Service holds the settings and dependencies that transactional stream ingestion shares across all
@@ -143,11 +141,6 @@ func (fd *Feed) Progress() (out []*pb.PartitionProgress) {
 		}
 	}
 	return out
-}
-
-// PendingErrors returns the rejected records that are not stored in any segment yet.
-func (fd *Feed) PendingErrors() []segment.RowError {
-	return fd.status.pendingRejected(writelog.RejectedRecords{}).List
 }
 
 // AwaitsPartitions reports whether this server should read the stream but has not started on any partition.

@@ -8,17 +8,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/server/streams"
-	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
 // feedStatus is what a table's feeder remembers between ingestion sessions, besides the progress of its
 // partitions.
 type feedStatus struct {
-	mu sync.Mutex // guards the fields below
-	// rejected holds the rejected records that have not been persisted yet. They are stored with
-	// the next committed block of rows.
-	rejected  writelog.RejectedRecords
-	lastError error // why the rows have not been committed; nil after a commit
+	mu        sync.Mutex // guards the fields below
+	lastError error      // why the rows have not been committed; nil after a commit
 	// yieldedAt is when this server stopped reading because all of its partitions were silent.
 	yieldedAt time.Time
 	// The first and the last failed attempt to commit since the last successful one.
@@ -141,22 +137,11 @@ func (fd *Feed) reportError(err error) {
 	}
 }
 
-// recordCommit updates the status after a commit. rejected lists the rejected records that have not been
-// persisted yet.
-func (s *feedStatus) recordCommit(rejected writelog.RejectedRecords) {
+// recordCommit updates the status after a commit.
+func (s *feedStatus) recordCommit() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lastFailure, s.lastError, s.rejected = time.Time{}, nil, rejected
-}
-
-// pendingRejected returns the rejected records that have not been persisted yet, with the records
-// in more appended.
-func (s *feedStatus) pendingRejected(more writelog.RejectedRecords) writelog.RejectedRecords {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	out := writelog.RejectedRecords{Count: s.rejected.Count, List: s.rejected.List[:len(s.rejected.List):len(s.rejected.List)]}
-	out.Add(more)
-	return out
+	s.lastFailure, s.lastError = time.Time{}, nil
 }
 
 // Reports returns the current report of each partition and updates the lag gauges.

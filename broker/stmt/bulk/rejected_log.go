@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/privacy"
@@ -15,17 +15,9 @@ import (
 // maxLogged limits the logged records of a request. A segment keeps no more.
 const maxLogged = 1000
 
-// logRejected commits rejected records that no block of rows has carried into a segment. It takes the
-// first ones, up to the size of an inline block.
+// logRejected commits rejected records that no block of rows has carried into a segment.
 func (c *CopyIn) logRejected(list []segment.RowError) error {
-	logged, size := &pb.RejectedRecords{TableId: c.table.ID}, 0
-	for _, e := range list {
-		if size += len(e.Offset) + len(e.Reason) + len(e.Sample); size > clusterstate.MaxInlineBlockBytes {
-			break
-		}
-		logged.Records = append(logged.Records, &pb.RejectedRecord{Offset: e.Offset, Reason: []byte(e.Reason), Sample: []byte(e.Sample)})
-	}
-	return c.txn.Writer.Publish(c.ex.Ctx, []*pb.Command{{Body: &pb.Command_LogRejected{LogRejected: logged}}})
+	return c.txn.Writer.Publish(c.ex.Ctx, []*pb.Command{blockstore.LogRejected(c.table.ID, list)})
 }
 
 // Redacted removes the content of a record if the table has privacy rules, which it may have gained

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -426,6 +427,9 @@ func TestExportsOfMappedTables(t *testing.T) {
 	const withNames = "dir_parquet dir_iceberg http_csv http_json http_arrow file_csv file_json file_parquet"
 	for i, c := range []struct{ definition, rows, exports, options string }{
 		{"(id int, v text) WITH (paths = 'v = a.b')", "(1, 'x')", withNames, ""},
+		{"(id int, v text, doc jsonb, n int[]) WITH (paths = 'v = v.b, doc = doc.b, n = n[*]')", `(1, 'x', '{"b": 1}', '{1,2}')`,
+			"dir_parquet http_csv http_arrow file_csv file_parquet", ""},
+		{"(id int, v text) WITH (paths = 'v = v.b')", "(1, 'x')", "http_json file_json", ""},
 		{"(id int, extra jsonb) WITH (unknown_fields = extra)", `(1, '{"a": 1}'), (2, NULL), (3, 'null')`, withNames, ""},
 		{"(doc jsonb)", `('{"doc": 1}'), ('{}'), ('[1]'), ('null')`, withNames, ""},
 		{"(doc jsonb, at date DEFAULT current_date) WITH (paths = 'doc = $')", `('{"at": 1}', NULL), (NULL, '2020-01-01')`, "http_json file_json", ""},
@@ -510,6 +514,18 @@ func TestRoutesDecideAlike(t *testing.T) {
 	expectAnswer(t, r.conn, "SELECT at::date, seen::date FROM http WHERE id = 6", "2024-03-01|1970-01-02")
 	awaitAnswer(t, r.conn, "SELECT status, extra FROM file WHERE id = 6", `open|{"other": "x"}`)
 
+	script(t, r.conn, "CREATE TABLE names (id int, v int) WITH (paths = 'v = a.b')")
+	for _, route := range []string{"http", "file"} {
+		r.load(route, "names", "csv", "ID,Id,a.b\n1,2,3")
+		r.load(route, "names", "json", `{"ID":1,"Id":2,"a.b":3}`)
+	}
+	awaitAnswer(t, r.conn, "SELECT id, v, count(*) FROM names GROUP BY 1, 2", "2|3|4")
+
+	requestAsAdmin(t, n, http.MethodPut, "/tables/names/state?state=disable&type=offline")
+	awaitAnswer(t, r.conn, "SELECT id FROM names", "ERROR 55000")
+	rowsRequest{table: "names", body: `{"id":1}`}.expect(t, n, "503 ")
+	rowsRequest{table: "names", key: "k", body: `{"id":1}`}.expect(t, n, "503 ")
+
 	script(t, r.conn, "CREATE TABLE docs (doc jsonb)")
 	r.load("file", "docs", "json", `{"page":1}`)
 	awaitAnswer(t, r.conn, "SELECT doc FROM docs", `{"page": 1}`)
@@ -519,6 +535,20 @@ func TestRoutesDecideAlike(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitAnswer(t, r.conn, "SELECT doc->>'page', count(received) FROM docs GROUP BY 1 ORDER BY 1", "1|2\n2|2")
+}
+
+// No block of rows follows the rejected record before the restart.
+func TestFeederRejectionsSurviveRestart(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	conn := login(t, n, "admin")
+	address, produce := startKafkaTopics(t, "fed")
+	script(t, conn, "CREATE TABLE fed (id int, KEY (id)) WITH SYSTEM VERSIONING WITH (stream = kafka, stream.topic = fed, "+
+		"stream.start = smallest, stream.commit_marker = done, stream.brokers = '"+address+"')")
+	produce(&kgo.Record{Value: []byte(`{"id":"x"}`), Timestamp: time.Unix(1e9, 0)}, kgo.StringRecord(`{"done":true}`))
+	const logged = "SELECT offset_text, occurred_at FROM system.ingestion_errors WHERE table_name = 'fed'"
+	awaitAnswer(t, conn, logged, "0|2001-09-09 01:46:40+00")
+	awaitAnswer(t, login(t, restart(t, n), "admin"), logged, "0|2001-09-09 01:46:40+00")
 }
 
 func TestHTTPRejectionsAreLogged(t *testing.T) {

@@ -97,7 +97,6 @@ func (r *avroRows) read(b []byte) (reason string) {
 		b = append(r.resolved, r.in.b...) // surplus bytes are rejected below
 	}
 	r.in.Reset(b)
-	r.in.Textual = r.d.file.info != nil
 	r.d.root.at.begin()
 	row := true
 	if r.envelope != nil {
@@ -135,7 +134,12 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 	}
 	at := r.in.b
 	for _, to := range n.targets {
-		r.in.b = at
+		if r.in.b = at; to.keepsNested(n) {
+			if err := r.in.Skip(t, depth); err != nil {
+				return "", err
+			}
+			continue
+		}
 		if reason, err = r.in.Fill(t, to.beginValue(), depth); err != nil {
 			return "", err
 		}

@@ -84,7 +84,7 @@ func openCSV(ctx context.Context, in Input, s *schema.Schema, opt Options) (Read
 	if err != nil {
 		return nil, err
 	}
-	if s = decode.WithOwnColumns(s, r.names); s.UnknownFieldsColumn() >= 0 {
+	if s = decode.WithOwnColumns(s, decode.CSVRow(r.names)); s.UnknownFieldsColumn() >= 0 {
 		return newRecordReader(in, s, opt, r.stream, r.eachObject)
 	}
 	if err := r.bind(s); err != nil {
@@ -100,7 +100,12 @@ func (r *csvReader) bind(s *schema.Schema) (err error) {
 		return err
 	}
 	r.opt.reportUnused(s, columnsOf(r.names))
-	r.fields = r.rows.bind(r.names)
+	r.fields = make([][]int, len(r.names))
+	for f, m := range matchNames(s, &r.opt.Decode, r.names) {
+		if m.Complete() {
+			r.fields[*m.Column], r.rows.found[f] = append(r.fields[*m.Column], f), true
+		}
+	}
 	taken := map[string]bool{}
 	for i, name := range r.names {
 		if taken[name] {

@@ -33,10 +33,10 @@ type Dialer struct {
 
 	mu    sync.Mutex
 	conns map[string]*grpc.ClientConn
-	// known is the memory address of the cluster state's instance map when conns was last pruned.
+	// known is the cluster state's instance map as of when conns was last pruned.
 	// The map is replaced whenever instances change, so an unchanged address means that there is
 	// nothing to prune.
-	known uintptr
+	known map[string]*pb.Instance
 }
 
 // reconnect caps gRPC's reconnection backoff at one second, so that the broker reconnects quickly
@@ -75,11 +75,10 @@ func (d *Dialer) Server(st *clusterview.State, instance string) (Server, error) 
 
 // closeGone closes the connections to servers that are no longer in the cluster.
 func (d *Dialer) closeGone(st *clusterview.State) {
-	now := reflect.ValueOf(st.Instances).Pointer()
-	if now == d.known {
+	if reflect.ValueOf(st.Instances).Pointer() == reflect.ValueOf(d.known).Pointer() {
 		return
 	}
-	d.known = now
+	d.known = st.Instances
 	there := map[string]bool{}
 	for _, i := range st.Instances {
 		there[i.GrpcAddr] = true

@@ -20,7 +20,7 @@ import (
 // use and remains usable after Close.
 type Stream struct {
 	mu             sync.Mutex
-	incarnation    int                   // incremented by Recreate; part of the stream's identity
+	identity       string                // replaced by Recreate
 	parts          map[uint32]*partition // partitions by ID; nil while the stream is deleted
 	err            error                 // injected error
 	maxRandomBatch int                   // maximum random batch size; 0 for full batches
@@ -47,7 +47,7 @@ func NewStream(n int) *Stream {
 // Recreate replaces the stream with an empty one that has a new identity and n partitions.
 func (s *Stream) Recreate(n int) {
 	s.update(func() {
-		s.incarnation++
+		s.identity = strconv.FormatUint(rand.Uint64(), 36)
 		s.parts = map[uint32]*partition{}
 		for i := range n {
 			s.parts[uint32(i)] = &partition{}
@@ -57,9 +57,6 @@ func (s *Stream) Recreate(n int) {
 
 // Delete deletes the stream.
 func (s *Stream) Delete() { s.update(func() { s.parts = nil }) }
-
-// identity returns the stream's identity; the caller holds mu.
-func (s *Stream) identity() string { return fmt.Sprintf("%p-%d", s, s.incarnation) }
 
 // fault returns the currently injected error. The caller must hold mu.
 func (s *Stream) fault() error {
@@ -147,7 +144,7 @@ func (s *Stream) Partitions(context.Context) ([]ingest.Partition, error) {
 		if p.hidden {
 			continue
 		}
-		out = append(out, ingest.Partition{ID: id, Name: strconv.Itoa(int(id)), Parents: p.parents, Closed: p.closed, Stream: s.identity()})
+		out = append(out, ingest.Partition{ID: id, Name: strconv.Itoa(int(id)), Parents: p.parents, Closed: p.closed, Stream: s.identity})
 	}
 	return out, s.fault()
 }
@@ -202,7 +199,7 @@ func (s *Stream) Open(_ context.Context, part uint32, at ingest.Position) (inges
 	defer s.mu.Unlock()
 	r := &reader{s: s, part: part, next: number(at.Offset), stream: at.Stream}
 	if r.stream == "" {
-		r.stream = s.identity()
+		r.stream = s.identity
 	}
 	return r, s.err
 }
@@ -267,8 +264,8 @@ func (r *reader) unreadable(p *partition) error {
 	switch {
 	case err != nil:
 		return err
-	case r.stream != r.s.identity():
-		e := &ingest.ReplacedError{Was: r.stream, Is: r.s.identity(), Start: offset(0)}
+	case r.stream != r.s.identity:
+		e := &ingest.ReplacedError{Was: r.stream, Is: r.s.identity, Start: offset(0)}
 		if p != nil {
 			e.Start = offset(p.first)
 		}

@@ -48,7 +48,7 @@ TEST_ENV := -u GOGC -u GOMEMLIMIT
 GO_TEST = $(TOOL_ENV) $(GO) test -exec 'env $(TEST_ENV)' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
 
 .PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all cover race lint fuzz-short fuzz bench integration sqllogic \
-	chaos vulncheck nightly docs reference release-ui release image deploy-check cluster-up cluster-down generate clean
+	simulation chaos vulncheck nightly docs reference release-ui release image deploy-check cluster-up cluster-down generate clean
 
 # Part of the standard library compiles while the Go modules and the console's packages download.
 build:
@@ -142,6 +142,10 @@ integration: bench-tools
 # EVERY=20 runs every twentieth file. Without CORPUS, it runs the project's own files.
 sqllogic: build
 	scripts/ci/sqllogic.sh $(CORPUS) $(EVERY)
+
+# Runs the whole-cluster simulation on a runtime that makes seeds replay: TESTFLAGS=-sim-seeds=1,2.
+simulation:
+	$(GO) run ./test/simulation/run ./test/simulation -v $(TESTFLAGS)
 
 # Replays the upgrade procedures under load, then injects every kind of fault into a local cluster
 # for CHAOS_TIME (default: one hour).

@@ -92,11 +92,11 @@ func (n *Node) advertisedDeepStore() (string, error) {
 // format check, because it uploads only to a store that the leader has marked. The marker is all
 // that it reads, and is unencrypted if the cluster enabled encryption later.
 func (n *Node) openUploadStore(ctx context.Context, uri string) (objstore.Store, error) {
-	deep, err := objstore.Open(ctx, uri, n.s3Options())
+	deep, err := n.cfg.openDeepStore(ctx, uri, false)
 	if err != nil {
 		return nil, err
 	}
-	return crypt.Store(n.keys, n.cfg.Platform.wrapDeepStore(deep), true), nil
+	return crypt.Store(n.keys, deep, true), nil
 }
 
 func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
@@ -104,11 +104,11 @@ func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	deep, err := objstore.Open(ctx, uri, n.s3Options())
+	deep, err := n.cfg.openDeepStore(ctx, uri, false)
 	if err != nil {
 		return nil, err
 	}
-	deep = n.requireFormat(n.cfg.Platform.wrapDeepStore(deep))
+	deep = n.requireFormat(deep)
 	archives := crypt.Store(n.keys, deep, n.cfg.Encryption.AcceptClear)
 	guarded := archive.NewGuard(deep, archives, func() string { return n.clusterID() }, n.log)
 	return crypt.Store(n.keys, guarded, n.cfg.Encryption.AcceptClear), nil

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"net"
 
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -22,8 +23,8 @@ type Platform struct {
 	DiskFault func(isSync bool) error
 	// OpenSource opens the stream of a table.
 	OpenSource streams.OpenSource
-	// DeepStoreHooks are called around every operation on the deep store.
-	DeepStoreHooks *objstore.Hooks
+	// DeepStore replaces the store at Config.DeepStore. It must stay usable after Close.
+	DeepStore objstore.Store
 	// DisableHedging simulates a broker that has exhausted its budget for hedged requests.
 	DisableHedging bool
 }
@@ -35,11 +36,12 @@ func (p Platform) listen(addr string) (net.Listener, error) {
 	return net.Listen("tcp", addr)
 }
 
-func (p Platform) wrapDeepStore(store objstore.Store) objstore.Store {
-	if p.DeepStoreHooks != nil {
-		return objstore.WithHooks(store, *p.DeepStoreHooks)
+// openDeepStore opens the deep store at uri, without encryption.
+func (c Config) openDeepStore(ctx context.Context, uri string, readOnly bool) (objstore.Store, error) {
+	if c.Platform.DeepStore != nil {
+		return c.Platform.DeepStore, nil
 	}
-	return store
+	return objstore.Open(ctx, uri, objstore.Options{S3Endpoint: c.S3Endpoint, ReadOnly: readOnly})
 }
 
 // dialer returns the function that connects to other nodes. Nil means plain TCP.

@@ -65,7 +65,7 @@ func OpenDeepStore(ctx context.Context, cfg Config) (_ objstore.Store, _ *keyrin
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	deep, err := objstore.Open(ctx, cfg.DeepStore, objstore.Options{S3Endpoint: cfg.S3Endpoint, ReadOnly: true})
+	deep, err := cfg.openDeepStore(ctx, cfg.DeepStore, true)
 	if err != nil {
 		keys.Close()
 		return nil, nil, nil, err
@@ -110,7 +110,7 @@ func startTimeline(ctx context.Context, cfg Config, restore recovery.RestoreConf
 		if _, err := cfg.checkDeepStore(ctx, cfg.DeepStore); err != nil {
 			return nil, err
 		}
-		deep, err := objstore.Open(ctx, cfg.DeepStore, objstore.Options{S3Endpoint: cfg.S3Endpoint})
+		deep, err := cfg.openDeepStore(ctx, cfg.DeepStore, false)
 		if err != nil {
 			return nil, err
 		}

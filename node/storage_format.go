@@ -159,7 +159,7 @@ func findDataObject(ctx context.Context, store objstore.Store) (found string, er
 // checkDeepStore checks the format of a deep store. It opens the store read-only, because opening a
 // directory for writing already changes it.
 func (c Config) checkDeepStore(ctx context.Context, uri string) (marked bool, err error) {
-	store, err := objstore.Open(ctx, uri, objstore.Options{S3Endpoint: c.S3Endpoint, ReadOnly: true})
+	store, err := c.openDeepStore(ctx, uri, true)
 	if err != nil {
 		return false, err
 	}

@@ -27,10 +27,10 @@ jobs:
           - target: chaos
           - target: vulncheck
     # The checks install Debian 12 packages, create firewall rules and mount small disks as root.
-    # The scale-out benchmark creates cgroups, and the simulation keeps its files in /dev/shm.
+    # The scale-out benchmark creates cgroups.
     container:
       image: buildpack-deps:bookworm
-      options: --init --privileged --cgroupns=host --shm-size=2g
+      options: --init --privileged --cgroupns=host
     defaults:
       run:
         shell: bash

@@ -103,9 +103,9 @@ suite_peers() {
   bin/alluvium-bench all --quick --timeout 5m --suites ingest,freshness,qps --page "$work/benchmarks.md" "${common[@]}"
 }
 
-# Simulates whole clusters in virtual time with overlapping faults. The seed is fixed so that an
-# unrelated change does not fail on a new fault schedule. `make nightly` uses fresh seeds.
-suite_simulation() { go test -vet=off -count=1 -timeout 20m -v ./test/simulation -sim-seed 2232236 -sim-time 2m; }
+# Simulates whole clusters in virtual time with overlapping faults. The seeds are fixed, so a commit
+# always gets the same result, and seed 1 runs twice to check that. `make nightly` uses fresh seeds.
+suite_simulation() { make simulation TESTFLAGS=-sim-seeds=1,1,2,3,4; }
 
 # Tests multi-process clusters through crashes, upgrades, restores and network partitions.
 suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./test/clustertest; }

@@ -55,7 +55,7 @@ run "hostile arguments, records and files (5 minutes each, fresh seeds)" go test
 suite simulation
 run "random tables (200 seeds)" go test -timeout 60m ./query/exec -seeds 200
 run "replicas in virtual time (5000 seeds)" go test -timeout 60m ./server -run Simulated -sim-runs 5000
-run "whole-cluster simulation (one hour, fresh seeds)" go test -count=1 -timeout 90m -v ./test/simulation -sim-time 1h
+run "whole-cluster simulation (one hour, fresh seeds)" make simulation TESTFLAGS=-sim-time=1h
 run "feature-interaction model (30 minutes, fresh seeds)" go test -count=1 -timeout 60m ./test/modeltest -model-time 30m
 
 suite storage

@@ -14,12 +14,10 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/node"
@@ -37,10 +35,7 @@ const (
 	pgPort   = 5432
 )
 
-var (
-	errKilled        = errors.New("the process was killed")
-	errDeepStoreDown = errors.New("the deep store is down")
-)
+var errKilled = errors.New("the process was killed")
 
 // machine is a host that runs one node.
 type machine struct {
@@ -69,19 +64,19 @@ type cluster struct {
 	http     *http.Client
 	machines []*machine
 
-	deepStore     string
-	encryption    node.Encryption
-	deepStoreDown atomic.Bool
-	streams       sync.Map // table name to *servertest.Stream
+	bucket     *bucket
+	encryption node.Encryption
+	dirs       int      // number of directories that newDir has returned
+	streams    sync.Map // table name to *servertest.Stream
 	// exiting counts killed nodes whose goroutines are still running.
 	exiting sync.WaitGroup
 }
 
-func startCluster(t *testing.T, seed uint64, log *slog.Logger) *cluster {
-	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 2)), log: log, net: newNetwork(), settings: chooseSettings(seed)}
-	c.deepStore = "file://" + filepath.ToSlash(t.TempDir())
+func startCluster(t *testing.T, seed uint64, log *slog.Logger, trace *trace) *cluster {
+	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 2)), log: log, net: newNetwork(trace), settings: chooseSettings(seed)}
+	c.bucket = &bucket{objects: map[string]object{}}
 	if c.settings.encrypted {
-		c.encryption.ClusterKey, c.encryption.Dir = "file:cluster", t.TempDir()
+		c.encryption.ClusterKey, c.encryption.Dir = "file:cluster", c.newDir()
 		must(t, os.WriteFile(filepath.Join(c.encryption.Dir, "cluster"), bytes.Repeat([]byte("5a"), 32), 0o600))
 	}
 	c.client = c.net.newProcess(clientHost, netip.MustParseAddr("10.0.9.1"))
@@ -128,26 +123,42 @@ func controllerID(m *machine) string { return fmt.Sprintf("Controller_%s_%d", m.
 
 func serverID(m *machine) string { return fmt.Sprintf("Server_%s_%d", m.ip, grpcPort) }
 
+// newDir creates a directory in the working directory. Its path is the same in every run of a seed.
+func (c *cluster) newDir() string {
+	c.dirs++
+	dir := fmt.Sprint("dir-", c.dirs)
+	must(c.t, os.Mkdir(dir, 0o700))
+	return dir
+}
+
+// copyDir returns a new directory with the contents of dir.
+func (c *cluster) copyDir(dir string) string {
+	clone := c.newDir()
+	must(c.t, os.CopyFS(clone, os.DirFS(dir)))
+	return clone
+}
+
 // wipe replaces a machine's disk with an empty one. The machine's node must not be running.
 func (c *cluster) wipe(m *machine) {
 	m.disk.mem = vfs.NewMem()
 	if m.role == "controller" {
-		m.dataDir = c.t.TempDir()
+		m.dataDir = c.newDir()
 	}
 }
 
 func (c *cluster) config(m *machine) node.Config {
 	cfg := node.Config{
-		DataDir: m.dataDir, DeepStore: c.deepStore, Secret: clusterSecret, AdminPassword: password, Encryption: c.encryption,
+		DataDir: m.dataDir, DeepStore: bucketURI, Secret: clusterSecret, AdminPassword: password, Encryption: c.encryption,
 		ControllerAddr: m.addr(httpPort), ControllerGRPCAddr: m.addr(grpcPort), RaftAddr: m.addr(raftPort),
 		BrokerAddr: m.addr(httpPort), PGAddr: m.addr(pgPort),
 		ServerAddr: m.addr(grpcPort), ServerHTTPAddr: m.addr(httpPort), MinionAddr: m.addr(httpPort),
 		SpillBytes: -1, BlockDiskBytes: -1, DrainTime: 5 * time.Second, ScrubInterval: 30 * time.Second, Logger: c.log.With("node", m.name),
+		Platform: node.Platform{DeepStore: c.bucket},
 	}
 	if cfg.DataDir == "" {
 		// Use a new directory, because a killed process may still hold the lock on the previous
 		// directory.
-		cfg.DataDir = c.t.TempDir()
+		cfg.DataDir = c.newDir()
 	}
 	for _, peer := range c.role("controller") {
 		cfg.Controllers = append(cfg.Controllers, peer.addr(grpcPort))
@@ -166,13 +177,7 @@ func (c *cluster) start(m *machine) {
 		OpenSource: func(_ context.Context, cfg *schema.StreamConfig, _ ingest.Events) (ingest.Source, []string, error) {
 			return remoteSource{c.stream(cfg.Topic), p}, nil, nil
 		},
-		DeepStoreHooks: &objstore.Hooks{Before: func(ctx context.Context, _ objstore.Op, _ string) error {
-			time.Sleep(c.settings.deepStoreLatency)
-			if err := p.request(ctx, deepStoreHost); err != nil || !c.deepStoreDown.Load() {
-				return err
-			}
-			return errDeepStoreDown
-		}},
+		DeepStore: c.bucket.connect(p, c.settings.deepStoreLatency),
 	}
 	cfg.Logger = slog.New(untilKilled{cfg.Logger.Handler(), p})
 	start := map[string]func(context.Context, node.Config) (*node.Node, error){
@@ -210,11 +215,10 @@ func (c *cluster) stop(m *machine) {
 // store first, so its shutdown has no effect on the cluster.
 func (c *cluster) kill(m *machine) {
 	m.process.kill()
-	if m.role == "controller" {
-		m.node.Close() // wait for the shutdown, because the restarted node opens the same Raft log
-	} else {
-		c.exiting.Go(m.node.Close)
+	if m.dataDir != "" {
+		m.dataDir = c.copyDir(m.dataDir) // the shutdown writes to the old directory
 	}
+	c.exiting.Go(m.node.Close)
 	m.process, m.node = nil, nil
 }
 
@@ -276,7 +280,12 @@ func (c *cluster) Produce(table string, partition int, records []string) error {
 }
 
 func (c *cluster) Connect(ctx context.Context, broker int) (workload.Conn, error) {
-	return workload.Connect(ctx, c.client.dialContext, c.role("broker")[broker].addr(pgPort), password)
+	m := c.role("broker")[broker]
+	conn, err := workload.Connect(ctx, c.client.dialContext, m.addr(pgPort), password)
+	if err != nil {
+		return nil, err
+	}
+	return tracedConn{conn, m.name, c.net.trace}, nil
 }
 
 func (c *cluster) Ready(ctx context.Context) error {

@@ -1,12 +1,8 @@
 package simulation
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"io/fs"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -65,9 +61,7 @@ var objectKinds = []struct {
 // damageObjects deletes or truncates up to three of the objects that choose returns. Healing waits
 // until the cluster has repaired them, so that a restore would be complete again.
 func (c *cluster) damageObjects(ctx context.Context, choose func(*state.State, objstore.Store, map[string]int64) []string) (heal func()) {
-	store, err := objstore.Open(ctx, c.deepStore, objstore.Options{ReadOnly: true})
-	must(c.t, err)
-	defer store.Close()
+	store := c.bucket
 	st := c.readArchive(ctx, store)
 	sizes := map[string]int64{}
 	must(c.t, store.List(ctx, "", func(o objstore.Info) error {
@@ -79,15 +73,12 @@ func (c *cluster) damageObjects(ctx context.Context, choose func(*state.State, o
 	slices.Sort(keys)
 	for range min(len(keys), 3) {
 		key := pick(c.rng, keys...)
-		path, truncate := strings.TrimPrefix(store.URI(key), "file://"), c.rng.IntN(2) == 0
+		truncate := c.rng.IntN(2) == 0
 		c.log.Info("SIMULATION: damaging an object", "key", key, "truncate", truncate)
 		if truncate {
-			err = os.Truncate(path, sizes[key]/2)
+			store.truncate(key)
 		} else {
-			err = os.Remove(path)
-		}
-		if !errors.Is(err, fs.ErrNotExist) {
-			must(c.t, err)
+			must(c.t, store.Delete(ctx, key))
 		}
 	}
 	return func() { c.awaitCompleteBackup(ctx) }
@@ -106,33 +97,11 @@ func (c *cluster) readArchive(ctx context.Context, store objstore.Store) *state.
 	return st
 }
 
-// findInDeepStore returns the files of the deep store that contain text.
-func (c *cluster) findInDeepStore(text string) (paths []string) {
-	files := os.DirFS(strings.TrimPrefix(c.deepStore, "file://"))
-	err := fs.WalkDir(files, ".", func(path string, entry fs.DirEntry, err error) error {
-		var content []byte
-		if err == nil && !entry.IsDir() {
-			content, err = fs.ReadFile(files, path)
-		}
-		if bytes.Contains(content, []byte(text)) {
-			paths = append(paths, path)
-		}
-		if errors.Is(err, fs.ErrNotExist) { // the cluster has just deleted it
-			return nil
-		}
-		return err
-	})
-	if err != nil {
-		c.t.Error(err)
-	}
-	return paths
-}
-
 // awaitCompleteBackup waits until a dry run of a restore finds every object that it needs.
 func (c *cluster) awaitCompleteBackup(ctx context.Context) {
 	id := c.id(ctx)
 	c.eventually(func() error {
-		cfg := node.Config{DeepStore: c.deepStore, Secret: clusterSecret, Encryption: c.encryption, Logger: c.log}
+		cfg := node.Config{DeepStore: bucketURI, Secret: clusterSecret, Encryption: c.encryption, Logger: c.log, Platform: node.Platform{DeepStore: c.bucket}}
 		restored, err := node.Restore(ctx, cfg, recovery.RestoreOptions{Cluster: id, DryRun: true})
 		if err == nil {
 			err = checkComplete(restored)

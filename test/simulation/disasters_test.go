@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -80,8 +79,7 @@ func (c *cluster) copyDisks() (revert func()) {
 	disks, dirs := map[*machine]*vfs.MemFS{}, map[*machine]string{}
 	for _, m := range c.machines {
 		if disks[m] = m.disk.mem.CrashClone(); m.dataDir != "" {
-			dirs[m] = c.t.TempDir()
-			must(c.t, os.CopyFS(dirs[m], os.DirFS(m.dataDir)))
+			dirs[m] = c.copyDir(m.dataDir)
 		}
 	}
 	c.startAll()

@@ -34,9 +34,11 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 	add("minion", "kill -9", false, c.crash)
 	add("minion", "pause", false, c.pause)
 	add("broker", "lost responses of controllers", false, c.loseResponses)
+	add("broker", "slow responses of controllers", false, c.delayResponses)
 	add("controller", "wiped disk", true, c.loseDisk)
 	add("server", "wiped disk", c.settings.trimsStreams, c.loseDisk)
 	add("server", "stale disk", c.settings.trimsStreams, c.revertDisk)
+	add("controller", "power loss", false, c.losePowerInSync)
 	add("server", "power loss", false, c.losePower)
 	add("server", "repeated short pauses", false, c.stutter)
 	add("server", "full disk", false, fillDisk)
@@ -48,11 +50,11 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 		}
 	}
 
+	for _, kind := range bucketFaults {
+		faults = append(faults, workload.Fault{Name: string(kind), Victims: []string{deepStoreHost},
+			Inject: func(string) func() { return c.bucket.inject(kind) }})
+	}
 	faults = append(faults,
-		workload.Fault{Name: "outage", Victims: []string{deepStoreHost}, Inject: func(string) func() {
-			c.deepStoreDown.Store(true)
-			return func() { c.deepStoreDown.Store(false) }
-		}},
 		workload.Fault{Name: "rolling replacement with empty disks", Victims: []string{"servers"}, Exclusive: true, Inject: func(string) func() {
 			c.replaceServers(ctx)
 			return func() {}
@@ -178,6 +180,14 @@ func (c *cluster) loseResponses(m *machine) (heal func()) {
 	}})
 }
 
+// delayResponses makes a broker lag behind the controllers. Some responses arrive too late for the
+// statement that waits for them, and others just in time.
+func (c *cluster) delayResponses(m *machine) (heal func()) {
+	return c.net.inject(&linkFault{delay: 400 * time.Millisecond, matches: func(from, to string) bool {
+		return to == m.name && strings.HasPrefix(from, "controller")
+	}})
+}
+
 // losePower kills a node and discards its unsynced writes. Its peers get no notification.
 func (c *cluster) losePower(m *machine) (heal func()) {
 	reconnect := c.pause(m)
@@ -254,13 +264,13 @@ func (c *cluster) trimStreams(ctx context.Context) {
 // loseUnuploadedSegments destroys every copy of the segments that are sealed during a deep store outage.
 // The servers must rebuild them from the streams, the cluster state and the block objects.
 func (c *cluster) loseUnuploadedSegments() (heal func()) {
-	c.deepStoreDown.Store(true)
+	endOutage := c.bucket.inject(bucketDown)
 	return func() {
 		for _, m := range c.role("server") {
 			c.kill(m)
 			c.wipe(m)
 		}
-		c.deepStoreDown.Store(false)
+		endOutage()
 		for _, m := range c.role("server") {
 			c.start(m)
 		}

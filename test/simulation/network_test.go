@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/test/workload"
 )
@@ -28,6 +29,8 @@ func randomLatency() time.Duration { return time.Duration(rand.IntN(3)) * time.M
 // network carries traffic between named hosts and applies the active link faults. As with TCP, a
 // cut link loses nothing: it holds data back until it heals or an endpoint gives up.
 type network struct {
+	trace *trace
+
 	mu        sync.Mutex
 	faults    []*linkFault
 	healed    chan struct{} // closed and replaced whenever a fault ends
@@ -49,8 +52,8 @@ type listener struct {
 	net.Listener
 }
 
-func newNetwork() *network {
-	return &network{healed: make(chan struct{}), listeners: map[string]listener{}}
+func newNetwork(trace *trace) *network {
+	return &network{trace: trace, healed: make(chan struct{}), listeners: map[string]listener{}}
 }
 
 func (n *network) inject(fault *linkFault) (heal func()) {
@@ -193,6 +196,7 @@ func (p *process) relay(src, dst net.Conn, peer *process) {
 		if p.net.transmit(peer.ctx, p.host, peer.host) != nil || err != nil {
 			return
 		}
+		p.net.trace.printf("%s > %s: %d bytes, CRC %08x", p.host, peer.host, n, crc32c.Sum(buf[:n]))
 		if _, err := dst.Write(buf[:n]); err != nil {
 			return
 		}

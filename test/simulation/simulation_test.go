@@ -1,10 +1,12 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -15,19 +17,25 @@ import (
 	"runtime/pprof"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/cryptotest"
 	"time"
+	_ "unsafe" // for go:linkname
 
-	"github.com/alluviumdb/alluvium/internal/resource"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/test/workload"
 )
 
 var (
-	duration    = flag.Duration("sim-time", 0, "start new random seeds for this long; 0 runs one fixed seed")
-	firstSeed   = flag.Uint64("sim-seed", 0, "run this seed, or with -sim-time start at this seed")
+	seeds       = flag.String("sim-seeds", "1", "run these comma-separated seeds; the runs of a repeated seed must have the same trace")
+	duration    = flag.Duration("sim-time", 0, "instead of -sim-seeds, start fresh seeds for this long")
+	traceDir    = flag.String("sim-trace", "", "keep the trace and the log of every run in this directory")
 	rounds      = flag.Int("sim-rounds", 3, "rounds of overlapping faults before the disaster; one more follows the restore")
 	hedging     = flag.Bool("sim-hedging", true, "let some seeds hedge slow requests, which can hide a replica that hangs")
 	overlap     = flag.Bool("sim-overlap", true, "let faults overlap; availability is checked only in rounds with one fault")
@@ -35,97 +43,171 @@ var (
 	faultFilter = flag.String("sim-faults", "", "inject only the faults whose \"victim: name\" matches this regular expression")
 )
 
-// Environment variables that TestSimulation passes to the process of a seed.
-const (
-	seedEnv = "ALLUVIUM_SIMULATION_SEED"
-	logEnv  = "ALLUVIUM_SIMULATION_LOG"
-)
+// seedEnv passes a seed from TestSimulation to the process that runs it.
+const seedEnv = "ALLUVIUM_SIMULATION_SEED"
+
+// seedRuntime derives all further choices of the runtime in a synctest bubble from a seed. It is nil
+// unless the command in ./run has built the test.
+//
+//go:linkname seedRuntime runtime.simStart
+var seedRuntime func(seed uint64)
 
 // TestSimulation runs each seed in a process of its own. That way a panic or a hang in a node is
 // also reported with its seed and fault history, and no process-wide state crosses synctest bubbles.
 func TestSimulation(t *testing.T) {
+	if seedRuntime == nil {
+		t.Skip("needs a patched runtime: use `make simulation`")
+	}
 	if value := os.Getenv(seedEnv); value != "" {
-		seed, err := strconv.ParseUint(value, 10, 64)
-		must(t, err)
-		logFile, err := os.Create(os.Getenv(logEnv))
-		must(t, err)
-		t.Cleanup(func() { logFile.Close() })
-		tick := startWatchdog(logFile)
-		testutil.VirtualTime(t, func(t *testing.T) {
-			go tick(t.Context())
-			simulate(t, seed, slog.New(slog.NewTextHandler(logFile, nil)))
-		})
+		runChild(t, parseSeed(t, value))
 		return
 	}
-	testutil.Slow(t)
-	first, workers := max(*firstSeed, 1), 1
-	if *duration > 0 {
-		workers = runtime.GOMAXPROCS(0)
-		if *firstSeed == 0 {
-			first = 1 + rand.Uint64N(1e9)
-		}
-	}
-	var started atomic.Uint64
-	var mu sync.Mutex // guards failures
+	var mu sync.Mutex // guards the variables below
 	var failures []string
-	var wg sync.WaitGroup
-	deadline := time.Now().Add(*duration)
-	for range workers {
-		wg.Go(func() {
-			for more := true; more; more = time.Now().Before(deadline) {
-				seed := first + started.Add(1) - 1
-				if err := runSeed(t, seed); err != nil {
-					t.Error(err)
-					mu.Lock()
-					failures = append(failures, fmt.Sprintf("seed %d failed: %s", seed, summarizeFailure(err.Error())))
-					mu.Unlock()
-				}
+	hashes, runs := map[uint64]string{}, 0
+	var group errgroup.Group
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for seed := range selectSeeds(t) {
+		runs++
+		name := fmt.Sprintf("alluvium-simulation-%d-run-%d-seed-%d", os.Getpid(), runs, seed)
+		group.Go(func() error {
+			hash, err := runSeed(t, seed, name)
+			mu.Lock()
+			defer mu.Unlock()
+			if earlier := hashes[seed]; err == nil && earlier != "" && earlier != hash {
+				err = fmt.Errorf("two runs have the trace hashes %s and %s; repeat them with -sim-trace and compare the files", earlier, hash)
 			}
+			if hashes[seed] = hash; err != nil {
+				t.Errorf("seed %d failed: %v", seed, err)
+				failures = append(failures, fmt.Sprintf("seed %d failed: %s\nreplay: %s", seed, summarizeFailure(err.Error()), replayCommand(seed)))
+			}
+			return nil
 		})
 	}
-	wg.Wait()
+	must(t, group.Wait())
 	for _, failure := range failures { // repeat the failures last, because CI shows only the end of the output
 		t.Log(failure)
 	}
-	t.Logf("simulated %d seeds (%d to %d), of which %d failed", started.Load(), first, first+started.Load()-1, len(failures))
+	t.Logf("%d of %d runs failed", len(failures), runs)
 }
 
-// runSeed runs one seed in a child process. It keeps the log of the nodes if the seed fails.
-func runSeed(t *testing.T, seed uint64) error {
-	scratch, err := os.MkdirTemp(scratchRoot(), "alluvium-simulation-")
+func parseSeed(t *testing.T, text string) uint64 {
+	seed, err := strconv.ParseUint(text, 10, 64)
+	must(t, err)
+	return seed
+}
+
+// selectSeeds yields the seeds that the flags ask for.
+func selectSeeds(t *testing.T) iter.Seq[uint64] {
+	if *duration == 0 {
+		var list []uint64
+		for text := range strings.SplitSeq(*seeds, ",") {
+			list = append(list, parseSeed(t, text))
+		}
+		return slices.Values(list)
+	}
+	return func(yield func(uint64) bool) {
+		began := time.Now() // math/rand has a fixed seed in the patched runtime
+		for seed := uint64(began.UnixMicro() % 1e9); time.Since(began) < *duration && yield(seed); seed++ {
+		}
+	}
+}
+
+// scheduleFlags returns the flags that were set and that change what a seed does.
+func scheduleFlags() (args []string) {
+	flag.Visit(func(f *flag.Flag) {
+		if strings.HasPrefix(f.Name, "sim-") && !slices.Contains([]string{"sim-seeds", "sim-time", "sim-trace"}, f.Name) {
+			args = append(args, fmt.Sprintf("-%s=%s", f.Name, f.Value))
+		}
+	})
+	return args
+}
+
+func replayCommand(seed uint64) string {
+	command := fmt.Sprint("make simulation TESTFLAGS=\"-sim-seeds=", seed)
+	for _, arg := range scheduleFlags() {
+		command += " '" + strings.ReplaceAll(arg, "$", `\$\$`) + "'" // the shell and make each remove one level
+	}
+	return command + `"`
+}
+
+// runSeed runs one seed in a child process and returns its trace hash. name is the base name of the
+// files that it keeps: the log of the nodes if the seed fails, and what -sim-trace asks for.
+func runSeed(t *testing.T, seed uint64, name string) (hash string, err error) {
+	scratch, err := os.MkdirTemp("", name)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer os.RemoveAll(scratch)
-	logPath := filepath.Join(os.TempDir(), fmt.Sprintf("%s-seed-%d.log", filepath.Base(scratch), seed))
-	args := []string{fmt.Sprint("-sim-rounds=", *rounds), fmt.Sprint("-sim-hedging=", *hedging), "-sim-faults=" + *faultFilter,
-		fmt.Sprint("-sim-overlap=", *overlap), fmt.Sprint("-sim-fault-time=", *faultTime)}
-	cmd := exec.CommandContext(t.Context(), os.Args[0],
-		slices.Concat(args, []string{"-test.run=^TestSimulation$", "-test.v"})...)
-	// A simulation in virtual time has little parallelism, so each seed gets one core.
-	cmd.Env = append(os.Environ(), fmt.Sprint(seedEnv, "=", seed), logEnv+"="+logPath, "TMPDIR="+scratch, "GOMAXPROCS=1", "GOGC=200")
+	base := filepath.Join(cmp.Or(*traceDir, os.TempDir()), name)
+	logPath, tracePath := base+".log", os.DevNull
+	if *traceDir != "" {
+		tracePath = base + ".trace"
+	}
+	executable, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	// The child sees the same arguments, environment and paths in every run.
+	cmd := exec.CommandContext(t.Context(), executable, append(scheduleFlags(), "-test.run=^TestSimulation$", "-test.v")...)
+	cmd.Dir, cmd.Env = scratch, []string{fmt.Sprint(seedEnv, "=", seed), "GOMAXPROCS=1", "TMPDIR=.", "TZ=UTC"}
+	for _, path := range []string{logPath, tracePath} {
+		f, err := os.Create(path)
+		if err != nil {
+			return "", err
+		}
+		defer f.Close()
+		cmd.ExtraFiles = append(cmd.ExtraFiles, f)
+	}
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("seed %d failed (%w):\n%s\nThe log of the nodes is in %s. To repeat the seed, pass -sim-seed=%d %q",
-			seed, err, out, logPath, seed, args)
+		return "", fmt.Errorf("%w\n%s\nThe log of the nodes is in %s", err, out, logPath)
 	}
-	t.Logf("seed %d: %s, in %v of CPU time", seed, summaryPattern.Find(out), cmd.ProcessState.UserTime().Round(time.Second))
-	return os.Remove(logPath)
+	hash = string(hashPattern.FindSubmatch(out)[1])
+	t.Logf("seed %d: %s, trace hash %s, in %v of CPU time", seed, summaryPattern.Find(out), hash, cmd.ProcessState.UserTime().Round(time.Second))
+	if *traceDir != "" {
+		return hash, nil
+	}
+	return hash, os.Remove(logPath)
 }
 
-var summaryPattern = regexp.MustCompile(`simulated .*`)
+var (
+	summaryPattern = regexp.MustCompile(`simulated .*`)
+	hashPattern    = regexp.MustCompile(`trace hash (\w+)`)
+)
 
-// scratchRoot returns the directory for temporary files. It prefers /dev/shm, where syncing the
-// Raft logs costs no time, but only with 1 GiB free: containers often limit it to 64 MiB, which the
-// logs would fill.
-func scratchRoot() string {
-	if used, total := resource.DiskBytes("/dev/shm"); total-used >= 1<<30 {
-		return "/dev/shm"
-	}
-	return os.TempDir()
+// runChild runs a seed in the process that runSeed has started for it.
+func runChild(t *testing.T, seed uint64) {
+	logFile, trace := os.NewFile(3, "log"), newTrace(os.NewFile(4, "trace"))
+	tick := startWatchdog(logFile)
+	cryptotest.SetGlobalRandom(t, seed)
+	onSync = func(int) {}
+	seedRuntime(seed)
+	testutil.Bubble(t, func(t *testing.T) {
+		time.Sleep(time.Until(earliestStart.Add(rand.N(365 * 24 * time.Hour))))
+		// The virtual clock stops when the test ends. Advance it first, so that goroutines that are
+		// sleeping between retries can exit.
+		t.Cleanup(func() { time.Sleep(testutil.Timeout) })
+		defer func() { fmt.Println("trace hash", trace.finish(t)) }()
+		go tick(t.Context())
+		go collectGarbage(t.Context())
+		simulate(t, seed, slog.New(slog.NewTextHandler(logFile, nil)), trace)
+	})
 }
 
-// stallTimeout is how much real time one virtual second may take.
+// earliestStart begins the year in which a seed starts.
+var earliestStart = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// collectGarbage replaces the runtime's own collections, whose timing would show in pools and weak
+// pointers.
+func collectGarbage(ctx context.Context) {
+	for retry.Sleep(ctx, 10*time.Second) {
+		runtime.GC()
+	}
+}
+
+// stallTimeout is how much real time one virtual second may take. After the same time, the runtime
+// preempts an endless loop (see simTimeSlice in run/testdata/runtime.go).
 const stallTimeout = 2 * time.Minute
 
 // recoveryAllowance is how much virtual time the watchdog allows for the setup, for the recovery
@@ -162,23 +244,24 @@ func startWatchdog(log io.Writer) (tick func(context.Context)) {
 	}
 }
 
-func simulate(t *testing.T, seed uint64, log *slog.Logger) {
+func simulate(t *testing.T, seed uint64, log *slog.Logger, trace *trace) {
 	ctx, began := t.Context(), time.Now()
-	// record writes an event of the fault history to the log and to stdout. The unbuffered output
-	// survives a panic.
+	// record writes an event of the fault history to the trace, the log and stdout. The unbuffered
+	// output survives a panic.
 	record := func(format string, args ...any) {
 		line := fmt.Sprintf(format, args...)
 		fmt.Println(time.Now().Format("15:04:05.000"), line)
 		log.Info("SIMULATION: " + line)
+		trace.printf("%s", line)
 	}
 
-	c := startCluster(t, seed, log)
+	c := startCluster(t, seed, log, trace)
 	s := c.settings
 	record("settings: %+v", s)
 	runner, err := workload.New(ctx, c, workload.Config{
 		Seed: seed, Brokers: len(c.role("broker")), Interval: 1500 * time.Millisecond,
 		Workloads: s.workloads, Replication: s.replication, LargeRows: s.largeRows, Settings: s.cluster,
-		SegmentRows: s.segmentRows, MaxBuckets: s.maxBuckets, MaxFaultDuration: *faultTime, FindInDeepStore: c.findInDeepStore, Logf: record,
+		SegmentRows: s.segmentRows, MaxBuckets: s.maxBuckets, MaxFaultDuration: *faultTime, FindInDeepStore: c.bucket.find, Logf: record,
 		Errorf: func(format string, args ...any) {
 			record("VIOLATION: "+format, args...)
 			t.Fail()

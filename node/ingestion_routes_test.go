@@ -335,7 +335,11 @@ func (r *routeTest) reload(query, table, route, format, options string) error {
 		if err != nil {
 			return err
 		}
-		r.load(route, table, format, body)
+		if route == "http" && format == "json" {
+			rowsRequest{table: table, query: "exported=true", body: body}.expect(r.T, r.n, "200 ")
+		} else {
+			r.load(route, table, format, body)
+		}
 	}
 	return nil
 }

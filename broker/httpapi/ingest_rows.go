@@ -174,10 +174,11 @@ func (ir *ingestRequest) parse() (in bulk.Records, statement string, _ error) {
 			columns = " (" + quoteNames(value, ",") + ")"
 		case name == "on_error" && (value == "skip" || value == "abort"):
 			in.AbortOnError = value == "abort"
+		case name == "exported" && value == "true" && in.Format == "ndjson":
+			in.Format = "exported"
 		default:
-			return in, "", &statusError{http.StatusBadRequest,
-				fmt.Sprintf("invalid parameter %s=%s; valid parameters are columns=LIST, on_error=skip and on_error=abort",
-					name, value)}
+			return in, "", &statusError{http.StatusBadRequest, fmt.Sprintf("invalid parameter %s=%s; "+
+				"valid parameters are columns=LIST, on_error=skip, on_error=abort and, for NDJSON, exported=true", name, value)}
 		}
 	}
 	return in, "COPY " + quoteNames(ir.r.PathValue("table"), ".") + columns + " FROM STDIN", nil

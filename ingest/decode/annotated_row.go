@@ -17,6 +17,9 @@ type annotatedValue struct {
 // annotatedRow reads an exported row that begins with ndjson.AnnotationPrefix. The members that the
 // annotation does not assign to a column are read as an ordinary record.
 func (d *jsonDecoder) annotatedRow(b []byte, i, depth int) int {
+	if !d.exported {
+		return d.reject(wholeRecord, "the record is a row of an export; load it with alluvium ingest, or over HTTP with exported=true")
+	}
 	var annotation map[string][]byte
 	var values []annotatedValue
 	rest := []byte{'{'}

@@ -39,6 +39,10 @@ type Options struct {
 	// PostgresInput turns off Pinot's formats for bytes, timestamps, arrays and JSON, except where
 	// Field.Format or Format.ListDelimiter declares one. See schema.Schema.PostgresInput.
 	PostgresInput bool
+	// Exported declares that JSON records may be rows of an export, which can begin with
+	// ndjson.AnnotationPrefix. Otherwise such a record is rejected: an annotation overrides the table's
+	// paths, so the author of a forwarded record could replace the fields that the forwarder has set.
+	Exported bool
 	// RequireMatch rejects a record in which no field matches a column.
 	RequireMatch bool
 	// DefaultsOmitted reports whether a field that a record omits gets its SQL DEFAULT. If that is not

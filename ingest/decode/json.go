@@ -36,6 +36,7 @@ type jsonDecoder struct {
 	unknown  func(key []byte)
 	// requireMatch rejects a row in which no field matches a column (Options.RequireMatch).
 	requireMatch bool
+	exported     bool // Options.Exported
 
 	// Name matching state (see name_matching.go).
 	objects     uint64 // counts the JSON objects read
@@ -83,7 +84,7 @@ func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 }
 
 func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
-	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, avro: opt.Avro, levels: []*level{{}}}
+	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, avro: opt.Avro, exported: opt.Exported, levels: []*level{{}}}
 	d.root.at = d.levels[0]
 	d.MaxDepth = opt.MaxDepth
 	if d.MaxDepth <= 0 {

@@ -42,6 +42,7 @@ func newRecordDecoder(in Input, s *schema.Schema, opt Options, avroSchema string
 	}
 	// The record format and the reader schema of the table's stream do not apply to files.
 	opt.Decode.Format, opt.Decode.Avro = schema.RecordFormat{Schema: avroSchema}, schema.AvroResolution{}
+	opt.Decode.Exported = true
 	format := "json"
 	if avroSchema != "" {
 		format = "avro"

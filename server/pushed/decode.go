@@ -25,8 +25,9 @@ const (
 )
 
 // Decode converts body to rows with the columns of input, a subset of t's columns. format is
-// "ndjson", "json" (arrays of records, or concatenated records), "csv" (with a header), "arrow" (an IPC
-// stream) or "firehose" (the array of records in a Firehose delivery).
+// "ndjson", "exported" (NDJSON with decode.Options.Exported), "json" (arrays of records, or concatenated
+// records), "csv" (with a header), "arrow" (an IPC stream) or "firehose" (the array of records in a
+// Firehose delivery).
 //
 // accept receives each batch, possibly empty, with the line on which each row's record starts.
 // nulls[k], unless nil, is true where a record has an explicit null for column probed[k] of input.

@@ -66,7 +66,7 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 			return nil, err
 		}
 		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: spec.header, Delimiter: ',', Quote: '"'}
-	case "json", "ndjson", "firehose":
+	case "json", "ndjson", "exported", "firehose":
 		read = *t.WithDocumentPath(&read)
 	}
 	read = *decode.WithOwnColumns(&read, spec.row)
@@ -91,6 +91,7 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	opt := transform.Options(t)
 	// Do not require a time in each record, because the time column can have a default.
 	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes)
+	opt.Exported = spec.format == "exported"
 	d.Decoder, err = transform.NewDecoder(&cfg, &read, opt)
 	return d, err
 }

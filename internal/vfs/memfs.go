@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -147,12 +148,23 @@ func (m *MemFS) Remove(name string) error {
 	switch {
 	case m.names[name] != nil:
 		delete(m.names, name)
+	case m.dirs[name] && (hasChild(m.names, name) || hasChild(m.dirs, name)):
+		return &fs.PathError{Op: "remove", Path: name, Err: syscall.ENOTEMPTY}
 	case m.dirs[name]:
 		delete(m.dirs, name)
 	default:
 		return notExist("remove", name)
 	}
 	return nil
+}
+
+func hasChild[V any](paths map[string]V, dir string) bool {
+	for p := range paths {
+		if p != dir && path.Dir(p) == dir {
+			return true
+		}
+	}
+	return false
 }
 
 // RemoveAll implements FS.

@@ -53,6 +53,9 @@ func TestFileSystems(t *testing.T) {
 			if err != nil || !reflect.DeepEqual(names, []string{"b", "sub"}) {
 				t.Errorf("List: %v, %v", names, err)
 			}
+			if err := im.fs.Remove(filepath.Join(im.dir, "sub")); err == nil {
+				t.Error("Remove has removed a directory that is not empty")
+			}
 			if err := im.fs.RemoveAll(filepath.Join(im.dir, "sub")); err != nil {
 				t.Error(err)
 			}

@@ -153,7 +153,7 @@ func (c *cluster) config(m *machine) node.Config {
 		BrokerAddr: m.addr(httpPort), PGAddr: m.addr(pgPort),
 		ServerAddr: m.addr(grpcPort), ServerHTTPAddr: m.addr(httpPort), MinionAddr: m.addr(httpPort),
 		SpillBytes: -1, BlockDiskBytes: -1, DrainTime: 5 * time.Second, ScrubInterval: 30 * time.Second, Logger: c.log.With("node", m.name),
-		Platform: node.Platform{DeepStore: c.bucket},
+		OpenSegmentBytes: c.settings.openSegmentBytes, Platform: node.Platform{DeepStore: c.bucket},
 	}
 	if cfg.DataDir == "" {
 		// Use a new directory, because a killed process may still hold the lock on the previous

@@ -26,6 +26,8 @@ type settings struct {
 	// servers' disks, so a round destroys at most one of those.
 	trimsStreams bool
 	disaster     string // a key of disasters
+	// openSegmentBytes is node.Config.OpenSegmentBytes. A small value makes servers close and reopen segments.
+	openSegmentBytes int64
 }
 
 func chooseSettings(seed uint64) settings {
@@ -50,6 +52,7 @@ func chooseSettings(seed uint64) settings {
 	}
 	s.trimsStreams = s.replication != 1 && pick(rng, true, false)
 	s.encrypted = pick(rng, true, false, false)
+	s.openSegmentBytes = pick[int64](rng, 0, 64<<10)
 	return s
 }
 

@@ -318,8 +318,10 @@ func TestManifests(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &schema.Schema{Fields: []schema.Field{
-		{Name: "status", Type: schema.Int32}, {Name: "data_file.record_count", Type: schema.Int64}, {Name: "data_file.partition.day_month", Type: schema.Int32},
-		{Name: "data_file.file_format", Type: schema.Text},
+		{Name: "status", Type: schema.Int32},
+		{Name: "rows", Path: "data_file.record_count", Type: schema.Int64},
+		{Name: "month", Path: "data_file.partition.day_month", Type: schema.Int32},
+		{Name: "format", Path: "data_file.file_format", Type: schema.Text},
 	}}
 	found := 0
 	err := store.List(ctx, "lake/t/"+metadataDir, func(i objstore.Info) error {

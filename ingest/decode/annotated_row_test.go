@@ -23,7 +23,7 @@ func TestAnnotatedRows(t *testing.T) {
 
 // A forwarder has set meta.tenant in a record whose other fields come from the tenant.
 func TestAnnotationsNeedAnExport(t *testing.T) {
-	d := newJSON(t, Options{}, schema.Field{Name: "tenant", Type: schema.String, Path: "meta.tenant"})
+	d := newJSON(t, Options{}, schema.Field{Name: "tenant", Type: schema.Text, Path: "meta.tenant"})
 	expect(t, decodeAll(d, `{"$alluvium":{"tenant":true},"tenant":"other","meta":{"tenant":"own"}}`),
 		"#0 the record is a row of an export; load it with alluvium ingest, or over HTTP with exported=true")
 }

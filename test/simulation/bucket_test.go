@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -214,6 +215,10 @@ func (b *bucket) Head(_ context.Context, key string) (objstore.Info, error) {
 func (b *bucket) Rewrite(_ context.Context, key string, _ ...objstore.PutOption) error {
 	_, err := b.object(key)
 	return err
+}
+
+func (b *bucket) PresignPut(context.Context, string, int64, uint32, ...objstore.PutOption) (string, http.Header, error) {
+	return "", nil, errors.ErrUnsupported
 }
 
 func (b *bucket) List(ctx context.Context, prefix string, f func(objstore.Info) error) error {

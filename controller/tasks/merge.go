@@ -294,13 +294,12 @@ func (m *merger) mergeSmallLoads(run []*pb.Segment) {
 	}
 }
 
-// isFromSmallLoad reports whether a small load has appended seg from input files. That excludes uploaded
-// segments, which clients replace by name.
+// isFromSmallLoad reports whether a small load has appended seg from input files. Only such a load puts
+// its ID in segment names. That excludes uploaded segments, which clients replace by name, and those of a
+// restored or cloned table, which all belong to one appending load, however they were first loaded.
 func (m *merger) isFromSmallLoad(seg *pb.Segment) bool {
-	// The state forgets a load that has no file fingerprints, but its ID is in the names that it generated.
-	l := m.s.State.Load(seg.Load)
-	return (l == nil || l.Mode == pb.LoadMode_LOAD_APPEND && l.Rows < smallLoadRows) &&
-		(len(l.GetFiles()) > 0 || strings.Contains(seg.Name, fmt.Sprintf("_load_%d_", seg.Load)))
+	l := m.s.State.Load(seg.Load) // the state forgets a load that has no file fingerprints
+	return (l == nil || l.Mode == pb.LoadMode_LOAD_APPEND && l.Rows < smallLoadRows) && strings.Contains(seg.Name, fmt.Sprintf("_load_%d_", seg.Load))
 }
 
 // window accumulates adjacent segments up to the merge limits.

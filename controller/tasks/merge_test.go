@@ -140,9 +140,10 @@ func TestSmallLoadsAreMerged(t *testing.T) {
 			t.Errorf("%v, files %v, %s, %d rows: merges of %s segments, want %s, %v", mode, files, name, rows, got, want, err)
 		}
 	}
-	f(pb.LoadMode_LOAD_APPEND, true, "s%d", 100, "[8 8]")
+	f(pb.LoadMode_LOAD_APPEND, true, "t_load_%d_0", 100, "[8 8]")
 	f(pb.LoadMode_LOAD_APPEND, false, "t_load_%d_0", 100, "[8 8]")
 	f(pb.LoadMode_LOAD_APPEND, false, "uploaded%d", 100, "[]")
-	f(pb.LoadMode_LOAD_APPEND, true, "s%d", smallLoadRows, "[]")
-	f(pb.LoadMode_LOAD_REPLACE_RANGE, true, "s%d", 100, "[]")
+	f(pb.LoadMode_LOAD_APPEND, true, "t__0__%d__restored", 100, "[]")
+	f(pb.LoadMode_LOAD_APPEND, true, "t_load_%d_0", smallLoadRows, "[]")
+	f(pb.LoadMode_LOAD_REPLACE_RANGE, true, "t_load_%d_0", 100, "[]")
 }

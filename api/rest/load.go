@@ -153,7 +153,9 @@ func (l *LoadClient) Stage(ctx context.Context, table string, id uint64, name, p
 		if err := l.Call(ctx, "POST", fmt.Sprintf("%s/presign%s&bytes=%d", to, query, info.Size()), nil, &signed); err != nil {
 			return err
 		}
-		if signed.URL != "" && signed.send(ctx, path, info.Size()) == nil {
+		// An S3 endpoint without TLS may be safe inside the cluster's network, but not from the client's.
+		losesTLS := strings.HasPrefix(l.Addresses[0], "https:") && !strings.HasPrefix(signed.URL, "https:")
+		if signed.URL != "" && !losesTLS && signed.send(ctx, path, info.Size()) == nil {
 			if err := l.Call(ctx, "POST", to+query, nil, nil); !HasStatus(err, http.StatusNotFound) {
 				return err
 			}

@@ -54,7 +54,8 @@ type aggCall struct {
 	keys  []*eval.Program
 	order []reduce.SortKey
 	types []schema.Type // types of args, then of keys
-	// distinctOn reads the group and the arguments of a buffered row, if the call also has DISTINCT.
+	// If the call also has DISTINCT, order starts with the group and the arguments, which distinctOn
+	// reads from a buffered row.
 	distinctOn []*eval.Program
 }
 
@@ -117,11 +118,10 @@ func (b *builder) aggCall(n *plan.AggCall) (aggCall, error) {
 	if c.order == nil || !n.Spec.Distinct {
 		return c, nil
 	}
-	// Sort by the group first and by the arguments last, so that duplicates are adjacent.
-	on := []plan.Expr{&plan.ColRef{Typ: schema.Int64}}
-	c.order = slices.Insert(c.order, 0, reduce.SortKey{})
-	for i, a := range n.Args {
-		on, c.order = append(on, &plan.ColRef{Index: 1 + i, Typ: a.Type()}), append(c.order, reduce.SortKey{Col: 1 + i})
+	// Duplicates must be adjacent, even if their sort keys differ, as in DISTINCT x::time ORDER BY x.
+	var on []plan.Expr
+	for i, t := range append([]schema.Type{schema.Int64}, c.types[:len(n.Args)]...) {
+		on, c.order = append(on, &plan.ColRef{Index: i, Typ: t}), slices.Insert(c.order, i, reduce.SortKey{Col: i})
 	}
 	c.distinctOn, err = b.CompileAll(on)
 	return c, err

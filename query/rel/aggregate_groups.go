@@ -206,10 +206,12 @@ func statesOf(s *agg.Spec, n int) []*column.Vector {
 // replay returns the results of aggregate i, which has an ORDER BY.
 func (g *grouping) replay(i int) (*column.Vector, error) {
 	c, rows := &g.a.calls[i], operator(g.orderedInput[i])
-	defer rows.Close()
-	if c.spec.Distinct {
-		rows = &sortedDistinct{rt: g.a.rt, input: rows, on: c.distinctOn}
+	if c.spec.Distinct { // keep the first of each run of duplicates, and sort again by the call's keys alone
+		sorted := newAggregateSorter(g.a.rt, g.orderedInput[i].types, c.order[len(c.distinctOn):])
+		sorted.input = &sortedDistinct{rt: g.a.rt, input: rows, on: c.distinctOn}
+		rows = sorted
 	}
+	defer rows.Close()
 	v := column.New(c.spec.ResultType(), g.n)
 	return v, g.a.rt.aggregateRows(c.spec.WithoutDistinct(), rows, g.n, v)
 }

@@ -51,3 +51,15 @@ func TestFinishedAndPartialGroups(t *testing.T) {
 	f("select k, avg(v) from events where k >= 1 group by k having sum(v) <> 1250 order by k desc limit 1", "3 51.0000000000000000")
 	f("select count(*) from (select k from events where k < 3 group by k) x", "3")
 }
+
+// The sort keys of an aggregate with DISTINCT can differ between duplicates of its arguments.
+func TestDistinctWithOrderBy(t *testing.T) {
+	f := func(call, want string) {
+		t.Helper()
+		if got := result(testContext(), "select "+call+" from generate_series(-1, 4) g", Env{}); got != want {
+			t.Errorf("%s: got %s, want %s", call, got, want)
+		}
+	}
+	f("array_agg(distinct g::bool order by g)", "{t,f}")
+	f("distinctcount(g % 2 = 0 order by g)", "2")
+}

@@ -84,6 +84,7 @@ var spillQueries = []string{
 	"select mode() within group (order by g % 70001 / 2.0), mode() within group (order by g % 70001 desc), median(g * interval '1s') from generate_series(1, 150000) g",
 	"select g % 20011, median(g), mode() within group (order by 'x' || g) from generate_series(1, 90000) g group by 1",
 	"select g % 2, string_agg(distinct 'x' || g % 7, ',' order by 'x' || g % 7 desc), sum(1 / g::float8 order by -g) from generate_series(1, 90000) g group by 1",
+	"select sum(distinct 1 / (g % 150000 + 1)::float8 order by 1 / (g % 150000 + 1)::float8 desc) from generate_series(1, 200000) g",
 }
 
 func TestSpillingPreservesResults(t *testing.T) {

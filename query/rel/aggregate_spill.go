@@ -143,10 +143,14 @@ func (a *aggregate) flush() (err error) {
 	if err := a.finish(); err != nil {
 		return err
 	}
-	states := a.out.Batch
+	states := a.out
 	a.dropGroups()
 	a.newGroupings()
-	return a.flushed.Add(states)
+	// The file returns batches as large as those it was given, and each must fit in a message between servers.
+	for b := states.Next(); b != nil && err == nil; b = states.Next() {
+		err = a.flushed.Add(b)
+	}
+	return err
 }
 
 // addOrSpill aggregates the rows of existing groups and spills the rest.

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 func newSpill(t *testing.T, limit int64) *resource.Spill {
@@ -143,6 +144,35 @@ func TestSortSkipsOffset(t *testing.T) {
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("%s: got %d rows, want %v; error %v", clause, len(got), want, err)
 			}
+		}
+	}
+}
+
+// A batch becomes one message between servers, so it must not hold all the groups of a flush.
+func TestFlushedStatesComeInSmallBatches(t *testing.T) {
+	ctx := limited(16 << 20)
+	root, err := bind(ctx, "select g, count(distinct g) from generate_series(1, 200000) g group by g")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for len(root.Inputs()[0].Inputs()) > 0 {
+		root = root.Inputs()[0]
+	}
+	partial := root.(*plan.Aggregate)
+	partial.Partial, partial.Out = true, append(partial.Out[:1], plan.StateColumns(partial.Aggs)...)
+	spill := newSpill(t, 1<<30)
+	rows, err := Run(ctx, partial, Env{Spill: spill})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rows.Close()
+	for groups := 0; groups < 200000; {
+		b, err := rows.Next()
+		if err != nil || b == nil || spill.Files() == 0 {
+			t.Fatalf("%d groups and %d spill files: %v", groups, spill.Files(), err)
+		}
+		if groups += b.N; b.N > 2*batchRows {
+			t.Fatalf("a batch has %d groups", b.N)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -26,7 +27,8 @@ const maxRowErrors = 1000
 func mergeLimit() int64 { return min(resource.Process().Query/2, 2<<30) }
 
 // reserve waits until pieces, whose values have the given sizes, fit in memory beside other merges,
-// and takes that memory from the process's pool.
+// and takes that memory from the process's pool. Callers release it before they upload the result, because
+// the deep store may hang. release may be called more than once.
 func (w *Work) reserve(ctx context.Context, pieces []build.MergeInput, sizes build.PlainSizes) (release func(), err error) {
 	share := min(sizes.LargestWith(nil), mergeLimit())
 	if err := w.m.merging.Acquire(ctx, share); err != nil {
@@ -37,10 +39,10 @@ func (w *Work) reserve(ctx context.Context, pieces []build.MergeInput, sizes bui
 		rows += int64(p.NumDocs())
 	}
 	free := w.m.cfg.Memory.Hold(ctx.Done(), sizes.BuildBytes(rows))
-	return func() {
+	return sync.OnceFunc(func() {
 		free()
 		w.m.merging.Release(share)
-	}, nil
+	}), nil
 }
 
 // mergeSettings are the parameters of a merge subtask.
@@ -125,6 +127,7 @@ func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build
 		rows, seg.Purged = rows+uint64(p.NumDocs())-deleted, seg.Purged+deleted
 	}
 	seg.RolledUp += rows - uint64(res.Metadata.NumDocs)
+	free()
 	return w.Add(ctx, path, res, cfg.Table, seg)
 }
 

@@ -148,5 +148,6 @@ func (m *mover) flush(ctx context.Context) error {
 	}
 	release(m.pieces)
 	m.pieces, m.rows, m.sizes = nil, 0, build.PlainSizes{}
+	free()
 	return w.Add(ctx, path, res, cfg.Table, seg)
 }

@@ -1,8 +1,10 @@
 package minion
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"path/filepath"
 	"strings"
@@ -31,6 +33,20 @@ func hybridTable(id uint32, typ, more string) *pb.Table {
 		ConfigJson: fmt.Appendf(nil, `{"tableName":"t","tableType":"%s","segmentsConfig":{"timeColumnName":"at","replication":"1"}%s}`, typ, more)}
 }
 
+// uploadChecker fails the test if a task holds memory while it waits for the deep store.
+type uploadChecker struct {
+	objstore.Store
+	t      *testing.T
+	memory *resource.Pool
+}
+
+func (s uploadChecker) Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
+	if used := s.memory.Used(); used != 0 {
+		s.t.Errorf("%d bytes are held during the upload of %s", used, key)
+	}
+	return s.Store.Put(ctx, key, r, size, opts...)
+}
+
 // Rounding times must not lower MaxTime, or the hybrid time boundary would double-count rows.
 func TestRoundingPreservesMaxTime(t *testing.T) {
 	store, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
@@ -38,10 +54,11 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
+	memory := resource.NewPool(1000)
 	m := &Minion{
 		fs:      vfs.OS,
 		view:    clusterview.New("m", slog.New(slog.DiscardHandler)),
-		cfg:     Config{Dir: t.TempDir(), DeepStore: store, Memory: resource.NewPool(1000)},
+		cfg:     Config{Dir: t.TempDir(), DeepStore: uploadChecker{store, t, memory}, Memory: memory},
 		metrics: newMetrics(nil),
 		merging: semaphore.NewWeighted(mergeLimit()),
 	}

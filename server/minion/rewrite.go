@@ -86,5 +86,6 @@ func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece buil
 	if err != nil {
 		return fmt.Errorf("segment %s: %w", seg.Name, err)
 	}
+	free()
 	return w.Add(ctx, path, res, cfg.Table, made)
 }

@@ -66,8 +66,6 @@ func TestAccount(t *testing.T) {
 	}
 }
 
-// TestPoolCancelsLargestStatement checks that an exhausted pool cancels the statement that uses the most
-// memory.
 func TestHoldTakesMemoryFromStatements(t *testing.T) {
 	p := NewPool(1000)
 	first := p.Hold(nil, 600)
@@ -89,6 +87,8 @@ func TestHoldTakesMemoryFromStatements(t *testing.T) {
 	}
 }
 
+// TestPoolCancelsLargestStatement checks that an exhausted pool cancels the statement that uses the most
+// memory.
 func TestPoolCancelsLargestStatement(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		p := NewPool(1000)

@@ -219,7 +219,11 @@ func (r *remote) classifyError(err error) error {
 	switch s.Code() {
 	case codes.InvalidArgument, codes.FailedPrecondition, codes.Unimplemented:
 		return r.unsupported(s.Message())
-	case codes.Unauthenticated, codes.PermissionDenied, codes.ResourceExhausted:
+	case codes.ResourceExhausted:
+		// A message is too large, usually because of one group's aggregate state. After this SQLSTATE, the
+		// broker fetches the rows instead.
+		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: a message from or to the server at %s is too large: %s", r.inst.GrpcAddr, s.Message())
+	case codes.Unauthenticated, codes.PermissionDenied:
 		return sqlerr.New(sqlerr.InternalError, "the server at %s rejected the query fragment: %s", r.inst.GrpcAddr, s.Message())
 	}
 	return api.Plain(err)

@@ -176,6 +176,14 @@ func TestRemoteErrors(t *testing.T) {
 	if !errors.As(err, &se) || se.Code != "22012" || se.Hint != "h" || se.Position != 4 {
 		t.Errorf("error %v", err)
 	}
+	// Only after this SQLSTATE does the broker fetch rows instead of aggregate states.
+	err = f(func(out grpc.ServerStreamingServer[pb.QueryChunk]) error {
+		err := out.Send(&pb.QueryChunk{Batch: make([]byte, api.MaxMessageBytes)})
+		return out.Send(&pb.QueryChunk{Error: &pb.QueryError{Sqlstate: "XX000", Message: err.Error()}})
+	})
+	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("an oversized batch: error %v", err)
+	}
 	var miss missingSegments
 	err = f(func(out grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		return out.Send(&pb.QueryChunk{Error: &pb.QueryError{Sqlstate: "XX000", Message: "lacking", MissingSegments: []string{"s1"}}})

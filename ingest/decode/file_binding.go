@@ -18,7 +18,8 @@ import (
 type fileBinding struct {
 	info       *ingest.FileInfo
 	partitions []boundPartition
-	unreadable error // if set, a column needs an unreadable value and every record is rejected
+	own        []*target // the columns that read the file's column of their name instead of their path
+	unreadable error     // if set, a column needs an unreadable value and every record is rejected
 }
 
 // boundPartition holds the columns that take their value from a Hive-style partition directory,
@@ -44,6 +45,7 @@ func (d *jsonDecoder) bindFile(info *ingest.FileInfo) {
 	}
 	if info.Row != nil {
 		d.file.bind(&d.root, info.Row)
+		d.bindOwnColumns(info.Row)
 	}
 }
 

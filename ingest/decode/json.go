@@ -28,6 +28,7 @@ import (
 // more if its value has been seen. The end method pads the shorter columns.
 type jsonDecoder struct {
 	jsonscan.Scanner
+	schema   *schema.Schema
 	root     node
 	targets  []*target
 	cols     []*column.Vector
@@ -85,7 +86,7 @@ func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 
 func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
 	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, avro: opt.Avro, exported: opt.Exported, levels: []*level{{}}}
-	d.root.at = d.levels[0]
+	d.schema, d.root.at = s, d.levels[0]
 	d.MaxDepth = opt.MaxDepth
 	if d.MaxDepth <= 0 {
 		d.MaxDepth = DefaultMaxDepth
@@ -333,10 +334,13 @@ func (d *jsonDecoder) oneRow(b []byte, i, depth int) int {
 		return d.Unexpected(b, i, "an object")
 	}
 	d.root.at.begin()
+	switch {
 	// The positions in d.originals would not be valid within an annotated row.
-	if bytes.HasPrefix(b[i:], []byte(ndjson.AnnotationPrefix)) && len(d.originals.values) == 0 {
+	case bytes.HasPrefix(b[i:], []byte(ndjson.AnnotationPrefix)) && len(d.originals.values) == 0:
 		i = d.annotatedRow(b, i, depth)
-	} else {
+	case len(d.file.own) > 0:
+		i = d.rowWithOwnColumns(b, i, depth)
+	default:
 		i = d.rowValue(b, i, depth)
 	}
 	if i < 0 || len(d.file.partitions) > 0 && !d.fillPartitions() || !d.end(d.root.at) {

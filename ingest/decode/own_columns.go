@@ -33,6 +33,49 @@ func WithOwnColumns(s *schema.Schema, row *ingest.ValueType) *schema.Schema {
 	return out
 }
 
+// bindOwnColumns applies WithOwnColumns to the current file of a decoder that reads many files, as in
+// an S3 source.
+func (d *jsonDecoder) bindOwnColumns(row *ingest.ValueType) {
+	for i, f := range WithOwnColumns(d.schema, row).Fields {
+		t := d.targets[i]
+		if f.Path == d.schema.Fields[i].Path || t.flatKey != nil && t.flatKey.key == f.Name {
+			continue
+		}
+		if n := d.root.find([]byte(f.Name)); n != nil && n.items != nil && t.elem == nil && slices.Contains(n.items.targets, t) {
+			continue // the path v[*] takes a scalar v as its only element
+		}
+		own := slices.IndexFunc(row.Fields, func(c ingest.FieldType) bool { return c.Name == f.Name })
+		d.file.bind(&node{targets: []*target{t}}, row.Fields[own].Type)
+		d.file.own = append(d.file.own, t)
+	}
+}
+
+// rowWithOwnColumns reads a row of a file, and fills the columns d.file.own from the members of their names.
+func (d *jsonDecoder) rowWithOwnColumns(b []byte, i, depth int) int {
+	rest, values := []byte{'{'}, make([][]byte, len(d.file.own))
+	end := d.Members(b, i, func(key, value []byte) bool {
+		own := false
+		for k, t := range d.file.own {
+			if t.name == string(key) {
+				values[k], own = value, true
+			}
+		}
+		if !own || d.root.stored || d.root.find(key) != nil { // otherwise it would count as an unknown field
+			rest = append(append(AppendQuoted(AppendComma(rest, len(rest) > 1), key), ':'), value...)
+		}
+		return true
+	})
+	if end < 0 || d.rowValue(append(rest, '}'), 0, depth) < 0 {
+		return -1
+	}
+	for k, t := range d.file.own {
+		if values[k] != nil && d.putAnnotated(t, annotatedValue{value: values[k]}, depth+1) < 0 {
+			return -1
+		}
+	}
+	return end
+}
+
 // pathReads reports whether the path of f can find a value in column c.
 func pathReads(s *schema.Schema, f *schema.Field, c ingest.FieldType) bool {
 	if f.Path == schema.UnknownFieldsPath {

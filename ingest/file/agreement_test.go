@@ -175,6 +175,32 @@ func TestNamesAgree(t *testing.T) {
 	}
 }
 
+// An export names its columns after the table's columns, and not after their paths.
+func TestOwnColumnsAgree(t *testing.T) {
+	f := func(name string, data []byte, want string, fields ...schema.Field) {
+		t.Helper()
+		if got, err := readEveryWay(t, name, data, fields...); got != want || err != nil {
+			t.Errorf("%s, %+v: %q, want %q (%v)", name, fields, got, want, err)
+		}
+	}
+	mapped := func(name, path string) schema.Field { return schema.Field{Name: name, Path: path, Type: schema.Int32} }
+	elements := []thriftValue{groupElement("root", 2), int32Element("id"), int32Element("v")}
+	id, extra := mapped("id", ""), schema.Field{Name: "extra", Path: schema.UnknownFieldsPath, Type: schema.JSON}
+	for name, data := range map[string][]byte{
+		"a.csv":     []byte("id,v\n1,2\n"),
+		"a.parquet": buildParquet(1, elements, int32Chunk("", "", 1), int32Chunk("", "", 2)),
+	} {
+		f(name, data, "1|2", id, mapped("v", "a.b"))
+		f(name, data, "1|2", id, mapped("v", "v.b"))
+		f(name, data, "1|2", id, mapped("v", "v[*]"))
+		f(name, data, "1|1", id, mapped("v", "id"))
+		f(name, data, "2|2", mapped("w", "v"), mapped("v", "a.b"))
+		f(name, data, "1|2|NULL", id, mapped("v", "a.b"), extra)
+	}
+	f("a.csv", []byte("id,extra\n1,[2]\n2,\n"), "1|[2] 2|NULL", id, extra)
+	f("a.parquet", testFiles(testRows(1))["a.parquet"], "1700000000000", schema.Field{Name: "at", Path: "a.b", Type: schema.Int64})
+}
+
 func TestAvroInJSONIsAsInStreams(t *testing.T) {
 	data := avroFile(`{"name":"v","type":{"type":"record","name":"v","fields":[
 		{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"b","type":"bytes"}]}}`, 1, "\x06\x02\xff")

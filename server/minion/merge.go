@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -38,11 +39,27 @@ func (w *Work) reserve(ctx context.Context, pieces []build.MergeInput, sizes bui
 	for _, p := range pieces {
 		rows += int64(p.NumDocs())
 	}
-	free := w.m.cfg.Memory.Hold(ctx.Done(), sizes.BuildBytes(rows))
+	free := holdAfterStatements(ctx, w.m.cfg.Memory, sizes.BuildBytes(rows))
 	return sync.OnceFunc(func() {
 		free()
 		w.m.merging.Release(share)
 	}), nil
+}
+
+// maxStatementWait is how long a merge waits for statements to release the memory that it needs. Without
+// a limit, a steady load of statements would let small segments accumulate.
+const maxStatementWait = 5 * time.Minute
+
+// holdAfterStatements is like pool.Hold, but first lets statements finish instead of canceling one.
+func holdAfterStatements(ctx context.Context, pool *resource.Pool, n int64) (release func()) {
+	// Hold always leaves a quarter of the pool to statements.
+	isFull := func() bool { return pool.Used() > max(pool.Size()-n, pool.Size()/4) }
+	for deadline := time.Now().Add(maxStatementWait); isFull() && time.Now().Before(deadline); {
+		if !retry.Sleep(ctx, 100*time.Millisecond) {
+			return func() {} // the merge fails with the error of ctx
+		}
+	}
+	return pool.Hold(ctx.Done(), n)
 }
 
 // mergeSettings are the parameters of a merge subtask.

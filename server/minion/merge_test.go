@@ -2,8 +2,11 @@ package minion
 
 import (
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 )
@@ -35,4 +38,29 @@ func TestMergeableInputs(t *testing.T) {
 	f(1, 500, build.PlainSizes{1: 500}, build.PlainSizes{1: 1})
 	f(1, 1, build.PlainSizes{1: 1}, build.PlainSizes{2: 500})
 	f(2, 0, build.PlainSizes{}, build.PlainSizes{})
+}
+
+func TestMergeWaitsForStatements(t *testing.T) {
+	f := func(statementBytes int64, runTime, wantWait time.Duration, wantCanceled bool) {
+		testutil.Bubble(t, func(t *testing.T) {
+			pool, canceled := resource.NewPool(1000), false
+			var statement *resource.Account
+			statement = pool.Open(nil, 0, func(error) {
+				canceled = true
+				statement.Close()
+			})
+			if err := statement.Reserve(statementBytes); err != nil {
+				t.Fatal(err)
+			}
+			defer time.AfterFunc(runTime, statement.Close).Stop()
+			began := time.Now()
+			defer holdAfterStatements(t.Context(), pool, 900)()
+			if waited := time.Since(began).Truncate(time.Second); waited != wantWait || canceled != wantCanceled || pool.Used() < 750 {
+				t.Errorf("a statement with %d bytes for %v: waited for %v, canceled %t, %d bytes used", statementBytes, runTime, waited, canceled, pool.Used())
+			}
+		})
+	}
+	f(200, time.Hour, 0, false)
+	f(500, time.Minute, time.Minute, false)
+	f(500, time.Hour, maxStatementWait, true)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -48,7 +49,9 @@ func (s uploadChecker) Put(ctx context.Context, key string, r io.ReadSeeker, siz
 }
 
 // Rounding times must not lower MaxTime, or the hybrid time boundary would double-count rows.
-func TestRoundingPreservesMaxTime(t *testing.T) {
+func TestRoundingPreservesMaxTime(t *testing.T) { testutil.Bubble(t, testRoundingPreservesMaxTime) }
+
+func testRoundingPreservesMaxTime(t *testing.T) {
 	store, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +93,7 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.Table, a.Prefix = offline, fmt.Sprintf("loads/t/%d/", a.Load)
-		var statement *resource.Account // fills the pool until the task needs memory
+		var statement *resource.Account // fills the pool until the task stops waiting for memory
 		statement = m.cfg.Memory.Open(nil, 0, func(error) { statement.Close() })
 		if err := statement.Reserve(1000); err != nil {
 			t.Fatal(err)

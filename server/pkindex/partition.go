@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -208,26 +207,32 @@ func (part *Partition) advance(ctx context.Context, x *upsert.Index, end uint64)
 }
 
 // skipGap returns the first row at or after row that exists or may still arrive. A partition has a
-// gap where an operator abandoned a lost segment.
+// gap where a segment has been deleted, for example because an operator abandoned it.
+//
+// A server that does not consume the partition sees only its own segments and those that are not durable
+// yet, so other segments look like a gap. A partition moves in one command, which can miss only its
+// newest segments, so a gap is real if the segment after it is assigned to this server.
 func (part *Partition) skipGap(row uint64) uint64 {
 	t := part.env.View.State().Tables[part.id.table]
 	if t == nil {
 		return row
 	}
-	after := uint64(math.MaxUint64)
+	var after *pb.Segment
 	for seg := range t.From(part.id.partition, 0) {
 		switch {
 		case seg.Staged:
 		case seg.FirstSeq > row:
-			after = min(after, seg.FirstSeq)
+			if after == nil || seg.FirstSeq < after.FirstSeq {
+				after = seg
+			}
 		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || row < seg.FirstSeq+clusterstate.SeqCount(seg):
 			return row
 		}
 	}
-	if after == math.MaxUint64 {
+	if after == nil || !part.env.Assigned(after) {
 		return row
 	}
-	return after
+	return after.FirstSeq
 }
 
 // arrivalTime returns the time to record for a segment's rows in the index's undo log, or zero if

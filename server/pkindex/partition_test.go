@@ -44,6 +44,26 @@ func TestRowsAreIndexedInOrder(t *testing.T) {
 	check("after a consumer rewound", 0)
 }
 
+// While a partition moves here, the segment with rows 3 to 9 is on other servers, and missing from the view.
+func TestHiddenSegmentIsNoGap(t *testing.T) {
+	f := func(replica string, want uint64) {
+		t.Helper()
+		last := &pb.Segment{TableId: instancetest.TableID, Name: "last", Sequence: 2, FirstSeq: 10, Replicas: []string{replica},
+			Status: pb.SegmentStatus_SEGMENT_CONSUMING}
+		env := instancetest.NewEnv(t, "a", instancetest.Table(`,"upsertConfig":{"mode":"FULL"}`), &pb.Change{Entity: &pb.Change_Segment{Segment: last}})
+		segments := segstore.NewSet()
+		s := pkindex.NewSet(env, segments, nil)
+		t.Cleanup(s.Close)
+		instancetest.Append(t, instancetest.Consuming(t, env, segments, "first", 0), 1, 2, 1)
+		part := s.ForPartition(env.View.State().Tables[instancetest.TableID].Def, 0)
+		if err := part.CatchUp(t.Context(), 10); err != nil || part.Index().Next() != want {
+			t.Errorf("with the last segment on server %s, the index is at row %d, want %d (%v)", replica, part.Index().Next(), want, err)
+		}
+	}
+	f("b", 3)
+	f("a", 10)
+}
+
 // Handle.Keys must be nil for a table without a primary-key index. Storing a nil *Partition there
 // would make the interface non-nil.
 func TestAppendOnlyTableHasNoIndex(t *testing.T) {

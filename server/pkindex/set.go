@@ -210,8 +210,8 @@ func (s *Set) span(t *clusterview.Table, partition uint32) (span keySpan, here b
 		}
 		if !known {
 			span, known = keySpan{seg.FirstSeq, seg.FirstSeq, seg.FirstSeq}, true
-		} else if seg.FirstSeq > span.exist && span.end == span.exist {
-			span.end = seg.FirstSeq // skip the gap left by a lost segment that an operator abandoned
+		} else if seg.FirstSeq > span.exist && span.end == span.exist && s.env.Assigned(seg) {
+			span.end = seg.FirstSeq // see Partition.skipGap
 		}
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			span.exist = max(span.exist, seg.FirstSeq+clusterstate.SeqCount(seg))

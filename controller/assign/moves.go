@@ -28,7 +28,7 @@ func (c *Cluster) Begin(r *Rules, m *Move) []*pb.Assignment {
 func (u *Unit) FinishMove() []*pb.Assignment {
 	seg, c := u.lead, u.c
 	if len(seg.Leaving) == 0 {
-		return nil
+		return u.extendMove()
 	}
 	ready := true
 	for _, id := range seg.Replicas {
@@ -52,6 +52,18 @@ func (u *Unit) FinishMove() []*pb.Assignment {
 		return nil
 	}
 	return u.propagate(a)
+}
+
+// extendMove returns the assignments that add the newest segments of u to a move of its older ones, or
+// nil. A move misses a segment that is created between the leader's decision and its command.
+func (u *Unit) extendMove() []*pb.Assignment {
+	for _, old := range u.all {
+		isDropped := func(id string) bool { return !slices.Contains(old.Replicas, id) }
+		if len(old.Leaving) > 0 && !slices.ContainsFunc(u.lead.Replicas, isDropped) {
+			return u.propagate(&pb.Assignment{Segment: u.lead.Name, Expected: u.lead.Replicas, Replicas: old.Replicas, Leaving: old.Leaving})
+		}
+	}
+	return nil
 }
 
 // keep returns an assignment that cancels the removal of up to n replicas that are marked as

@@ -76,6 +76,25 @@ func TestPartitionsMoveWhole(t *testing.T) {
 	}
 }
 
+func TestMoveThatRacesWithASeal(t *testing.T) {
+	c := newCluster(t, realtime(together), "a", "b")
+	c.open(0, "a")
+	begun := c.survey().Begin(c.rules(), &Move{Segment: c.segment(0), To: []string{"b"}})
+	c.grow(0, 2, "a")
+	c.assign(begun...)
+	c.assign(c.settle(c.segment(0))...)
+	if got := c.where(0); got != "b+a b+a b+a" {
+		t.Fatalf("during the move, the partition is on %s", got)
+	}
+	for seg := range c.st.PartitionSegments(c.id, 0) {
+		c.serve(seg.Name)
+	}
+	c.assign(c.settle(c.segment(0))...)
+	if got := c.where(0); got != "b b b" {
+		t.Errorf("the partition is on %s", got)
+	}
+}
+
 // TestScatteredPartition checks that a partition whose segments are on different servers is
 // colocated again, and that new segments inherit the partition's servers.
 func TestScatteredPartition(t *testing.T) {

@@ -331,9 +331,7 @@ func (c *Client) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRo
 
 // Status implements Controller.
 func (c *Client) Status(ctx context.Context) (*pb.StatusResponse, error) {
-	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.StatusResponse, error) {
-		return cc.Status(ctx, &pb.StatusRequest{})
-	})
+	return c.SelectedStatus(ctx, nil)
 }
 
 // SelectedStatus implements Controller.

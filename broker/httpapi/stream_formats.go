@@ -223,9 +223,13 @@ type jsonLines struct {
 // newJSONLines returns a writer for a result. table is nil unless the result has all columns of a table.
 func newJSONLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol, table *schema.Table) *jsonLines {
 	j := &jsonLines{w: w, ctx: ctx}
+	var ingested *schema.Schema
+	if table != nil {
+		ingested = table.WithDocumentPath(table.Schema)
+	}
 	for _, c := range cols {
 		j.names = append(j.names, append(appendString(nil, c.Name), ':'))
-		j.mapped = append(j.mapped, table != nil && table.WithDocumentPath(table.Schema).Fields[table.Schema.Index(c.Name)].Path != "")
+		j.mapped = append(j.mapped, ingested != nil && ingested.Fields[table.Schema.Index(c.Name)].Path != "")
 	}
 	return j
 }

@@ -24,7 +24,8 @@ func (c *Cluster) Begin(r *Rules, m *Move) []*pb.Assignment {
 
 // FinishMove returns the assignments that complete a move by dropping the old replicas, which are
 // marked as leaving. It returns nil until all other replicas are serving queries. If the
-// replication factor has grown since the move began, old replicas are retained instead.
+// replication factor has grown since the move began, old replicas are retained instead. If the move has
+// missed the unit's newest segments, FinishMove first returns the assignments that add them.
 func (u *Unit) FinishMove() []*pb.Assignment {
 	seg, c := u.lead, u.c
 	if len(seg.Leaving) == 0 {

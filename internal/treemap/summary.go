@@ -18,7 +18,7 @@ func Contents[K Key[K], V any](n *Node[K, V]) (values []V, children []*Node[K, V
 // only along the paths of a change.
 //
 // All callers must use the same summarize for a map and its versions, and its result must depend only
-// on the entries. Concurrent first calls may each run it.
+// on the entries. If several goroutines find no stored summary, each of them may call summarize.
 func Summary[K Key[K], V, S any](n *Node[K, V], summarize func(*Node[K, V]) *S) *S {
 	if n.summary.Load() == nil {
 		n.summary.CompareAndSwap(nil, summarize(n))

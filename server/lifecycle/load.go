@@ -185,8 +185,8 @@ func (s *Service) OpenClosed(ctx context.Context, h *segstore.Handle, mapped boo
 	return opened, nil
 }
 
-// fileObject presents a segment's committed file to the block cache. Reading it holds neither a memory
-// mapping nor, between reads, a file descriptor.
+// fileObject returns a block cache object that reads a segment's local file. Each read opens and closes
+// the file, so the object needs no memory mapping and keeps no file descriptor open.
 func (s *Service) fileObject(seg *pb.Segment) *blockcache.Object {
 	path := s.env.SegmentPath(seg.TableId, seg.Name)
 	read := func(_ context.Context, off int64, p []byte) error {

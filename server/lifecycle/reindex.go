@@ -46,8 +46,9 @@ type layoutEntry struct {
 	known  bool
 }
 
-// desired returns the layout for a file of t: that of the file's own schema version with the current
-// index config. known is false if t has no such schema version.
+// desired returns the layout (encodings and indexes) that a segment file of t should have. The layout
+// combines the columns of the file's schema version with the table's current index config. known is
+// false if t has no such schema version.
 func (c *layoutCache) desired(t *clusterview.Table, schemaVersion uint32) (layout string, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -193,7 +193,7 @@ func TestDomainSeededWithIntegers(t *testing.T) {
 	}
 }
 
-// Segments that each query opens anew have new identities every time.
+// A segment that every query has to reopen gets a new identity each time, so its mappings must be evicted.
 func TestMappingsOfReopenedSegmentsAreBounded(t *testing.T) {
 	const segments = 100
 	c, values := New(cache.New(64<<20)), segment.ValuesOf(wordsOf(0, 3))

@@ -245,7 +245,7 @@ func (j *Journal) sync() error {
 			return err
 		}
 	}
-	if err := errors.Join(j.fs.SyncDir(j.dir), j.fs.SyncDir(filepath.Dir(j.dir))); err != nil {
+	if err := syncJournalDir(j.fs, j.dir); err != nil {
 		return err
 	}
 	for _, name := range j.old {
@@ -253,6 +253,11 @@ func (j *Journal) sync() error {
 	}
 	j.unsynced, j.old = nil, nil
 	return nil
+}
+
+// syncJournalDir makes the names of a journal's files durable, and that of its directory.
+func syncJournalDir(fsys vfs.FS, dir string) error {
+	return errors.Join(fsys.SyncDir(dir), fsys.SyncDir(filepath.Dir(dir)))
 }
 
 func (j *Journal) syncFile(name string) error {
@@ -319,7 +324,6 @@ func (j *Journal) Shutdown(v *mutable.View, note string, shown uint32) error {
 	if err := j.watermark.write(shown); err != nil {
 		return err
 	}
-	j.unsynced = append(j.unsynced, watermarkName)
 	return j.sync()
 }
 

@@ -193,6 +193,21 @@ func TestSealBeforeLastCheckpoint(t *testing.T) {
 	f(100, 100)
 }
 
+// TestWatermarkSurvivesPowerLoss checks that the watermark covers the rows that queries have seen,
+// although the rows themselves are lost.
+func TestWatermarkSurvivesPowerLoss(t *testing.T) {
+	mem := memory(t)
+	j, _, _ := open(t, mem, "")
+	for _, seen := range []uint32{1, 100, 3 * watermarkStep} {
+		if err := j.AdvanceWatermark(seen); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, res := open(t, mem.CrashClone(), ""); res.ReadWatermark < seen {
+			t.Fatalf("the watermark is %d after a power loss, but queries have seen %d rows", res.ReadWatermark, seen)
+		}
+	}
+}
+
 // TestFaultAtEveryOperation injects a transient or permanent error at each file operation.
 // Acknowledged checkpoints must survive a process crash, a power failure must leave a consistent
 // earlier state, and writing must resume once the disk recovers.

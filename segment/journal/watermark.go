@@ -12,8 +12,8 @@ import (
 )
 
 // watermarkFile persists an upper bound on the number of rows that queries have seen, which
-// provides monotonic reads across a crash. The bound is raised in large steps before the rows
-// become visible. The last intact entry wins:
+// provides monotonic reads across a crash or a power failure. The bound is raised in large steps,
+// and fsynced, before the rows become visible. The last intact entry wins:
 //
 //	0  4  row count
 //	4  4  CRC32C of the row count
@@ -29,7 +29,7 @@ const (
 	watermarkEntryBytes = 8
 )
 
-// write appends an entry.
+// write appends an entry and makes it durable.
 func (wf *watermarkFile) write(rows uint32) error {
 	if err := wf.open(); err != nil {
 		return err
@@ -42,10 +42,10 @@ func (wf *watermarkFile) write(rows uint32) error {
 		return err
 	}
 	wf.rows.Store(rows)
-	return nil
+	return wf.file.Sync()
 }
 
-// open opens the file for the next entry.
+// open opens the file for the next entry, and makes its name durable.
 func (wf *watermarkFile) open() error {
 	if wf.file != nil {
 		return nil
@@ -60,6 +60,9 @@ func (wf *watermarkFile) open() error {
 	size, err := f.Size()
 	if err == nil && size%watermarkEntryBytes != 0 {
 		err = f.Truncate(size - size%watermarkEntryBytes)
+	}
+	if err == nil {
+		err = syncJournalDir(wf.fs, filepath.Dir(wf.path))
 	}
 	if err != nil {
 		f.Close()
@@ -93,7 +96,7 @@ func (wf *watermarkFile) close() {
 }
 
 // watermarkStep is how many rows ahead of the published rows the watermark is set, so that the
-// watermark file is rarely written.
+// ingesting goroutine rarely waits for an fsync.
 const watermarkStep = 1 << 18
 
 // AdvanceWatermark records that queries may see up to the given number of rows. The ingesting

@@ -13,27 +13,31 @@ import (
 )
 
 // Statistics returns planner statistics for a table. It returns nil if the table does not exist, or
-// if it has no sealed rows and few unsealed rows written by SQL. Column statistics are cached until
-// the table changes.
+// if it has only unsealed rows from a stream, which the cluster state does not count. Column
+// statistics are cached until the table changes.
 func (r *Router) Statistics(st *clusterview.State, table uint32) plan.Statistics {
-	if st.Tables[table] == nil {
+	t := st.Tables[table]
+	if t == nil {
 		return nil
 	}
 	if lst := r.listings.of(st, table); lst.rows > 0 {
 		return lst
 	}
-	if n := st.Tables[table].Written(); n > minUnsealedRowsForStats {
-		return rowCountStats(n)
+	if t.Def != nil && t.Def.Source().AcceptsSQL() {
+		return UnsealedStatistics(t.Written())
 	}
 	return nil
 }
 
-// minUnsealedRowsForStats is the size above which a table without sealed rows reports a row count
-// to the planner.
-const minUnsealedRowsForStats = 100_000
+// minUnsealedRows is the smallest size that is reported for a table without sealed rows. A new table
+// grows quickly, and cached plans would otherwise be replaced at each doubling from the first row on.
+const minUnsealedRows = 1000
 
-// rowCountStats implements plan.Statistics for a table without sealed rows. Only the number of rows
-// that SQL has written is known.
+// UnsealedStatistics returns the statistics of a table of which only the number of rows is known.
+func UnsealedStatistics(rows uint64) plan.Statistics {
+	return rowCountStats(max(rows, minUnsealedRows))
+}
+
 type rowCountStats uint64
 
 // Rows implements plan.Statistics.

@@ -280,7 +280,9 @@ func (l *leafRun) end(instance string) {
 // recordReply records the read positions and statistics of a server response whose rows were
 // emitted.
 func (l *leafRun) recordReply(a *reply) {
-	l.r.s.watermarks.note(l.r.s.view.State(), l.leaf.Table.ID, a.marks, a.stats.ReadWatermarks[:min(a.shared, len(a.stats.ReadWatermarks))])
+	st := l.r.s.view.State()
+	l.r.s.watermarks.note(st, l.leaf.Table.ID, a.marks, a.stats.ReadWatermarks[:min(a.shared, len(a.stats.ReadWatermarks))])
+	l.r.s.streamSizes.note(st, l.leaf.Table.ID, a.stats.ReadWatermarks)
 	if len(a.stats.ReadWatermarks) < len(a.marks) {
 		// A snapshot with a missing read position would not reproduce this result.
 		l.positionsUnknown.Store(true)

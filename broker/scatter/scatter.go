@@ -71,6 +71,7 @@ type Scatter struct {
 	sampler     columnSampler
 	meter       *metering.Meter
 	watermarks  readWatermarks
+	streamSizes streamSizes
 	progress    progressMonitor
 	gathers     atomic.Uint64 // counter that gives each exchange attempt a unique number
 	eager       bool
@@ -243,7 +244,13 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 func (s *Scatter) Statistics(table uint32) plan.Statistics {
 	st := s.view.State()
 	known := s.router.Statistics(st, table)
-	if known == nil || !canSample(st.Tables[table]) || known.Rows() < minSampledRows {
+	if known == nil {
+		if rows, ok := s.streamSizes.rows(table); ok {
+			return routing.UnsealedStatistics(rows)
+		}
+		return nil
+	}
+	if !canSample(st.Tables[table]) || known.Rows() < minSampledRows {
 		return known
 	}
 	return &sampledStatistics{Statistics: known, s: s, table: st.Tables[table].Def}

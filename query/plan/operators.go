@@ -1,6 +1,9 @@
 package plan
 
-import "github.com/alluviumdb/alluvium/internal/schema"
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
 
 // IsInequality reports whether op is <, <=, > or >=.
 func IsInequality(op string) bool { return op == ">=" || op == ">" || op == "<=" || op == "<" }
@@ -82,3 +85,23 @@ func IsText(t schema.Type) bool {
 
 // CommutedBounds maps =, <, <=, > and >= to the operator for swapped operands.
 var CommutedBounds = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<=", "=": "="}
+
+// DistinctFrom returns l IS DISTINCT FROM r, or its negation if distinct is false. equal is l = r.
+func DistinctFrom(l, r, equal Expr, distinct bool) Expr {
+	differ := func(b bool) Expr { return &Const{Value: column.BoolValue(b == distinct)} }
+	same := equal
+	if distinct {
+		same = &Not{Arg: equal}
+	}
+	return &Case{Typ: schema.Bool, Else: same, Whens: []When{
+		{
+			Cond: &IsNull{Arg: l},
+			Then: &Case{
+				Typ:   schema.Bool,
+				Whens: []When{{Cond: &IsNull{Arg: r}, Then: differ(false)}},
+				Else:  differ(true),
+			},
+		},
+		{Cond: &IsNull{Arg: r}, Then: differ(true)},
+	}}
+}

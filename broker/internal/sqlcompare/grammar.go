@@ -400,6 +400,9 @@ func (g *grammar) comparison(left, right []col) *Syntax {
 	op := oneOf(g.r, " = ", " = ", " = ", " = ", " = ", " = ", " = ", " < ", " >= ", " <> ", " IS NOT DISTINCT FROM ")
 	for _, k := range []kind{g.kind(), kInt} {
 		if l, r := pickKind(g.r, left, k), pickKind(g.r, right, k); l != "" && r != "" {
+			if g.oneIn(12) {
+				return seq("(", l, " = ", r, " OR ", l, " IS NULL AND ", r, " IS NULL)")
+			}
 			return seq(l, op, r)
 		}
 	}

@@ -1,5 +1,10 @@
 package sqlcompare
 
+import (
+	"slices"
+	"strings"
+)
+
 // report generates a typical reporting query: a join of simple inputs with filters on their join
 // keys. The general grammar rarely satisfies all preconditions of the optimizer rules for such
 // queries at once.
@@ -18,6 +23,9 @@ func (g *grammar) report() *Syntax {
 	}
 	if g.oneIn(10) {
 		return g.elementReport()
+	}
+	if g.oneIn(10) {
+		return g.functionJoinReport()
 	}
 	kinds := []kind{kInt, kInt, g.kind()}
 	if g.oneIn(12) {
@@ -47,6 +55,9 @@ func (g *grammar) report() *Syntax {
 			continue
 		}
 		on := seq(key, " = ", pickKind(g.r, in.local(), kInt))
+		if exists && g.oneIn(2) {
+			on = seq(pickKind(g.r, in.local(), kInt), " BETWEEN ", cols[0].name, " AND ", cols[1].name)
+		}
 		if g.oneIn(3) {
 			on = seq(on, optional(" AND ", g.keyFilter(pickKind(g.r, in.with(cols).local(), kInt))))
 		}
@@ -102,6 +113,23 @@ func (g *grammar) lateralReport() *Syntax {
 		join = seq(join, g.where(outer))
 	}
 	return seq("SELECT o.k, l.* FROM ", input, " o", join)
+}
+
+// functionJoinReport generates a join of several tables and a set-returning function, in any order.
+func (g *grammar) functionJoinReport() *Syntax {
+	var items []string
+	for _, alias := range []string{"a", "b", "c"} {
+		items = append(items, oneOf(g.r, g.tables...).name+" "+alias)
+	}
+	source := g.r.IntN(len(items))
+	call := "generate_series(1, " + string(rune('a'+source)) + ".k % 3) f"
+	items = slices.Insert(items, source+1+g.r.IntN(len(items)-source), call)
+	conds := []*Syntax{
+		seq(oneOf(g.r, "a.k = b.k", "a.v = f", "b.w = f AND a.k = b.v")),
+		seq(oneOf(g.r, "c.k = f", "c.v = b.w", "c.k = a.k AND c.w = f")),
+		g.keyFilter(oneOf(g.r, "a.v", "b.v", "c.v", "f")),
+	}
+	return seq("SELECT a.k, c.k, f, count(*) FROM ", strings.Join(items, ", "), " WHERE ", conjunction(conds), " GROUP BY 1, 2, 3")
 }
 
 // keyFilter generates a predicate that compares an integer column with constants.

@@ -119,10 +119,29 @@ func IsStrictIn(e plan.Expr, rels RelSet) bool {
 // each.
 func EquiJoinKeys(c plan.Expr, lrels, rrels RelSet) (l, r plan.Expr, ok bool) {
 	eq, isCall := c.(*plan.Call)
-	if !isCall || eq.Fn.Name != "=" || len(eq.Args) != 2 {
+	if !isCall || eq.Fn.Name != "=" {
 		return nil, nil, false
 	}
-	a, b := eq.Args[0], eq.Args[1]
+	return joinOperands(eq, lrels, rrels)
+}
+
+// IsRangeCondition reports whether c is an inequality between two sets of relations that a range
+// join can use.
+func IsRangeCondition(c plan.Expr, lrels, rrels RelSet) bool {
+	cmp, ok := c.(*plan.Call)
+	if ok = ok && plan.IsInequality(cmp.Fn.Name); ok {
+		_, _, ok = joinOperands(cmp, lrels, rrels)
+	}
+	return ok
+}
+
+// joinOperands matches a comparison of stored values between two sets of relations, and returns the
+// operand of each.
+func joinOperands(c *plan.Call, lrels, rrels RelSet) (l, r plan.Expr, ok bool) {
+	if len(c.Args) != 2 {
+		return nil, nil, false
+	}
+	a, b := c.Args[0], c.Args[1]
 	if !plan.Hashable(a.Type(), b.Type()) || plan.Contains(c, func(e plan.Expr) bool { _, sub := e.(*SubqueryExpr); return sub || Immovable(e) }) {
 		return nil, nil, false
 	}

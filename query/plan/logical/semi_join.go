@@ -13,6 +13,7 @@ import (
 // predicates, and Inner the subquery's uncorrelated predicates.
 type SemiJoinSpec struct {
 	Kind  plan.JoinKind // JoinSemi or JoinAnti
+	Query *Query        // the subquery
 	Items []FromItem    // the subquery's flattened FROM items
 	Rels  RelSet        // the subquery's relations
 	Conds []plan.Expr
@@ -23,9 +24,15 @@ type SemiJoinSpec struct {
 	Correlated bool
 }
 
-// MatchSemiJoin matches a predicate that can become a semi or anti join with the relations in
+// MatchSemiJoin matches a predicate that can become a hash semi or anti join with the relations in
 // local.
 func MatchSemiJoin(c plan.Expr, local RelSet, rules optrule.Config) (SemiJoinSpec, bool) {
+	s, ok := SplitSubquery(c, local, rules)
+	return s, ok && s.HasEquiJoinKey(local)
+}
+
+// SplitSubquery is MatchSemiJoin for a join with any predicates, or none.
+func SplitSubquery(c plan.Expr, local RelSet, rules optrule.Config) (SemiJoinSpec, bool) {
 	s := SemiJoinSpec{Kind: plan.JoinSemi}
 	if n, ok := c.(*plan.Not); ok {
 		s.Kind, c = plan.JoinAnti, n.Arg
@@ -38,7 +45,7 @@ func MatchSemiJoin(c plan.Expr, local RelSet, rules optrule.Config) (SemiJoinSpe
 	if b == nil {
 		return s, false
 	}
-	s.Rels = RelsOf(b.From)
+	s.Query, s.Rels = sub.Query, RelsOf(b.From)
 	if !s.split(b, local, rules) {
 		return s, false
 	}
@@ -54,7 +61,7 @@ func MatchSemiJoin(c plan.Expr, local RelSet, rules optrule.Config) (SemiJoinSpe
 		}
 		s.Conds = append(s.Conds, &plan.Call{Fn: eq, Args: args, Typ: sub.Typ})
 	}
-	return s, s.hasEquiJoinKey(local)
+	return s, true
 }
 
 // Accepts reports whether the subquery is [NOT] EXISTS or [NOT] IN, including = ANY and <> ALL, and
@@ -112,9 +119,9 @@ func (s *SemiJoinSpec) split(b *SelectBody, local RelSet, rules optrule.Config) 
 	return true
 }
 
-// hasEquiJoinKey reports whether there is an equi-join predicate between the subquery and the relations in
+// HasEquiJoinKey reports whether there is an equi-join predicate between the subquery and the relations in
 // local.
-func (s *SemiJoinSpec) hasEquiJoinKey(local RelSet) bool {
+func (s *SemiJoinSpec) HasEquiJoinKey(local RelSet) bool {
 	for _, c := range s.Conds {
 		if _, _, ok := EquiJoinKeys(c, local, s.Rels); ok {
 			return true

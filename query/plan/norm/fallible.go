@@ -76,11 +76,12 @@ func IsJoinEquality(e plan.Expr) bool {
 	if !ok || eq.Fn.Name != "=" || len(eq.Args) != 2 {
 		return false
 	}
-	left, right := relationsOf(eq.Args[0]), relationsOf(eq.Args[1])
+	left, right := RelationsOf(eq.Args[0]), RelationsOf(eq.Args[1])
 	return len(left) > 0 && len(right) > 0 && !left.Intersects(right)
 }
 
-func relationsOf(e plan.Expr) logical.RelSet {
+// RelationsOf returns the relations whose columns e reads outside of subqueries.
+func RelationsOf(e plan.Expr) logical.RelSet {
 	rels := logical.RelSet{}
 	plan.Walk(e, func(x plan.Expr) bool {
 		if v, ok := x.(*logical.ColumnVar); ok {

@@ -163,10 +163,19 @@ const (
 	SemiJoin
 	// NotInJoin extends SemiJoin to an uncorrelated NOT IN, as a NULL-aware anti join.
 	NotInJoin
+	// RangeSemiJoin extends SemiJoin to an EXISTS that is correlated by inequalities, if the outer query has
+	// enough rows to pay for reading the whole subquery.
+	//
+	// Preconditions: only the inequalities can fail, and only if no other predicate is correlated.
+	RangeSemiJoin
+	// NullSafeKeys turns a join predicate under which NULL matches NULL into join keys.
+	//
+	// Preconditions: the operands cannot fail, are not volatile, and have no subquery.
+	NullSafeKeys
 	// PropagateEqualities builds equivalence classes from equi-join predicates between columns
 	// of the same type, and copies comparisons with constants to all columns of a class.
 	PropagateEqualities
-	// ReorderJoins orders inner joins by cost. It does not apply if an input is lateral.
+	// ReorderJoins orders inner joins by cost. A lateral input follows the inputs that it references.
 	ReorderJoins
 	// SemiJoinReduction filters the right side of a join by the keys of the left side, which is
 	// read a second time for this purpose. The second read must return the same keys; see the
@@ -281,6 +290,8 @@ var ruleNames = map[Set]string{
 	FactorOr:              "factor_or",
 	SemiJoin:              "semi_join",
 	NotInJoin:             "not_in_join",
+	RangeSemiJoin:         "range_semi_join",
+	NullSafeKeys:          "null_safe_keys",
 	PropagateEqualities:   "propagate_equalities",
 	ReorderJoins:          "reorder_joins",
 	SemiJoinReduction:     "semi_join_reduction",

@@ -32,6 +32,9 @@ func (p *planner) planFrom(items []logical.FromItem, where []plan.Expr, outer *o
 	if p.rules.Enabled(optrule.FactorOr) {
 		where = factorOrs(where, p.uses)
 	}
+	if p.rules.Enabled(optrule.ReorderJoins) {
+		items = groupLaterals(items, where)
+	}
 	j := joiner{p: p, outer: outer, items: items, local: logical.RelSet{}}
 	for _, it := range items {
 		r := logical.RelsOf(it)
@@ -94,12 +97,12 @@ func (j *joiner) plan() (plan.Node, *layout, error) {
 			return nil, nil, err
 		}
 	}
-	n, err = j.p.filter(n, l, j.tops)
+	n, err = j.p.filterRows(n, l, j.local, j.tops)
 	return n, l, err
 }
 
 // keepsWrittenOrder reports whether cost-based ordering is skipped: there are too few or too many
-// items, one is lateral, or all are virtual tables without lookups.
+// items, one is lateral (see groupLaterals), or all are virtual tables without lookups.
 func (j *joiner) keepsWrittenOrder() bool {
 	if len(j.items) < 2 || len(j.items) > maxReorderedItems || !j.p.rules.Enabled(optrule.ReorderJoins) {
 		return true
@@ -137,7 +140,8 @@ func (j *joiner) inOrder() (plan.Node, *layout, error) {
 	return n, l, nil
 }
 
-// pick chooses the next item in FROM order, preferring one that avoids a cross join.
+// pick chooses the next item in FROM order. To avoid a cross join, it prefers an item with a join
+// predicate, and then a lateral item.
 func (j *joiner) pick(left []int, have logical.RelSet) int {
 	fallback := -1
 	used := make([]logical.RelSet, len(j.joins))
@@ -148,7 +152,7 @@ func (j *joiner) pick(left []int, have logical.RelSet) int {
 		if !have.ContainsAll(j.deps[i]) {
 			continue
 		}
-		if fallback < 0 {
+		if fallback < 0 || len(j.deps[i]) > 0 && len(j.deps[left[fallback]]) == 0 {
 			fallback = k
 		}
 		if len(have) == 0 || len(used) == 0 {

@@ -89,9 +89,11 @@ func (j *joiner) edge(c plan.Expr, parts []subplan) joinEdge {
 	return e
 }
 
-func (j *joiner) itemsOf(e plan.Expr) (set itemSet) {
-	used := j.local.Used(e)
-	for i, r := range j.rels {
+func (j *joiner) itemsOf(e plan.Expr) itemSet { return itemsIn(j.rels, j.local.Used(e)) }
+
+// itemsIn returns the items that contain any of the used relations. rels has the relations of each item.
+func itemsIn(rels []logical.RelSet, used logical.RelSet) (set itemSet) {
+	for i, r := range rels {
 		if r.Intersects(used) {
 			set |= 1 << i
 		}

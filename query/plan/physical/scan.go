@@ -32,7 +32,7 @@ func (p *planner) scan(r *logical.Relation, where []plan.Expr, outer *outerLink)
 		return nil, nil, err
 	}
 	l := relationLayout(r, outer)
-	n, err = p.filter(n, l, where)
+	n, err = p.filterRows(n, l, logical.RelSet{r: true}, where)
 	return n, l, err
 }
 
@@ -116,7 +116,7 @@ func (p *planner) scanTable(r *logical.Relation, where []plan.Expr, outer *outer
 		leaf.Out = append(leaf.Out, plan.OutCol{Name: c.Name, Type: c.Typ, TableOID: c.TableOID, AttNum: c.AttNum})
 	}
 	l := newLayout(kept, outer)
-	n, err := p.filter(leaf, l, rest)
+	n, err := p.filterRows(leaf, l, logical.RelSet{r: true}, rest)
 	return n, l, err
 }
 

@@ -27,6 +27,9 @@ func Simplify(ctx *fn.Context, q *logical.Query, rules optrule.Config) {
 			}
 			merged = rules.Enabled(optrule.PullUpSubquery) && pullUp(q, b)
 		}
+		if rules.Enabled(optrule.NullSafeKeys) {
+			splitNullSafeKeys(b.From, ctx.Dialect)
+		}
 		if rules.Enabled(optrule.PushImpliedFilter) {
 			pushImpliedFilters(ctx, b)
 		}

@@ -210,22 +210,7 @@ func (tc *Checker) DistinctFrom(left, right plan.Expr, negated bool, loc int) (p
 	if c, ok := cmp.(*plan.Call); ok && len(c.Args) == 2 {
 		l, r = c.Args[0], c.Args[1]
 	}
-	differ := func(b bool) plan.Expr { return &plan.Const{Value: column.BoolValue(b == negated)} }
-	same := cmp
-	if negated {
-		same = &plan.Not{Arg: cmp}
-	}
-	return &plan.Case{Typ: schema.Bool, Else: same, Whens: []plan.When{
-		{
-			Cond: &plan.IsNull{Arg: l},
-			Then: &plan.Case{
-				Typ:   schema.Bool,
-				Whens: []plan.When{{Cond: &plan.IsNull{Arg: r}, Then: differ(false)}},
-				Else:  differ(true),
-			},
-		},
-		{Cond: &plan.IsNull{Arg: r}, Then: differ(true)},
-	}}, nil
+	return plan.DistinctFrom(l, r, cmp, negated), nil
 }
 
 // keepsLeft reports whether PostgreSQL compares two types without casting the left operand. That is

@@ -1,0 +1,70 @@
+package physical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+)
+
+// rowsPerScan is how many rows the broker can fetch and sort in the time that it takes to send one
+// more scan to the servers.
+const rowsPerScan = 2000
+
+// filterRows applies conds, in their order, to n, which outputs columns of the relations in rels. An
+// EXISTS that is correlated by inequalities becomes a range join, unless n has so few rows that one
+// scan for each of them is cheaper than fetching the subquery's tables.
+func (p *planner) filterRows(n plan.Node, l *layout, rels logical.RelSet, conds []plan.Expr) (plan.Node, error) {
+	applied := 0
+	for i, c := range conds {
+		s, ok := p.matchRangeSemiJoin(c, rels)
+		if !ok || p.storedRows(s.Query) > max(replayedRows, rowsPerScan*p.est.Cardinality(n).Rows) {
+			continue
+		}
+		left, err := p.filter(n, l, conds[applied:i])
+		if err != nil {
+			return nil, err
+		}
+		right, rightLayout, err := p.planFrom(s.Items, s.Inner, l.outer)
+		if err != nil {
+			return nil, err
+		}
+		join, _, err := p.join(s.Kind, left, l, rels, right, rightLayout, s.Rels, s.Conds)
+		if err != nil {
+			return nil, err
+		}
+		join.Out = join.Out[:len(left.Columns())]
+		n, applied = join, i+1
+	}
+	return p.filter(n, l, conds[applied:])
+}
+
+// matchRangeSemiJoin matches [NOT] EXISTS with an inequality between the subquery and rels.
+//
+// A range join computes the operands of its inequalities, and the subquery's own predicates, for
+// all rows. They must therefore not depend on a guard among the join predicates.
+func (p *planner) matchRangeSemiJoin(c plan.Expr, rels logical.RelSet) (logical.SemiJoinSpec, bool) {
+	s, ok := logical.SplitSubquery(c, rels, p.rules)
+	if !ok || !p.rules.Enabled(optrule.RangeSemiJoin) || !s.Correlated || s.HasEquiJoinKey(rels) || slices.ContainsFunc(s.Inner, norm.CanFail) {
+		return s, false
+	}
+	ranges := 0
+	for _, c := range s.Conds {
+		if logical.IsRangeCondition(c, rels, s.Rels) {
+			ranges++
+		}
+	}
+	return s, ranges == len(s.Conds) || ranges > 0 && !slices.ContainsFunc(s.Conds, norm.CanFail)
+}
+
+// storedRows returns the total size of the stored tables that q reads, ignoring its filters.
+func (p *planner) storedRows(q *logical.Query) (rows float64) {
+	for r := range logical.DefinedIn(q) {
+		if r.Table != nil && r.Table.Table != nil {
+			rows += p.est.Table(&plan.Leaf{Table: r.Table.Table, Offline: r.Table.Offline}).Rows
+		}
+	}
+	return rows
+}

@@ -70,6 +70,8 @@ type Func struct {
 	// AppendSet is optional for a strict set-returning function with one string argument and one
 	// column. It appends the rows of EvalSet, at most len(arg), to out without allocating a batch.
 	AppendSet func(out *column.Vector, arg []byte) error
+	// ExpandsArray marks a set-returning function whose rows are the elements of its only argument.
+	ExpandsArray bool
 }
 
 // SetCol is a column of a set-returning function.

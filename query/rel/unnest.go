@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -88,7 +89,8 @@ type unnestOperator struct {
 	emitted int          // number of rows of set already emitted
 	held    int64        // bytes reserved for set
 
-	pos      []uint32
+	pos      []uint32         // the left row of each output row
+	elements []uint32         // scratch space of expandArrays
 	right    []*column.Vector // output columns that hold the function's results
 	repeated gatherer
 	out      column.Batch
@@ -150,6 +152,9 @@ func (op *unnestOperator) Next() (*column.Batch, error) {
 // the output batch, as long as they are certain to fit. It falls back to op.call if not even one
 // row is certain to fit, or if the function has no AppendSet.
 func (op *unnestOperator) expand() error {
+	if op.scan.Call.Fn.ExpandsArray && op.vectors != nil && !op.vectors[0].Const && !op.vectors[0].Type.Elem().List {
+		return op.expandArrays(op.vectors[0])
+	}
 	appendSet := op.scan.Call.Fn.AppendSet
 	if appendSet == nil || op.vectors == nil {
 		return op.call()
@@ -175,6 +180,31 @@ func (op *unnestOperator) expand() error {
 	if op.next == first {
 		return op.call()
 	}
+	return op.rt.Check()
+}
+
+// expandArrays is expand for unnest of one-dimensional arrays, whose elements it copies in one step.
+func (op *unnestOperator) expandArrays(arrays *column.Vector) error {
+	first := op.next
+	for op.elements = op.elements[:0]; op.next < op.batch.N; op.next++ {
+		if arrays.IsNull(op.next) {
+			continue
+		}
+		from, to := arrays.Offsets[op.next], arrays.Offsets[op.next+1]
+		if len(op.pos)+int(to-from) > batchRows {
+			break
+		}
+		for e := from; e < to; e++ {
+			op.elements, op.pos = append(op.elements, e), append(op.pos, uint32(op.next))
+			if op.scan.Ordinality {
+				op.right[1].Append(column.IntValue(schema.Int64, int64(e-from+1)))
+			}
+		}
+	}
+	if op.next == first {
+		return op.call()
+	}
+	kernel.AppendRows(op.right[0], arrays.Elems, op.elements)
 	return op.rt.Check()
 }
 

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"unicode"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -80,14 +81,30 @@ func newArrays(lengths ...int) (_ *column.Batch, want []string) {
 	return &column.Batch{N: ids.N, Cols: []*column.Vector{ids, docs}}, want
 }
 
+// asTextArrays replaces the JSON arrays of newArrays with SQL arrays, and the call with unnest.
+func asTextArrays(input *column.Batch, j *plan.Join, call *plan.Call) {
+	docs, arrays := input.Cols[1], column.New(schema.Text.AsList(), 0)
+	for i := range docs.N {
+		elements := column.New(schema.Text, 0)
+		for _, e := range strings.FieldsFunc(string(docs.Bytes(i)), func(r rune) bool { return !unicode.IsDigit(r) }) {
+			elements.AppendString(e)
+		}
+		arrays.Append(column.Value{Type: arrays.Type, List: elements, Null: docs.IsNull(i)})
+	}
+	input.Cols[1], j.Left.Columns()[1].Type, j.Right.Columns()[0].Type = arrays, arrays.Type, schema.Text
+	call.Fn, call.Args[0].(*plan.OuterRef).Typ = builtins.Overloads("unnest")[0], arrays.Type
+}
+
 func TestUnnestExpandsAcrossBatches(t *testing.T) {
-	input, want := newArrays(2, -1, 0, batchRows+5, -1, 3)
-	for _, appendSet := range []bool{true, false} {
-		t.Run(fmt.Sprint("AppendSet=", appendSet), func(t *testing.T) {
+	for name, change := range map[string]func(*column.Batch, *plan.Join, *plan.Call){
+		"AppendSet":    func(*column.Batch, *plan.Join, *plan.Call) {},
+		"EvalSet":      func(_ *column.Batch, _ *plan.Join, call *plan.Call) { call.Fn.AppendSet = nil },
+		"ExpandsArray": asTextArrays,
+	} {
+		t.Run(name, func(t *testing.T) {
+			input, want := newArrays(2, -1, 0, batchRows+5, -1, 3, batchRows-9, 4)
 			j, call := newJoin()
-			if !appendSet {
-				call.Fn.AppendSet = nil
-			}
+			change(input, j, call)
 			rt := newQueryRuntime(&fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 30)}, nil)
 			op, err := matchUnnest(j).Build(&fakeBuilder{rt: rt, scan: batchScan{Batch: input}})
 			if err != nil {

@@ -128,6 +128,7 @@ func (g *grammar) functionJoinReport() *Syntax {
 		seq(oneOf(g.r, "a.k = b.k", "a.v = f", "b.w = f AND a.k = b.v")),
 		seq(oneOf(g.r, "c.k = f", "c.v = b.w", "c.k = a.k AND c.w = f")),
 		g.keyFilter(oneOf(g.r, "a.v", "b.v", "c.v", "f")),
+		seq("(a.w ", oneOf(g.r, "", "NOT "), "IN (SELECT v FROM ", oneOf(g.r, g.tables...).name, " WHERE ", g.keyFilter("k"), ") OR ", g.keyFilter("a.k"), ")"),
 	}
 	return seq("SELECT a.k, c.k, f, count(*) FROM ", strings.Join(items, ", "), " WHERE ", conjunction(conds), " GROUP BY 1, 2, 3")
 }

@@ -30,6 +30,7 @@ func registerSets(r *fn.Registry) {
 	r.Set("generate_series(timestamp,timestamp,interval) setof (generate_series timestamp)", seriesTime)
 	r.Set("generate_series(timestamptz,timestamptz,interval) setof (generate_series timestamptz) stable", seriesTime)
 	unnest := r.Set("unnest(anyarray) setof (unnest anyelement)", unnestSet)
+	unnest.ExpandsArray = true
 	unnest.RetType = func(args []schema.Type) schema.Type { return args[0].Base() }
 	r.Set("generate_subscripts(anyarray,int4) setof (generate_subscripts int4)", subscripts)
 	r.Set("generate_subscripts(anyarray,int4,bool) setof (generate_subscripts int4)", subscripts)

@@ -49,6 +49,9 @@ func TestFunctions(t *testing.T) {
 		sqrt(numeric) 2 => 1.414213562373095
 		ln(numeric) 2 => 0.6931471805599453
 		exp(numeric) 1 => 2.7182818284590452
+		exp(numeric) -40.5 => 0.000000000000000002576757109154981
+		ln(numeric) 1e300 => 690.77552789821371
+		power(numeric,numeric) 0.005; 7 => 0.0000000000000001
 		log(numeric,numeric) 0; 2 => ERROR 2201E
 		log(numeric,numeric) 2; -1 => ERROR 2201E
 		power(float8,float8) -1; 0.5 => ERROR 2201F

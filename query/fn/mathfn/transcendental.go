@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/big"
 	"strconv"
+	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -16,7 +17,9 @@ const (
 	minDigits = 16
 	// maxExponent bounds the argument of exp.
 	maxExponent = 6000
-	log10OfE    = 0.434294481903252
+	// maxExactPower is the largest exponent for which multiplying integers is faster than rounding each product.
+	maxExactPower = 16
+	log10OfE      = 0.434294481903252
 )
 
 // resultScale returns the maximum of least and the scales of args, clamped to the valid range.
@@ -28,7 +31,7 @@ func resultScale(least int, args ...column.Numeric) int {
 }
 
 // precision converts decimal digits to bits and adds guard bits.
-func precision(digits int) uint { return uint(max(digits, 0)*10/3) + 128 }
+func precision(digits int) uint { return uint(max(digits, 0)*10/3) + 64 }
 
 // bigFloat converts n to a big.Float with the given precision in bits.
 func bigFloat(n column.Numeric, prec uint) *big.Float {
@@ -46,21 +49,38 @@ func fromBigFloat(f *big.Float, scale int) column.Numeric {
 func newFloat(x float64, prec uint) *big.Float { return new(big.Float).SetPrec(prec).SetFloat64(x) }
 
 // bigExp computes e^x. It halves x until the Taylor series converges quickly, and squares the sum
-// as many times.
+// as many times. It works on fixed-point integers, which are several times as fast as big.Float.
 func bigExp(x *big.Float, prec uint) *big.Float {
 	k := max(x.MantExp(nil)+int(math.Sqrt(float64(prec))), 0)
-	work := prec + uint(k) + 32
-	y := new(big.Float).SetPrec(work).SetMantExp(x, -k)
-	sum, term := newFloat(1, work), newFloat(1, work)
-	for n := 1; term.Sign() != 0 && term.MantExp(nil) > -int(work); n++ {
-		term.Mul(term, y)
-		term.Quo(term, newFloat(float64(n), work))
+	work := prec + uint(k) + 32 // bits after the binary point
+	y, _ := new(big.Float).SetMantExp(x, int(work)-k).Int(nil)
+	sum := new(big.Int).Lsh(big.NewInt(1), work)
+	term := new(big.Int).Set(sum)
+	var product, divisor, remainder big.Int
+	for n := int64(1); term.BitLen() > 1; n++ {
+		product.Rsh(product.Mul(term, y), work)
+		term.QuoRem(&product, divisor.SetInt64(n), &remainder)
 		sum.Add(sum, term)
 	}
+	exp := -int(work) // the value is sum × 2^exp
 	for range k {
-		sum.Mul(sum, sum)
+		product.Mul(sum, sum)
+		excess := max(product.BitLen()-int(work), 0)
+		sum.Rsh(&product, uint(excess))
+		exp = 2*exp + excess
 	}
-	return sum.SetPrec(prec)
+	out := new(big.Float).SetPrec(prec).SetInt(sum)
+	return out.SetMantExp(out, exp)
+}
+
+// cachedLn2Bits is the precision of cachedLn2, which suffices for results of about 250 digits.
+const cachedLn2Bits = 1024
+
+var cachedLn2 = sync.OnceValue(func() *big.Float { return computeLn2(cachedLn2Bits) })
+
+func computeLn2(prec uint) *big.Float {
+	l := mantissaLn(newFloat(0.5, prec), prec)
+	return l.Neg(l)
 }
 
 // bigLn returns the natural logarithm of a positive number.
@@ -71,8 +91,11 @@ func bigLn(x *big.Float, prec uint) *big.Float {
 	if exp == 0 {
 		return l
 	}
-	ln2 := mantissaLn(newFloat(0.5, prec), prec)
-	return l.Sub(l, ln2.Mul(ln2, newFloat(float64(exp), prec)))
+	ln2, doublings := cachedLn2(), newFloat(float64(exp), prec)
+	if prec > cachedLn2Bits {
+		ln2 = computeLn2(prec)
+	}
+	return l.Add(l, doublings.Mul(doublings, ln2))
 }
 
 // mantissaLn returns the natural logarithm of m, which must be between 1/2 and 1. It starts from a
@@ -214,6 +237,9 @@ func PowInt(x column.Numeric, n int) (column.Numeric, error) {
 		return x, pgtype.ErrNumericRange
 	case weight+1 < -float64(scale):
 		return column.Numeric{Coef: new(big.Int), Scale: scale}, nil
+	}
+	if n >= 0 && n <= maxExactPower && x.Coef.BitLen() <= 128 && x.Scale <= kernel.MaxResultScale {
+		return column.Numeric{Coef: new(big.Int).Exp(x.Coef, big.NewInt(int64(n)), nil), Scale: n * x.Scale}.Rescale(scale), nil
 	}
 	prec := precision(scale + max(int(weight), 0) + 20)
 	p, b := newFloat(1, prec), bigFloat(x, prec)

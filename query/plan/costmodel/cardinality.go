@@ -145,10 +145,18 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 		return e.copyOf(n.Inputs()[0])
 	case *plan.VirtualScan:
 		return e.Filter(e.Virtual(n.Rel), n.Filter)
+	case *plan.FunctionScan:
+		if plan.IsCorrelated(n) {
+			return &Cardinality{Rows: rowsPerCall}
+		}
 	}
 	// Use a default for operators without statistics, such as function scans and recursive CTEs.
 	return &Cardinality{Rows: CatalogRows}
 }
+
+// rowsPerCall is the assumed result size of a function that is called for each row of a table, which usually
+// expands an array.
+const rowsPerCall = 10
 
 // CatalogRows is the default row count of functions and virtual tables.
 const CatalogRows = 1000

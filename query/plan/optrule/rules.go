@@ -192,7 +192,7 @@ const (
 	// that scans its left side. Servers must be able to evaluate its keys and predicate.
 	LeafJoin
 	// PrecomputeSubquery evaluates an uncorrelated, non-volatile subquery before the scan whose
-	// filter contains it.
+	// filter contains it. That includes a small IN subquery that cannot become a semi join.
 	PrecomputeSubquery
 	// ParameterizeScan rescans a large table for each outer row, with the outer values as
 	// constants in its filter.
@@ -202,6 +202,12 @@ const (
 	// Preconditions: the query has no aggregation or window function, and its outputs are not
 	// volatile, set-returning or subqueries.
 	DistinctToGroup
+	// DistinctAggregateInput removes duplicates in the scan below an aggregation that must run on the
+	// broker, such as string_agg(DISTINCT x ORDER BY x).
+	//
+	// Preconditions: all aggregates have DISTINCT, nothing is volatile, and equal input values are
+	// indistinguishable. Those of DistinctSetInputs apply too.
+	DistinctAggregateInput
 	// DistinctSetInputs removes duplicates in the scans below a set operation without ALL.
 	//
 	// Preconditions: the scan is uncorrelated and outputs only scalar columns whose values mostly
@@ -260,60 +266,61 @@ const Unnesting = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | Lat
 	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan
 
 var ruleNames = map[Set]string{
-	InlineCTE:             "inline_cte",
-	InlineSharedCTE:       "inline_shared_cte",
-	PullUpSubquery:        "pull_up_subquery",
-	PushPredicate:         "push_predicate",
-	PushImpliedFilter:     "push_implied_filter",
-	FilterSharedCTE:       "filter_shared_cte",
-	PruneColumns:          "prune_columns",
-	PruneSharedCTE:        "prune_shared_cte",
-	SimplifyExists:        "simplify_exists",
-	EagerAggregation:      "eager_aggregation",
-	EagerKeyAggregation:   "eager_key_aggregation",
-	LateDimensionJoin:     "late_dimension_join",
-	PivotAggregation:      "pivot_aggregation",
-	SplitAggregation:      "split_aggregation",
-	DecorrelateScalar:     "decorrelate_scalar",
-	DecorrelateExists:     "decorrelate_exists",
-	DecorrelateQuantified: "decorrelate_quantified",
-	DecorrelateArray:      "decorrelate_array",
-	DecorrelateLateral:    "decorrelate_lateral",
-	WrapSubquery:          "wrap_subquery",
-	PushJSONPath:          "push_json_path",
-	CountBeforeUnnest:     "count_before_unnest",
-	SkipNullArrays:        "skip_null_arrays",
-	FlattenJoins:          "flatten_joins",
-	ReduceOuterJoin:       "reduce_outer_join",
-	LeftToAntiJoin:        "left_to_anti_join",
-	PushJoinPredicate:     "push_join_predicate",
-	FactorOr:              "factor_or",
-	SemiJoin:              "semi_join",
-	NotInJoin:             "not_in_join",
-	RangeSemiJoin:         "range_semi_join",
-	NullSafeKeys:          "null_safe_keys",
-	PropagateEqualities:   "propagate_equalities",
-	ReorderJoins:          "reorder_joins",
-	SemiJoinReduction:     "semi_join_reduction",
-	LateJoinReduction:     "late_join_reduction",
-	DistinctSemiKeys:      "distinct_semi_keys",
-	LeafJoin:              "leaf_join",
-	PrecomputeSubquery:    "precompute_subquery",
-	ParameterizeScan:      "parameterize_scan",
-	DistinctToGroup:       "distinct_to_group",
-	DistinctSetInputs:     "distinct_set_inputs",
-	ShareSums:             "share_sums",
-	PartialAggregation:    "partial_aggregation",
-	PushIntoUnion:         "push_into_union",
-	JoinIntoUnion:         "join_into_union",
-	MergeUnions:           "merge_unions",
-	PushLimit:             "push_limit",
-	PushHaving:            "push_having",
-	WindowTopN:            "window_top_n",
-	DistinctOnTopN:        "distinct_on_top_n",
-	UnwrapCast:            "unwrap_cast",
-	PushNot:               "push_not",
-	MergeComparisons:      "merge_comparisons",
+	InlineCTE:              "inline_cte",
+	InlineSharedCTE:        "inline_shared_cte",
+	PullUpSubquery:         "pull_up_subquery",
+	PushPredicate:          "push_predicate",
+	PushImpliedFilter:      "push_implied_filter",
+	FilterSharedCTE:        "filter_shared_cte",
+	PruneColumns:           "prune_columns",
+	PruneSharedCTE:         "prune_shared_cte",
+	SimplifyExists:         "simplify_exists",
+	EagerAggregation:       "eager_aggregation",
+	EagerKeyAggregation:    "eager_key_aggregation",
+	LateDimensionJoin:      "late_dimension_join",
+	PivotAggregation:       "pivot_aggregation",
+	SplitAggregation:       "split_aggregation",
+	DecorrelateScalar:      "decorrelate_scalar",
+	DecorrelateExists:      "decorrelate_exists",
+	DecorrelateQuantified:  "decorrelate_quantified",
+	DecorrelateArray:       "decorrelate_array",
+	DecorrelateLateral:     "decorrelate_lateral",
+	WrapSubquery:           "wrap_subquery",
+	PushJSONPath:           "push_json_path",
+	CountBeforeUnnest:      "count_before_unnest",
+	SkipNullArrays:         "skip_null_arrays",
+	FlattenJoins:           "flatten_joins",
+	ReduceOuterJoin:        "reduce_outer_join",
+	LeftToAntiJoin:         "left_to_anti_join",
+	PushJoinPredicate:      "push_join_predicate",
+	FactorOr:               "factor_or",
+	SemiJoin:               "semi_join",
+	NotInJoin:              "not_in_join",
+	RangeSemiJoin:          "range_semi_join",
+	NullSafeKeys:           "null_safe_keys",
+	PropagateEqualities:    "propagate_equalities",
+	ReorderJoins:           "reorder_joins",
+	SemiJoinReduction:      "semi_join_reduction",
+	LateJoinReduction:      "late_join_reduction",
+	DistinctSemiKeys:       "distinct_semi_keys",
+	LeafJoin:               "leaf_join",
+	PrecomputeSubquery:     "precompute_subquery",
+	ParameterizeScan:       "parameterize_scan",
+	DistinctAggregateInput: "distinct_aggregate_input",
+	DistinctToGroup:        "distinct_to_group",
+	DistinctSetInputs:      "distinct_set_inputs",
+	ShareSums:              "share_sums",
+	PartialAggregation:     "partial_aggregation",
+	PushIntoUnion:          "push_into_union",
+	JoinIntoUnion:          "join_into_union",
+	MergeUnions:            "merge_unions",
+	PushLimit:              "push_limit",
+	PushHaving:             "push_having",
+	WindowTopN:             "window_top_n",
+	DistinctOnTopN:         "distinct_on_top_n",
+	UnwrapCast:             "unwrap_cast",
+	PushNot:                "push_not",
+	MergeComparisons:       "merge_comparisons",
 }
 
 // allRulesName stands for All in a list of rules.

@@ -127,8 +127,30 @@ func (p *planner) aggregate(n plan.Node, l *layout, b *logical.SelectBody) (plan
 			}, after, nil
 		}
 	}
+	if p.rules.Enabled(optrule.DistinctAggregateInput) && ignoreDuplicates(groups, calls) && !slices.ContainsFunc(n.Columns(), hasEqualVariants) {
+		n = p.distinctSetInput(n)
+	}
 	return &plan.Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.GroupingSets, NumberSets: number, Out: out}, after, nil
 }
+
+// ignoreDuplicates reports whether an aggregation gives the same result without duplicate input rows.
+func ignoreDuplicates(groups []plan.Expr, calls []plan.AggCall) bool {
+	ok := len(calls) > 0 && !slices.ContainsFunc(groups, isUnstable)
+	for _, c := range calls {
+		ok = ok && c.Spec.Distinct
+		c.EachExpr(func(e plan.Expr) { ok = ok && !isUnstable(e) })
+	}
+	return ok
+}
+
+// hasEqualVariants reports whether an expression might tell equal values of c apart, such as 1.0 and 1.00.
+func hasEqualVariants(c plan.OutCol) bool {
+	t := c.Type
+	return !t.IsInteger() && !t.IsTime() && !plan.IsText(t) && t != schema.Bool && t != schema.UUID
+}
+
+// isUnstable reports whether e may differ between two equal rows.
+func isUnstable(e plan.Expr) bool { return plan.Contains(e, plan.IsVolatileCall) || hasSubquery(e) }
 
 // groupName names a group column for EXPLAIN.
 func groupName(b *logical.SelectBody, g plan.Expr, i int) string {

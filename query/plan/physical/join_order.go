@@ -179,7 +179,7 @@ func (o *orderer) cost(probe, build *joinTree) (cost float64, leaves int) {
 	if keys > 1 {
 		keyCost = costMoreKeys
 	}
-	cost += p * probeCost(b) * keyCost
+	cost += p*probeCost(b)*keyCost + b*probeCost(b)*(keyCost-1) // building hashes several keys as slowly as probing
 	if build.probe != nil {
 		cost += costStage
 	}

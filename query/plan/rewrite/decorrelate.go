@@ -118,6 +118,9 @@ func (j *subJoins) rewrite() {
 	b := j.body
 	for i, c := range b.From.Where {
 		b.From.Where[i] = j.condition(c)
+		if _, isJoin := logical.MatchSemiJoin(b.From.Where[i], j.local, j.rules); !isJoin && j.rules.Enabled(optrule.PrecomputeSubquery) {
+			b.From.Where[i] = j.withInLists(b.From.Where[i])
+		}
 	}
 	if b.Grouped {
 		groups := slices.Clone(b.GroupBy)

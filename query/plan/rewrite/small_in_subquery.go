@@ -1,0 +1,78 @@
+package rewrite
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+)
+
+// maxInListRows is the largest estimated result of a subquery that is sent to the servers as a list.
+const maxInListRows = 50_000
+
+// withInLists rewrites the small, uncorrelated IN subqueries of c, a WHERE conjunct that cannot
+// become a semi join, so that the table scan evaluates c instead of the broker:
+//
+//	a IN (SELECT …) OR b IN (SELECT …)
+//	a = ANY (ARRAY(SELECT …)) OR b = ANY (ARRAY(SELECT …))
+//
+// It returns c unless the result is certain to reach the scan, because the broker would search the
+// array from its start for each row.
+func (j *subJoins) withInLists(c plan.Expr) plan.Expr {
+	if !logical.HasSubquery(c) || norm.CanFail(c) || !j.filtersOneTable(c) {
+		return c
+	}
+	lists := map[plan.Expr]plan.Expr{}
+	rest := plan.Rewrite(c, func(e plan.Expr) plan.Expr {
+		s, ok := e.(*logical.SubqueryExpr)
+		if !ok {
+			return e
+		}
+		if lists[e] = j.inList(s); lists[e] == nil {
+			return e
+		}
+		return &plan.Const{Value: column.NullValue(schema.Bool)}
+	})
+	if !norm.LeafSafe(rest, j.dialect) {
+		return c
+	}
+	return plan.Rewrite(c, func(e plan.Expr) plan.Expr {
+		if s, ok := e.(*logical.SubqueryExpr); ok {
+			return lists[s]
+		}
+		return e
+	})
+}
+
+// filtersOneTable reports whether c reads only the columns of one table, which no outer join can NULL-extend.
+func (j *subJoins) filtersOneTable(c plan.Expr) bool {
+	used := norm.RelationsOf(c)
+	items, _ := logical.Flatten(j.body.From.Items, nil, j.rules)
+	return len(used) == 1 && slices.ContainsFunc(items, func(it logical.FromItem) bool {
+		r, ok := it.(*logical.RelItem)
+		return ok && used[r.Rel] && isPlainTable(r.Rel)
+	})
+}
+
+// inList returns x = ANY (ARRAY(q)) if s is x IN (q) and q is small. Otherwise it returns nil.
+func (j *subJoins) inList(s *logical.SubqueryExpr) plan.Expr {
+	if s.Kind != plan.SubqueryAny || s.Op.Fn.Name != "=" || len(s.Query.Cols) != 1 || !norm.LeafSafe(s.Arg, j.dialect) {
+		return nil
+	}
+	t := s.Query.Cols[0].Typ
+	if t != s.Arg.Type() || !t.IsInteger() && t != schema.Text && t != schema.UUID || !logical.IsClosed(s.Query) || logical.IsVolatile(s.Query) {
+		return nil
+	}
+	if rows := j.estimator.Rows(s.Query); rows == 0 || rows > maxInListRows {
+		return nil
+	}
+	args := []plan.Expr{s.Arg, &logical.SubqueryExpr{Kind: plan.SubqueryArray, Query: s.Query, Typ: t.AsList()}}
+	anyOf := plan.Intrinsic(plan.AnyPrefix+"=", plan.ExprTypes(args), j.dialect)
+	if anyOf == nil {
+		return nil
+	}
+	return &plan.Call{Fn: anyOf, Args: args, Typ: schema.Bool}
+}

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"slices"
 	"sort"
 
 	"google.golang.org/protobuf/proto"
@@ -16,6 +17,9 @@ const (
 	// ringUnit converts inline rows and definitions of objects to a number of changes for the buffer's
 	// size limit: every ringUnit bytes count as one change.
 	ringUnit = 256
+	// The buffer holds no more changes of segments than the state has segments, because a snapshot is then
+	// as cheap as a replay. Its memory thus follows the cluster's size. minRingSegments is the lower limit.
+	minRingSegments = 2 * maxChangesPerEvent
 )
 
 // entry holds the changes that one command made.
@@ -27,14 +31,16 @@ type entry struct {
 
 // changeRing buffers all changes after index floor, in order.
 type changeRing struct {
-	floor   uint64
-	entries []entry
-	changes int // buffer size in changes: the sum of weight over all entries
+	floor    uint64
+	entries  []entry
+	changes  int // buffer size in changes: the sum of weight over all entries
+	segments int // how many of the buffered changes are of segments
+	evicted  int // weight of the evicted entries that the array of entries may still refer to
 }
 
 // add appends a command's changes and evicts the oldest entries that exceed the limits. The newest
-// entry is never evicted for exceeding them.
-func (r *changeRing) add(index uint64, changes []*pb.Change, before []*pb.Segment) {
+// entry is never evicted for exceeding them. segments is the number of segments in the state.
+func (r *changeRing) add(index uint64, changes []*pb.Change, before []*pb.Segment, segments int) {
 	if len(changes) == 0 {
 		return
 	}
@@ -45,13 +51,26 @@ func (r *changeRing) add(index uint64, changes []*pb.Change, before []*pb.Segmen
 	}
 	r.entries = append(r.entries, entry{index, changes, before})
 	r.changes += weight(changes)
-	drop := 0
-	for len(r.entries)-drop > 1 && (len(r.entries)-drop > ringEntries || r.changes > ringChanges) {
-		r.changes -= weight(r.entries[drop].changes)
-		r.floor = r.entries[drop].index
-		drop++
+	r.segments += countSegments(changes)
+	for len(r.entries) > 1 && (len(r.entries) > ringEntries || r.changes > ringChanges || r.segments > max(segments, minRingSegments)) {
+		oldest, n := r.entries[0], weight(r.entries[0].changes)
+		r.changes, r.evicted = r.changes-n, r.evicted+n
+		r.segments -= countSegments(oldest.changes)
+		r.floor, r.entries = oldest.index, r.entries[1:]
 	}
-	r.entries = r.entries[drop:]
+	// Evicted entries cannot be cleared in place, because watchers read the array without a lock.
+	if r.evicted > r.changes/4 {
+		r.entries, r.evicted = slices.Clone(r.entries), 0
+	}
+}
+
+func countSegments(changes []*pb.Change) (n int) {
+	for _, c := range changes {
+		if c.GetSegment() != nil {
+			n++
+		}
+	}
+	return n
 }
 
 // weight returns how much a list of changes counts towards the buffer's size limit: one per change,

@@ -70,7 +70,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 		defer f.applyingSince.Store(nil)
 	}
 	next, res := f.st.Apply(l.Index, cmd)
-	f.step(next, func(r *changeRing) { r.add(l.Index, res.Changes, res.Before) })
+	f.step(next, func(r *changeRing) { r.add(l.Index, res.Changes, res.Before, next.NumSegments()) })
 	return res
 }
 

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
@@ -155,7 +158,7 @@ func testGarbage(t *testing.T) {
 func TestRing(t *testing.T) {
 	var r changeRing
 	change := func(n int) []*pb.Change { return make([]*pb.Change, n) }
-	add := func(index uint64, changes []*pb.Change) { r.add(index, changes, make([]*pb.Segment, len(changes))) }
+	add := func(index uint64, changes []*pb.Change) { r.add(index, changes, make([]*pb.Segment, len(changes)), 0) }
 	if news, ok := r.since(0); !ok || len(news) != 0 {
 		t.Error("an empty ring is not empty")
 	}
@@ -185,6 +188,27 @@ func TestRing(t *testing.T) {
 	r.reset(3)
 	f(2, 0, false)
 	f(3, 0, true)
+}
+
+// The changes of segments that no longer exist must not stay in memory.
+func TestRingFollowsTheNumberOfSegments(t *testing.T) {
+	var r changeRing
+	add := func(index uint64, segments int) weak.Pointer[pb.Change] {
+		c := &pb.Change{Entity: &pb.Change_Segment{Segment: &pb.Segment{}}}
+		r.add(index, slices.Repeat([]*pb.Change{c}, minRingSegments), make([]*pb.Segment, minRingSegments), segments)
+		return weak.Make(c)
+	}
+	first := add(1, 3*minRingSegments)
+	add(2, 3*minRingSegments)
+	if news, ok := r.since(0); !ok || len(news) != 2 {
+		t.Errorf("a large state has %d entries", len(news))
+	}
+	r.entries = slices.Grow(r.entries, 1) // so that the next entry does not replace the array
+	add(3, 0)
+	runtime.GC()
+	if news, ok := r.since(2); !ok || len(news) != 1 || r.floor != 2 || first.Value() != nil {
+		t.Errorf("an empty state has the entries after %d, and retains the change %v", r.floor, first.Value())
+	}
 }
 
 // TestWatchTooOld starts a watch at an index that has been evicted from the buffer of recent

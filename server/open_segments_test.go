@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -61,6 +62,33 @@ func TestQueryOverMoreSegmentsThanMappings(t *testing.T) {
 		}
 		time.Sleep(segstore.IdleTime)
 		c.awaitOpen(0)
+	})
+}
+
+func TestUpsertSegmentsAreClosed(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startKeyed(t, 1, 2, keyedFull)[0]
+		record := func(user string, n, at int) string { return fmt.Sprintf(`{"user":%q,"n":%d,"at":%d}`, user, n, at) }
+		for i := range 4 {
+			c.stream.Add(0, record(fmt.Sprint("a", i), 1, 10), record(fmt.Sprint("b", i), 1, 10))
+			c.awaitDurable(i + 1)
+		}
+		c.mappingsUsed.Store(95) // no segment stays open, and queries cannot map them
+		c.awaitOpen(0)
+		c.awaitTotal(8, 8)
+		c.restart() // the index is rebuilt from closed segments
+		c.awaitTotal(8, 8)
+		c.stream.Add(0, record("a0", 10, 11), record("a1", 100, 9), record("b2", 1000, 11))
+		c.awaitDurable(5)
+		c.awaitTotal(8, 1016)
+		c.awaitOpen(0)
+		eventually(t, "the superseded rows are counted", func() bool {
+			var rows uint64
+			for _, r := range c.srv.allReports() {
+				rows += r.SupersededRows
+			}
+			return rows == 3
+		})
 	})
 }
 

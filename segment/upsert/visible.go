@@ -14,7 +14,9 @@ type cachedMask struct {
 	rows uint32
 	end  uint64
 	docs *roaring.Bitmap
-	to   *segment.Masked // the segment restricted to docs; nil for a consuming segment
+	// id identifies the sealed segment with the identity of, restricted to docs. The mask does not refer
+	// to the segment itself, which would keep the footer of a closed segment in memory.
+	of, id *segment.Identity
 }
 
 // Visible masks the rows of seg that are dead for a reader of the rows before end. end must not
@@ -51,13 +53,14 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 			x.masks[name] = m
 		}
 	}
-	switch {
-	case grows:
+	sealed, ok := seg.(segment.Identified)
+	if grows || !ok || sealed.Identity() == nil {
 		return segment.Mask(seg, m.docs, nil), nil
-	case m.to == nil || m.to.Segment != seg: // first use, or the segment's file was replaced
-		m.to = segment.Mask(seg, m.docs, new(segment.Identity))
 	}
-	return m.to, nil
+	if m.of != sealed.Identity() { // first use, or the segment's file was replaced or reopened
+		m.of, m.id = sealed.Identity(), new(segment.Identity)
+	}
+	return segment.Mask(seg, m.docs, m.id), nil
 }
 
 // SupersededCount is the number of a segment's rows that the primary-key index hides, along with
@@ -75,15 +78,19 @@ type SupersededCount struct {
 
 // CountSuperseded returns the number of rows in a segment that a reader of the latest indexed row
 // does not see: replaced rows, duplicates and tombstones. previous is the last result for the
-// segment, or the zero value. Counting blocks ingestion and queries and can read the segment, so
-// previous is returned if it is still valid.
+// segment, or the zero value. Counting blocks ingestion and queries, so previous is returned if it is
+// still valid. A recount reads only the metadata of a segment whose rows are numbered consecutively.
 func (x *Index) CountSuperseded(seg segment.Segment, previous SupersededCount) (SupersededCount, error) {
 	if previous.index == x && previous.docs == seg.NumDocs() {
 		first := seg.Metadata().FirstSeq
 		x.mu.Lock()
-		valid := x.err == nil && x.dead.changed(first, previous.end) == previous.changed
+		changed := x.dead.changed(first, previous.end)
+		known := x.err == nil && (changed == previous.changed || previous.end-first == uint64(previous.docs))
+		if known && changed != previous.changed {
+			previous.changed, previous.Rows = changed, x.dead.count(first, previous.end)
+		}
 		x.mu.Unlock()
-		if valid {
+		if known {
 			return previous, nil
 		}
 	}

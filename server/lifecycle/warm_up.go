@@ -185,7 +185,7 @@ func (s *Service) warm(ctx context.Context, seg *pb.Segment, h *segstore.Handle)
 	}
 	defer release()
 	if !s.segments.HasSpareRoom() {
-		h.Close() // segments that cannot be closed are still warmed up
+		h.Close() // a segment that is not durable stays open, and is still warmed up
 	}
 	if s.env.Starting.Load() && time.Since(s.started) > warmStart {
 		return

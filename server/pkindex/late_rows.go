@@ -99,7 +99,7 @@ func (part *Partition) recordLateRows(ctx context.Context, rows []uint64) error 
 		if from == to || !clusterstate.Visible(seg) {
 			continue
 		}
-		late, err := part.unrecorded(seg, rows[from:to])
+		late, err := part.unrecorded(ctx, seg, rows[from:to])
 		if err != nil {
 			return fmt.Errorf("segment %s: %w", seg.Name, err)
 		}
@@ -122,14 +122,18 @@ func (part *Partition) recordLateRows(ctx context.Context, rows []uint64) error 
 
 // unrecorded returns the subset of rows that seg still stores and that the cluster state does not
 // yet mark as deleted. The result holds offsets from the segment's first sequence number.
-func (part *Partition) unrecorded(seg *pb.Segment, rows []uint64) (*roaring.Bitmap, error) {
+func (part *Partition) unrecorded(ctx context.Context, seg *pb.Segment, rows []uint64) (*roaring.Bitmap, error) {
 	if seg.Purged > 0 {
-		files, _, err := part.owner.segments.Acquire([]string{seg.Name}, nil)
+		h := part.owner.segments.Get(seg.Name)
+		if h == nil {
+			return nil, segstore.ErrNoRows
+		}
+		file, err := part.owner.segments.OpenMapped(ctx, h)
 		if err != nil {
 			return nil, err
 		}
-		defer segstore.ReleaseAll(files)
-		if rows, err = upsert.Stored(files[0], rows); err != nil {
+		defer file.Release()
+		if rows, err = upsert.Stored(file, rows); err != nil {
 			return nil, err
 		}
 	}

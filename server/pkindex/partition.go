@@ -36,6 +36,10 @@ type Partition struct {
 	purged atomic.Uint64
 	// lateRowsDue is the earliest time, in Unix µs, at which reconcileLateRows may commit again.
 	lateRowsDue atomic.Int64
+	// segmentsChanged makes the next Set.CountSuperseded visit the partition although its index has not
+	// advanced. counted is the index as of the last visit, and is owned by the goroutine that counts.
+	segmentsChanged atomic.Bool
+	counted         indexPosition
 	// pins counts the segments that refer to this index. A segment can outlive its assignment to
 	// this server and then be assigned again, so the index stays open while it is pinned.
 	pins atomic.Int32
@@ -51,6 +55,12 @@ type Partition struct {
 	x     *upsert.Index
 	parts []keyPart // the partition's local segments, sorted by first sequence number
 	file  CheckpointInfo
+}
+
+// indexPosition identifies the contents of an index.
+type indexPosition struct {
+	x    *upsert.Index
+	next uint64
 }
 
 // keyPart is a local segment of the partition.
@@ -104,27 +114,45 @@ func (part *Partition) Covers(seg *pb.Segment) bool {
 	return part.Index().Next() >= end
 }
 
-// find returns the local segment that covers a row. It implements upsert.Find.
+// find implements upsert.Find. The index fails its operation if a segment cannot be opened.
 func (part *Partition) find(row uint64) segment.Segment {
+	seg, err := part.openSegmentOf(row)
+	if err != nil {
+		part.env.Log.Warn("could not read an earlier version of a row", "table", part.def.Name, "partition", part.id.partition, "err", err)
+	}
+	return seg
+}
+
+// errCannotOpen marks a failure to open a closed segment, which leaves the index intact.
+var errCannotOpen = errors.New("the primary key index cannot read a segment")
+
+// openSegmentOf returns the local segment that covers a row, or nil. The caller must release it.
+func (part *Partition) openSegmentOf(row uint64) (segment.Segment, error) {
 	for range 2 {
 		part.mu.Lock()
 		parts := part.parts
 		part.mu.Unlock()
 		t := part.env.View.State().Tables[part.id.table]
 		for i := upperPart(parts, row); i >= 0; i-- {
-			seg, ok := parts[i].h.Acquire()
-			if !ok {
+			h := parts[i].h
+			if known := t.Segment(h.Name); known.GetStatus() == pb.SegmentStatus_SEGMENT_DURABLE && row >= known.FirstSeq+clusterstate.SeqCount(known) {
+				continue // otherwise a row that is not local would open all earlier segments
+			}
+			seg, err := part.owner.segments.OpenMapped(part.env.Ctx, h)
+			if _, missing := errors.AsType[*segstore.MissingError](err); missing {
 				continue
+			} else if err != nil {
+				return nil, fmt.Errorf("%w: %w", errCannotOpen, err)
 			}
 			m := seg.Metadata()
-			if end, err := upsert.End(seg); err == nil && row >= m.FirstSeq && row < max(end, purgedEnd(t, m)) && indexable(t, parts[i].h, m) {
-				return seg
+			if end, err := upsert.End(seg); err == nil && row >= m.FirstSeq && row < max(end, purgedEnd(t, m)) && indexable(t, h, m) {
+				return seg, nil
 			}
 			seg.Release()
 		}
 		part.refreshParts()
 	}
-	return nil
+	return nil, nil
 }
 
 // upperPart returns the position in parts of the last segment whose first sequence number is at
@@ -147,9 +175,8 @@ func (part *Partition) handles() []*segstore.Handle {
 func (part *Partition) refreshParts() {
 	var parts []keyPart
 	for _, h := range part.handles() {
-		if seg, ok := h.Acquire(); ok {
-			parts = append(parts, keyPart{seg.Metadata().FirstSeq, h})
-			seg.Release()
+		if first, ok := h.FirstSeq(); ok {
+			parts = append(parts, keyPart{first, h})
 		}
 	}
 	slices.SortFunc(parts, func(a, b keyPart) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.h.Name, b.h.Name)) })
@@ -165,12 +192,12 @@ func (part *Partition) evictDropped() {
 }
 
 // CatchUp indexes the rows before end, stopping early at a segment that is not local yet. An error
-// other than cancellation resets the index.
+// other than cancellation or a failure to open a segment resets the index.
 func (part *Partition) CatchUp(ctx context.Context, end uint64) error {
 	part.work.Lock()
 	defer part.work.Unlock()
 	err := part.advance(ctx, part.Index(), end)
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errCannotOpen) {
 		part.dropCheckpoint()
 		part.reset() // the failed segment may be partly applied
 		return fmt.Errorf("primary key index of table %q, partition %d: %w", part.def.Name, part.id.partition, err)
@@ -184,7 +211,10 @@ func (part *Partition) advance(ctx context.Context, x *upsert.Index, end uint64)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		seg := part.find(next)
+		seg, err := part.openSegmentOf(next)
+		if err != nil {
+			return err
+		}
 		if seg == nil {
 			if after := part.skipGap(next); after > next {
 				x.Skip(after)
@@ -192,7 +222,7 @@ func (part *Partition) advance(ctx context.Context, x *upsert.Index, end uint64)
 			}
 			return nil // the segment is not loaded yet
 		}
-		err := segment.Guard(func() error { return part.Apply(x, seg, part.arrivalTime(seg)) })
+		err = segment.Guard(func() error { return part.Apply(x, seg, part.arrivalTime(seg)) })
 		if errors.Is(err, segment.ErrCorrupt) {
 			part.owner.onCorrupt([]segment.Segment{seg}, err)
 		}

@@ -131,7 +131,9 @@ func (s *Set) Reconcile(st *clusterview.State, changed map[instance.PartitionID]
 		}
 		if span, here := s.span(t, id.partition); here {
 			s.spans[id] = span
-			s.ForPartition(t.Def, id.partition).evictDropped()
+			part := s.ForPartition(t.Def, id.partition)
+			part.evictDropped()
+			part.segmentsChanged.Store(true)
 			s.reconcilePartition(st, id, span)
 		}
 	}
@@ -224,12 +226,23 @@ func (s *Set) span(t *clusterview.Table, partition uint32) (span keySpan, here b
 	return span, here
 }
 
-// CountSuperseded updates the count of superseded rows of every indexed segment, and calls changed for
-// those whose count has changed. Only one goroutine may call it.
+// CountSuperseded updates the counts of superseded rows in the partitions whose rows or segments have changed,
+// and calls changed for each segment whose count has changed. Only one goroutine may call it.
 func (s *Set) CountSuperseded(changed func(instance.SegmentID)) {
 	for _, part := range s.All() {
+		x := part.Index()
+		now := indexPosition{x, x.Next()}
+		if !part.segmentsChanged.Swap(false) && now == part.counted {
+			continue
+		}
+		part.counted = now
 		for _, h := range part.handles() {
-			if h.Keys != nil && h.CountSuperseded() {
+			if h.Keys == nil {
+				continue
+			}
+			if differs, err := h.CountSuperseded(s.env.Ctx); err != nil {
+				part.segmentsChanged.Store(true) // the previous count stays, and the next call tries again
+			} else if differs {
 				changed(h.SegmentID())
 			}
 		}

@@ -1,6 +1,8 @@
 package segstore
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -35,7 +37,6 @@ type Handle struct {
 	TableID   uint32
 	Partition uint32
 	set       *Set
-	versioned bool // see schema.Model.Versioned
 	// Behind is true while queries may have seen more rows than this replica has. The segment then
 	// counts as missing.
 	Behind atomic.Bool
@@ -169,6 +170,17 @@ func (h *Handle) retainLocked() (seg segment.Segment, live, ok bool) {
 	return nil, false, false
 }
 
+// FirstSeq returns the sequence number of the segment's first row, without opening it. ok is false if the
+// handle has no rows.
+func (h *Handle) FirstSeq() (seq uint64, ok bool) {
+	seg, _, ok := h.retainForQuery()
+	if !ok {
+		return 0, false
+	}
+	defer seg.Release()
+	return seg.Metadata().FirstSeq, true
+}
+
 // ConsumingRows returns the current row count. ok is false unless the segment is consuming.
 func (h *Handle) ConsumingRows() (rows uint32, ok bool) {
 	h.mu.Lock()
@@ -280,21 +292,28 @@ func (h *Handle) SupersededRows(stored uint64) uint64 {
 }
 
 // CountSuperseded updates the count that SupersededRows uses, and reports whether it has changed.
-// h.Keys must be set, and only one goroutine may call it.
-func (h *Handle) CountSuperseded() (changed bool) {
-	seg, ok := h.Acquire()
+// It opens a closed segment only if the index needs to read it. h.Keys must be set, and only one
+// goroutine may call it.
+func (h *Handle) CountSuperseded(ctx context.Context) (changed bool, _ error) {
+	seg, _, ok := h.retainForQuery()
 	if !ok {
-		return false
+		return false, nil
 	}
 	defer seg.Release()
 	count, err := h.Keys.Index().CountSuperseded(seg, h.supersededCount)
+	if errors.Is(err, segment.ErrClosed) {
+		if seg, err = h.set.OpenMapped(ctx, h); err == nil {
+			defer seg.Release()
+			count, err = h.Keys.Index().CountSuperseded(seg, h.supersededCount)
+		}
+	}
 	if err != nil {
-		return false // the previous count stays, and the next pass tries again
+		return false, err
 	}
 	h.supersededCount = count
 	visible := uint64(seg.NumDocs()) - count.Rows
 	previous := h.visibleRows.Swap(&visible)
-	return previous == nil || *previous != visible
+	return previous == nil || *previous != visible, nil
 }
 
 // BehindMessage returns the error message for a partition that is still catching up.

@@ -53,7 +53,7 @@ const concurrentOpens = 16
 
 // openSet tracks the handles whose file or object is open.
 type openSet struct {
-	bytes     atomic.Int64 // estimated heap memory, without that of versioned tables
+	bytes     atomic.Int64 // estimated heap memory
 	fileBytes atomic.Int64 // size of the local files, open or closed
 
 	mu      sync.Mutex
@@ -63,9 +63,7 @@ type openSet struct {
 // account records that h changes from one stored form to another. The caller holds h.mu.
 func (o *openSet) account(h *Handle, was, is *storedForm) {
 	o.fileBytes.Add(is.fileBytes() - was.fileBytes())
-	if !h.versioned {
-		o.bytes.Add(is.openBytes() - was.openBytes())
-	}
+	o.bytes.Add(is.openBytes() - was.openBytes())
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if is.isOpen() {
@@ -110,7 +108,7 @@ func (s *Set) Trim() {
 	var uses []use
 	idle, forced := time.Now().Add(-IdleTime).Unix(), s.pressure() > forceAbove
 	for _, h := range s.Opened() {
-		if last := h.LastUsed(); h.isClosable() && (last <= idle || forced) {
+		if last := h.LastUsed(); h.Durable.Load() && (last <= idle || forced) {
 			uses = append(uses, use{h, last})
 		}
 	}
@@ -177,6 +175,16 @@ var ErrNoRows = errors.New("the segment is not loaded on this server")
 // release them. A segment that does not stay open afterwards is charged to memory, which may be nil.
 // If the handle has no rows any more, the error is a *MissingError.
 func (s *Set) Open(ctx context.Context, h *Handle, memory *resource.Account) (segment.Segment, error) {
+	return s.openHandle(ctx, h, memory, false)
+}
+
+// OpenMapped is like Open, but always maps a local file, so that it can be read outside a query. The
+// caller must hold only a few such segments at a time.
+func (s *Set) OpenMapped(ctx context.Context, h *Handle) (segment.Segment, error) {
+	return s.openHandle(ctx, h, nil, true)
+}
+
+func (s *Set) openHandle(ctx context.Context, h *Handle, memory *resource.Account, mustMap bool) (segment.Segment, error) {
 	for {
 		seg, form, ok := h.retainOrDescribe()
 		if ok {
@@ -189,7 +197,7 @@ func (s *Set) Open(ctx context.Context, h *Handle, memory *resource.Account) (se
 			return nil, err
 		}
 		keep := s.pressure() < 1
-		seg, err := s.Opener(ctx, h, s.mappingPressure() < mapBelow)
+		seg, err := s.Opener(ctx, h, mustMap || s.mappingPressure() < mapBelow)
 		if err == nil && (!keep || !h.adopt(form, seg)) {
 			return seg, nil
 		}

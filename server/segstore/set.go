@@ -26,7 +26,7 @@ import (
 // NewHandle returns an empty handle for seg. Queries find it only after Add.
 func (s *Set) NewHandle(t *clusterview.Table, seg *pb.Segment, state string) *Handle {
 	h := &Handle{
-		Name: seg.Name, Table: t.Name, TableID: seg.TableId, Partition: seg.Partition, set: s, versioned: t.Def.Model().Versioned(),
+		Name: seg.Name, Table: t.Name, TableID: seg.TableId, Partition: seg.Partition, set: s,
 		state: state, Opened: time.Now(), SeenInState: state != StateConsuming,
 	}
 	h.Durable.Store(seg.Status == pb.SegmentStatus_SEGMENT_DURABLE)

@@ -144,16 +144,12 @@ func (h *Handle) RemoteObject() *blockcache.Object {
 	return h.stored.object
 }
 
-// isClosable reports whether the segment can be closed. Until it is durable, its mapping may be all
-// that is left of a deleted file. The segments of versioned tables stay open, because their indexes
-// read them under locks and cannot handle a failure to open one.
-func (h *Handle) isClosable() bool { return h.Durable.Load() && !h.versioned }
-
-// Close closes the segment's file or object, if it is closable. Running queries keep their references.
+// Close closes the segment's file or object. Running queries keep their references. A segment stays open
+// until it is durable, because its mapping may be all that is left of a deleted file.
 func (h *Handle) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.isClosable() && h.stored.isOpen() {
+	if h.Durable.Load() && h.stored.isOpen() {
 		h.setStored(storedForm{Summary: h.stored.Summary, local: h.stored.local, object: h.stored.object})
 	}
 }

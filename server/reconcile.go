@@ -33,6 +33,9 @@ type reconcileProgress struct {
 	last         instance.Worklist // without its state and segments
 	nextPeriodic time.Time
 	nextFull     time.Time
+	// steady holds the consuming segments that needed nothing when they were last examined. Unless they
+	// are marked, only periodic passes examine them, so that a seal does not visit the other partitions.
+	steady map[instance.SegmentID]bool
 }
 
 // runReconcileLoop reconciles the server with the cluster state until it closes.
@@ -41,6 +44,7 @@ func (s *Server) runReconcileLoop() {
 	defer cancel()
 	tick := time.NewTicker(reconcileInterval)
 	defer tick.Stop()
+	s.progress.steady = map[instance.SegmentID]bool{}
 	for {
 		if now := time.Now(); !now.Before(s.progress.nextFull) {
 			s.progress.nextFull = now.Add(fullPassInterval)
@@ -98,10 +102,15 @@ func (s *Server) reconcile(list instance.Worklist) (unsettled int) {
 		}
 	}
 	s.consumers.StopDroppedTables(st)
+	// Work that visits every consumer, index or open segment runs about once a second, however many passes there are.
+	periodic := !time.Now().Before(s.progress.nextPeriodic)
+	if !periodic {
+		list.Segments = slices.DeleteFunc(list.Segments, func(item instance.WorkItem) bool {
+			return !item.MarkedSince(s.progress.last) && s.progress.steady[item.SegmentID]
+		})
+	}
 	settled, changed := s.reconcileSegments(list)
 	s.sealed.RemoveDeleted(st)
-	// Work that visits every index or open segment runs about once a second, however many passes there are.
-	periodic := !time.Now().Before(s.progress.nextPeriodic)
 	if periodic {
 		s.progress.nextPeriodic = time.Now().Add(reconcileInterval / 2)
 		s.segments.Trim()
@@ -123,21 +132,33 @@ func (s *Server) reconcile(list instance.Worklist) (unsettled int) {
 }
 
 // reconcileSegments starts the next step of each unsettled segment. It returns those that have
-// settled, and the partitions whose sealed segments may have changed.
-func (s *Server) reconcileSegments(list instance.Worklist) (settled []instance.SegmentID, changed map[instance.PartitionID]bool) {
+// settled, and the partitions whose sealed segments may have changed, as pkindex.Set.Reconcile takes them.
+func (s *Server) reconcileSegments(list instance.Worklist) (settled []instance.SegmentID, changed map[instance.PartitionID]uint64) {
 	// Tasks start in this order, and the segments of partial upserts must be rebuilt oldest first.
 	slices.SortFunc(list.Segments, func(a, b instance.WorkItem) int { return cmp.Compare(a.Name, b.Name) })
-	changed = map[instance.PartitionID]bool{}
+	changed = map[instance.PartitionID]uint64{}
 	for _, item := range list.Segments {
 		t := list.State.Tables[item.Table]
 		seg, h := t.Segment(item.Name), s.segments.Get(item.Name)
-		if item.MarkedSince(s.progress.last) || seg.GetStatus() != pb.SegmentStatus_SEGMENT_CONSUMING {
-			changed[item.PartitionID] = true
+		assigned, consuming := seg != nil && s.env.Assigned(seg), seg.GetStatus() == pb.SegmentStatus_SEGMENT_CONSUMING
+		if item.MarkedSince(s.progress.last) || !consuming {
+			var from uint64
+			if assigned {
+				from = seg.Sequence
+			}
+			if lowest, ok := changed[item.PartitionID]; !ok || from < lowest {
+				changed[item.PartitionID] = from
+			}
+		}
+		if assigned && consuming && s.isServed(seg) {
+			s.progress.steady[item.SegmentID] = true
+		} else {
+			delete(s.progress.steady, item.SegmentID)
 		}
 		if h != nil && seg != nil {
 			h.SeenInState = true
 		}
-		switch assigned := seg != nil && s.env.Assigned(seg); {
+		switch {
 		case !assigned && h == nil:
 			settled = append(settled, item.SegmentID)
 		case !assigned:
@@ -208,11 +229,16 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment, h *segstor
 // next full pass, unless it changes: brokers know that this server serves it, and it is not about to age
 // into another tier.
 func (s *Server) staysSettled(t *clusterview.Table, seg *pb.Segment) bool {
-	_, good := s.canServe(seg)
 	began, ends := s.progress.nextFull.Add(-fullPassInterval), s.progress.nextFull
 	if clusterstate.TierOf(t.Def, seg, began.UnixMicro()) != clusterstate.TierOf(t.Def, seg, ends.UnixMicro()) {
 		return false
 	}
+	return s.isServed(seg)
+}
+
+// isServed reports whether a segment is ready for queries here, and brokers know that.
+func (s *Server) isServed(seg *pb.Segment) bool {
+	_, good := s.canServe(seg)
 	return good && s.env.Serves(seg)
 }
 

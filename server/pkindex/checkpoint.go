@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/segment/upsert"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // The index of a large partition is checkpointed at a segment boundary. On startup the server loads
@@ -40,9 +41,9 @@ type CheckpointInfo struct {
 // purge, so that a checkpoint that still contains purged rows is never loaded.
 func (part *Partition) checkpointName() string {
 	if purged := part.purged.Load(); purged > 0 {
-		return fmt.Sprintf("%d-%d-%d%s", part.id.table, part.id.partition, purged, checkpointSuffix)
+		return fmt.Sprintf("%d-%d-%d%s", part.id.Table, part.id.Partition, purged, checkpointSuffix)
 	}
-	return fmt.Sprintf("%d-%d%s", part.id.table, part.id.partition, checkpointSuffix)
+	return fmt.Sprintf("%d-%d%s", part.id.Table, part.id.Partition, checkpointSuffix)
 }
 
 // CheckpointPath returns the path of the current checkpoint file.
@@ -111,7 +112,7 @@ func (part *Partition) loadCheckpoint() {
 		err = errors.New("cannot use the checkpoint of the primary key index: it is missing the first rows of the partition")
 	}
 	if err != nil {
-		part.env.Log.Warn("rebuilding primary key index from all rows", "table", part.def.Name, "partition", part.id.partition, "err", err)
+		part.env.Log.Warn("rebuilding primary key index from all rows", "table", part.def.Name, "partition", part.id.Partition, "err", err)
 		part.dropCheckpoint()
 		return
 	}
@@ -166,7 +167,7 @@ func (part *Partition) dropCheckpoint() {
 // checkpointDue reports whether a checkpoint should be written at row end.
 func (part *Partition) checkpointDue(end uint64) bool {
 	file := part.Checkpoint()
-	from := max(file.End, part.id.firstSeq())
+	from := max(file.End, firstSeq(part.id))
 	if file.pending && part.Index().Next() < file.End || end <= file.tried || end < from+CheckpointRows {
 		return false
 	}
@@ -223,7 +224,7 @@ func (w *contextWriter) Write(data []byte) (int, error) {
 }
 
 // sweepCheckpoints removes the checkpoints of unassigned partitions and those from before a purge.
-func (s *Set) sweepCheckpoints(wanted map[partitionID]*Partition) {
+func (s *Set) sweepCheckpoints(wanted map[instance.PartitionID]*Partition) {
 	names, err := s.env.FS.List(s.env.KeysDir())
 	if err != nil {
 		return // no checkpoint has been written yet

@@ -38,7 +38,7 @@ const (
 // Apply adds the rows of a segment to index x, skipping the rows that the cluster state marks as
 // deleted.
 func (part *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) error {
-	sets := part.env.View.State().Segment(part.id.table, seg.Metadata().Name).GetDeleteBitmaps()
+	sets := part.env.View.State().Segment(part.id.Table, seg.Metadata().Name).GetDeleteBitmaps()
 	if len(sets) == 0 {
 		return x.IndexRows(seg, at)
 	}
@@ -53,11 +53,11 @@ func (part *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time)
 // lost to an earlier row with the same primary key. Once the segment with that earlier row is
 // deleted, a rebuilt index would make the unmarked late row visible.
 func (part *Partition) reconcileLateRows(t *clusterview.Table) {
-	first := firstVisibleRow(t, part.id.partition)
+	first := firstVisibleRow(t, part.id.Partition)
 	if first == 0 || time.Now().UnixMicro() < part.lateRowsDue.Load() || len(part.Index().Late(first, 1)) == 0 {
 		return
 	}
-	part.env.StartTask(fmt.Sprintf("late rows of %s, partition %d", part.def.Name, part.id.partition), func(ctx context.Context) error {
+	part.env.StartTask(fmt.Sprintf("late rows of %s, partition %d", part.def.Name, part.id.Partition), func(ctx context.Context) error {
 		x := part.Index()
 		rows := x.Late(first, lateRowsPerCommit)
 		if err := part.recordLateRows(ctx, rows); err != nil {
@@ -85,12 +85,12 @@ func firstVisibleRow(t *clusterview.Table, partition uint32) uint64 {
 // It skips rows that another replica has already marked.
 func (part *Partition) recordLateRows(ctx context.Context, rows []uint64) error {
 	st := part.env.View.State()
-	t := st.Tables[part.id.table]
+	t := st.Tables[part.id.Table]
 	if t == nil {
 		return nil
 	}
-	writes := &pb.TableWrites{TableId: part.id.table, CatalogIndex: st.Index}
-	for seg := range t.From(part.id.partition, 0) {
+	writes := &pb.TableWrites{TableId: part.id.Table, CatalogIndex: st.Index}
+	for seg := range t.From(part.id.Partition, 0) {
 		from, _ := slices.BinarySearch(rows, seg.FirstSeq)
 		to := len(rows)
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,16 +22,16 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-type partitionID struct{ table, partition uint32 }
-
-// firstSeq returns the sequence number of the first row that the partition ever had.
-func (id partitionID) firstSeq() uint64 { return schema.BucketOfPartition(id.partition).FirstSeq() }
+// firstSeq returns the sequence number of the first row that a partition ever had.
+func firstSeq(id instance.PartitionID) uint64 {
+	return schema.BucketOfPartition(id.Partition).FirstSeq()
+}
 
 // Partition maintains the primary-key index of one partition. It is safe for concurrent use.
 type Partition struct {
 	env   *instance.Env
 	owner *Set
-	id    partitionID
+	id    instance.PartitionID
 	def   *schema.Table
 	// purged is the log index of the last purge that the index and its checkpoint reflect.
 	purged atomic.Uint64
@@ -118,7 +119,7 @@ func (part *Partition) Covers(seg *pb.Segment) bool {
 func (part *Partition) find(row uint64) segment.Segment {
 	seg, err := part.openSegmentOf(row)
 	if err != nil {
-		part.env.Log.Warn("could not read an earlier version of a row", "table", part.def.Name, "partition", part.id.partition, "err", err)
+		part.env.Log.Warn("could not read an earlier version of a row", "table", part.def.Name, "partition", part.id.Partition, "err", err)
 	}
 	return seg
 }
@@ -132,7 +133,7 @@ func (part *Partition) openSegmentOf(row uint64) (segment.Segment, error) {
 		part.mu.Lock()
 		parts := part.parts
 		part.mu.Unlock()
-		t := part.env.View.State().Tables[part.id.table]
+		t := part.env.View.State().Tables[part.id.Table]
 		for i := upperPart(parts, row); i >= 0; i-- {
 			h := parts[i].h
 			if known := t.Segment(h.Name); known.GetStatus() == pb.SegmentStatus_SEGMENT_DURABLE && row >= known.FirstSeq+clusterstate.SeqCount(known) {
@@ -168,7 +169,7 @@ func upperPart(parts []keyPart, row uint64) int {
 }
 
 func (part *Partition) handles() []*segstore.Handle {
-	return part.owner.segments.OfPartition(instance.PartitionID{Table: part.id.table, Partition: part.id.partition})
+	return part.owner.segments.OfPartition(part.id)
 }
 
 // refreshParts lists the partition's local segments. It may run under the index's lock.
@@ -183,6 +184,20 @@ func (part *Partition) refreshParts() {
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	part.parts = parts
+}
+
+// appendParts adds those of segs that are local and follow the known ones. It only saves calls of
+// refreshParts, which finds any others when their rows are needed.
+func (part *Partition) appendParts(segs iter.Seq[*pb.Segment]) {
+	for seg := range segs {
+		if h := part.owner.segments.Get(seg.Name); h != nil {
+			part.mu.Lock()
+			if n := len(part.parts); n > 0 && part.parts[n-1].first < seg.FirstSeq {
+				part.parts = append(part.parts, keyPart{seg.FirstSeq, h})
+			}
+			part.mu.Unlock()
+		}
+	}
 }
 
 // evictDropped evicts the index's cached data for segments that are no longer local.
@@ -200,7 +215,7 @@ func (part *Partition) CatchUp(ctx context.Context, end uint64) error {
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errCannotOpen) {
 		part.dropCheckpoint()
 		part.reset() // the failed segment may be partly applied
-		return fmt.Errorf("primary key index of table %q, partition %d: %w", part.def.Name, part.id.partition, err)
+		return fmt.Errorf("primary key index of table %q, partition %d: %w", part.def.Name, part.id.Partition, err)
 	}
 	return err
 }
@@ -226,7 +241,7 @@ func (part *Partition) advance(ctx context.Context, x *upsert.Index, end uint64)
 		if errors.Is(err, segment.ErrCorrupt) {
 			part.owner.onCorrupt([]segment.Segment{seg}, err)
 		}
-		behind := purgedEnd(part.env.View.State().Tables[part.id.table], seg.Metadata())
+		behind := purgedEnd(part.env.View.State().Tables[part.id.Table], seg.Metadata())
 		seg.Release()
 		if err != nil {
 			return err
@@ -243,12 +258,12 @@ func (part *Partition) advance(ctx context.Context, x *upsert.Index, end uint64)
 // yet, so other segments look like a gap. A partition moves in one command, which can miss only its
 // newest segments, so a gap is real if the segment after it is assigned to this server.
 func (part *Partition) skipGap(row uint64) uint64 {
-	t := part.env.View.State().Tables[part.id.table]
+	t := part.env.View.State().Tables[part.id.Table]
 	if t == nil {
 		return row
 	}
 	var after *pb.Segment
-	for seg := range t.From(part.id.partition, 0) {
+	for seg := range t.From(part.id.Partition, 0) {
 		switch {
 		case seg.Staged:
 		case seg.FirstSeq > row:
@@ -295,7 +310,7 @@ func (part *Partition) TryAdvance(live *mutable.Segment) {
 		return
 	}
 	if err := part.Apply(x, view, part.arrivalTime(view)); err != nil && !part.closed {
-		part.env.Log.Warn("rebuilding primary key index", "table", part.def.Name, "partition", part.id.partition, "err", err)
+		part.env.Log.Warn("rebuilding primary key index", "table", part.def.Name, "partition", part.id.Partition, "err", err)
 		part.dropCheckpoint()
 		part.reset()
 	}
@@ -373,6 +388,6 @@ func (part *Partition) NotReadyError(segments []string) error {
 	return &segstore.MissingError{
 		Segments: segments,
 		Reason: fmt.Sprintf("partition %d of table %q is still building its primary key index",
-			part.id.partition, part.def.Name),
+			part.id.Partition, part.def.Name),
 	}
 }

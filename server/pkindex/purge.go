@@ -85,7 +85,7 @@ func (part *Partition) rebuildAfterPurge(ctx context.Context, sealed, purged uin
 		return err
 	}
 	if x.Next() < old.Next() || x.First() > part.begin {
-		return fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", part.def.Name, part.id.partition)
+		return fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", part.def.Name, part.id.Partition)
 	}
 	for _, path := range []string{part.CheckpointPath(), part.CheckpointPath() + ".tmp"} {
 		if err := part.env.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -102,7 +102,7 @@ func (part *Partition) rebuildAfterPurge(ctx context.Context, sealed, purged uin
 // PurgesApplied reports whether every index reflects the latest purge of its partition.
 func (s *Set) PurgesApplied(st *clusterview.State) bool {
 	for _, part := range s.All() {
-		if part.purged.Load() < purgedIndex(st.Tables[part.id.table], part.id.partition) {
+		if part.purged.Load() < purgedIndex(st.Tables[part.id.Table], part.id.Partition) {
 			return false
 		}
 	}

@@ -56,12 +56,12 @@ type Set struct {
 	keySlots  chan struct{} // limits concurrent index tasks
 
 	// These fields are owned by the reconcile loop.
-	spans   map[partitionID]keySpan // of the partitions that have a segment assigned to this server
-	crowded bool                    // the indexes use most of the memory limit
-	swept   bool                    // stale checkpoints were removed
+	spans   map[instance.PartitionID]partitionSpans // of the partitions that have a segment assigned to this server
+	crowded bool                                    // the indexes use most of the memory limit
+	swept   bool                                    // stale checkpoints were removed
 
 	mu sync.Mutex
-	m  map[partitionID]*Partition
+	m  map[instance.PartitionID]*Partition
 }
 
 // NewSet returns an empty set of indexes over the segments in set. It calls onCorrupt, possibly
@@ -69,7 +69,7 @@ type Set struct {
 func NewSet(env *instance.Env, set *segstore.Set, onCorrupt func([]segment.Segment, error)) *Set {
 	return &Set{
 		MaxIndexLagRows: maxIndexLagRows, env: env, segments: set, onCorrupt: onCorrupt,
-		keySlots: make(chan struct{}, resource.Cores()), spans: map[partitionID]keySpan{},
+		keySlots: make(chan struct{}, resource.Cores()), spans: map[instance.PartitionID]partitionSpans{},
 	}
 }
 
@@ -102,16 +102,16 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 	if rule == nil {
 		return nil
 	}
-	id := partitionID{t.ID, partition}
+	id := instance.PartitionID{Table: t.ID, Partition: partition}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	part := s.m[id]
 	if part == nil {
-		part = &Partition{env: s.env, owner: s, id: id, def: t, begin: id.firstSeq()}
+		part = &Partition{env: s.env, owner: s, id: id, def: t, begin: firstSeq(id)}
 		part.purged.Store(purgedIndex(s.env.View.State().Tables[t.ID], partition))
 		part.x = upsert.New(*rule, part.begin, part.find, part.owner.segments.Memory.Arena)
 		if s.m == nil {
-			s.m = map[partitionID]*Partition{}
+			s.m = map[instance.PartitionID]*Partition{}
 		}
 		s.m[id] = part
 	}
@@ -119,30 +119,22 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 	return part
 }
 
-// Reconcile schedules the work of the indexes of the changed partitions, in which a segment has changed
-// or is not settled. If all is true, it also looks at every other index, and closes those of unassigned
-// partitions. Only the reconcile loop calls it.
-func (s *Set) Reconcile(st *clusterview.State, changed map[instance.PartitionID]bool, all bool) {
-	for p := range changed {
-		id, t := partitionID{p.Table, p.Partition}, st.Tables[p.Table]
-		delete(s.spans, id)
-		if t == nil || !t.Def.Model().HasKeyIndex() {
-			continue
-		}
-		if span, here := s.span(t, id.partition); here {
-			s.spans[id] = span
-			part := s.ForPartition(t.Def, id.partition)
-			part.evictDropped()
-			part.segmentsChanged.Store(true)
-			s.reconcilePartition(st, id, span)
+// Reconcile schedules the work of the indexes of the changed partitions. changed holds, for each, the lowest
+// Sequence of a segment that has changed or is not settled, or 0 if a segment has left. If all is true,
+// Reconcile also looks at every other index, and closes those of unassigned partitions. Only the reconcile
+// loop calls it.
+func (s *Set) Reconcile(st *clusterview.State, changed map[instance.PartitionID]uint64, all bool) {
+	for id, from := range changed {
+		if s.rescan(st.Tables[id.Table], id, from) && !all {
+			s.reconcilePartition(st, id, s.spans[id].all.keySpan)
 		}
 	}
 	if !all {
 		return
 	}
-	wanted := make(map[partitionID]*Partition, len(s.spans))
-	for id, span := range s.spans {
-		wanted[id] = s.reconcilePartition(st, id, span)
+	wanted := make(map[instance.PartitionID]*Partition, len(s.spans))
+	for id, spans := range s.spans {
+		wanted[id] = s.reconcilePartition(st, id, spans.all.keySpan)
 	}
 	if gone := s.retain(wanted); st.Synced && (gone || !s.swept) {
 		s.swept = true
@@ -150,18 +142,50 @@ func (s *Set) Reconcile(st *clusterview.State, changed map[instance.PartitionID]
 	}
 }
 
-func (s *Set) reconcilePartition(st *clusterview.State, id partitionID, span keySpan) *Partition {
-	t := st.Tables[id.table]
-	part := s.ForPartition(t.Def, id.partition)
+// rescan updates what the set knows about a partition whose segments before the Sequence from are unchanged.
+// It reports whether this server needs an index of the partition. t may be nil.
+func (s *Set) rescan(t *clusterview.Table, id instance.PartitionID, from uint64) bool {
+	spans := s.spans[id]
+	delete(s.spans, id)
+	if t == nil || !t.Def.Model().HasKeyIndex() {
+		return false
+	}
+	if from < spans.prefixEnd {
+		spans = partitionSpans{}
+	}
+	resumed := spans.prefixEnd
+	spans.all = spans.prefix
+	for seg := range t.From(id.Partition, resumed) {
+		if s.extend(&spans.all, seg); seg.Sequence < from {
+			spans.prefix, spans.prefixEnd = spans.all, seg.Sequence+1
+		}
+	}
+	if !spans.all.here {
+		return false
+	}
+	s.spans[id] = spans
+	part := s.ForPartition(t.Def, id.Partition)
+	if resumed == 0 {
+		part.evictDropped()
+	} else {
+		part.appendParts(t.From(id.Partition, resumed))
+	}
+	part.segmentsChanged.Store(true)
+	return true
+}
+
+func (s *Set) reconcilePartition(st *clusterview.State, id instance.PartitionID, span keySpan) *Partition {
+	t := st.Tables[id.Table]
+	part := s.ForPartition(t.Def, id.Partition)
 	part.setFirstRow(span.first)
 	if part.Index().Next() < span.end { // the index may have been reset, so that settled segments cannot be served
-		for seg := range t.From(id.partition, 0) {
+		for seg := range t.From(id.Partition, 0) {
 			if !part.Covers(seg) {
 				s.env.Unsettled.Mark(instance.IDOf(seg))
 			}
 		}
 	}
-	s.scheduleWork(st, part, span, purgedIndex(t, id.partition))
+	s.scheduleWork(st, part, span, purgedIndex(t, id.Partition))
 	part.reconcileLateRows(t)
 	return part
 }
@@ -187,7 +211,7 @@ func (s *Set) scheduleWork(st *clusterview.State, part *Partition, span keySpan,
 	default:
 		return
 	}
-	s.env.QueueTask(metrics.StepPersist, fmt.Sprintf("keys of %s, partition %d", part.def.Name, part.id.partition), func(ctx context.Context) error {
+	s.env.QueueTask(metrics.StepPersist, fmt.Sprintf("keys of %s, partition %d", part.def.Name, part.id.Partition), func(ctx context.Context) error {
 		release, err := instance.AcquireSlot(ctx, s.keySlots)
 		if err != nil {
 			return err
@@ -202,28 +226,37 @@ func (s *Set) scheduleWork(st *clusterview.State, part *Partition, span keySpan,
 // segment in the cluster.
 type keySpan struct{ first, end, exist uint64 }
 
-// span returns the range of a partition's rows that local sealed segments cover without a gap, starting
-// at its first row. here is true if one of its segments is assigned to this server.
-func (s *Set) span(t *clusterview.Table, partition uint32) (span keySpan, here bool) {
-	known := false
-	for seg := range t.From(partition, 0) {
-		if seg.Staged {
-			continue
-		}
-		if !known {
-			span, known = keySpan{seg.FirstSeq, seg.FirstSeq, seg.FirstSeq}, true
-		} else if seg.FirstSeq > span.exist && span.end == span.exist && s.env.Assigned(seg) {
-			span.end = seg.FirstSeq // see Partition.skipGap
-		}
-		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			span.exist = max(span.exist, seg.FirstSeq+clusterstate.SeqCount(seg))
-		}
-		if h := s.segments.Get(seg.Name); h != nil && h.IsSealed() && seg.FirstSeq <= span.end {
-			span.end = max(span.end, seg.FirstSeq+clusterstate.SeqCount(seg))
-		}
-		here = here || s.env.Assigned(seg)
+// spanScan is the keySpan of a partition's segments up to some point.
+type spanScan struct {
+	keySpan
+	begun bool // the scan has seen a segment
+	here  bool // one of the segments is assigned to this server
+}
+
+// partitionSpans holds the scan of all segments of a partition, and that of the segments whose Sequence is
+// less than prefixEnd. A seal changes only the newest segments, so the next scan resumes after the prefix.
+type partitionSpans struct {
+	all, prefix spanScan
+	prefixEnd   uint64
+}
+
+// extend adds a partition's next segment to a scan.
+func (s *Set) extend(span *spanScan, seg *pb.Segment) {
+	if seg.Staged {
+		return
 	}
-	return span, here
+	if !span.begun {
+		span.keySpan, span.begun = keySpan{seg.FirstSeq, seg.FirstSeq, seg.FirstSeq}, true
+	} else if seg.FirstSeq > span.exist && span.end == span.exist && s.env.Assigned(seg) {
+		span.end = seg.FirstSeq // see Partition.skipGap
+	}
+	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+		span.exist = max(span.exist, seg.FirstSeq+clusterstate.SeqCount(seg))
+	}
+	if h := s.segments.Get(seg.Name); h != nil && h.IsSealed() && seg.FirstSeq <= span.end {
+		span.end = max(span.end, seg.FirstSeq+clusterstate.SeqCount(seg))
+	}
+	span.here = span.here || s.env.Assigned(seg)
 }
 
 // CountSuperseded updates the counts of superseded rows in the partitions whose rows or segments have changed,
@@ -250,7 +283,7 @@ func (s *Set) CountSuperseded(changed func(instance.SegmentID)) {
 }
 
 // retain closes the idle, unpinned indexes that are not in wanted, and reports whether it did.
-func (s *Set) retain(wanted map[partitionID]*Partition) (gone bool) {
+func (s *Set) retain(wanted map[instance.PartitionID]*Partition) (gone bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, part := range s.m {

@@ -3982,15 +3982,16 @@ type Load struct {
 	AllowReload bool           `protobuf:"varint,20,opt,name=allow_reload,json=allowReload,proto3" json:"allow_reload,omitempty"` // allow files that are already loaded
 	Ranges      []*RereadRange `protobuf:"bytes,21,rep,name=ranges,proto3" json:"ranges,omitempty"`                               // for LOAD_REREAD: the stream ranges to re-ingest
 	// The fields from job through result are set only for LOAD_SWAP.
-	Job           uint64           `protobuf:"varint,80,opt,name=job,proto3" json:"job,omitempty"`              // number of the task's job
-	Subtask       uint32           `protobuf:"varint,81,opt,name=subtask,proto3" json:"subtask,omitempty"`      // subtask number
-	Worker        string           `protobuf:"bytes,82,opt,name=worker,proto3" json:"worker,omitempty"`         // the instance that runs the attempt
-	Replaces      []string         `protobuf:"bytes,83,rep,name=replaces,proto3" json:"replaces,omitempty"`     // segments to replace
-	Reads         []string         `protobuf:"bytes,84,rep,name=reads,proto3" json:"reads,omitempty"`           // other input segments, which must not change before the commit
-	Watermarks    []*TaskWatermark `protobuf:"bytes,85,rep,name=watermarks,proto3" json:"watermarks,omitempty"` // task watermarks to store when the load commits
-	Built         bool             `protobuf:"varint,86,opt,name=built,proto3" json:"built,omitempty"`          // the output segments have been staged
-	Result        string           `protobuf:"bytes,87,opt,name=result,proto3" json:"result,omitempty"`         // task-specific JSON
-	Announced     []string         `protobuf:"bytes,90,rep,name=announced,proto3" json:"announced,omitempty"`   // names reserved for the new segments of LOAD_REPLACE_SEGMENTS
+	Job           uint64           `protobuf:"varint,80,opt,name=job,proto3" json:"job,omitempty"`                                         // number of the task's job
+	Subtask       uint32           `protobuf:"varint,81,opt,name=subtask,proto3" json:"subtask,omitempty"`                                 // subtask number
+	Worker        string           `protobuf:"bytes,82,opt,name=worker,proto3" json:"worker,omitempty"`                                    // the instance that runs the attempt
+	Replaces      []string         `protobuf:"bytes,83,rep,name=replaces,proto3" json:"replaces,omitempty"`                                // segments to replace
+	Reads         []string         `protobuf:"bytes,84,rep,name=reads,proto3" json:"reads,omitempty"`                                      // other input segments, which must not change before the commit
+	Watermarks    []*TaskWatermark `protobuf:"bytes,85,rep,name=watermarks,proto3" json:"watermarks,omitempty"`                            // task watermarks to store when the load commits
+	Built         bool             `protobuf:"varint,86,opt,name=built,proto3" json:"built,omitempty"`                                     // the output segments have been staged
+	Result        string           `protobuf:"bytes,87,opt,name=result,proto3" json:"result,omitempty"`                                    // task-specific JSON
+	Announced     []string         `protobuf:"bytes,90,rep,name=announced,proto3" json:"announced,omitempty"`                              // names reserved for the new segments of LOAD_REPLACE_SEGMENTS
+	SignedUploads []*SignedUpload  `protobuf:"bytes,23,rep,name=signed_uploads,json=signedUploads,proto3" json:"signed_uploads,omitempty"` // files that are not staged; kept until the load is cleaned
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4235,6 +4236,66 @@ func (x *Load) GetAnnounced() []string {
 	return nil
 }
 
+func (x *Load) GetSignedUploads() []*SignedUpload {
+	if x != nil {
+		return x.SignedUploads
+	}
+	return nil
+}
+
+// SignedUpload is a file that a client may upload to the deep store with a presigned request.
+type SignedUpload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Uri           string                 `protobuf:"bytes,1,opt,name=uri,proto3" json:"uri,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignedUpload) Reset() {
+	*x = SignedUpload{}
+	mi := &file_pb_cluster_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignedUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignedUpload) ProtoMessage() {}
+
+func (x *SignedUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignedUpload.ProtoReflect.Descriptor instead.
+func (*SignedUpload) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *SignedUpload) GetUri() string {
+	if x != nil {
+		return x.Uri
+	}
+	return ""
+}
+
+func (x *SignedUpload) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // TaskWatermark records how far one type of background task has processed a table.
 type TaskWatermark struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4247,7 +4308,7 @@ type TaskWatermark struct {
 
 func (x *TaskWatermark) Reset() {
 	*x = TaskWatermark{}
-	mi := &file_pb_cluster_proto_msgTypes[34]
+	mi := &file_pb_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4259,7 +4320,7 @@ func (x *TaskWatermark) String() string {
 func (*TaskWatermark) ProtoMessage() {}
 
 func (x *TaskWatermark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[34]
+	mi := &file_pb_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4272,7 +4333,7 @@ func (x *TaskWatermark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskWatermark.ProtoReflect.Descriptor instead.
 func (*TaskWatermark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{34}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TaskWatermark) GetTableId() uint32 {
@@ -4309,7 +4370,7 @@ type RereadRange struct {
 
 func (x *RereadRange) Reset() {
 	*x = RereadRange{}
-	mi := &file_pb_cluster_proto_msgTypes[35]
+	mi := &file_pb_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4321,7 +4382,7 @@ func (x *RereadRange) String() string {
 func (*RereadRange) ProtoMessage() {}
 
 func (x *RereadRange) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[35]
+	mi := &file_pb_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4334,7 +4395,7 @@ func (x *RereadRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RereadRange.ProtoReflect.Descriptor instead.
 func (*RereadRange) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{35}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RereadRange) GetPartition() uint32 {
@@ -4396,7 +4457,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_pb_cluster_proto_msgTypes[36]
+	mi := &file_pb_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4469,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[36]
+	mi := &file_pb_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4482,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{36}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Partition) GetTableId() uint32 {
@@ -4573,7 +4634,7 @@ type StreamPosition struct {
 
 func (x *StreamPosition) Reset() {
 	*x = StreamPosition{}
-	mi := &file_pb_cluster_proto_msgTypes[37]
+	mi := &file_pb_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4585,7 +4646,7 @@ func (x *StreamPosition) String() string {
 func (*StreamPosition) ProtoMessage() {}
 
 func (x *StreamPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[37]
+	mi := &file_pb_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4598,7 +4659,7 @@ func (x *StreamPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamPosition.ProtoReflect.Descriptor instead.
 func (*StreamPosition) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{37}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StreamPosition) GetPartition() uint32 {
@@ -4663,7 +4724,7 @@ type OffsetRange struct {
 
 func (x *OffsetRange) Reset() {
 	*x = OffsetRange{}
-	mi := &file_pb_cluster_proto_msgTypes[38]
+	mi := &file_pb_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +4736,7 @@ func (x *OffsetRange) String() string {
 func (*OffsetRange) ProtoMessage() {}
 
 func (x *OffsetRange) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[38]
+	mi := &file_pb_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4688,7 +4749,7 @@ func (x *OffsetRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetRange.ProtoReflect.Descriptor instead.
 func (*OffsetRange) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{38}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *OffsetRange) GetFrom() *StreamPosition {
@@ -4725,7 +4786,7 @@ type BlockLocation struct {
 
 func (x *BlockLocation) Reset() {
 	*x = BlockLocation{}
-	mi := &file_pb_cluster_proto_msgTypes[39]
+	mi := &file_pb_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4737,7 +4798,7 @@ func (x *BlockLocation) String() string {
 func (*BlockLocation) ProtoMessage() {}
 
 func (x *BlockLocation) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[39]
+	mi := &file_pb_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4750,7 +4811,7 @@ func (x *BlockLocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLocation.ProtoReflect.Descriptor instead.
 func (*BlockLocation) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{39}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BlockLocation) GetObject() string {
@@ -4812,7 +4873,7 @@ type WriteBlock struct {
 
 func (x *WriteBlock) Reset() {
 	*x = WriteBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[40]
+	mi := &file_pb_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4824,7 +4885,7 @@ func (x *WriteBlock) String() string {
 func (*WriteBlock) ProtoMessage() {}
 
 func (x *WriteBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[40]
+	mi := &file_pb_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4837,7 +4898,7 @@ func (x *WriteBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBlock.ProtoReflect.Descriptor instead.
 func (*WriteBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{40}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *WriteBlock) GetId() string {
@@ -4953,7 +5014,7 @@ type RejectedRecords struct {
 
 func (x *RejectedRecords) Reset() {
 	*x = RejectedRecords{}
-	mi := &file_pb_cluster_proto_msgTypes[41]
+	mi := &file_pb_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4965,7 +5026,7 @@ func (x *RejectedRecords) String() string {
 func (*RejectedRecords) ProtoMessage() {}
 
 func (x *RejectedRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[41]
+	mi := &file_pb_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4978,7 +5039,7 @@ func (x *RejectedRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectedRecords.ProtoReflect.Descriptor instead.
 func (*RejectedRecords) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{41}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RejectedRecords) GetTableId() uint32 {
@@ -5023,7 +5084,7 @@ type RejectedRecord struct {
 
 func (x *RejectedRecord) Reset() {
 	*x = RejectedRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[42]
+	mi := &file_pb_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5035,7 +5096,7 @@ func (x *RejectedRecord) String() string {
 func (*RejectedRecord) ProtoMessage() {}
 
 func (x *RejectedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[42]
+	mi := &file_pb_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5048,7 +5109,7 @@ func (x *RejectedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectedRecord.ProtoReflect.Descriptor instead.
 func (*RejectedRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{42}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RejectedRecord) GetOffset() string {
@@ -5108,7 +5169,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_pb_cluster_proto_msgTypes[43]
+	mi := &file_pb_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5120,7 +5181,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[43]
+	mi := &file_pb_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5133,7 +5194,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{43}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Commit) GetNumber() uint64 {
@@ -5222,7 +5283,7 @@ type Definition struct {
 
 func (x *Definition) Reset() {
 	*x = Definition{}
-	mi := &file_pb_cluster_proto_msgTypes[44]
+	mi := &file_pb_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5234,7 +5295,7 @@ func (x *Definition) String() string {
 func (*Definition) ProtoMessage() {}
 
 func (x *Definition) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[44]
+	mi := &file_pb_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5247,7 +5308,7 @@ func (x *Definition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Definition.ProtoReflect.Descriptor instead.
 func (*Definition) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{44}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Definition) GetCommit() uint64 {
@@ -5305,7 +5366,7 @@ type Remainder struct {
 
 func (x *Remainder) Reset() {
 	*x = Remainder{}
-	mi := &file_pb_cluster_proto_msgTypes[45]
+	mi := &file_pb_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5317,7 +5378,7 @@ func (x *Remainder) String() string {
 func (*Remainder) ProtoMessage() {}
 
 func (x *Remainder) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[45]
+	mi := &file_pb_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5330,7 +5391,7 @@ func (x *Remainder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remainder.ProtoReflect.Descriptor instead.
 func (*Remainder) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{45}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Remainder) GetFirst() uint64 {
@@ -5376,7 +5437,7 @@ type CommitRun struct {
 
 func (x *CommitRun) Reset() {
 	*x = CommitRun{}
-	mi := &file_pb_cluster_proto_msgTypes[46]
+	mi := &file_pb_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5388,7 +5449,7 @@ func (x *CommitRun) String() string {
 func (*CommitRun) ProtoMessage() {}
 
 func (x *CommitRun) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[46]
+	mi := &file_pb_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5401,7 +5462,7 @@ func (x *CommitRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRun.ProtoReflect.Descriptor instead.
 func (*CommitRun) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{46}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CommitRun) GetFirst() uint64 {
@@ -5491,7 +5552,7 @@ type TableRun struct {
 
 func (x *TableRun) Reset() {
 	*x = TableRun{}
-	mi := &file_pb_cluster_proto_msgTypes[47]
+	mi := &file_pb_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5503,7 +5564,7 @@ func (x *TableRun) String() string {
 func (*TableRun) ProtoMessage() {}
 
 func (x *TableRun) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[47]
+	mi := &file_pb_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5516,7 +5577,7 @@ func (x *TableRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRun.ProtoReflect.Descriptor instead.
 func (*TableRun) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{47}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TableRun) GetTableId() uint32 {
@@ -5583,7 +5644,7 @@ type CommitMark struct {
 
 func (x *CommitMark) Reset() {
 	*x = CommitMark{}
-	mi := &file_pb_cluster_proto_msgTypes[48]
+	mi := &file_pb_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5595,7 +5656,7 @@ func (x *CommitMark) String() string {
 func (*CommitMark) ProtoMessage() {}
 
 func (x *CommitMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[48]
+	mi := &file_pb_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5608,7 +5669,7 @@ func (x *CommitMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMark.ProtoReflect.Descriptor instead.
 func (*CommitMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{48}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CommitMark) GetNumber() uint64 {
@@ -5658,7 +5719,7 @@ type CommitToken struct {
 
 func (x *CommitToken) Reset() {
 	*x = CommitToken{}
-	mi := &file_pb_cluster_proto_msgTypes[49]
+	mi := &file_pb_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5670,7 +5731,7 @@ func (x *CommitToken) String() string {
 func (*CommitToken) ProtoMessage() {}
 
 func (x *CommitToken) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[49]
+	mi := &file_pb_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5683,7 +5744,7 @@ func (x *CommitToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitToken.ProtoReflect.Descriptor instead.
 func (*CommitToken) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{49}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CommitToken) GetToken() string {
@@ -5719,7 +5780,7 @@ type CommitRecords struct {
 
 func (x *CommitRecords) Reset() {
 	*x = CommitRecords{}
-	mi := &file_pb_cluster_proto_msgTypes[50]
+	mi := &file_pb_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5731,7 +5792,7 @@ func (x *CommitRecords) String() string {
 func (*CommitRecords) ProtoMessage() {}
 
 func (x *CommitRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[50]
+	mi := &file_pb_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5744,7 +5805,7 @@ func (x *CommitRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecords.ProtoReflect.Descriptor instead.
 func (*CommitRecords) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{50}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CommitRecords) GetFirst() uint64 {
@@ -5771,7 +5832,7 @@ type PackedCommits struct {
 
 func (x *PackedCommits) Reset() {
 	*x = PackedCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[51]
+	mi := &file_pb_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5783,7 +5844,7 @@ func (x *PackedCommits) String() string {
 func (*PackedCommits) ProtoMessage() {}
 
 func (x *PackedCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[51]
+	mi := &file_pb_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5796,7 +5857,7 @@ func (x *PackedCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedCommits.ProtoReflect.Descriptor instead.
 func (*PackedCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{51}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PackedCommits) GetBefore() []byte {
@@ -5832,7 +5893,7 @@ type TableCommit struct {
 
 func (x *TableCommit) Reset() {
 	*x = TableCommit{}
-	mi := &file_pb_cluster_proto_msgTypes[52]
+	mi := &file_pb_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5844,7 +5905,7 @@ func (x *TableCommit) String() string {
 func (*TableCommit) ProtoMessage() {}
 
 func (x *TableCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[52]
+	mi := &file_pb_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5857,7 +5918,7 @@ func (x *TableCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCommit.ProtoReflect.Descriptor instead.
 func (*TableCommit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{52}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TableCommit) GetTableId() uint32 {
@@ -5933,7 +5994,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_pb_cluster_proto_msgTypes[53]
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5945,7 +6006,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[53]
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5958,7 +6019,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Removal) GetCommit() uint64 {
@@ -6035,7 +6096,7 @@ type CommitBlock struct {
 
 func (x *CommitBlock) Reset() {
 	*x = CommitBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6047,7 +6108,7 @@ func (x *CommitBlock) String() string {
 func (*CommitBlock) ProtoMessage() {}
 
 func (x *CommitBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6060,7 +6121,7 @@ func (x *CommitBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitBlock.ProtoReflect.Descriptor instead.
 func (*CommitBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CommitBlock) GetRows() uint64 {
@@ -6098,7 +6159,7 @@ type CommitInfo struct {
 
 func (x *CommitInfo) Reset() {
 	*x = CommitInfo{}
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6110,7 +6171,7 @@ func (x *CommitInfo) String() string {
 func (*CommitInfo) ProtoMessage() {}
 
 func (x *CommitInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6123,7 +6184,7 @@ func (x *CommitInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitInfo.ProtoReflect.Descriptor instead.
 func (*CommitInfo) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CommitInfo) GetAuthor() string {
@@ -6194,7 +6255,7 @@ type CommitKeys struct {
 
 func (x *CommitKeys) Reset() {
 	*x = CommitKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6206,7 +6267,7 @@ func (x *CommitKeys) String() string {
 func (*CommitKeys) ProtoMessage() {}
 
 func (x *CommitKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6219,7 +6280,7 @@ func (x *CommitKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitKeys.ProtoReflect.Descriptor instead.
 func (*CommitKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CommitKeys) GetTableId() uint32 {
@@ -6256,7 +6317,7 @@ type Writer struct {
 
 func (x *Writer) Reset() {
 	*x = Writer{}
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6268,7 +6329,7 @@ func (x *Writer) String() string {
 func (*Writer) ProtoMessage() {}
 
 func (x *Writer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6281,7 +6342,7 @@ func (x *Writer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Writer.ProtoReflect.Descriptor instead.
 func (*Writer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Writer) GetId() string {
@@ -6325,7 +6386,7 @@ type PartitionStop struct {
 
 func (x *PartitionStop) Reset() {
 	*x = PartitionStop{}
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6337,7 +6398,7 @@ func (x *PartitionStop) String() string {
 func (*PartitionStop) ProtoMessage() {}
 
 func (x *PartitionStop) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6350,7 +6411,7 @@ func (x *PartitionStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStop.ProtoReflect.Descriptor instead.
 func (*PartitionStop) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PartitionStop) GetSegment() string {
@@ -6396,7 +6457,7 @@ type PartitionResume struct {
 
 func (x *PartitionResume) Reset() {
 	*x = PartitionResume{}
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6408,7 +6469,7 @@ func (x *PartitionResume) String() string {
 func (*PartitionResume) ProtoMessage() {}
 
 func (x *PartitionResume) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6421,7 +6482,7 @@ func (x *PartitionResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionResume.ProtoReflect.Descriptor instead.
 func (*PartitionResume) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PartitionResume) GetSegment() string {
@@ -6472,7 +6533,7 @@ type PartitionEnd struct {
 
 func (x *PartitionEnd) Reset() {
 	*x = PartitionEnd{}
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6484,7 +6545,7 @@ func (x *PartitionEnd) String() string {
 func (*PartitionEnd) ProtoMessage() {}
 
 func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6497,7 +6558,7 @@ func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionEnd.ProtoReflect.Descriptor instead.
 func (*PartitionEnd) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PartitionEnd) GetNextSequence() uint64 {
@@ -6546,7 +6607,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6558,7 +6619,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6571,7 +6632,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Gap) GetTableId() uint32 {
@@ -6663,7 +6724,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6675,7 +6736,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6688,7 +6749,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *User) GetName() string {
@@ -6773,7 +6834,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6785,7 +6846,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6798,7 +6859,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Membership) GetRole() string {
@@ -6847,7 +6908,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6859,7 +6920,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6872,7 +6933,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *WatchRequest) GetProtocolVersion() uint32 {
@@ -6943,7 +7004,7 @@ type WatchEvent struct {
 
 func (x *WatchEvent) Reset() {
 	*x = WatchEvent{}
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6955,7 +7016,7 @@ func (x *WatchEvent) String() string {
 func (*WatchEvent) ProtoMessage() {}
 
 func (x *WatchEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6968,7 +7029,7 @@ func (x *WatchEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEvent.ProtoReflect.Descriptor instead.
 func (*WatchEvent) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WatchEvent) GetIndex() uint64 {
@@ -7042,7 +7103,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7054,7 +7115,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7067,7 +7128,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Change) GetDeleted() bool {
@@ -7355,7 +7416,7 @@ type SQLObject struct {
 
 func (x *SQLObject) Reset() {
 	*x = SQLObject{}
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7367,7 +7428,7 @@ func (x *SQLObject) String() string {
 func (*SQLObject) ProtoMessage() {}
 
 func (x *SQLObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7380,7 +7441,7 @@ func (x *SQLObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SQLObject.ProtoReflect.Descriptor instead.
 func (*SQLObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SQLObject) GetId() uint32 {
@@ -7475,7 +7536,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7487,7 +7548,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7500,7 +7561,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Job) GetId() string {
@@ -7640,7 +7701,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7652,7 +7713,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7665,7 +7726,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Setting) GetKey() string {
@@ -7692,7 +7753,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7704,7 +7765,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7717,7 +7778,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RegisterRequest) GetProtocolVersion() uint32 {
@@ -7745,7 +7806,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7757,7 +7818,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7770,7 +7831,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RegisterResponse) GetClusterId() string {
@@ -7810,7 +7871,7 @@ type SegmentReport struct {
 
 func (x *SegmentReport) Reset() {
 	*x = SegmentReport{}
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7822,7 +7883,7 @@ func (x *SegmentReport) String() string {
 func (*SegmentReport) ProtoMessage() {}
 
 func (x *SegmentReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7835,7 +7896,7 @@ func (x *SegmentReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentReport.ProtoReflect.Descriptor instead.
 func (*SegmentReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SegmentReport) GetName() string {
@@ -7923,7 +7984,7 @@ type ConsumerReport struct {
 
 func (x *ConsumerReport) Reset() {
 	*x = ConsumerReport{}
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7935,7 +7996,7 @@ func (x *ConsumerReport) String() string {
 func (*ConsumerReport) ProtoMessage() {}
 
 func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7948,7 +8009,7 @@ func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerReport.ProtoReflect.Descriptor instead.
 func (*ConsumerReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ConsumerReport) GetTableId() uint32 {
@@ -8114,7 +8175,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8126,7 +8187,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8139,7 +8200,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *HeartbeatRequest) GetProtocolVersion() uint32 {
@@ -8267,7 +8328,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8279,7 +8340,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8292,7 +8353,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *KeySample) GetTableId() uint32 {
@@ -8330,7 +8391,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8342,7 +8403,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8355,7 +8416,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Usage) GetCpu() float64 {
@@ -8409,7 +8470,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8421,7 +8482,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8434,7 +8495,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *HeartbeatResponse) GetLeaseMillis() int64 {
@@ -8492,7 +8553,7 @@ type ProposePartitionsRequest struct {
 
 func (x *ProposePartitionsRequest) Reset() {
 	*x = ProposePartitionsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8504,7 +8565,7 @@ func (x *ProposePartitionsRequest) String() string {
 func (*ProposePartitionsRequest) ProtoMessage() {}
 
 func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8517,7 +8578,7 @@ func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitionsRequest.ProtoReflect.Descriptor instead.
 func (*ProposePartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ProposePartitionsRequest) GetProtocolVersion() uint32 {
@@ -8583,7 +8644,7 @@ type EndSegmentRequest struct {
 
 func (x *EndSegmentRequest) Reset() {
 	*x = EndSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8595,7 +8656,7 @@ func (x *EndSegmentRequest) String() string {
 func (*EndSegmentRequest) ProtoMessage() {}
 
 func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8608,7 +8669,7 @@ func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentRequest.ProtoReflect.Descriptor instead.
 func (*EndSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *EndSegmentRequest) GetProtocolVersion() uint32 {
@@ -8733,7 +8794,7 @@ type EndSegmentResponse struct {
 
 func (x *EndSegmentResponse) Reset() {
 	*x = EndSegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8745,7 +8806,7 @@ func (x *EndSegmentResponse) String() string {
 func (*EndSegmentResponse) ProtoMessage() {}
 
 func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8758,7 +8819,7 @@ func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentResponse.ProtoReflect.Descriptor instead.
 func (*EndSegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *EndSegmentResponse) GetEnded() *Segment {
@@ -8801,7 +8862,7 @@ type PublishSegmentRequest struct {
 
 func (x *PublishSegmentRequest) Reset() {
 	*x = PublishSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8813,7 +8874,7 @@ func (x *PublishSegmentRequest) String() string {
 func (*PublishSegmentRequest) ProtoMessage() {}
 
 func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8826,7 +8887,7 @@ func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishSegmentRequest.ProtoReflect.Descriptor instead.
 func (*PublishSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PublishSegmentRequest) GetProtocolVersion() uint32 {
@@ -8950,7 +9011,7 @@ type DurableSegmentRequest struct {
 
 func (x *DurableSegmentRequest) Reset() {
 	*x = DurableSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8962,7 +9023,7 @@ func (x *DurableSegmentRequest) String() string {
 func (*DurableSegmentRequest) ProtoMessage() {}
 
 func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8975,7 +9036,7 @@ func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableSegmentRequest.ProtoReflect.Descriptor instead.
 func (*DurableSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DurableSegmentRequest) GetProtocolVersion() uint32 {
@@ -9043,7 +9104,7 @@ type SegmentResponse struct {
 
 func (x *SegmentResponse) Reset() {
 	*x = SegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9055,7 +9116,7 @@ func (x *SegmentResponse) String() string {
 func (*SegmentResponse) ProtoMessage() {}
 
 func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9068,7 +9129,7 @@ func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentResponse.ProtoReflect.Descriptor instead.
 func (*SegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SegmentResponse) GetSegment() *Segment {
@@ -9091,7 +9152,7 @@ type StopPartitionRequest struct {
 
 func (x *StopPartitionRequest) Reset() {
 	*x = StopPartitionRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9103,7 +9164,7 @@ func (x *StopPartitionRequest) String() string {
 func (*StopPartitionRequest) ProtoMessage() {}
 
 func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9116,7 +9177,7 @@ func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopPartitionRequest.ProtoReflect.Descriptor instead.
 func (*StopPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *StopPartitionRequest) GetProtocolVersion() uint32 {
@@ -9160,7 +9221,7 @@ type ServeSegmentsRequest struct {
 
 func (x *ServeSegmentsRequest) Reset() {
 	*x = ServeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9172,7 +9233,7 @@ func (x *ServeSegmentsRequest) String() string {
 func (*ServeSegmentsRequest) ProtoMessage() {}
 
 func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9185,7 +9246,7 @@ func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*ServeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ServeSegmentsRequest) GetProtocolVersion() uint32 {
@@ -9228,7 +9289,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9240,7 +9301,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9253,7 +9314,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ApplyRequest) GetProtocolVersion() uint32 {
@@ -9282,7 +9343,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9294,7 +9355,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9307,7 +9368,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ApplyResponse) GetIndex() uint64 {
@@ -9343,7 +9404,7 @@ type StatusRequest struct {
 	// Return an index that covers everything committed before the request.
 	Latest bool `protobuf:"varint,60,opt,name=latest,proto3" json:"latest,omitempty"`
 	// If set, each heartbeat in the response has only instance_id, draining, health and the selected
-	// segment reports.
+	// segment reports. Otherwise it has everything except segment reports.
 	Only          *ReportSelection `protobuf:"bytes,61,opt,name=only,proto3" json:"only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9351,7 +9412,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9363,7 +9424,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9376,7 +9437,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *StatusRequest) GetLatest() bool {
@@ -9403,7 +9464,7 @@ type ReportSelection struct {
 
 func (x *ReportSelection) Reset() {
 	*x = ReportSelection{}
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9415,7 +9476,7 @@ func (x *ReportSelection) String() string {
 func (*ReportSelection) ProtoMessage() {}
 
 func (x *ReportSelection) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9428,7 +9489,7 @@ func (x *ReportSelection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSelection.ProtoReflect.Descriptor instead.
 func (*ReportSelection) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ReportSelection) GetReplicas() []*ReportSelection_Replica {
@@ -9454,7 +9515,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9466,7 +9527,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9479,7 +9540,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *StatusResponse) GetLeaderId() string {
@@ -9576,6 +9637,7 @@ type Command struct {
 	//	*Command_AbortLoad
 	//	*Command_MarkLoadsCleaned
 	//	*Command_UpdateTable
+	//	*Command_ReserveUpload
 	//	*Command_StopPartition
 	//	*Command_ResumePartitions
 	//	*Command_ServeSegments
@@ -9626,7 +9688,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9638,7 +9700,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9651,7 +9713,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -9910,6 +9972,15 @@ func (x *Command) GetUpdateTable() *UpdateTable {
 	if x != nil {
 		if x, ok := x.Body.(*Command_UpdateTable); ok {
 			return x.UpdateTable
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetReserveUpload() *ReserveUpload {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ReserveUpload); ok {
+			return x.ReserveUpload
 		}
 	}
 	return nil
@@ -10394,6 +10465,10 @@ type Command_UpdateTable struct {
 	UpdateTable *UpdateTable `protobuf:"bytes,31,opt,name=update_table,json=updateTable,proto3,oneof"`
 }
 
+type Command_ReserveUpload struct {
+	ReserveUpload *ReserveUpload `protobuf:"bytes,32,opt,name=reserve_upload,json=reserveUpload,proto3,oneof"`
+}
+
 type Command_StopPartition struct {
 	StopPartition *StopPartitionRequest `protobuf:"bytes,40,opt,name=stop_partition,json=stopPartition,proto3,oneof"`
 }
@@ -10610,6 +10685,8 @@ func (*Command_MarkLoadsCleaned) isCommand_Body() {}
 
 func (*Command_UpdateTable) isCommand_Body() {}
 
+func (*Command_ReserveUpload) isCommand_Body() {}
+
 func (*Command_StopPartition) isCommand_Body() {}
 
 func (*Command_ResumePartitions) isCommand_Body() {}
@@ -10709,7 +10786,7 @@ type AllocateSequence struct {
 
 func (x *AllocateSequence) Reset() {
 	*x = AllocateSequence{}
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10721,7 +10798,7 @@ func (x *AllocateSequence) String() string {
 func (*AllocateSequence) ProtoMessage() {}
 
 func (x *AllocateSequence) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10734,7 +10811,7 @@ func (x *AllocateSequence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateSequence.ProtoReflect.Descriptor instead.
 func (*AllocateSequence) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *AllocateSequence) GetObjectId() uint32 {
@@ -10771,7 +10848,7 @@ type CommitWrites struct {
 
 func (x *CommitWrites) Reset() {
 	*x = CommitWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10783,7 +10860,7 @@ func (x *CommitWrites) String() string {
 func (*CommitWrites) ProtoMessage() {}
 
 func (x *CommitWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10796,7 +10873,7 @@ func (x *CommitWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitWrites.ProtoReflect.Descriptor instead.
 func (*CommitWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CommitWrites) GetTables() []*TableWrites {
@@ -10867,7 +10944,7 @@ type CombineHint struct {
 
 func (x *CombineHint) Reset() {
 	*x = CombineHint{}
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10879,7 +10956,7 @@ func (x *CombineHint) String() string {
 func (*CombineHint) ProtoMessage() {}
 
 func (x *CombineHint) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10892,7 +10969,7 @@ func (x *CombineHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CombineHint.ProtoReflect.Descriptor instead.
 func (*CombineHint) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CombineHint) GetFeeder() string {
@@ -10922,7 +10999,7 @@ type RequestKey struct {
 
 func (x *RequestKey) Reset() {
 	*x = RequestKey{}
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10934,7 +11011,7 @@ func (x *RequestKey) String() string {
 func (*RequestKey) ProtoMessage() {}
 
 func (x *RequestKey) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10947,7 +11024,7 @@ func (x *RequestKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestKey.ProtoReflect.Descriptor instead.
 func (*RequestKey) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RequestKey) GetKey() []byte {
@@ -10989,7 +11066,7 @@ type ValidateReads struct {
 
 func (x *ValidateReads) Reset() {
 	*x = ValidateReads{}
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11001,7 +11078,7 @@ func (x *ValidateReads) String() string {
 func (*ValidateReads) ProtoMessage() {}
 
 func (x *ValidateReads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11014,7 +11091,7 @@ func (x *ValidateReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateReads.ProtoReflect.Descriptor instead.
 func (*ValidateReads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ValidateReads) GetTables() []*TableRead {
@@ -11038,7 +11115,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11050,7 +11127,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11063,7 +11140,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -11119,7 +11196,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11131,7 +11208,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11144,7 +11221,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Lock) GetShared() bool {
@@ -11214,7 +11291,7 @@ type LockOwner struct {
 
 func (x *LockOwner) Reset() {
 	*x = LockOwner{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11226,7 +11303,7 @@ func (x *LockOwner) String() string {
 func (*LockOwner) ProtoMessage() {}
 
 func (x *LockOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11239,7 +11316,7 @@ func (x *LockOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
 func (*LockOwner) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *LockOwner) GetLease() string {
@@ -11271,7 +11348,7 @@ type SessionLocks struct {
 
 func (x *SessionLocks) Reset() {
 	*x = SessionLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11283,7 +11360,7 @@ func (x *SessionLocks) String() string {
 func (*SessionLocks) ProtoMessage() {}
 
 func (x *SessionLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11296,7 +11373,7 @@ func (x *SessionLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLocks.ProtoReflect.Descriptor instead.
 func (*SessionLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *SessionLocks) GetSession() uint64 {
@@ -11343,7 +11420,7 @@ type LockLease struct {
 
 func (x *LockLease) Reset() {
 	*x = LockLease{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11355,7 +11432,7 @@ func (x *LockLease) String() string {
 func (*LockLease) ProtoMessage() {}
 
 func (x *LockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11368,7 +11445,7 @@ func (x *LockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockLease.ProtoReflect.Descriptor instead.
 func (*LockLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *LockLease) GetId() string {
@@ -11431,7 +11508,7 @@ type UpdateLocks struct {
 
 func (x *UpdateLocks) Reset() {
 	*x = UpdateLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11443,7 +11520,7 @@ func (x *UpdateLocks) String() string {
 func (*UpdateLocks) ProtoMessage() {}
 
 func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11456,7 +11533,7 @@ func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocks.ProtoReflect.Descriptor instead.
 func (*UpdateLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *UpdateLocks) GetLease() string {
@@ -11524,7 +11601,7 @@ type UpdateLocksResult struct {
 
 func (x *UpdateLocksResult) Reset() {
 	*x = UpdateLocksResult{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11536,7 +11613,7 @@ func (x *UpdateLocksResult) String() string {
 func (*UpdateLocksResult) ProtoMessage() {}
 
 func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11549,7 +11626,7 @@ func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocksResult.ProtoReflect.Descriptor instead.
 func (*UpdateLocksResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *UpdateLocksResult) GetOutcome() LockOutcome {
@@ -11570,7 +11647,7 @@ type ArchiveCommits struct {
 
 func (x *ArchiveCommits) Reset() {
 	*x = ArchiveCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11582,7 +11659,7 @@ func (x *ArchiveCommits) String() string {
 func (*ArchiveCommits) ProtoMessage() {}
 
 func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11595,7 +11672,7 @@ func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveCommits.ProtoReflect.Descriptor instead.
 func (*ArchiveCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ArchiveCommits) GetRun() *CommitRun {
@@ -11619,7 +11696,7 @@ type MoveInlineBlocks struct {
 
 func (x *MoveInlineBlocks) Reset() {
 	*x = MoveInlineBlocks{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11631,7 +11708,7 @@ func (x *MoveInlineBlocks) String() string {
 func (*MoveInlineBlocks) ProtoMessage() {}
 
 func (x *MoveInlineBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11644,7 +11721,7 @@ func (x *MoveInlineBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveInlineBlocks.ProtoReflect.Descriptor instead.
 func (*MoveInlineBlocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *MoveInlineBlocks) GetObject() string {
@@ -11671,7 +11748,7 @@ type RenewUploads struct {
 
 func (x *RenewUploads) Reset() {
 	*x = RenewUploads{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11683,7 +11760,7 @@ func (x *RenewUploads) String() string {
 func (*RenewUploads) ProtoMessage() {}
 
 func (x *RenewUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11696,7 +11773,7 @@ func (x *RenewUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewUploads.ProtoReflect.Descriptor instead.
 func (*RenewUploads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RenewUploads) GetObjects() []string {
@@ -11716,7 +11793,7 @@ type ExpireUploads struct {
 
 func (x *ExpireUploads) Reset() {
 	*x = ExpireUploads{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11728,7 +11805,7 @@ func (x *ExpireUploads) String() string {
 func (*ExpireUploads) ProtoMessage() {}
 
 func (x *ExpireUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11741,7 +11818,7 @@ func (x *ExpireUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireUploads.ProtoReflect.Descriptor instead.
 func (*ExpireUploads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ExpireUploads) GetBefore() uint64 {
@@ -11763,7 +11840,7 @@ type ReleasedFile struct {
 
 func (x *ReleasedFile) Reset() {
 	*x = ReleasedFile{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11775,7 +11852,7 @@ func (x *ReleasedFile) String() string {
 func (*ReleasedFile) ProtoMessage() {}
 
 func (x *ReleasedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11788,7 +11865,7 @@ func (x *ReleasedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedFile.ProtoReflect.Descriptor instead.
 func (*ReleasedFile) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ReleasedFile) GetUri() string {
@@ -11822,7 +11899,7 @@ type ForgetFiles struct {
 
 func (x *ForgetFiles) Reset() {
 	*x = ForgetFiles{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11834,7 +11911,7 @@ func (x *ForgetFiles) String() string {
 func (*ForgetFiles) ProtoMessage() {}
 
 func (x *ForgetFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11847,7 +11924,7 @@ func (x *ForgetFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetFiles.ProtoReflect.Descriptor instead.
 func (*ForgetFiles) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ForgetFiles) GetFiles() []*ReleasedFile {
@@ -11869,7 +11946,7 @@ type RestoreWindow struct {
 
 func (x *RestoreWindow) Reset() {
 	*x = RestoreWindow{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11881,7 +11958,7 @@ func (x *RestoreWindow) String() string {
 func (*RestoreWindow) ProtoMessage() {}
 
 func (x *RestoreWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11894,7 +11971,7 @@ func (x *RestoreWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreWindow.ProtoReflect.Descriptor instead.
 func (*RestoreWindow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RestoreWindow) GetStartMicros() int64 {
@@ -11935,7 +12012,7 @@ type TableWindow struct {
 
 func (x *TableWindow) Reset() {
 	*x = TableWindow{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11947,7 +12024,7 @@ func (x *TableWindow) String() string {
 func (*TableWindow) ProtoMessage() {}
 
 func (x *TableWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11960,7 +12037,7 @@ func (x *TableWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWindow.ProtoReflect.Descriptor instead.
 func (*TableWindow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *TableWindow) GetTableId() uint32 {
@@ -12009,7 +12086,7 @@ type UploadLease struct {
 
 func (x *UploadLease) Reset() {
 	*x = UploadLease{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12021,7 +12098,7 @@ func (x *UploadLease) String() string {
 func (*UploadLease) ProtoMessage() {}
 
 func (x *UploadLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12034,7 +12111,7 @@ func (x *UploadLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadLease.ProtoReflect.Descriptor instead.
 func (*UploadLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *UploadLease) GetObject() string {
@@ -12076,7 +12153,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12088,7 +12165,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12101,7 +12178,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -12203,7 +12280,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12215,7 +12292,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12228,7 +12305,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -12307,7 +12384,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12319,7 +12396,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12332,7 +12409,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -12403,7 +12480,7 @@ type SegmentRows struct {
 
 func (x *SegmentRows) Reset() {
 	*x = SegmentRows{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12415,7 +12492,7 @@ func (x *SegmentRows) String() string {
 func (*SegmentRows) ProtoMessage() {}
 
 func (x *SegmentRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12428,7 +12505,7 @@ func (x *SegmentRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentRows.ProtoReflect.Descriptor instead.
 func (*SegmentRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SegmentRows) GetSegment() string {
@@ -12463,7 +12540,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12475,7 +12552,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12488,7 +12565,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -12514,7 +12591,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12526,7 +12603,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12539,7 +12616,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -12558,7 +12635,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12570,7 +12647,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12583,7 +12660,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -12605,7 +12682,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12617,7 +12694,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12630,7 +12707,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -12663,7 +12740,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12675,7 +12752,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12688,7 +12765,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -12710,7 +12787,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12722,7 +12799,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12735,7 +12812,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -12766,7 +12843,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12778,7 +12855,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12791,7 +12868,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -12857,7 +12934,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12869,7 +12946,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12882,7 +12959,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -12990,7 +13067,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13002,7 +13079,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13015,7 +13092,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -13048,7 +13125,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13060,7 +13137,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13073,7 +13150,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -13096,7 +13173,7 @@ type CounterpartConfig struct {
 
 func (x *CounterpartConfig) Reset() {
 	*x = CounterpartConfig{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13108,7 +13185,7 @@ func (x *CounterpartConfig) String() string {
 func (*CounterpartConfig) ProtoMessage() {}
 
 func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13121,7 +13198,7 @@ func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterpartConfig.ProtoReflect.Descriptor instead.
 func (*CounterpartConfig) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *CounterpartConfig) GetExpectedVersion() uint32 {
@@ -13157,7 +13234,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13169,7 +13246,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13182,7 +13259,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -13216,7 +13293,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13228,7 +13305,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13241,7 +13318,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -13265,7 +13342,7 @@ type DeleteTable struct {
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13277,7 +13354,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13290,7 +13367,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -13333,7 +13410,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13345,7 +13422,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13358,7 +13435,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -13395,7 +13472,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13407,7 +13484,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13420,7 +13497,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -13467,7 +13544,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13479,7 +13556,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13492,7 +13569,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -13542,7 +13619,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13554,7 +13631,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13567,7 +13644,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -13596,7 +13673,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13608,7 +13685,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13621,7 +13698,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -13652,7 +13729,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13664,7 +13741,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13677,7 +13754,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -13733,7 +13810,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13745,7 +13822,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13758,7 +13835,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -13785,7 +13862,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13797,7 +13874,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13810,7 +13887,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -13837,7 +13914,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13849,7 +13926,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13862,7 +13939,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -13880,19 +13957,20 @@ func (x *EndSegment) GetPlacements() []*Placement {
 }
 
 type Assignment struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Segment       string                 `protobuf:"bytes,1,opt,name=segment,proto3" json:"segment,omitempty"`
-	Replicas      []string               `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
-	Expected      []string               `protobuf:"bytes,3,rep,name=expected,proto3" json:"expected,omitempty"`                                 // skip the change unless these are the current replicas
-	ReadWatermark uint64                 `protobuf:"varint,4,opt,name=read_watermark,json=readWatermark,proto3" json:"read_watermark,omitempty"` // Segment.read_watermark, for a consuming segment
-	Leaving       []string               `protobuf:"bytes,10,rep,name=leaving,proto3" json:"leaving,omitempty"`                                  // the replicas to drop; see Segment.leaving
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Segment        string                 `protobuf:"bytes,1,opt,name=segment,proto3" json:"segment,omitempty"`
+	Replicas       []string               `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	Expected       []string               `protobuf:"bytes,3,rep,name=expected,proto3" json:"expected,omitempty"`                                     // skip the change unless these are the current replicas
+	ReadWatermark  uint64                 `protobuf:"varint,4,opt,name=read_watermark,json=readWatermark,proto3" json:"read_watermark,omitempty"`     // Segment.read_watermark, for a consuming segment
+	Leaving        []string               `protobuf:"bytes,10,rep,name=leaving,proto3" json:"leaving,omitempty"`                                      // the replicas to drop; see Segment.leaving
+	WholePartition bool                   `protobuf:"varint,11,opt,name=whole_partition,json=wholePartition,proto3" json:"whole_partition,omitempty"` // also give all other segments of the partition these replicas and leaving
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13904,7 +13982,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13917,7 +13995,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -13955,6 +14033,13 @@ func (x *Assignment) GetLeaving() []string {
 	return nil
 }
 
+func (x *Assignment) GetWholePartition() bool {
+	if x != nil {
+		return x.WholePartition
+	}
+	return false
+}
+
 type AssignSegments struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Assignments   []*Assignment          `protobuf:"bytes,1,rep,name=assignments,proto3" json:"assignments,omitempty"`
@@ -13965,7 +14050,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13977,7 +14062,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13990,7 +14075,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -14020,7 +14105,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14032,7 +14117,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14045,7 +14130,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -14083,7 +14168,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14095,7 +14180,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14108,7 +14193,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -14156,7 +14241,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14168,7 +14253,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14181,7 +14266,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -14203,7 +14288,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14215,7 +14300,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14228,7 +14313,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -14270,7 +14355,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14282,7 +14367,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14295,7 +14380,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -14338,7 +14423,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14350,7 +14435,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14363,7 +14448,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -14447,7 +14532,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14459,7 +14544,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14472,7 +14557,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -14489,6 +14574,59 @@ func (x *StageSegment) GetSegment() *Segment {
 	return nil
 }
 
+// ReserveUpload adds a file to Load.signed_uploads of an open load.
+type ReserveUpload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Load          uint64                 `protobuf:"varint,1,opt,name=load,proto3" json:"load,omitempty"`
+	Upload        *SignedUpload          `protobuf:"bytes,2,opt,name=upload,proto3" json:"upload,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReserveUpload) Reset() {
+	*x = ReserveUpload{}
+	mi := &file_pb_cluster_proto_msgTypes[150]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReserveUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReserveUpload) ProtoMessage() {}
+
+func (x *ReserveUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[150]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReserveUpload.ProtoReflect.Descriptor instead.
+func (*ReserveUpload) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+}
+
+func (x *ReserveUpload) GetLoad() uint64 {
+	if x != nil {
+		return x.Load
+	}
+	return 0
+}
+
+func (x *ReserveUpload) GetUpload() *SignedUpload {
+	if x != nil {
+		return x.Upload
+	}
+	return nil
+}
+
 // CommitLoad makes the segments of a load visible and retires what it replaces.
 type CommitLoad struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -14500,7 +14638,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14512,7 +14650,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14525,7 +14663,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -14554,7 +14692,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14566,7 +14704,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14579,7 +14717,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -14614,7 +14752,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14626,7 +14764,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14639,7 +14777,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -14666,7 +14804,7 @@ type MarkLoadsCleaned struct {
 
 func (x *MarkLoadsCleaned) Reset() {
 	*x = MarkLoadsCleaned{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14678,7 +14816,7 @@ func (x *MarkLoadsCleaned) String() string {
 func (*MarkLoadsCleaned) ProtoMessage() {}
 
 func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14691,7 +14829,7 @@ func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkLoadsCleaned.ProtoReflect.Descriptor instead.
 func (*MarkLoadsCleaned) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *MarkLoadsCleaned) GetLoads() []uint64 {
@@ -14715,7 +14853,7 @@ type InstanceUpdate struct {
 
 func (x *InstanceUpdate) Reset() {
 	*x = InstanceUpdate{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14727,7 +14865,7 @@ func (x *InstanceUpdate) String() string {
 func (*InstanceUpdate) ProtoMessage() {}
 
 func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14740,7 +14878,7 @@ func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceUpdate.ProtoReflect.Descriptor instead.
 func (*InstanceUpdate) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *InstanceUpdate) GetId() string {
@@ -14788,7 +14926,7 @@ type UpdateInstances struct {
 
 func (x *UpdateInstances) Reset() {
 	*x = UpdateInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14800,7 +14938,7 @@ func (x *UpdateInstances) String() string {
 func (*UpdateInstances) ProtoMessage() {}
 
 func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14813,7 +14951,7 @@ func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateInstances.ProtoReflect.Descriptor instead.
 func (*UpdateInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *UpdateInstances) GetInstances() []*InstanceUpdate {
@@ -14832,7 +14970,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14844,7 +14982,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14857,7 +14995,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *TagList) GetTags() []string {
@@ -14878,7 +15016,7 @@ type SetInstancePartitions struct {
 
 func (x *SetInstancePartitions) Reset() {
 	*x = SetInstancePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14890,7 +15028,7 @@ func (x *SetInstancePartitions) String() string {
 func (*SetInstancePartitions) ProtoMessage() {}
 
 func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14903,7 +15041,7 @@ func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetInstancePartitions.ProtoReflect.Descriptor instead.
 func (*SetInstancePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *SetInstancePartitions) GetTableId() uint32 {
@@ -14931,7 +15069,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14943,7 +15081,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14956,7 +15094,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -14982,7 +15120,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14994,7 +15132,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15007,7 +15145,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -15071,7 +15209,7 @@ type SetJobStatus struct {
 
 func (x *SetJobStatus) Reset() {
 	*x = SetJobStatus{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15083,7 +15221,7 @@ func (x *SetJobStatus) String() string {
 func (*SetJobStatus) ProtoMessage() {}
 
 func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15096,7 +15234,7 @@ func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetJobStatus.ProtoReflect.Descriptor instead.
 func (*SetJobStatus) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *SetJobStatus) GetId() string {
@@ -15137,7 +15275,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15149,7 +15287,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15162,7 +15300,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -15227,7 +15365,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15239,7 +15377,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15252,7 +15390,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -15293,7 +15431,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15305,7 +15443,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15318,7 +15456,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *DeleteJobs) GetJobs() []uint64 {
@@ -15342,7 +15480,7 @@ type CachedResult struct {
 
 func (x *CachedResult) Reset() {
 	*x = CachedResult{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15354,7 +15492,7 @@ func (x *CachedResult) String() string {
 func (*CachedResult) ProtoMessage() {}
 
 func (x *CachedResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15367,7 +15505,7 @@ func (x *CachedResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedResult.ProtoReflect.Descriptor instead.
 func (*CachedResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *CachedResult) GetKey() string {
@@ -15445,7 +15583,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15457,7 +15595,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15470,7 +15608,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -15903,7 +16041,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15915,7 +16053,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15928,7 +16066,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -15985,7 +16123,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15997,7 +16135,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16010,7 +16148,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -16037,7 +16175,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16049,7 +16187,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16062,7 +16200,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -16088,7 +16226,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16100,7 +16238,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16113,7 +16251,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -16132,7 +16270,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16144,7 +16282,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16157,7 +16295,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -16183,7 +16321,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16195,7 +16333,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16208,7 +16346,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -16272,7 +16410,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16284,7 +16422,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16297,7 +16435,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -16341,7 +16479,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16353,7 +16491,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16366,7 +16504,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -16401,7 +16539,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16413,7 +16551,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16426,7 +16564,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -16465,7 +16603,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16477,7 +16615,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16490,7 +16628,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -16555,7 +16693,7 @@ type LeaseSubtasksRequest struct {
 
 func (x *LeaseSubtasksRequest) Reset() {
 	*x = LeaseSubtasksRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16567,7 +16705,7 @@ func (x *LeaseSubtasksRequest) String() string {
 func (*LeaseSubtasksRequest) ProtoMessage() {}
 
 func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16580,7 +16718,7 @@ func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSubtasksRequest.ProtoReflect.Descriptor instead.
 func (*LeaseSubtasksRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *LeaseSubtasksRequest) GetProtocolVersion() uint32 {
@@ -16627,7 +16765,7 @@ type LeaseSubtasksResponse struct {
 
 func (x *LeaseSubtasksResponse) Reset() {
 	*x = LeaseSubtasksResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16639,7 +16777,7 @@ func (x *LeaseSubtasksResponse) String() string {
 func (*LeaseSubtasksResponse) ProtoMessage() {}
 
 func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16652,7 +16790,7 @@ func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSubtasksResponse.ProtoReflect.Descriptor instead.
 func (*LeaseSubtasksResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *LeaseSubtasksResponse) GetAttempts() []*SubtaskAttempt {
@@ -16682,7 +16820,7 @@ type SubtaskAttempt struct {
 
 func (x *SubtaskAttempt) Reset() {
 	*x = SubtaskAttempt{}
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16694,7 +16832,7 @@ func (x *SubtaskAttempt) String() string {
 func (*SubtaskAttempt) ProtoMessage() {}
 
 func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16707,7 +16845,7 @@ func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubtaskAttempt.ProtoReflect.Descriptor instead.
 func (*SubtaskAttempt) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *SubtaskAttempt) GetLoad() uint64 {
@@ -16806,7 +16944,7 @@ type ReportSubtaskRequest struct {
 
 func (x *ReportSubtaskRequest) Reset() {
 	*x = ReportSubtaskRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[178]
+	mi := &file_pb_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16818,7 +16956,7 @@ func (x *ReportSubtaskRequest) String() string {
 func (*ReportSubtaskRequest) ProtoMessage() {}
 
 func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[178]
+	mi := &file_pb_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16831,7 +16969,7 @@ func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSubtaskRequest.ProtoReflect.Descriptor instead.
 func (*ReportSubtaskRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ReportSubtaskRequest) GetProtocolVersion() uint32 {
@@ -16921,7 +17059,7 @@ type ReportSubtaskResponse struct {
 
 func (x *ReportSubtaskResponse) Reset() {
 	*x = ReportSubtaskResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[179]
+	mi := &file_pb_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16933,7 +17071,7 @@ func (x *ReportSubtaskResponse) String() string {
 func (*ReportSubtaskResponse) ProtoMessage() {}
 
 func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[179]
+	mi := &file_pb_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16946,7 +17084,7 @@ func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSubtaskResponse.ProtoReflect.Descriptor instead.
 func (*ReportSubtaskResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{179}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ReportSubtaskResponse) GetLost() bool {
@@ -16982,7 +17120,7 @@ type ApplyDDLRequest struct {
 
 func (x *ApplyDDLRequest) Reset() {
 	*x = ApplyDDLRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[180]
+	mi := &file_pb_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16994,7 +17132,7 @@ func (x *ApplyDDLRequest) String() string {
 func (*ApplyDDLRequest) ProtoMessage() {}
 
 func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[180]
+	mi := &file_pb_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17007,7 +17145,7 @@ func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDDLRequest.ProtoReflect.Descriptor instead.
 func (*ApplyDDLRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{180}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *ApplyDDLRequest) GetProtocolVersion() uint32 {
@@ -17071,7 +17209,7 @@ type ApplyDDLResponse struct {
 
 func (x *ApplyDDLResponse) Reset() {
 	*x = ApplyDDLResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[181]
+	mi := &file_pb_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17083,7 +17221,7 @@ func (x *ApplyDDLResponse) String() string {
 func (*ApplyDDLResponse) ProtoMessage() {}
 
 func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[181]
+	mi := &file_pb_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17096,7 +17234,7 @@ func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDDLResponse.ProtoReflect.Descriptor instead.
 func (*ApplyDDLResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{181}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ApplyDDLResponse) GetIndex() uint64 {
@@ -17138,7 +17276,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[182]
+	mi := &file_pb_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17150,7 +17288,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[182]
+	mi := &file_pb_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17163,7 +17301,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{182}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -17203,7 +17341,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[183]
+	mi := &file_pb_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17215,7 +17353,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[183]
+	mi := &file_pb_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17228,7 +17366,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{183}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -17347,7 +17485,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[184]
+	mi := &file_pb_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17359,7 +17497,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[184]
+	mi := &file_pb_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17372,7 +17510,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{184}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -17436,7 +17574,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[185]
+	mi := &file_pb_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17448,7 +17586,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[185]
+	mi := &file_pb_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17461,7 +17599,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{185}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -17497,7 +17635,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[186]
+	mi := &file_pb_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17509,7 +17647,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[186]
+	mi := &file_pb_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17522,7 +17660,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{186}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -17555,7 +17693,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[187]
+	mi := &file_pb_cluster_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17567,7 +17705,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[187]
+	mi := &file_pb_cluster_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17580,7 +17718,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{187}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -17599,7 +17737,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[188]
+	mi := &file_pb_cluster_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17611,7 +17749,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[188]
+	mi := &file_pb_cluster_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17624,7 +17762,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{188}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -17654,7 +17792,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[189]
+	mi := &file_pb_cluster_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17666,7 +17804,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[189]
+	mi := &file_pb_cluster_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17679,7 +17817,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{189}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -17774,7 +17912,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[190]
+	mi := &file_pb_cluster_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17786,7 +17924,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[190]
+	mi := &file_pb_cluster_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17799,7 +17937,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{190}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -17859,7 +17997,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[191]
+	mi := &file_pb_cluster_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17871,7 +18009,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[191]
+	mi := &file_pb_cluster_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17884,7 +18022,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{191}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -17942,7 +18080,7 @@ type MaintainAudit struct {
 
 func (x *MaintainAudit) Reset() {
 	*x = MaintainAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[192]
+	mi := &file_pb_cluster_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17954,7 +18092,7 @@ func (x *MaintainAudit) String() string {
 func (*MaintainAudit) ProtoMessage() {}
 
 func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[192]
+	mi := &file_pb_cluster_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17967,7 +18105,7 @@ func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintainAudit.ProtoReflect.Descriptor instead.
 func (*MaintainAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{192}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *MaintainAudit) GetArchived() *AuditBlock {
@@ -18013,7 +18151,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[193]
+	mi := &file_pb_cluster_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18025,7 +18163,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[193]
+	mi := &file_pb_cluster_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18038,7 +18176,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{193}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -18094,7 +18232,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[194]
+	mi := &file_pb_cluster_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18106,7 +18244,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[194]
+	mi := &file_pb_cluster_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18119,7 +18257,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{194}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -18139,7 +18277,7 @@ type ReportSelection_Replica struct {
 
 func (x *ReportSelection_Replica) Reset() {
 	*x = ReportSelection_Replica{}
-	mi := &file_pb_cluster_proto_msgTypes[200]
+	mi := &file_pb_cluster_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18151,7 +18289,7 @@ func (x *ReportSelection_Replica) String() string {
 func (*ReportSelection_Replica) ProtoMessage() {}
 
 func (x *ReportSelection_Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[200]
+	mi := &file_pb_cluster_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18164,7 +18302,7 @@ func (x *ReportSelection_Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSelection_Replica.ProtoReflect.Descriptor instead.
 func (*ReportSelection_Replica) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89, 0}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90, 0}
 }
 
 func (x *ReportSelection_Replica) GetInstanceId() string {
@@ -18549,7 +18687,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04rows\x18\x04 \x01(\fR\x04rows\x12\x18\n" +
 	"\awritten\x18\x05 \x01(\x04R\awritten\x12\x16\n" +
-	"\x06merged\x18\x06 \x01(\bR\x06merged\"\xae\a\n" +
+	"\x06merged\x18\x06 \x01(\bR\x06merged\"\xf8\a\n" +
 	"\x04Load\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x10\n" +
@@ -18585,7 +18723,11 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"watermarks\x12\x14\n" +
 	"\x05built\x18V \x01(\bR\x05built\x12\x16\n" +
 	"\x06result\x18W \x01(\tR\x06result\x12\x1c\n" +
-	"\tannounced\x18Z \x03(\tR\tannounced\"T\n" +
+	"\tannounced\x18Z \x03(\tR\tannounced\x12H\n" +
+	"\x0esigned_uploads\x18\x17 \x03(\v2!.alluvium.cluster.v1.SignedUploadR\rsignedUploads\"6\n" +
+	"\fSignedUpload\x12\x10\n" +
+	"\x03uri\x18\x01 \x01(\tR\x03uri\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"T\n" +
 	"\rTaskWatermark\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
@@ -19110,7 +19252,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x14heartbeat_age_millis\x18\x05 \x03(\x03R\x12heartbeatAgeMillis\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12%\n" +
 	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\x12%\n" +
-	"\x0earchived_index\x18\b \x01(\x04R\rarchivedIndex\"\xb2'\n" +
+	"\x0earchived_index\x18\b \x01(\x04R\rarchivedIndex\"\xff'\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +
@@ -19150,7 +19292,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"abort_load\x18\x1d \x01(\v2\x1e.alluvium.cluster.v1.AbortLoadH\x00R\tabortLoad\x12U\n" +
 	"\x12mark_loads_cleaned\x18\x1e \x01(\v2%.alluvium.cluster.v1.MarkLoadsCleanedH\x00R\x10markLoadsCleaned\x12E\n" +
-	"\fupdate_table\x18\x1f \x01(\v2 .alluvium.cluster.v1.UpdateTableH\x00R\vupdateTable\x12R\n" +
+	"\fupdate_table\x18\x1f \x01(\v2 .alluvium.cluster.v1.UpdateTableH\x00R\vupdateTable\x12K\n" +
+	"\x0ereserve_upload\x18  \x01(\v2\".alluvium.cluster.v1.ReserveUploadH\x00R\rreserveUpload\x12R\n" +
 	"\x0estop_partition\x18( \x01(\v2).alluvium.cluster.v1.StopPartitionRequestH\x00R\rstopPartition\x12T\n" +
 	"\x11resume_partitions\x18) \x01(\v2%.alluvium.cluster.v1.ResumePartitionsH\x00R\x10resumePartitions\x12K\n" +
 	"\x0eserve_segments\x18* \x01(\v2\".alluvium.cluster.v1.ServeSegmentsH\x00R\rserveSegments\x12<\n" +
@@ -19462,7 +19605,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2&.alluvium.cluster.v1.EndSegmentRequestR\arequest\x12>\n" +
 	"\n" +
 	"placements\x18\x02 \x03(\v2\x1e.alluvium.cluster.v1.PlacementR\n" +
-	"placements\"\x9f\x01\n" +
+	"placements\"\xc8\x01\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\tR\asegment\x12\x1a\n" +
@@ -19470,7 +19613,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\bexpected\x18\x03 \x03(\tR\bexpected\x12%\n" +
 	"\x0eread_watermark\x18\x04 \x01(\x04R\rreadWatermark\x12\x18\n" +
 	"\aleaving\x18\n" +
-	" \x03(\tR\aleaving\"k\n" +
+	" \x03(\tR\aleaving\x12'\n" +
+	"\x0fwhole_partition\x18\v \x01(\bR\x0ewholePartition\"k\n" +
 	"\x0eAssignSegments\x12A\n" +
 	"\vassignments\x18\x01 \x03(\v2\x1f.alluvium.cluster.v1.AssignmentR\vassignments\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"R\n" +
@@ -19510,7 +19654,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\bbackfill\x18\xe6\x01 \x01(\bR\bbackfill\"Z\n" +
 	"\fStageSegment\x12\x12\n" +
 	"\x04load\x18\x01 \x01(\x04R\x04load\x126\n" +
-	"\asegment\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\asegment\"<\n" +
+	"\asegment\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\asegment\"^\n" +
+	"\rReserveUpload\x12\x12\n" +
+	"\x04load\x18\x01 \x01(\x04R\x04load\x129\n" +
+	"\x06upload\x18\x02 \x01(\v2!.alluvium.cluster.v1.SignedUploadR\x06upload\"<\n" +
 	"\n" +
 	"CommitLoad\x12\x12\n" +
 	"\x04load\x18\x01 \x01(\x04R\x04load\x12\x1a\n" +
@@ -19905,7 +20052,7 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 205)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 207)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.cluster.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.cluster.v1.SegmentStatus
@@ -19950,188 +20097,190 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*TableHistory)(nil),             // 40: alluvium.cluster.v1.TableHistory
 	(*DeleteBitmap)(nil),             // 41: alluvium.cluster.v1.DeleteBitmap
 	(*Load)(nil),                     // 42: alluvium.cluster.v1.Load
-	(*TaskWatermark)(nil),            // 43: alluvium.cluster.v1.TaskWatermark
-	(*RereadRange)(nil),              // 44: alluvium.cluster.v1.RereadRange
-	(*Partition)(nil),                // 45: alluvium.cluster.v1.Partition
-	(*StreamPosition)(nil),           // 46: alluvium.cluster.v1.StreamPosition
-	(*OffsetRange)(nil),              // 47: alluvium.cluster.v1.OffsetRange
-	(*BlockLocation)(nil),            // 48: alluvium.cluster.v1.BlockLocation
-	(*WriteBlock)(nil),               // 49: alluvium.cluster.v1.WriteBlock
-	(*RejectedRecords)(nil),          // 50: alluvium.cluster.v1.RejectedRecords
-	(*RejectedRecord)(nil),           // 51: alluvium.cluster.v1.RejectedRecord
-	(*Commit)(nil),                   // 52: alluvium.cluster.v1.Commit
-	(*Definition)(nil),               // 53: alluvium.cluster.v1.Definition
-	(*Remainder)(nil),                // 54: alluvium.cluster.v1.Remainder
-	(*CommitRun)(nil),                // 55: alluvium.cluster.v1.CommitRun
-	(*TableRun)(nil),                 // 56: alluvium.cluster.v1.TableRun
-	(*CommitMark)(nil),               // 57: alluvium.cluster.v1.CommitMark
-	(*CommitToken)(nil),              // 58: alluvium.cluster.v1.CommitToken
-	(*CommitRecords)(nil),            // 59: alluvium.cluster.v1.CommitRecords
-	(*PackedCommits)(nil),            // 60: alluvium.cluster.v1.PackedCommits
-	(*TableCommit)(nil),              // 61: alluvium.cluster.v1.TableCommit
-	(*Removal)(nil),                  // 62: alluvium.cluster.v1.Removal
-	(*CommitBlock)(nil),              // 63: alluvium.cluster.v1.CommitBlock
-	(*CommitInfo)(nil),               // 64: alluvium.cluster.v1.CommitInfo
-	(*CommitKeys)(nil),               // 65: alluvium.cluster.v1.CommitKeys
-	(*Writer)(nil),                   // 66: alluvium.cluster.v1.Writer
-	(*PartitionStop)(nil),            // 67: alluvium.cluster.v1.PartitionStop
-	(*PartitionResume)(nil),          // 68: alluvium.cluster.v1.PartitionResume
-	(*PartitionEnd)(nil),             // 69: alluvium.cluster.v1.PartitionEnd
-	(*Gap)(nil),                      // 70: alluvium.cluster.v1.Gap
-	(*User)(nil),                     // 71: alluvium.cluster.v1.User
-	(*Membership)(nil),               // 72: alluvium.cluster.v1.Membership
-	(*WatchRequest)(nil),             // 73: alluvium.cluster.v1.WatchRequest
-	(*WatchEvent)(nil),               // 74: alluvium.cluster.v1.WatchEvent
-	(*Change)(nil),                   // 75: alluvium.cluster.v1.Change
-	(*SQLObject)(nil),                // 76: alluvium.cluster.v1.SQLObject
-	(*Job)(nil),                      // 77: alluvium.cluster.v1.Job
-	(*Setting)(nil),                  // 78: alluvium.cluster.v1.Setting
-	(*RegisterRequest)(nil),          // 79: alluvium.cluster.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 80: alluvium.cluster.v1.RegisterResponse
-	(*SegmentReport)(nil),            // 81: alluvium.cluster.v1.SegmentReport
-	(*ConsumerReport)(nil),           // 82: alluvium.cluster.v1.ConsumerReport
-	(*HeartbeatRequest)(nil),         // 83: alluvium.cluster.v1.HeartbeatRequest
-	(*KeySample)(nil),                // 84: alluvium.cluster.v1.KeySample
-	(*Usage)(nil),                    // 85: alluvium.cluster.v1.Usage
-	(*HeartbeatResponse)(nil),        // 86: alluvium.cluster.v1.HeartbeatResponse
-	(*ProposePartitionsRequest)(nil), // 87: alluvium.cluster.v1.ProposePartitionsRequest
-	(*EndSegmentRequest)(nil),        // 88: alluvium.cluster.v1.EndSegmentRequest
-	(*EndSegmentResponse)(nil),       // 89: alluvium.cluster.v1.EndSegmentResponse
-	(*PublishSegmentRequest)(nil),    // 90: alluvium.cluster.v1.PublishSegmentRequest
-	(*DurableSegmentRequest)(nil),    // 91: alluvium.cluster.v1.DurableSegmentRequest
-	(*SegmentResponse)(nil),          // 92: alluvium.cluster.v1.SegmentResponse
-	(*StopPartitionRequest)(nil),     // 93: alluvium.cluster.v1.StopPartitionRequest
-	(*ServeSegmentsRequest)(nil),     // 94: alluvium.cluster.v1.ServeSegmentsRequest
-	(*ApplyRequest)(nil),             // 95: alluvium.cluster.v1.ApplyRequest
-	(*ApplyResponse)(nil),            // 96: alluvium.cluster.v1.ApplyResponse
-	(*StatusRequest)(nil),            // 97: alluvium.cluster.v1.StatusRequest
-	(*ReportSelection)(nil),          // 98: alluvium.cluster.v1.ReportSelection
-	(*StatusResponse)(nil),           // 99: alluvium.cluster.v1.StatusResponse
-	(*Command)(nil),                  // 100: alluvium.cluster.v1.Command
-	(*AllocateSequence)(nil),         // 101: alluvium.cluster.v1.AllocateSequence
-	(*CommitWrites)(nil),             // 102: alluvium.cluster.v1.CommitWrites
-	(*CombineHint)(nil),              // 103: alluvium.cluster.v1.CombineHint
-	(*RequestKey)(nil),               // 104: alluvium.cluster.v1.RequestKey
-	(*ValidateReads)(nil),            // 105: alluvium.cluster.v1.ValidateReads
-	(*TableRead)(nil),                // 106: alluvium.cluster.v1.TableRead
-	(*Lock)(nil),                     // 107: alluvium.cluster.v1.Lock
-	(*LockOwner)(nil),                // 108: alluvium.cluster.v1.LockOwner
-	(*SessionLocks)(nil),             // 109: alluvium.cluster.v1.SessionLocks
-	(*LockLease)(nil),                // 110: alluvium.cluster.v1.LockLease
-	(*UpdateLocks)(nil),              // 111: alluvium.cluster.v1.UpdateLocks
-	(*UpdateLocksResult)(nil),        // 112: alluvium.cluster.v1.UpdateLocksResult
-	(*ArchiveCommits)(nil),           // 113: alluvium.cluster.v1.ArchiveCommits
-	(*MoveInlineBlocks)(nil),         // 114: alluvium.cluster.v1.MoveInlineBlocks
-	(*RenewUploads)(nil),             // 115: alluvium.cluster.v1.RenewUploads
-	(*ExpireUploads)(nil),            // 116: alluvium.cluster.v1.ExpireUploads
-	(*ReleasedFile)(nil),             // 117: alluvium.cluster.v1.ReleasedFile
-	(*ForgetFiles)(nil),              // 118: alluvium.cluster.v1.ForgetFiles
-	(*RestoreWindow)(nil),            // 119: alluvium.cluster.v1.RestoreWindow
-	(*TableWindow)(nil),              // 120: alluvium.cluster.v1.TableWindow
-	(*UploadLease)(nil),              // 121: alluvium.cluster.v1.UploadLease
-	(*TableWrites)(nil),              // 122: alluvium.cluster.v1.TableWrites
-	(*KeyWrites)(nil),                // 123: alluvium.cluster.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 124: alluvium.cluster.v1.WrittenKeys
-	(*SegmentRows)(nil),              // 125: alluvium.cluster.v1.SegmentRows
-	(*Bootstrap)(nil),                // 126: alluvium.cluster.v1.Bootstrap
-	(*PutInstance)(nil),              // 127: alluvium.cluster.v1.PutInstance
-	(*RemoveInstance)(nil),           // 128: alluvium.cluster.v1.RemoveInstance
-	(*PutSchema)(nil),                // 129: alluvium.cluster.v1.PutSchema
-	(*DeleteSchema)(nil),             // 130: alluvium.cluster.v1.DeleteSchema
-	(*CreateTable)(nil),              // 131: alluvium.cluster.v1.CreateTable
-	(*UpdateTable)(nil),              // 132: alluvium.cluster.v1.UpdateTable
-	(*ChangeTable)(nil),              // 133: alluvium.cluster.v1.ChangeTable
-	(*PutObject)(nil),                // 134: alluvium.cluster.v1.PutObject
-	(*DeleteObject)(nil),             // 135: alluvium.cluster.v1.DeleteObject
-	(*CounterpartConfig)(nil),        // 136: alluvium.cluster.v1.CounterpartConfig
-	(*MoveBoundary)(nil),             // 137: alluvium.cluster.v1.MoveBoundary
-	(*Batch)(nil),                    // 138: alluvium.cluster.v1.Batch
-	(*DeleteTable)(nil),              // 139: alluvium.cluster.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 140: alluvium.cluster.v1.ResumePartitions
-	(*PauseTable)(nil),               // 141: alluvium.cluster.v1.PauseTable
-	(*DisableTable)(nil),             // 142: alluvium.cluster.v1.DisableTable
-	(*CommitSegments)(nil),           // 143: alluvium.cluster.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 144: alluvium.cluster.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 145: alluvium.cluster.v1.OffsetMove
-	(*Placement)(nil),                // 146: alluvium.cluster.v1.Placement
-	(*ProposePartitions)(nil),        // 147: alluvium.cluster.v1.ProposePartitions
-	(*EndSegment)(nil),               // 148: alluvium.cluster.v1.EndSegment
-	(*Assignment)(nil),               // 149: alluvium.cluster.v1.Assignment
-	(*AssignSegments)(nil),           // 150: alluvium.cluster.v1.AssignSegments
-	(*ServeSegments)(nil),            // 151: alluvium.cluster.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 152: alluvium.cluster.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 153: alluvium.cluster.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 154: alluvium.cluster.v1.PutUser
-	(*PutSetting)(nil),               // 155: alluvium.cluster.v1.PutSetting
-	(*BeginLoad)(nil),                // 156: alluvium.cluster.v1.BeginLoad
-	(*StageSegment)(nil),             // 157: alluvium.cluster.v1.StageSegment
-	(*CommitLoad)(nil),               // 158: alluvium.cluster.v1.CommitLoad
-	(*AbortLoad)(nil),                // 159: alluvium.cluster.v1.AbortLoad
-	(*RevertLoad)(nil),               // 160: alluvium.cluster.v1.RevertLoad
-	(*MarkLoadsCleaned)(nil),         // 161: alluvium.cluster.v1.MarkLoadsCleaned
-	(*InstanceUpdate)(nil),           // 162: alluvium.cluster.v1.InstanceUpdate
-	(*UpdateInstances)(nil),          // 163: alluvium.cluster.v1.UpdateInstances
-	(*TagList)(nil),                  // 164: alluvium.cluster.v1.TagList
-	(*SetInstancePartitions)(nil),    // 165: alluvium.cluster.v1.SetInstancePartitions
-	(*BeginJob)(nil),                 // 166: alluvium.cluster.v1.BeginJob
-	(*AdvanceJob)(nil),               // 167: alluvium.cluster.v1.AdvanceJob
-	(*SetJobStatus)(nil),             // 168: alluvium.cluster.v1.SetJobStatus
-	(*BeginSwap)(nil),                // 169: alluvium.cluster.v1.BeginSwap
-	(*StageSwap)(nil),                // 170: alluvium.cluster.v1.StageSwap
-	(*DeleteJobs)(nil),               // 171: alluvium.cluster.v1.DeleteJobs
-	(*CachedResult)(nil),             // 172: alluvium.cluster.v1.CachedResult
-	(*SnapshotRecord)(nil),           // 173: alluvium.cluster.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 174: alluvium.cluster.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 175: alluvium.cluster.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 176: alluvium.cluster.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 177: alluvium.cluster.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 178: alluvium.cluster.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 179: alluvium.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),             // 180: alluvium.cluster.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 181: alluvium.cluster.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 182: alluvium.cluster.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 183: alluvium.cluster.v1.ControllerMember
-	(*LeaseSubtasksRequest)(nil),     // 184: alluvium.cluster.v1.LeaseSubtasksRequest
-	(*LeaseSubtasksResponse)(nil),    // 185: alluvium.cluster.v1.LeaseSubtasksResponse
-	(*SubtaskAttempt)(nil),           // 186: alluvium.cluster.v1.SubtaskAttempt
-	(*ReportSubtaskRequest)(nil),     // 187: alluvium.cluster.v1.ReportSubtaskRequest
-	(*ReportSubtaskResponse)(nil),    // 188: alluvium.cluster.v1.ReportSubtaskResponse
-	(*ApplyDDLRequest)(nil),          // 189: alluvium.cluster.v1.ApplyDDLRequest
-	(*ApplyDDLResponse)(nil),         // 190: alluvium.cluster.v1.ApplyDDLResponse
-	(*CommitRecordsRequest)(nil),     // 191: alluvium.cluster.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 192: alluvium.cluster.v1.UsageCounts
-	(*UsageRow)(nil),                 // 193: alluvium.cluster.v1.UsageRow
-	(*RecordUsage)(nil),              // 194: alluvium.cluster.v1.RecordUsage
-	(*UsageMark)(nil),                // 195: alluvium.cluster.v1.UsageMark
-	(*UsageRequest)(nil),             // 196: alluvium.cluster.v1.UsageRequest
-	(*UsageRows)(nil),                // 197: alluvium.cluster.v1.UsageRows
-	(*AuditBlock)(nil),               // 198: alluvium.cluster.v1.AuditBlock
-	(*AuditHead)(nil),                // 199: alluvium.cluster.v1.AuditHead
-	(*RecordAudit)(nil),              // 200: alluvium.cluster.v1.RecordAudit
-	(*MaintainAudit)(nil),            // 201: alluvium.cluster.v1.MaintainAudit
-	(*AuditRequest)(nil),             // 202: alluvium.cluster.v1.AuditRequest
-	(*AuditPage)(nil),                // 203: alluvium.cluster.v1.AuditPage
-	nil,                              // 204: alluvium.cluster.v1.Table.SecretsEntry
-	nil,                              // 205: alluvium.cluster.v1.Table.TaskWatermarksEntry
-	nil,                              // 206: alluvium.cluster.v1.User.AttributesEntry
-	nil,                              // 207: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 208: alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
-	(*ReportSelection_Replica)(nil),  // 209: alluvium.cluster.v1.ReportSelection.Replica
-	nil,                              // 210: alluvium.cluster.v1.UpdateTable.SecretsEntry
-	nil,                              // 211: alluvium.cluster.v1.ChangeTable.SecretsEntry
-	nil,                              // 212: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	nil,                              // 213: alluvium.cluster.v1.AuditHead.SentEntry
+	(*SignedUpload)(nil),             // 43: alluvium.cluster.v1.SignedUpload
+	(*TaskWatermark)(nil),            // 44: alluvium.cluster.v1.TaskWatermark
+	(*RereadRange)(nil),              // 45: alluvium.cluster.v1.RereadRange
+	(*Partition)(nil),                // 46: alluvium.cluster.v1.Partition
+	(*StreamPosition)(nil),           // 47: alluvium.cluster.v1.StreamPosition
+	(*OffsetRange)(nil),              // 48: alluvium.cluster.v1.OffsetRange
+	(*BlockLocation)(nil),            // 49: alluvium.cluster.v1.BlockLocation
+	(*WriteBlock)(nil),               // 50: alluvium.cluster.v1.WriteBlock
+	(*RejectedRecords)(nil),          // 51: alluvium.cluster.v1.RejectedRecords
+	(*RejectedRecord)(nil),           // 52: alluvium.cluster.v1.RejectedRecord
+	(*Commit)(nil),                   // 53: alluvium.cluster.v1.Commit
+	(*Definition)(nil),               // 54: alluvium.cluster.v1.Definition
+	(*Remainder)(nil),                // 55: alluvium.cluster.v1.Remainder
+	(*CommitRun)(nil),                // 56: alluvium.cluster.v1.CommitRun
+	(*TableRun)(nil),                 // 57: alluvium.cluster.v1.TableRun
+	(*CommitMark)(nil),               // 58: alluvium.cluster.v1.CommitMark
+	(*CommitToken)(nil),              // 59: alluvium.cluster.v1.CommitToken
+	(*CommitRecords)(nil),            // 60: alluvium.cluster.v1.CommitRecords
+	(*PackedCommits)(nil),            // 61: alluvium.cluster.v1.PackedCommits
+	(*TableCommit)(nil),              // 62: alluvium.cluster.v1.TableCommit
+	(*Removal)(nil),                  // 63: alluvium.cluster.v1.Removal
+	(*CommitBlock)(nil),              // 64: alluvium.cluster.v1.CommitBlock
+	(*CommitInfo)(nil),               // 65: alluvium.cluster.v1.CommitInfo
+	(*CommitKeys)(nil),               // 66: alluvium.cluster.v1.CommitKeys
+	(*Writer)(nil),                   // 67: alluvium.cluster.v1.Writer
+	(*PartitionStop)(nil),            // 68: alluvium.cluster.v1.PartitionStop
+	(*PartitionResume)(nil),          // 69: alluvium.cluster.v1.PartitionResume
+	(*PartitionEnd)(nil),             // 70: alluvium.cluster.v1.PartitionEnd
+	(*Gap)(nil),                      // 71: alluvium.cluster.v1.Gap
+	(*User)(nil),                     // 72: alluvium.cluster.v1.User
+	(*Membership)(nil),               // 73: alluvium.cluster.v1.Membership
+	(*WatchRequest)(nil),             // 74: alluvium.cluster.v1.WatchRequest
+	(*WatchEvent)(nil),               // 75: alluvium.cluster.v1.WatchEvent
+	(*Change)(nil),                   // 76: alluvium.cluster.v1.Change
+	(*SQLObject)(nil),                // 77: alluvium.cluster.v1.SQLObject
+	(*Job)(nil),                      // 78: alluvium.cluster.v1.Job
+	(*Setting)(nil),                  // 79: alluvium.cluster.v1.Setting
+	(*RegisterRequest)(nil),          // 80: alluvium.cluster.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 81: alluvium.cluster.v1.RegisterResponse
+	(*SegmentReport)(nil),            // 82: alluvium.cluster.v1.SegmentReport
+	(*ConsumerReport)(nil),           // 83: alluvium.cluster.v1.ConsumerReport
+	(*HeartbeatRequest)(nil),         // 84: alluvium.cluster.v1.HeartbeatRequest
+	(*KeySample)(nil),                // 85: alluvium.cluster.v1.KeySample
+	(*Usage)(nil),                    // 86: alluvium.cluster.v1.Usage
+	(*HeartbeatResponse)(nil),        // 87: alluvium.cluster.v1.HeartbeatResponse
+	(*ProposePartitionsRequest)(nil), // 88: alluvium.cluster.v1.ProposePartitionsRequest
+	(*EndSegmentRequest)(nil),        // 89: alluvium.cluster.v1.EndSegmentRequest
+	(*EndSegmentResponse)(nil),       // 90: alluvium.cluster.v1.EndSegmentResponse
+	(*PublishSegmentRequest)(nil),    // 91: alluvium.cluster.v1.PublishSegmentRequest
+	(*DurableSegmentRequest)(nil),    // 92: alluvium.cluster.v1.DurableSegmentRequest
+	(*SegmentResponse)(nil),          // 93: alluvium.cluster.v1.SegmentResponse
+	(*StopPartitionRequest)(nil),     // 94: alluvium.cluster.v1.StopPartitionRequest
+	(*ServeSegmentsRequest)(nil),     // 95: alluvium.cluster.v1.ServeSegmentsRequest
+	(*ApplyRequest)(nil),             // 96: alluvium.cluster.v1.ApplyRequest
+	(*ApplyResponse)(nil),            // 97: alluvium.cluster.v1.ApplyResponse
+	(*StatusRequest)(nil),            // 98: alluvium.cluster.v1.StatusRequest
+	(*ReportSelection)(nil),          // 99: alluvium.cluster.v1.ReportSelection
+	(*StatusResponse)(nil),           // 100: alluvium.cluster.v1.StatusResponse
+	(*Command)(nil),                  // 101: alluvium.cluster.v1.Command
+	(*AllocateSequence)(nil),         // 102: alluvium.cluster.v1.AllocateSequence
+	(*CommitWrites)(nil),             // 103: alluvium.cluster.v1.CommitWrites
+	(*CombineHint)(nil),              // 104: alluvium.cluster.v1.CombineHint
+	(*RequestKey)(nil),               // 105: alluvium.cluster.v1.RequestKey
+	(*ValidateReads)(nil),            // 106: alluvium.cluster.v1.ValidateReads
+	(*TableRead)(nil),                // 107: alluvium.cluster.v1.TableRead
+	(*Lock)(nil),                     // 108: alluvium.cluster.v1.Lock
+	(*LockOwner)(nil),                // 109: alluvium.cluster.v1.LockOwner
+	(*SessionLocks)(nil),             // 110: alluvium.cluster.v1.SessionLocks
+	(*LockLease)(nil),                // 111: alluvium.cluster.v1.LockLease
+	(*UpdateLocks)(nil),              // 112: alluvium.cluster.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 113: alluvium.cluster.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 114: alluvium.cluster.v1.ArchiveCommits
+	(*MoveInlineBlocks)(nil),         // 115: alluvium.cluster.v1.MoveInlineBlocks
+	(*RenewUploads)(nil),             // 116: alluvium.cluster.v1.RenewUploads
+	(*ExpireUploads)(nil),            // 117: alluvium.cluster.v1.ExpireUploads
+	(*ReleasedFile)(nil),             // 118: alluvium.cluster.v1.ReleasedFile
+	(*ForgetFiles)(nil),              // 119: alluvium.cluster.v1.ForgetFiles
+	(*RestoreWindow)(nil),            // 120: alluvium.cluster.v1.RestoreWindow
+	(*TableWindow)(nil),              // 121: alluvium.cluster.v1.TableWindow
+	(*UploadLease)(nil),              // 122: alluvium.cluster.v1.UploadLease
+	(*TableWrites)(nil),              // 123: alluvium.cluster.v1.TableWrites
+	(*KeyWrites)(nil),                // 124: alluvium.cluster.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 125: alluvium.cluster.v1.WrittenKeys
+	(*SegmentRows)(nil),              // 126: alluvium.cluster.v1.SegmentRows
+	(*Bootstrap)(nil),                // 127: alluvium.cluster.v1.Bootstrap
+	(*PutInstance)(nil),              // 128: alluvium.cluster.v1.PutInstance
+	(*RemoveInstance)(nil),           // 129: alluvium.cluster.v1.RemoveInstance
+	(*PutSchema)(nil),                // 130: alluvium.cluster.v1.PutSchema
+	(*DeleteSchema)(nil),             // 131: alluvium.cluster.v1.DeleteSchema
+	(*CreateTable)(nil),              // 132: alluvium.cluster.v1.CreateTable
+	(*UpdateTable)(nil),              // 133: alluvium.cluster.v1.UpdateTable
+	(*ChangeTable)(nil),              // 134: alluvium.cluster.v1.ChangeTable
+	(*PutObject)(nil),                // 135: alluvium.cluster.v1.PutObject
+	(*DeleteObject)(nil),             // 136: alluvium.cluster.v1.DeleteObject
+	(*CounterpartConfig)(nil),        // 137: alluvium.cluster.v1.CounterpartConfig
+	(*MoveBoundary)(nil),             // 138: alluvium.cluster.v1.MoveBoundary
+	(*Batch)(nil),                    // 139: alluvium.cluster.v1.Batch
+	(*DeleteTable)(nil),              // 140: alluvium.cluster.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 141: alluvium.cluster.v1.ResumePartitions
+	(*PauseTable)(nil),               // 142: alluvium.cluster.v1.PauseTable
+	(*DisableTable)(nil),             // 143: alluvium.cluster.v1.DisableTable
+	(*CommitSegments)(nil),           // 144: alluvium.cluster.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 145: alluvium.cluster.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 146: alluvium.cluster.v1.OffsetMove
+	(*Placement)(nil),                // 147: alluvium.cluster.v1.Placement
+	(*ProposePartitions)(nil),        // 148: alluvium.cluster.v1.ProposePartitions
+	(*EndSegment)(nil),               // 149: alluvium.cluster.v1.EndSegment
+	(*Assignment)(nil),               // 150: alluvium.cluster.v1.Assignment
+	(*AssignSegments)(nil),           // 151: alluvium.cluster.v1.AssignSegments
+	(*ServeSegments)(nil),            // 152: alluvium.cluster.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 153: alluvium.cluster.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 154: alluvium.cluster.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 155: alluvium.cluster.v1.PutUser
+	(*PutSetting)(nil),               // 156: alluvium.cluster.v1.PutSetting
+	(*BeginLoad)(nil),                // 157: alluvium.cluster.v1.BeginLoad
+	(*StageSegment)(nil),             // 158: alluvium.cluster.v1.StageSegment
+	(*ReserveUpload)(nil),            // 159: alluvium.cluster.v1.ReserveUpload
+	(*CommitLoad)(nil),               // 160: alluvium.cluster.v1.CommitLoad
+	(*AbortLoad)(nil),                // 161: alluvium.cluster.v1.AbortLoad
+	(*RevertLoad)(nil),               // 162: alluvium.cluster.v1.RevertLoad
+	(*MarkLoadsCleaned)(nil),         // 163: alluvium.cluster.v1.MarkLoadsCleaned
+	(*InstanceUpdate)(nil),           // 164: alluvium.cluster.v1.InstanceUpdate
+	(*UpdateInstances)(nil),          // 165: alluvium.cluster.v1.UpdateInstances
+	(*TagList)(nil),                  // 166: alluvium.cluster.v1.TagList
+	(*SetInstancePartitions)(nil),    // 167: alluvium.cluster.v1.SetInstancePartitions
+	(*BeginJob)(nil),                 // 168: alluvium.cluster.v1.BeginJob
+	(*AdvanceJob)(nil),               // 169: alluvium.cluster.v1.AdvanceJob
+	(*SetJobStatus)(nil),             // 170: alluvium.cluster.v1.SetJobStatus
+	(*BeginSwap)(nil),                // 171: alluvium.cluster.v1.BeginSwap
+	(*StageSwap)(nil),                // 172: alluvium.cluster.v1.StageSwap
+	(*DeleteJobs)(nil),               // 173: alluvium.cluster.v1.DeleteJobs
+	(*CachedResult)(nil),             // 174: alluvium.cluster.v1.CachedResult
+	(*SnapshotRecord)(nil),           // 175: alluvium.cluster.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 176: alluvium.cluster.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 177: alluvium.cluster.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 178: alluvium.cluster.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 179: alluvium.cluster.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 180: alluvium.cluster.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 181: alluvium.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),             // 182: alluvium.cluster.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 183: alluvium.cluster.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 184: alluvium.cluster.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 185: alluvium.cluster.v1.ControllerMember
+	(*LeaseSubtasksRequest)(nil),     // 186: alluvium.cluster.v1.LeaseSubtasksRequest
+	(*LeaseSubtasksResponse)(nil),    // 187: alluvium.cluster.v1.LeaseSubtasksResponse
+	(*SubtaskAttempt)(nil),           // 188: alluvium.cluster.v1.SubtaskAttempt
+	(*ReportSubtaskRequest)(nil),     // 189: alluvium.cluster.v1.ReportSubtaskRequest
+	(*ReportSubtaskResponse)(nil),    // 190: alluvium.cluster.v1.ReportSubtaskResponse
+	(*ApplyDDLRequest)(nil),          // 191: alluvium.cluster.v1.ApplyDDLRequest
+	(*ApplyDDLResponse)(nil),         // 192: alluvium.cluster.v1.ApplyDDLResponse
+	(*CommitRecordsRequest)(nil),     // 193: alluvium.cluster.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 194: alluvium.cluster.v1.UsageCounts
+	(*UsageRow)(nil),                 // 195: alluvium.cluster.v1.UsageRow
+	(*RecordUsage)(nil),              // 196: alluvium.cluster.v1.RecordUsage
+	(*UsageMark)(nil),                // 197: alluvium.cluster.v1.UsageMark
+	(*UsageRequest)(nil),             // 198: alluvium.cluster.v1.UsageRequest
+	(*UsageRows)(nil),                // 199: alluvium.cluster.v1.UsageRows
+	(*AuditBlock)(nil),               // 200: alluvium.cluster.v1.AuditBlock
+	(*AuditHead)(nil),                // 201: alluvium.cluster.v1.AuditHead
+	(*RecordAudit)(nil),              // 202: alluvium.cluster.v1.RecordAudit
+	(*MaintainAudit)(nil),            // 203: alluvium.cluster.v1.MaintainAudit
+	(*AuditRequest)(nil),             // 204: alluvium.cluster.v1.AuditRequest
+	(*AuditPage)(nil),                // 205: alluvium.cluster.v1.AuditPage
+	nil,                              // 206: alluvium.cluster.v1.Table.SecretsEntry
+	nil,                              // 207: alluvium.cluster.v1.Table.TaskWatermarksEntry
+	nil,                              // 208: alluvium.cluster.v1.User.AttributesEntry
+	nil,                              // 209: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 210: alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
+	(*ReportSelection_Replica)(nil),  // 211: alluvium.cluster.v1.ReportSelection.Replica
+	nil,                              // 212: alluvium.cluster.v1.UpdateTable.SecretsEntry
+	nil,                              // 213: alluvium.cluster.v1.ChangeTable.SecretsEntry
+	nil,                              // 214: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	nil,                              // 215: alluvium.cluster.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.cluster.v1.Instance.role:type_name -> alluvium.cluster.v1.Role
 	11,  // 1: alluvium.cluster.v1.InstancePartitions.groups:type_name -> alluvium.cluster.v1.InstanceGroup
 	19,  // 2: alluvium.cluster.v1.Table.schema:type_name -> alluvium.cluster.v1.Schema
 	19,  // 3: alluvium.cluster.v1.Table.schema_history:type_name -> alluvium.cluster.v1.Schema
-	204, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
+	206, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
 	10,  // 5: alluvium.cluster.v1.Table.instance_partitions:type_name -> alluvium.cluster.v1.InstancePartitions
 	18,  // 6: alluvium.cluster.v1.Table.pause:type_name -> alluvium.cluster.v1.TablePause
 	18,  // 7: alluvium.cluster.v1.Table.disabled:type_name -> alluvium.cluster.v1.TablePause
-	205, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
+	207, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
 	17,  // 9: alluvium.cluster.v1.Table.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
 	16,  // 10: alluvium.cluster.v1.Table.pending:type_name -> alluvium.cluster.v1.PendingTable
 	14,  // 11: alluvium.cluster.v1.Table.horizon:type_name -> alluvium.cluster.v1.Horizon
@@ -20145,19 +20294,19 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	41,  // 19: alluvium.cluster.v1.Segment.delete_bitmaps:type_name -> alluvium.cluster.v1.DeleteBitmap
 	24,  // 20: alluvium.cluster.v1.Segment.queried_paths:type_name -> alluvium.cluster.v1.QueriedPath
 	12,  // 21: alluvium.cluster.v1.Manifest.table:type_name -> alluvium.cluster.v1.Table
-	45,  // 22: alluvium.cluster.v1.Manifest.partitions:type_name -> alluvium.cluster.v1.Partition
+	46,  // 22: alluvium.cluster.v1.Manifest.partitions:type_name -> alluvium.cluster.v1.Partition
 	23,  // 23: alluvium.cluster.v1.Manifest.segments:type_name -> alluvium.cluster.v1.Segment
-	70,  // 24: alluvium.cluster.v1.Manifest.gaps:type_name -> alluvium.cluster.v1.Gap
+	71,  // 24: alluvium.cluster.v1.Manifest.gaps:type_name -> alluvium.cluster.v1.Gap
 	25,  // 25: alluvium.cluster.v1.Manifest.offline:type_name -> alluvium.cluster.v1.Manifest
 	12,  // 26: alluvium.cluster.v1.DroppedTable.table:type_name -> alluvium.cluster.v1.Table
-	76,  // 27: alluvium.cluster.v1.DroppedTable.objects:type_name -> alluvium.cluster.v1.SQLObject
-	70,  // 28: alluvium.cluster.v1.DroppedTable.gaps:type_name -> alluvium.cluster.v1.Gap
+	77,  // 27: alluvium.cluster.v1.DroppedTable.objects:type_name -> alluvium.cluster.v1.SQLObject
+	71,  // 28: alluvium.cluster.v1.DroppedTable.gaps:type_name -> alluvium.cluster.v1.Gap
 	42,  // 29: alluvium.cluster.v1.DroppedTable.loads:type_name -> alluvium.cluster.v1.Load
 	32,  // 30: alluvium.cluster.v1.DroppedTableList.tables:type_name -> alluvium.cluster.v1.DroppedTableInfo
 	12,  // 31: alluvium.cluster.v1.DroppedTableInfo.table:type_name -> alluvium.cluster.v1.Table
-	45,  // 32: alluvium.cluster.v1.Seal.written:type_name -> alluvium.cluster.v1.Partition
+	46,  // 32: alluvium.cluster.v1.Seal.written:type_name -> alluvium.cluster.v1.Partition
 	23,  // 33: alluvium.cluster.v1.Seal.next:type_name -> alluvium.cluster.v1.Segment
-	45,  // 34: alluvium.cluster.v1.Seal.other_written:type_name -> alluvium.cluster.v1.Partition
+	46,  // 34: alluvium.cluster.v1.Seal.other_written:type_name -> alluvium.cluster.v1.Partition
 	23,  // 35: alluvium.cluster.v1.Seal.other_next:type_name -> alluvium.cluster.v1.Segment
 	14,  // 36: alluvium.cluster.v1.Seal.horizon:type_name -> alluvium.cluster.v1.Horizon
 	26,  // 37: alluvium.cluster.v1.PutBackup.backup:type_name -> alluvium.cluster.v1.Backup
@@ -20166,280 +20315,283 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	25,  // 40: alluvium.cluster.v1.AdoptManifest.manifest:type_name -> alluvium.cluster.v1.Manifest
 	2,   // 41: alluvium.cluster.v1.Load.mode:type_name -> alluvium.cluster.v1.LoadMode
 	3,   // 42: alluvium.cluster.v1.Load.status:type_name -> alluvium.cluster.v1.LoadStatus
-	44,  // 43: alluvium.cluster.v1.Load.ranges:type_name -> alluvium.cluster.v1.RereadRange
-	43,  // 44: alluvium.cluster.v1.Load.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
-	67,  // 45: alluvium.cluster.v1.Partition.stop:type_name -> alluvium.cluster.v1.PartitionStop
-	68,  // 46: alluvium.cluster.v1.Partition.resume:type_name -> alluvium.cluster.v1.PartitionResume
-	69,  // 47: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
-	46,  // 48: alluvium.cluster.v1.Partition.stream_positions:type_name -> alluvium.cluster.v1.StreamPosition
-	46,  // 49: alluvium.cluster.v1.OffsetRange.from:type_name -> alluvium.cluster.v1.StreamPosition
-	46,  // 50: alluvium.cluster.v1.OffsetRange.to:type_name -> alluvium.cluster.v1.StreamPosition
-	70,  // 51: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
-	48,  // 52: alluvium.cluster.v1.WriteBlock.location:type_name -> alluvium.cluster.v1.BlockLocation
-	51,  // 53: alluvium.cluster.v1.RejectedRecords.records:type_name -> alluvium.cluster.v1.RejectedRecord
-	61,  // 54: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
-	53,  // 55: alluvium.cluster.v1.Commit.definitions:type_name -> alluvium.cluster.v1.Definition
-	56,  // 56: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
-	58,  // 57: alluvium.cluster.v1.CommitRun.tokens:type_name -> alluvium.cluster.v1.CommitToken
-	53,  // 58: alluvium.cluster.v1.CommitRun.definitions:type_name -> alluvium.cluster.v1.Definition
-	57,  // 59: alluvium.cluster.v1.TableRun.marks:type_name -> alluvium.cluster.v1.CommitMark
-	52,  // 60: alluvium.cluster.v1.PackedCommits.commits:type_name -> alluvium.cluster.v1.Commit
-	63,  // 61: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
-	62,  // 62: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
-	54,  // 63: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
-	65,  // 64: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	72,  // 65: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
-	206, // 66: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
-	9,   // 67: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
-	75,  // 68: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
-	9,   // 69: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
-	12,  // 70: alluvium.cluster.v1.Change.table:type_name -> alluvium.cluster.v1.Table
-	23,  // 71: alluvium.cluster.v1.Change.segment:type_name -> alluvium.cluster.v1.Segment
-	45,  // 72: alluvium.cluster.v1.Change.partition:type_name -> alluvium.cluster.v1.Partition
-	70,  // 73: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
-	71,  // 74: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
-	19,  // 75: alluvium.cluster.v1.Change.schema:type_name -> alluvium.cluster.v1.Schema
-	78,  // 76: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
-	77,  // 77: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
-	22,  // 78: alluvium.cluster.v1.Change.table_version:type_name -> alluvium.cluster.v1.TableVersion
-	49,  // 79: alluvium.cluster.v1.Change.write_block:type_name -> alluvium.cluster.v1.WriteBlock
-	76,  // 80: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
-	40,  // 81: alluvium.cluster.v1.Change.history:type_name -> alluvium.cluster.v1.TableHistory
-	50,  // 82: alluvium.cluster.v1.Change.rejected:type_name -> alluvium.cluster.v1.RejectedRecords
-	52,  // 83: alluvium.cluster.v1.Change.commit:type_name -> alluvium.cluster.v1.Commit
-	55,  // 84: alluvium.cluster.v1.Change.commit_run:type_name -> alluvium.cluster.v1.CommitRun
-	4,   // 85: alluvium.cluster.v1.Job.status:type_name -> alluvium.cluster.v1.JobStatus
-	9,   // 86: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
-	81,  // 87: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
-	82,  // 88: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
-	207, // 89: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
-	85,  // 90: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
-	84,  // 91: alluvium.cluster.v1.HeartbeatRequest.key_samples:type_name -> alluvium.cluster.v1.KeySample
-	208, // 92: alluvium.cluster.v1.HeartbeatResponse.suspect_objects:type_name -> alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
-	45,  // 93: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
-	70,  // 94: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
-	24,  // 95: alluvium.cluster.v1.EndSegmentRequest.queried_paths:type_name -> alluvium.cluster.v1.QueriedPath
-	23,  // 96: alluvium.cluster.v1.EndSegmentResponse.ended:type_name -> alluvium.cluster.v1.Segment
-	23,  // 97: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
-	23,  // 98: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
-	98,  // 99: alluvium.cluster.v1.StatusRequest.only:type_name -> alluvium.cluster.v1.ReportSelection
-	209, // 100: alluvium.cluster.v1.ReportSelection.replicas:type_name -> alluvium.cluster.v1.ReportSelection.Replica
-	83,  // 101: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
-	126, // 102: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
-	127, // 103: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
-	128, // 104: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
-	129, // 105: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
-	130, // 106: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
-	131, // 107: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
-	139, // 108: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
-	147, // 109: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
-	148, // 110: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
-	90,  // 111: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
-	91,  // 112: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
-	150, // 113: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
-	152, // 114: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
-	153, // 115: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
-	154, // 116: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
-	155, // 117: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
-	156, // 118: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
-	157, // 119: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
-	158, // 120: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
-	159, // 121: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
-	161, // 122: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
-	132, // 123: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
-	93,  // 124: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
-	140, // 125: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
-	151, // 126: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
-	166, // 127: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
-	167, // 128: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
-	168, // 129: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
-	163, // 130: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
-	165, // 131: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
-	133, // 132: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
-	141, // 133: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
-	143, // 134: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
-	144, // 135: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
-	138, // 136: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
-	169, // 137: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
-	170, // 138: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
-	43,  // 139: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
-	171, // 140: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
-	137, // 141: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
-	142, // 142: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
-	160, // 143: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
-	102, // 144: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
-	114, // 145: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
-	113, // 146: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
-	105, // 147: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
-	111, // 148: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
-	115, // 149: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
-	116, // 150: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	50,  // 151: alluvium.cluster.v1.Command.log_rejected:type_name -> alluvium.cluster.v1.RejectedRecords
-	118, // 152: alluvium.cluster.v1.Command.forget_files:type_name -> alluvium.cluster.v1.ForgetFiles
-	134, // 153: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
-	135, // 154: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
-	101, // 155: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
-	194, // 156: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
-	200, // 157: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
-	201, // 158: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
-	33,  // 159: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
-	35,  // 160: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
-	36,  // 161: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
-	37,  // 162: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
-	28,  // 163: alluvium.cluster.v1.Command.undrop_table:type_name -> alluvium.cluster.v1.UndropTable
-	29,  // 164: alluvium.cluster.v1.Command.purge_dropped_tables:type_name -> alluvium.cluster.v1.PurgeDroppedTables
-	38,  // 165: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
-	39,  // 166: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
-	122, // 167: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
-	64,  // 168: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
-	108, // 169: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
-	104, // 170: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
-	103, // 171: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
-	106, // 172: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
-	107, // 173: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
-	107, // 174: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
-	109, // 175: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
-	109, // 176: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
-	5,   // 177: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
-	55,  // 178: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
-	49,  // 179: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	117, // 180: alluvium.cluster.v1.ForgetFiles.files:type_name -> alluvium.cluster.v1.ReleasedFile
-	125, // 181: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
-	49,  // 182: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	123, // 183: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
-	125, // 184: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	125, // 185: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	47,  // 186: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
-	14,  // 187: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
-	71,  // 188: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
-	9,   // 189: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
-	19,  // 190: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
-	12,  // 191: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
-	210, // 192: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
-	19,  // 193: alluvium.cluster.v1.ChangeTable.schema:type_name -> alluvium.cluster.v1.Schema
-	211, // 194: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
-	136, // 195: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
-	76,  // 196: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
-	212, // 197: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	17,  // 198: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
-	17,  // 199: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
-	100, // 200: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
-	145, // 201: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
-	87,  // 202: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
-	146, // 203: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
-	88,  // 204: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
-	146, // 205: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
-	149, // 206: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
-	71,  // 207: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
-	71,  // 208: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
-	2,   // 209: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
-	23,  // 210: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
-	164, // 211: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
-	162, // 212: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
-	10,  // 213: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
-	77,  // 214: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
-	4,   // 215: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
-	4,   // 216: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
-	43,  // 217: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
-	23,  // 218: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
-	174, // 219: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
-	75,  // 220: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
-	155, // 221: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
-	172, // 222: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
-	23,  // 223: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
-	176, // 224: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
-	42,  // 225: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
-	175, // 226: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
-	66,  // 227: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
-	124, // 228: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
-	110, // 229: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
-	104, // 230: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
-	121, // 231: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
-	116, // 232: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	65,  // 233: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	193, // 234: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
-	195, // 235: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
-	198, // 236: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
-	195, // 237: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
-	199, // 238: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
-	26,  // 239: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
-	27,  // 240: alluvium.cluster.v1.SnapshotRecord.dropped_table:type_name -> alluvium.cluster.v1.DroppedTable
-	23,  // 241: alluvium.cluster.v1.SnapshotRecord.dropped_segment:type_name -> alluvium.cluster.v1.Segment
-	38,  // 242: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
-	117, // 243: alluvium.cluster.v1.SnapshotRecord.released_file:type_name -> alluvium.cluster.v1.ReleasedFile
-	119, // 244: alluvium.cluster.v1.SnapshotRecord.restore_window:type_name -> alluvium.cluster.v1.RestoreWindow
-	120, // 245: alluvium.cluster.v1.SnapshotRecord.table_window:type_name -> alluvium.cluster.v1.TableWindow
-	183, // 246: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
-	186, // 247: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
-	12,  // 248: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
-	23,  // 249: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
-	23,  // 250: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
-	12,  // 251: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
-	6,   // 252: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
-	23,  // 253: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
-	100, // 254: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
-	100, // 255: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
-	122, // 256: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
-	100, // 257: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
-	75,  // 258: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
-	7,   // 259: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
-	192, // 260: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
-	193, // 261: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
-	193, // 262: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
-	213, // 263: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
-	198, // 264: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
-	198, // 265: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
-	189, // 266: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
-	79,  // 267: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
-	83,  // 268: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
-	73,  // 269: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
-	87,  // 270: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
-	88,  // 271: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
-	90,  // 272: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
-	91,  // 273: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
-	95,  // 274: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
-	95,  // 275: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
-	97,  // 276: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
-	179, // 277: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
-	181, // 278: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
-	153, // 279: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
-	93,  // 280: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
-	177, // 281: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
-	94,  // 282: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
-	184, // 283: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
-	187, // 284: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
-	191, // 285: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
-	30,  // 286: alluvium.cluster.v1.Controller.ListDroppedTables:input_type -> alluvium.cluster.v1.DroppedTablesRequest
-	196, // 287: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
-	202, // 288: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
-	190, // 289: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
-	80,  // 290: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
-	86,  // 291: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
-	74,  // 292: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
-	96,  // 293: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
-	89,  // 294: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
-	92,  // 295: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	92,  // 296: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	96,  // 297: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
-	96,  // 298: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
-	99,  // 299: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
-	180, // 300: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
-	182, // 301: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
-	96,  // 302: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	96,  // 303: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
-	178, // 304: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
-	96,  // 305: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	185, // 306: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
-	188, // 307: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
-	59,  // 308: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
-	31,  // 309: alluvium.cluster.v1.Controller.ListDroppedTables:output_type -> alluvium.cluster.v1.DroppedTableList
-	197, // 310: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
-	203, // 311: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
-	289, // [289:312] is the sub-list for method output_type
-	266, // [266:289] is the sub-list for method input_type
-	266, // [266:266] is the sub-list for extension type_name
-	266, // [266:266] is the sub-list for extension extendee
-	0,   // [0:266] is the sub-list for field type_name
+	45,  // 43: alluvium.cluster.v1.Load.ranges:type_name -> alluvium.cluster.v1.RereadRange
+	44,  // 44: alluvium.cluster.v1.Load.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
+	43,  // 45: alluvium.cluster.v1.Load.signed_uploads:type_name -> alluvium.cluster.v1.SignedUpload
+	68,  // 46: alluvium.cluster.v1.Partition.stop:type_name -> alluvium.cluster.v1.PartitionStop
+	69,  // 47: alluvium.cluster.v1.Partition.resume:type_name -> alluvium.cluster.v1.PartitionResume
+	70,  // 48: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
+	47,  // 49: alluvium.cluster.v1.Partition.stream_positions:type_name -> alluvium.cluster.v1.StreamPosition
+	47,  // 50: alluvium.cluster.v1.OffsetRange.from:type_name -> alluvium.cluster.v1.StreamPosition
+	47,  // 51: alluvium.cluster.v1.OffsetRange.to:type_name -> alluvium.cluster.v1.StreamPosition
+	71,  // 52: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
+	49,  // 53: alluvium.cluster.v1.WriteBlock.location:type_name -> alluvium.cluster.v1.BlockLocation
+	52,  // 54: alluvium.cluster.v1.RejectedRecords.records:type_name -> alluvium.cluster.v1.RejectedRecord
+	62,  // 55: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
+	54,  // 56: alluvium.cluster.v1.Commit.definitions:type_name -> alluvium.cluster.v1.Definition
+	57,  // 57: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
+	59,  // 58: alluvium.cluster.v1.CommitRun.tokens:type_name -> alluvium.cluster.v1.CommitToken
+	54,  // 59: alluvium.cluster.v1.CommitRun.definitions:type_name -> alluvium.cluster.v1.Definition
+	58,  // 60: alluvium.cluster.v1.TableRun.marks:type_name -> alluvium.cluster.v1.CommitMark
+	53,  // 61: alluvium.cluster.v1.PackedCommits.commits:type_name -> alluvium.cluster.v1.Commit
+	64,  // 62: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
+	63,  // 63: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
+	55,  // 64: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
+	66,  // 65: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	73,  // 66: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
+	208, // 67: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
+	9,   // 68: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
+	76,  // 69: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
+	9,   // 70: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
+	12,  // 71: alluvium.cluster.v1.Change.table:type_name -> alluvium.cluster.v1.Table
+	23,  // 72: alluvium.cluster.v1.Change.segment:type_name -> alluvium.cluster.v1.Segment
+	46,  // 73: alluvium.cluster.v1.Change.partition:type_name -> alluvium.cluster.v1.Partition
+	71,  // 74: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
+	72,  // 75: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
+	19,  // 76: alluvium.cluster.v1.Change.schema:type_name -> alluvium.cluster.v1.Schema
+	79,  // 77: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
+	78,  // 78: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
+	22,  // 79: alluvium.cluster.v1.Change.table_version:type_name -> alluvium.cluster.v1.TableVersion
+	50,  // 80: alluvium.cluster.v1.Change.write_block:type_name -> alluvium.cluster.v1.WriteBlock
+	77,  // 81: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
+	40,  // 82: alluvium.cluster.v1.Change.history:type_name -> alluvium.cluster.v1.TableHistory
+	51,  // 83: alluvium.cluster.v1.Change.rejected:type_name -> alluvium.cluster.v1.RejectedRecords
+	53,  // 84: alluvium.cluster.v1.Change.commit:type_name -> alluvium.cluster.v1.Commit
+	56,  // 85: alluvium.cluster.v1.Change.commit_run:type_name -> alluvium.cluster.v1.CommitRun
+	4,   // 86: alluvium.cluster.v1.Job.status:type_name -> alluvium.cluster.v1.JobStatus
+	9,   // 87: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
+	82,  // 88: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
+	83,  // 89: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
+	209, // 90: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	86,  // 91: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
+	85,  // 92: alluvium.cluster.v1.HeartbeatRequest.key_samples:type_name -> alluvium.cluster.v1.KeySample
+	210, // 93: alluvium.cluster.v1.HeartbeatResponse.suspect_objects:type_name -> alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
+	46,  // 94: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
+	71,  // 95: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
+	24,  // 96: alluvium.cluster.v1.EndSegmentRequest.queried_paths:type_name -> alluvium.cluster.v1.QueriedPath
+	23,  // 97: alluvium.cluster.v1.EndSegmentResponse.ended:type_name -> alluvium.cluster.v1.Segment
+	23,  // 98: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
+	23,  // 99: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
+	99,  // 100: alluvium.cluster.v1.StatusRequest.only:type_name -> alluvium.cluster.v1.ReportSelection
+	211, // 101: alluvium.cluster.v1.ReportSelection.replicas:type_name -> alluvium.cluster.v1.ReportSelection.Replica
+	84,  // 102: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
+	127, // 103: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
+	128, // 104: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
+	129, // 105: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
+	130, // 106: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
+	131, // 107: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
+	132, // 108: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
+	140, // 109: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
+	148, // 110: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
+	149, // 111: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
+	91,  // 112: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
+	92,  // 113: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
+	151, // 114: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
+	153, // 115: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
+	154, // 116: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
+	155, // 117: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
+	156, // 118: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
+	157, // 119: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
+	158, // 120: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
+	160, // 121: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
+	161, // 122: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
+	163, // 123: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
+	133, // 124: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
+	159, // 125: alluvium.cluster.v1.Command.reserve_upload:type_name -> alluvium.cluster.v1.ReserveUpload
+	94,  // 126: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
+	141, // 127: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
+	152, // 128: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
+	168, // 129: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
+	169, // 130: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
+	170, // 131: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
+	165, // 132: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
+	167, // 133: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
+	134, // 134: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
+	142, // 135: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
+	144, // 136: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
+	145, // 137: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
+	139, // 138: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
+	171, // 139: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
+	172, // 140: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
+	44,  // 141: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
+	173, // 142: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
+	138, // 143: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
+	143, // 144: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
+	162, // 145: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
+	103, // 146: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
+	115, // 147: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
+	114, // 148: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
+	106, // 149: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
+	112, // 150: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
+	116, // 151: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
+	117, // 152: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	51,  // 153: alluvium.cluster.v1.Command.log_rejected:type_name -> alluvium.cluster.v1.RejectedRecords
+	119, // 154: alluvium.cluster.v1.Command.forget_files:type_name -> alluvium.cluster.v1.ForgetFiles
+	135, // 155: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
+	136, // 156: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
+	102, // 157: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
+	196, // 158: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
+	202, // 159: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
+	203, // 160: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
+	33,  // 161: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
+	35,  // 162: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
+	36,  // 163: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
+	37,  // 164: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
+	28,  // 165: alluvium.cluster.v1.Command.undrop_table:type_name -> alluvium.cluster.v1.UndropTable
+	29,  // 166: alluvium.cluster.v1.Command.purge_dropped_tables:type_name -> alluvium.cluster.v1.PurgeDroppedTables
+	38,  // 167: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
+	39,  // 168: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
+	123, // 169: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
+	65,  // 170: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
+	109, // 171: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
+	105, // 172: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
+	104, // 173: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
+	107, // 174: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
+	108, // 175: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
+	108, // 176: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
+	110, // 177: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
+	110, // 178: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
+	5,   // 179: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
+	56,  // 180: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
+	50,  // 181: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	118, // 182: alluvium.cluster.v1.ForgetFiles.files:type_name -> alluvium.cluster.v1.ReleasedFile
+	126, // 183: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
+	50,  // 184: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	124, // 185: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
+	126, // 186: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	126, // 187: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	48,  // 188: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
+	14,  // 189: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
+	72,  // 190: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
+	9,   // 191: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
+	19,  // 192: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
+	12,  // 193: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
+	212, // 194: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
+	19,  // 195: alluvium.cluster.v1.ChangeTable.schema:type_name -> alluvium.cluster.v1.Schema
+	213, // 196: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
+	137, // 197: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
+	77,  // 198: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
+	214, // 199: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	17,  // 200: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
+	17,  // 201: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
+	101, // 202: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
+	146, // 203: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
+	88,  // 204: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
+	147, // 205: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
+	89,  // 206: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
+	147, // 207: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
+	150, // 208: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
+	72,  // 209: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
+	72,  // 210: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
+	2,   // 211: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
+	23,  // 212: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
+	43,  // 213: alluvium.cluster.v1.ReserveUpload.upload:type_name -> alluvium.cluster.v1.SignedUpload
+	166, // 214: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
+	164, // 215: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
+	10,  // 216: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
+	78,  // 217: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
+	4,   // 218: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
+	4,   // 219: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
+	44,  // 220: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
+	23,  // 221: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
+	176, // 222: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
+	76,  // 223: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
+	156, // 224: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
+	174, // 225: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
+	23,  // 226: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
+	178, // 227: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
+	42,  // 228: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
+	177, // 229: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
+	67,  // 230: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
+	125, // 231: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
+	111, // 232: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
+	105, // 233: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
+	122, // 234: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
+	117, // 235: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	66,  // 236: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	195, // 237: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
+	197, // 238: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
+	200, // 239: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
+	197, // 240: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
+	201, // 241: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
+	26,  // 242: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
+	27,  // 243: alluvium.cluster.v1.SnapshotRecord.dropped_table:type_name -> alluvium.cluster.v1.DroppedTable
+	23,  // 244: alluvium.cluster.v1.SnapshotRecord.dropped_segment:type_name -> alluvium.cluster.v1.Segment
+	38,  // 245: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
+	118, // 246: alluvium.cluster.v1.SnapshotRecord.released_file:type_name -> alluvium.cluster.v1.ReleasedFile
+	120, // 247: alluvium.cluster.v1.SnapshotRecord.restore_window:type_name -> alluvium.cluster.v1.RestoreWindow
+	121, // 248: alluvium.cluster.v1.SnapshotRecord.table_window:type_name -> alluvium.cluster.v1.TableWindow
+	185, // 249: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
+	188, // 250: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
+	12,  // 251: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
+	23,  // 252: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
+	23,  // 253: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
+	12,  // 254: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
+	6,   // 255: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
+	23,  // 256: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
+	101, // 257: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
+	101, // 258: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
+	123, // 259: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
+	101, // 260: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
+	76,  // 261: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
+	7,   // 262: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
+	194, // 263: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
+	195, // 264: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
+	195, // 265: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
+	215, // 266: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
+	200, // 267: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
+	200, // 268: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
+	191, // 269: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
+	80,  // 270: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
+	84,  // 271: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
+	74,  // 272: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
+	88,  // 273: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
+	89,  // 274: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
+	91,  // 275: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
+	92,  // 276: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
+	96,  // 277: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
+	96,  // 278: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
+	98,  // 279: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
+	181, // 280: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
+	183, // 281: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
+	154, // 282: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
+	94,  // 283: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
+	179, // 284: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
+	95,  // 285: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
+	186, // 286: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
+	189, // 287: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
+	193, // 288: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
+	30,  // 289: alluvium.cluster.v1.Controller.ListDroppedTables:input_type -> alluvium.cluster.v1.DroppedTablesRequest
+	198, // 290: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
+	204, // 291: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
+	192, // 292: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
+	81,  // 293: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
+	87,  // 294: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
+	75,  // 295: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
+	97,  // 296: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
+	90,  // 297: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
+	93,  // 298: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	93,  // 299: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	97,  // 300: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
+	97,  // 301: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
+	100, // 302: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
+	182, // 303: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
+	184, // 304: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
+	97,  // 305: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	97,  // 306: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
+	180, // 307: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
+	97,  // 308: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	187, // 309: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
+	190, // 310: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
+	60,  // 311: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
+	31,  // 312: alluvium.cluster.v1.Controller.ListDroppedTables:output_type -> alluvium.cluster.v1.DroppedTableList
+	199, // 313: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
+	205, // 314: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
+	292, // [292:315] is the sub-list for method output_type
+	269, // [269:292] is the sub-list for method input_type
+	269, // [269:269] is the sub-list for extension type_name
+	269, // [269:269] is the sub-list for extension extendee
+	0,   // [0:269] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }
@@ -20448,7 +20600,7 @@ func file_pb_cluster_proto_init() {
 		return
 	}
 	file_pb_cluster_proto_msgTypes[11].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[66].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[67].OneofWrappers = []any{
 		(*Change_Instance)(nil),
 		(*Change_Table)(nil),
 		(*Change_Segment)(nil),
@@ -20466,9 +20618,9 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[81].OneofWrappers = []any{}
 	file_pb_cluster_proto_msgTypes[82].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[91].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[83].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[92].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),
 		(*Command_RemoveInstance)(nil),
@@ -20491,6 +20643,7 @@ func file_pb_cluster_proto_init() {
 		(*Command_AbortLoad)(nil),
 		(*Command_MarkLoadsCleaned)(nil),
 		(*Command_UpdateTable)(nil),
+		(*Command_ReserveUpload)(nil),
 		(*Command_StopPartition)(nil),
 		(*Command_ResumePartitions)(nil),
 		(*Command_ServeSegments)(nil),
@@ -20535,8 +20688,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_PutPart)(nil),
 		(*Command_JoinParts)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[153].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[164].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[155].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[166].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -20571,7 +20724,7 @@ func file_pb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   205,
+			NumMessages:   207,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

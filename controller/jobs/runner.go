@@ -57,13 +57,18 @@ func (r *registry) get(kind string) StepFunc {
 	return r.steps[kind]
 }
 
-// StepAll runs one step of every running job.
+// StepAll runs one step of every running job. Each step gets the current state, because the previous one
+// may have changed it, or waited seconds for the deep store.
 func (r *Runner) StepAll(ctx context.Context) error {
-	st := r.Cluster.State()
 	var errs []error
-	for job := range st.Jobs() {
-		step := r.steps.get(job.Kind)
-		if job.Status != pb.JobStatus_JOB_RUNNING || step == nil {
+	for listed := range r.Cluster.State().Jobs() {
+		step := r.steps.get(listed.Kind)
+		if listed.Status != pb.JobStatus_JOB_RUNNING || step == nil {
+			continue
+		}
+		st := r.Cluster.State()
+		job := st.Job(listed.Id)
+		if job.GetStatus() != pb.JobStatus_JOB_RUNNING {
 			continue
 		}
 		if err := r.Step(ctx, st, job, step); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -39,5 +40,28 @@ func TestPauseWinsOverConcurrentStep(t *testing.T) {
 	_, err = r.Begin(t.Context(), &pb.Job{Kind: "test", Subject: "a", Locks: []string{"a"}})
 	if !errors.Is(err, api.ErrConflict) {
 		t.Errorf("got %v, want %v", err, api.ErrConflict)
+	}
+}
+
+func TestStepSeesWhatEarlierStepsHaveChanged(t *testing.T) {
+	r := &Runner{Cluster: proposertest.New(t), Log: slog.New(slog.DiscardHandler)}
+	var ended []int // the number of ended jobs that each step saw
+	r.Register("test", func(_ context.Context, st *state.State, _ *pb.Job) (*pb.AdvanceJob, error) {
+		n := 0
+		for job := range st.Jobs() {
+			if !state.JobOpen(job) {
+				n++
+			}
+		}
+		ended = append(ended, n)
+		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_DONE}, nil
+	})
+	for _, subject := range []string{"a", "b"} {
+		if _, err := r.Begin(t.Context(), &pb.Job{Kind: "test", Subject: subject}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := r.StepAll(t.Context()); err != nil || !slices.Equal(ended, []int{0, 1}) {
+		t.Errorf("the steps saw %v ended jobs (%v)", ended, err)
 	}
 }

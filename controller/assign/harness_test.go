@@ -130,10 +130,9 @@ func (c *cluster) settle(seg *pb.Segment) []*pb.Assignment {
 // execute runs the moves of a plan to completion.
 func (c *cluster) execute(p *Plan) {
 	for i := range p.Moves {
-		begun := c.survey().Begin(c.rules(), &p.Moves[i])
-		c.assign(begun...)
-		for _, a := range begun {
-			c.serve(a.Segment)
+		c.assign(c.survey().Begin(c.rules(), &p.Moves[i])...)
+		for _, seg := range c.survey().Unit(c.rules(), p.Moves[i].Segment).Segments() {
+			c.serve(seg.Name)
 		}
 		c.assign(c.settle(c.st.Segment(p.Moves[i].Segment.Name))...)
 	}

@@ -19,24 +19,23 @@ func (c *Cluster) Begin(r *Rules, m *Move) []*pb.Assignment {
 			a.Leaving = append(a.Leaving, id)
 		}
 	}
-	return u.propagate(a)
+	return u.assign(a)
 }
 
 // FinishMove returns the assignments that complete a move by dropping the old replicas, which are
 // marked as leaving. It returns nil until all other replicas are serving queries. If the
-// replication factor has grown since the move began, old replicas are retained instead. If the move has
-// missed the unit's newest segments, FinishMove first returns the assignments that add them.
+// replication factor has grown since the move began, old replicas are retained instead.
 func (u *Unit) FinishMove() []*pb.Assignment {
 	seg, c := u.lead, u.c
 	if len(seg.Leaving) == 0 {
-		return u.extendMove()
+		return nil
 	}
 	ready := true
 	for _, id := range seg.Replicas {
 		ready = ready && (slices.Contains(seg.Leaving, id) || c.up(id) && u.servedBy(id))
 	}
 	if lacking := max(u.replication, 1) - (len(seg.Replicas) - len(seg.Leaving)); ready && lacking > 0 {
-		return u.propagate(u.keep(lacking))
+		return u.assign(u.keep(lacking))
 	}
 	a := &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas}
 	for _, id := range seg.Replicas {
@@ -52,19 +51,7 @@ func (u *Unit) FinishMove() []*pb.Assignment {
 	if len(a.Replicas) == len(seg.Replicas) {
 		return nil
 	}
-	return u.propagate(a)
-}
-
-// extendMove returns the assignments that add the newest segments of u to a move of its older ones, or
-// nil. A move misses a segment that is created between the leader's decision and its command.
-func (u *Unit) extendMove() []*pb.Assignment {
-	for _, old := range u.all {
-		isDropped := func(id string) bool { return !slices.Contains(old.Replicas, id) }
-		if len(old.Leaving) > 0 && !slices.ContainsFunc(u.lead.Replicas, isDropped) {
-			return u.propagate(&pb.Assignment{Segment: u.lead.Name, Expected: u.lead.Replicas, Replicas: old.Replicas, Leaving: old.Leaving})
-		}
-	}
-	return nil
+	return u.assign(a)
 }
 
 // keep returns an assignment that cancels the removal of up to n replicas that are marked as
@@ -126,7 +113,7 @@ func (u *Unit) AbortMove() []*pb.Assignment {
 	if len(a.Replicas) == len(seg.Replicas) || !safe {
 		return nil
 	}
-	return u.propagate(a)
+	return u.assign(a)
 }
 
 // PlaceNew returns the servers for each of a table's new segments. If all segments of a partition

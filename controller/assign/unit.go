@@ -13,11 +13,12 @@ import (
 // is a whole partition, because a query needs all versions of a key on one server. Otherwise it is
 // a single segment.
 //
-// The lead segment defines the unit's servers, and segments added later inherit them. Callers must
-// reassign the whole unit in one command, so that some server always has all of it.
+// The lead segment defines the unit's servers, and segments added later inherit them. One assignment
+// moves the whole unit, so that some server always has all of it.
 type Unit struct {
 	c           *Cluster
-	replication int // replication factor
+	replication int  // replication factor
+	together    bool // see Rules.Together
 	lead        *pb.Segment
 	all         []*pb.Segment
 }
@@ -31,7 +32,7 @@ func (c *Cluster) Unit(r *Rules, seg *pb.Segment) *Unit {
 	}
 	if r != nil && r.Together {
 		u.all = slices.Collect(c.st.PartitionSegments(seg.TableId, seg.Partition))
-		u.lead = leadOf(u.all)
+		u.lead, u.together = leadOf(u.all), true
 	}
 	return u
 }
@@ -74,13 +75,13 @@ func leadOf(segs []*pb.Segment) *pb.Segment {
 	return segs[len(segs)-1]
 }
 
-// Key returns a map key for this set of segments: the segment's name if there is only one, and
-// otherwise "<table ID>/<partition>".
-func (u *Unit) Key() string {
-	if len(u.all) == 1 {
-		return u.lead.Name
+// UnitKey returns a map key for the Unit of seg, without listing its segments: "<table ID>/<partition>"
+// for a partition, and otherwise the segment's name. r may be nil.
+func UnitKey(r *Rules, seg *pb.Segment) string {
+	if r == nil || !r.Together {
+		return seg.Name
 	}
-	return fmt.Sprintf("%d/%d", u.lead.TableId, u.lead.Partition)
+	return fmt.Sprintf("%d/%d", seg.TableId, seg.Partition)
 }
 
 // Segments returns the unit's segments. The caller must not modify the slice.
@@ -103,19 +104,13 @@ func (u *Unit) dispensable(id string) bool {
 	return !slices.ContainsFunc(u.all, func(seg *pb.Segment) bool { return !u.c.dispensable(seg, id) })
 }
 
-// propagate returns a, which assigns servers to the segment u.lead, followed by assignments that
-// put all other segments of u on the same servers. It returns nil if a is nil.
-func (u *Unit) propagate(a *pb.Assignment) []*pb.Assignment {
+// assign extends a, which assigns servers to the segment u.lead, to all of u. It returns nil if a is nil.
+func (u *Unit) assign(a *pb.Assignment) []*pb.Assignment {
 	if a == nil {
 		return nil
 	}
-	out := []*pb.Assignment{a}
-	for _, seg := range u.all {
-		if seg != u.lead && !sameServers(seg, a.Replicas, a.Leaving) {
-			out = append(out, &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas, Replicas: a.Replicas, Leaving: a.Leaving})
-		}
-	}
-	return out
+	a.WholePartition = u.together
+	return []*pb.Assignment{a}
 }
 
 func sameServers(seg *pb.Segment, replicas, leaving []string) bool {

@@ -2,6 +2,7 @@ package assign
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -52,17 +53,13 @@ func TestPartitionsMoveWhole(t *testing.T) {
 		t.Fatalf("%d moves of %d bytes, then %v", len(p.Moves), p.Bytes(), p.After)
 	}
 	m := &p.Moves[0]
-	begun := c.survey().Begin(c.rules(), m)
-	if len(begun) != 4 {
-		t.Fatalf("%d segments of the partition begin to move", len(begun))
-	}
-	c.assign(begun...)
+	c.assign(c.survey().Begin(c.rules(), m)...)
 	part := m.Segment.Partition
-	for i, a := range begun {
+	for i, seg := range slices.Collect(c.st.PartitionSegments(c.id, part)) {
 		if c.settle(c.segment(part)) != nil {
 			t.Errorf("the old server was dropped with only %d of 4 segments served by the new one", i)
 		}
-		c.serve(a.Segment)
+		c.serve(seg.Name)
 	}
 	c.grow(part, 1, "a") // a segment opened during the move is moved as well
 	c.assign(c.settle(c.segment(part))...)
@@ -82,7 +79,6 @@ func TestMoveThatRacesWithASeal(t *testing.T) {
 	begun := c.survey().Begin(c.rules(), &Move{Segment: c.segment(0), To: []string{"b"}})
 	c.grow(0, 2, "a")
 	c.assign(begun...)
-	c.assign(c.settle(c.segment(0))...)
 	if got := c.where(0); got != "b+a b+a b+a" {
 		t.Fatalf("during the move, the partition is on %s", got)
 	}

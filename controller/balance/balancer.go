@@ -49,7 +49,7 @@ type Balancer struct {
 	limits  Limits
 	tables  map[uint32]*tableState
 	movers  map[string]*mover
-	waiting map[string]time.Time // start time of each move in progress, keyed by assign.Unit.Key
+	waiting map[string]time.Time // start time of each move in progress, keyed by assign.UnitKey
 
 	servers uint64    // hash of the servers' attributes in the last pass, to detect changes
 	changed time.Time // when the set of servers or their attributes last changed
@@ -83,7 +83,7 @@ func (bal *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now t
 	bal.limits = l
 	bal.prune(st)
 	var out []*pb.Command
-	out = append(out, bal.assignments(st, "moved", bal.finishMoves(st, c, now))...)
+	out = append(out, assignments("moved", bal.finishMoves(st, c, now))...)
 	out = append(out, bal.repair(st, c, now, segmentsPerPass)...)
 	out = append(out, bal.autoRebalance(st, c, now)...)
 	for in := range st.Instances() {
@@ -94,24 +94,12 @@ func (bal *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now t
 	return out
 }
 
-// assignments splits list into commands of bounded size. It never splits an assign.Unit (segments
-// that must move together), so the assignments of a Unit must be adjacent in list.
-func (bal *Balancer) assignments(st *state.State, reason string, list []*pb.Assignment) []*pb.Command {
-	var out []*pb.Command
-	for len(list) > 0 {
-		n := min(len(list), assignmentsPerCommand)
-		for n < len(list) && bal.sameUnit(st, st.Segment(list[n-1].Segment), st.Segment(list[n].Segment)) {
-			n++
-		}
-		out = append(out, &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: list[:n:n], Reason: reason}}})
-		list = list[n:]
+// assignments splits list into commands of bounded size.
+func assignments(reason string, list []*pb.Assignment) (out []*pb.Command) {
+	for part := range slices.Chunk(list, assignmentsPerCommand) {
+		out = append(out, &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: part, Reason: reason}}})
 	}
 	return out
-}
-
-func (bal *Balancer) sameUnit(st *state.State, a, b *pb.Segment) bool {
-	r := bal.rulesOf(st, a)
-	return r != nil && r.Together && a.TableId == b.TableId && a.Partition == b.Partition
 }
 
 // prune drops the state of deleted tables and finished jobs.
@@ -134,12 +122,13 @@ func (bal *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Ti
 	var out []*pb.Assignment
 	still, seen := map[string]time.Time{}, map[string]bool{}
 	for seg := range st.Unsettled() {
-		u := c.Unit(bal.rulesOf(st, seg), seg)
-		key := u.Key()
+		rules := bal.rulesOf(st, seg)
+		key := assign.UnitKey(rules, seg)
 		if seen[key] {
 			continue
 		}
 		seen[key] = true
+		u := c.Unit(rules, seg)
 		if a := u.FinishMove(); a != nil {
 			out = append(out, a...)
 			continue
@@ -150,7 +139,7 @@ func (bal *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Ti
 		}
 		if bal.limits.Timeout > 0 && now.Sub(since) > bal.limits.Timeout {
 			if a := u.AbortMove(); a != nil {
-				bal.markTimedOut(a)
+				bal.markTimedOut(u.Segments())
 				out = append(out, a...)
 				continue
 			}
@@ -261,7 +250,7 @@ func (bal *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, b
 			out = append(out, c.Begin(w.rules, &p.Moves[i])...)
 		}
 	}
-	return append(cmds, bal.assignments(st, "server lost", out)...)
+	return append(cmds, assignments("server lost", out)...)
 }
 
 // autoRebalance starts jobs for tables whose segments are misplaced or unbalanced after a change of

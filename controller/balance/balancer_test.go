@@ -99,12 +99,11 @@ func TestRecheckReachesEveryTable(t *testing.T) {
 	}
 }
 
-// All segments of an upsert partition are reassigned in a single command, even if the command then
-// exceeds the size limit.
+// All segments of an upsert partition are reassigned by one assignment, so no command can split them.
 func TestCommandsKeepUnitsWhole(t *testing.T) {
 	const unit = 3
 	s := newSim(t, 1)
-	s.createTable("t1", 1, assignmentsPerCommand/unit+2)
+	s.createTable("t1", 1, 2)
 	for range unit - 1 {
 		for seg := range s.st.Segments() {
 			s.servers["s1"].copies[seg.Name] = s.now
@@ -113,12 +112,13 @@ func TestCommandsKeepUnitsWhole(t *testing.T) {
 	}
 	s.join()
 	s.servers["s1"].up, s.servers["s1"].since = false, s.now.Add(-2*simLease)
-	var sizes []int
-	for _, cmd := range s.bal.Reconcile(s.st, s.health(), simLimits, s.now) {
-		sizes = append(sizes, len(cmd.GetAssignSegments().GetAssignments()))
+	cmds := s.bal.Reconcile(s.st, s.health(), simLimits, s.now)
+	if len(cmds) != 1 || len(cmds[0].GetAssignSegments().GetAssignments()) != 2 {
+		t.Fatalf("got %v, want one assignment for each partition", cmds)
 	}
-	if len(sizes) != 2 || sizes[0]%unit != 0 || sizes[1] != unit {
-		t.Errorf("got commands of %v assignments, want two with whole units of %d", sizes, unit)
+	s.apply(cmds[0])
+	if held := s.st.Held(0, "s2"); held.Consuming+held.Sealed != 2*unit {
+		t.Errorf("the new server holds %+v", held)
 	}
 }
 

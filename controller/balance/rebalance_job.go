@@ -89,12 +89,12 @@ type activeMove struct {
 
 // markTimedOut flags the moves of the listed segments as timed out, so that the jobs that started
 // the moves count them as failed attempts.
-func (bal *Balancer) markTimedOut(list []*pb.Assignment) {
+func (bal *Balancer) markTimedOut(segs []*pb.Segment) {
 	for _, m := range bal.movers {
-		for _, a := range list {
-			if t, moving := m.moving[a.Segment]; moving {
+		for _, seg := range segs {
+			if t, moving := m.moving[seg.Name]; moving {
 				t.timedOut = true
-				m.moving[a.Segment] = t
+				m.moving[seg.Name] = t
 			}
 		}
 	}
@@ -127,7 +127,7 @@ func (bal *Balancer) Step(st *state.State, h assign.Health, l Limits, now time.T
 	if next.Done == job.Done && next.Total == job.Total && next.Error == job.Error && string(next.Progress) == string(job.Progress) {
 		next = nil
 	}
-	return bal.assignments(st, "rebalance", started), next
+	return assignments("rebalance", started), next
 }
 
 // resume rebuilds a mover from the job's stored progress.
@@ -297,14 +297,16 @@ func (bal *Balancer) abortTimedOut(st *state.State, c *assign.Cluster, m *mover,
 		if seg == nil {
 			continue
 		}
-		u := c.Unit(bal.rulesOf(st, seg), seg)
-		since, known := bal.waiting[u.Key()]
-		if known && !seen[u.Key()] && now.Sub(since) > bal.timeout(m) {
-			a := u.AbortMove()
-			bal.markTimedOut(a)
-			out = append(out, a...)
+		rules := bal.rulesOf(st, seg)
+		key := assign.UnitKey(rules, seg)
+		if since, known := bal.waiting[key]; known && !seen[key] && now.Sub(since) > bal.timeout(m) {
+			u := c.Unit(rules, seg)
+			if a := u.AbortMove(); a != nil {
+				bal.markTimedOut(u.Segments())
+				out = append(out, a...)
+			}
 		}
-		seen[u.Key()] = true
+		seen[key] = true
 	}
 	return out
 }
@@ -345,9 +347,10 @@ func (bal *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.A
 			continue
 		}
 		mv.Segment = seg
-		for _, a := range c.Begin(bal.rulesOf(st, seg), &mv) {
-			out = append(out, a)
-			m.moving[a.Segment] = activeMove{bytes: int64(st.Segment(a.Segment).Bytes) * int64(len(mv.Added)), added: mv.Added, to: mv.To}
+		rules := bal.rulesOf(st, seg)
+		out = append(out, c.Begin(rules, &mv)...)
+		for _, s := range c.Unit(rules, seg).Segments() {
+			m.moving[s.Name] = activeMove{bytes: int64(s.Bytes) * int64(len(mv.Added)), added: mv.Added, to: mv.To}
 		}
 		bytes += size
 		for _, id := range mv.Added {

@@ -72,7 +72,7 @@ func TestOvertakenMoves(t *testing.T) {
 			for range maxTries {
 				m.moving[seg.Name] = activeMove{added: []string{"s9"}} // s9 is not among the segment's replicas
 				if late {
-					s.bal.markTimedOut([]*pb.Assignment{{Segment: seg.Name}})
+					s.bal.markTimedOut([]*pb.Segment{seg})
 				}
 				m.refresh(s.st, job)
 			}

@@ -123,12 +123,28 @@ func (mgr *Manager) execute(ctx context.Context, cmds []*pb.Command) error {
 			mgr.balancer = balance.NewBalancer()
 			return err
 		case moves != nil:
-			mgr.ReassignedSegments.Add(float64(len(moves)))
-			mgr.Log.Info("reassigning segments", "reason", cmd.GetAssignSegments().Reason, "segments", len(moves),
+			segments := countSegments(mgr.Cluster.State(), moves)
+			mgr.ReassignedSegments.Add(float64(segments))
+			mgr.Log.Info("reassigning segments", "reason", cmd.GetAssignSegments().Reason, "segments", segments,
 				"first", moves[0].Segment, "from", moves[0].Expected, "to", moves[0].Replicas, "leaving", moves[0].Leaving)
 		}
 	}
 	return nil
+}
+
+// countSegments returns the number of segments that moves assign.
+func countSegments(st *state.State, moves []*pb.Assignment) (n int) {
+	for _, a := range moves {
+		seg := st.Segment(a.Segment)
+		if seg == nil || !a.WholePartition {
+			n++
+			continue
+		}
+		for range st.PartitionSegments(seg.TableId, seg.Partition) {
+			n++
+		}
+	}
+	return n
 }
 
 // MoveSegments advances a rebalance or drain job. It is a jobs.StepFunc.

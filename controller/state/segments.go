@@ -34,22 +34,37 @@ func isStreamPartition(id uint32) bool {
 }
 
 // assignSegments sets the replicas of segments. Each assignment is a compare-and-swap that applies
-// only if the segment still has the expected replicas.
+// only if the segment still has the expected replicas. An assignment of a whole partition includes the
+// segments that were created after the leader's decision.
 func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 	for _, a := range c.Assignments {
 		seg := t.Segment(a.Segment)
-		if seg == nil || !slices.Equal(seg.Replicas, a.Expected) || slices.Equal(seg.Replicas, a.Replicas) && slices.Equal(seg.Leaving, a.Leaving) {
+		if seg == nil || !slices.Equal(seg.Replicas, a.Expected) {
 			continue
 		}
-		old := seg
-		seg = clone(seg)
-		seg.Replicas, seg.Leaving = slices.Clone(a.Replicas), slices.Clone(a.Leaving)
-		pruneServing(seg)
-		recordFormerReplicas(old, seg)
-		seg.ReadWatermark = max(seg.ReadWatermark, a.ReadWatermark)
-		t.setSegment(seg)
+		segs := []*pb.Segment{seg}
+		if a.WholePartition {
+			segs = slices.Collect(t.PartitionSegments(seg.TableId, seg.Partition))
+		}
+		for _, old := range segs {
+			t.assignSegment(old, a)
+		}
 	}
 	return nil, nil
+}
+
+func (t *tx) assignSegment(old *pb.Segment, a *pb.Assignment) {
+	if slices.Equal(old.Replicas, a.Replicas) && slices.Equal(old.Leaving, a.Leaving) {
+		return
+	}
+	seg := clone(old)
+	seg.Replicas, seg.Leaving = slices.Clone(a.Replicas), slices.Clone(a.Leaving)
+	pruneServing(seg)
+	recordFormerReplicas(old, seg)
+	if seg.Name == a.Segment {
+		seg.ReadWatermark = max(seg.ReadWatermark, a.ReadWatermark)
+	}
+	t.setSegment(seg)
 }
 
 // recordFormerReplicas updates seg.FormerReplicas after a reassignment. old is the segment before it.

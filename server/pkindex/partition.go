@@ -255,8 +255,8 @@ func (part *Partition) advance(ctx context.Context, x *upsert.Index, end uint64)
 // gap where a segment has been deleted, for example because an operator abandoned it.
 //
 // A server that does not consume the partition sees only its own segments and those that are not durable
-// yet, so other segments look like a gap. A partition moves in one command, which can miss only its
-// newest segments, so a gap is real if the segment after it is assigned to this server.
+// yet, so other segments look like a gap. A partition moves as a whole in one command,
+// so a gap is real if the segment after it is assigned to this server.
 func (part *Partition) skipGap(row uint64) uint64 {
 	t := part.env.View.State().Tables[part.id.Table]
 	if t == nil {

@@ -112,7 +112,7 @@ func rebuildNeeds(st *state.State, tab *pb.Table) map[uint32]uint64 {
 		return nil
 	}
 	last := map[uint32]uint64{}
-	for seg := range st.TableSegments(tab.Id) {
+	for seg := range st.PendingSegments(tab.Id) {
 		if clusterstate.Visible(seg) && (seg.Status == pb.SegmentStatus_SEGMENT_ENDED || seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED) {
 			last[seg.Partition] = seg.Sequence
 		}

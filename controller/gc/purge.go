@@ -156,6 +156,14 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		p.Phase, p.Detail = "REWRITING", open
 		return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil
 	}
+	// Deleting the old files takes minutes. The table is scanned again only afterwards.
+	var last purgeProgress
+	if json.Unmarshal(job.Progress, &last) == nil && last.Phase == "DELETING" {
+		if detail := undeleted(st, job); detail != "" {
+			p.Phase, p.Detail = last.Phase, detail
+			return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil
+		}
+	}
 	todo, waits, err := c.SegmentsToRewrite(ctx, st, job, seen)
 	switch {
 	case err != nil:

@@ -63,7 +63,7 @@ func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
 // partitions.
 func (s *State) consumingSegments(tableID uint32, partitions []uint32) []*pb.Segment {
 	var out []*pb.Segment
-	for seg := range s.TableSegments(tableID) {
+	for seg := range s.PendingSegments(tableID) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && (len(partitions) == 0 || slices.Contains(partitions, seg.Partition)) {
 			out = append(out, seg)
 		}

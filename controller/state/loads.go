@@ -26,13 +26,7 @@ func (s *State) TableLoads(tableID uint32) iter.Seq[*pb.Load] { return s.work.Ta
 
 // LoadSegments iterates over the remaining segments of a load.
 func (s *State) LoadSegments(l *pb.Load) iter.Seq[*pb.Segment] {
-	return func(yield func(*pb.Segment) bool) {
-		for seg := range s.TableSegments(l.TableId) {
-			if seg.Load == l.Id && !yield(seg) {
-				return
-			}
-		}
-	}
+	return s.segments.OfLoad(l.TableId, l.Id)
 }
 
 // beginLoad opens a load. It is idempotent: it returns an existing load with the same key if that
@@ -98,11 +92,14 @@ func openOrIntact(l *pb.Load) bool {
 // needs in order to recognize files that are already loaded.
 func (t *tx) trimLoads(tableID uint32) {
 	var finished []*pb.Load
-	visible := t.visibleLoads(tableID)
 	for l := range t.TableLoads(tableID) {
-		if l.Status != pb.LoadStatus_LOAD_OPEN && l.Cleaned && !(len(l.Files) > 0 && visible[l.Id]) {
+		if l.Status != pb.LoadStatus_LOAD_OPEN && l.Cleaned {
 			finished = append(finished, l)
 		}
+	}
+	if len(finished) >= maxFinishedLoads && slices.ContainsFunc(finished, func(l *pb.Load) bool { return len(l.Files) > 0 }) {
+		visible := t.visibleLoads(tableID) // scans the table
+		finished = slices.DeleteFunc(finished, func(l *pb.Load) bool { return len(l.Files) > 0 && visible[l.Id] })
 	}
 	for len(finished) >= maxFinishedLoads {
 		t.work.DropLoad(finished[0])

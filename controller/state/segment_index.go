@@ -17,7 +17,7 @@ import (
 // This file stores the segments of the cluster state, with the indexes and totals that let
 // placement and watches avoid scanning all segments.
 
-// segmentIndex indexes segments by position, name and server.
+// segmentIndex indexes segments by position, name, server and load.
 //
 // Beyond maxUnpacked, committed segments are stored serialized, which halves their memory
 // and leaves the garbage collector little to scan. Each lookup of such a segment decodes a new
@@ -29,6 +29,8 @@ type segmentIndex struct {
 	// server IDs to small integers, which are valid only within this process.
 	byServer treemap.Map[serverKey, struct{}]
 	numbers  treemap.Map[sortedKey, uint32]
+	// byLoad indexes the segments that a load has added.
+	byLoad treemap.Map[loadSegmentKey, struct{}]
 	// pending indexes the segments that are not in the deep store yet. retired indexes the segments
 	// that were replaced or deleted, but are retained for snapshot reads.
 	pending, retired treemap.Map[segmentKey, struct{}]
@@ -72,6 +74,16 @@ type serverKey struct {
 // Compare implements treemap.Key.
 func (k serverKey) Compare(o serverKey) int {
 	return cmp.Or(cmp.Compare(k.server, o.server), k.compare(o.position))
+}
+
+type loadSegmentKey struct {
+	load uint64
+	segmentKey
+}
+
+// Compare implements treemap.Key.
+func (k loadSegmentKey) Compare(o loadSegmentKey) int {
+	return cmp.Or(cmp.Compare(k.load, o.load), k.segmentKey.Compare(o.segmentKey))
 }
 
 // indexedSegment stores a segment either as a decoded message or in serialized (packed) form.
@@ -156,7 +168,7 @@ func (m *segmentIndex) from(first position, more func(position) bool) iter.Seq[*
 // Set adds or replaces a segment.
 func (m *segmentIndex) Set(seg *pb.Segment) {
 	old := m.Get(seg.Name)
-	if old != nil && positionOf(old) != positionOf(seg) {
+	if old != nil && (positionOf(old) != positionOf(seg) || old.Load != seg.Load) {
 		m.remove(old)
 		old = nil
 	}
@@ -165,6 +177,9 @@ func (m *segmentIndex) Set(seg *pb.Segment) {
 	if old == nil {
 		at.name = strings.Clone(seg.Name) // copy, so that the index does not keep seg's memory alive
 		m.byName = treemap.Set(m.byName, sortedKey(at.name), at.position)
+		if seg.Load != 0 {
+			m.byLoad = treemap.Set(m.byLoad, loadSegmentKey{seg.Load, at}, struct{}{})
+		}
 	}
 	m.byKey = treemap.Set(m.byKey, at, e)
 	m.pending = mark(m.pending, at, isPending(seg))
@@ -206,6 +221,7 @@ func (m *segmentIndex) Delete(seg *pb.Segment) {
 func (m *segmentIndex) remove(old *pb.Segment) {
 	m.byName = treemap.Delete(m.byName, sortedKey(old.Name))
 	m.byKey = treemap.Delete(m.byKey, segmentKey{positionOf(old), old.Name})
+	m.byLoad = treemap.Delete(m.byLoad, loadSegmentKey{old.Load, segmentKey{positionOf(old), old.Name}})
 	m.pending = treemap.Delete(m.pending, segmentKey{positionOf(old), old.Name})
 	m.retired = treemap.Delete(m.retired, segmentKey{positionOf(old), old.Name})
 	m.unindexHolders(old, nil)
@@ -270,6 +286,17 @@ func (m *segmentIndex) Of(id string) iter.Seq[*pb.Segment] {
 				if slices.Contains(holders(seg), id) && !yield(seg) {
 					return
 				}
+			}
+		}
+	}
+}
+
+// OfLoad iterates over the segments that a load has added to a table, by partition and sequence.
+func (m *segmentIndex) OfLoad(tableID uint32, load uint64) iter.Seq[*pb.Segment] {
+	return func(yield func(*pb.Segment) bool) {
+		for k := range treemap.From(m.byLoad, loadSegmentKey{load, segmentKey{position: position{table: tableID}}}) {
+			if k.load != load || k.table != tableID || !yield(m.Get(k.name)) {
+				return
 			}
 		}
 	}

@@ -13,6 +13,7 @@ type segmentLoad struct {
 	at      []segmentKey
 	entries []indexedSegment
 	held    []serverKey
+	loaded  []loadSegmentKey
 	pending []segmentKey
 	retired []segmentKey
 	// needsInserts is set if the input has duplicates or is unsorted. The segments are then inserted one
@@ -33,6 +34,9 @@ func (m *segmentIndex) Load(seg *pb.Segment) {
 	l.at, l.entries = append(l.at, at), append(l.entries, m.entryOf(seg, len(l.at)))
 	for _, id := range holders(seg) {
 		l.held = append(l.held, serverKey{m.number(id), at.position})
+	}
+	if seg.Load != 0 {
+		l.loaded = append(l.loaded, loadSegmentKey{seg.Load, at})
 	}
 	if isPending(seg) {
 		l.pending = append(l.pending, at)
@@ -69,5 +73,7 @@ func (m *segmentIndex) FinishLoad() {
 	l.held = slices.Compact(l.held)
 	m.byKey, m.byName = treemap.Build(l.at, l.entries), treemap.Build(keys, spots)
 	m.byServer = treemap.Build(l.held, make([]struct{}, len(l.held)))
+	slices.SortFunc(l.loaded, loadSegmentKey.Compare)
+	m.byLoad = treemap.Build(l.loaded, make([]struct{}, len(l.loaded)))
 	m.pending, m.retired = treemap.Build(l.pending, make([]struct{}, len(l.pending))), treemap.Build(l.retired, make([]struct{}, len(l.retired)))
 }

@@ -59,7 +59,7 @@ func (t *tx) wasRead(p *pb.Partition, stream string) bool {
 // adoptStream copies the partition's stream ID to its consuming segment, if that segment has none
 // yet.
 func (t *tx) adoptStream(p *pb.Partition) {
-	for seg := range t.PartitionSegments(p.TableId, p.Id) {
+	for seg := range t.segments.PendingIn(p.TableId, p.Id) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || seg.Stream != "" {
 			continue
 		}

@@ -70,6 +70,19 @@ type tableKeys struct {
 	// is recomputed when the table's version no longer equals the version field.
 	changed int64
 	version uint32
+	// scanned is when Uses was computed, and stale is true if segments have changed since. keyCache.mu
+	// guards stale.
+	scanned time.Time
+	stale   bool
+}
+
+// mayStayStale reports whether the periodic check can do without a scan of the table's changed segments.
+// It cannot while an old key is in use, whose revocation must not lock the table after its last segment is
+// gone, or if the segment by which it probes a key has been deleted.
+func (t *tableKeys) mayStayStale(st *state.State, table uint32) bool {
+	return time.Since(t.scanned) < state.ScanInterval(st.Stored(table).Segments) && !slices.ContainsFunc(t.Uses, func(u clusterstate.KeyUse) bool {
+		return !u.Current || u.Newest == nil || st.Segment(u.Newest.Name) == nil
+	})
 }
 
 // requiredKeys returns the keys that the table requires for queries and ingestion.
@@ -87,8 +100,9 @@ func (t *tableKeys) requiredKeys(clusterKey string) (keys []string) {
 	return keys
 }
 
-// update brings the cache up to st. It scans only the segments of changed, encrypted tables.
-func (c *keyCache) update(st *state.State, clusterKey string) {
+// update brings the cache up to st. It scans only the segments of changed, encrypted tables. Unless
+// exact is true, it scans a large table only every state.ScanInterval.
+func (c *keyCache) update(st *state.State, clusterKey string, exact bool) {
 	// filled collects the IDs of the tables whose segments changed since the last update.
 	before, filled := c.of, map[uint32]bool{}
 	if before == nil {
@@ -101,14 +115,17 @@ func (c *keyCache) update(st *state.State, clusterKey string) {
 	maps.DeleteFunc(c.tables, func(id uint32, _ *tableKeys) bool { return st.Table(id) == nil })
 	for tab := range st.Tables() {
 		id, was := tab.Id, c.tables[tab.Id]
-		if tab == before.Table(id) && (was == nil || !filled[id]) {
+		if was != nil {
+			was.stale = was.stale || filled[id]
+		}
+		if tab == before.Table(id) && (was == nil || !was.stale || !exact && was.mayStayStale(st, id)) {
 			continue
 		}
 		e := clusterstate.Encryption(tab.ConfigJson)
 		if clusterKey == "" && e.SSE == "" && was == nil && tab.Disabled.GetCode() != clusterstate.TableLocked {
 			continue
 		}
-		t := &tableKeys{Uses: clusterstate.KeyUses(e, clusterKey, st.TableSegments(id)), version: tab.Version}
+		t := &tableKeys{Uses: clusterstate.KeyUses(e, clusterKey, st.TableSegments(id)), version: tab.Version, scanned: time.Now()}
 		if was != nil && was.version == tab.Version {
 			t.changed = was.changed
 		} else {
@@ -127,10 +144,14 @@ func (c *keyCache) status(key string) keyring.Status {
 // Survey rechecks each encryption key whose cached status is older than the duration fresh. It
 // returns the keys by table ID, and the cluster state that they reflect.
 func (mon *KeyMonitor) Survey(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*tableKeys) {
+	return mon.survey(ctx, fresh, true)
+}
+
+func (mon *KeyMonitor) survey(ctx context.Context, fresh time.Duration, exact bool) (*state.State, map[uint32]*tableKeys) {
 	c := &mon.keys
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.update(mon.Cluster.State(), mon.Keys.ClusterKey())
+	c.update(mon.Cluster.State(), mon.Keys.ClusterKey(), exact)
 	wanted := map[string]*pb.Segment{} // maps each key to check to a segment that it encrypts, or to nil
 	if key := mon.Keys.ClusterKey(); key != "" {
 		wanted[key] = nil
@@ -216,7 +237,7 @@ func (mon *KeyMonitor) Reconcile(ctx context.Context) (err error) {
 	if mon.LacksKey() {
 		return api.Errorf(http.StatusServiceUnavailable, "cannot check table encryption keys: controller %s was started without --cluster-key", mon.ID)
 	}
-	st, tables := mon.Survey(ctx, 0)
+	st, tables := mon.survey(ctx, 0, false)
 	if len(tables) == 0 {
 		return nil
 	}

@@ -38,14 +38,20 @@ type Boundaries struct {
 }
 
 // boundaryPeriod is how often the time boundaries of all hybrid tables are rechecked. A table whose
-// segments have changed is rechecked on the next call of Reconcile.
+// segments have changed is rechecked on the next call of Reconcile. A check scans both tables, so large
+// ones wait for state.ScanInterval in either case.
 const boundaryPeriod = time.Minute
 
-// passState records the cluster state that the previous call of Reconcile saw, and when all tables
-// were last checked.
+// passState records the cluster state that the previous call of Reconcile saw, and the last check of
+// each hybrid table, by the ID of its OFFLINE table.
 type passState struct {
-	seen *state.State
-	all  time.Time
+	seen   *state.State
+	checks map[uint32]boundaryCheck
+}
+
+type boundaryCheck struct {
+	at      time.Time
+	changed bool // the table's segments have changed since
 }
 
 // Reconcile updates the time boundaries that no operator has pinned. Loaded segments are
@@ -54,20 +60,26 @@ type passState struct {
 func (b *Boundaries) Reconcile(ctx context.Context) error {
 	st, now := b.Cluster.State(), b.Now()
 	var changed []uint32
-	all := b.lastPass.seen == nil || now.Sub(b.lastPass.all) >= boundaryPeriod
-	if all {
-		b.lastPass.all = now
-	} else {
-		changed = st.ChangedTables(b.lastPass.seen)
+	last := b.lastPass
+	if last.seen != nil {
+		changed = st.ChangedTables(last.seen)
 	}
-	b.lastPass.seen = st
+	b.lastPass = passState{st, map[uint32]boundaryCheck{}}
 	var errs []error
 	var observed map[string]members.Observation
 	for tab := range st.Tables() {
 		other := st.Counterpart(tab)
-		if tab.Type != string(schema.Offline) || other == nil || tab.Boundary.GetFixed() || !all && !slices.Contains(changed, tab.Id) {
+		if tab.Type != string(schema.Offline) || other == nil || tab.Boundary.GetFixed() {
 			continue
 		}
+		check := last.checks[tab.Id]
+		check.changed = check.changed || slices.Contains(changed, tab.Id)
+		since := now.Sub(check.at)
+		if !check.changed && since < boundaryPeriod || since < state.ScanInterval(st.Stored(tab.Id).Segments+st.Stored(other.Id).Segments) {
+			b.lastPass.checks[tab.Id] = check
+			continue
+		}
+		b.lastPass.checks[tab.Id] = boundaryCheck{at: now}
 		if observed == nil {
 			observed = b.Liveness.Observe(ctx)
 		}

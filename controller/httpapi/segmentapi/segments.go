@@ -150,7 +150,7 @@ type offsetInfo struct {
 func (h *Handlers) consumingInfo(r *http.Request, tab *pb.Table) (any, error) {
 	info, failing := map[string][]consumerInfo{}, map[string]bool{}
 	observed := h.Liveness.Observe(r.Context())
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().PendingSegments(tab.Id) {
 		if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			continue
 		}

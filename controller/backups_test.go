@@ -52,8 +52,8 @@ func testLargeManifest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const segments = 600
-	m.Segments[0].ColumnStats = make([]byte, 60<<10)
+	const segments = 300 // fewer than an event may have
+	m.Segments[0].ColumnStats = make([]byte, 120<<10)
 	m.Segments = slices.Repeat(m.Segments, segments)
 	if _, err := n.backups.Create(t.Context(), "large", m); err != nil {
 		t.Fatal(err)

@@ -4,9 +4,6 @@ import (
 	"slices"
 	"sort"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -42,11 +39,6 @@ type changeRing struct {
 // entry is never evicted for exceeding them. segments is the number of segments in the state.
 func (r *changeRing) add(index uint64, changes []*pb.Change, before []*pb.Segment, segments int) {
 	if len(changes) == 0 {
-		return
-	}
-	// A command's changes must fit in one message. Otherwise watchers reload the whole state.
-	if len(changes) > maxChangesPerEvent && proto.Size(&pb.WatchEvent{Changes: changes}) > api.MaxMessageBytes/2 {
-		r.reset(index)
 		return
 	}
 	r.entries = append(r.entries, entry{index, changes, before})

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -15,6 +17,10 @@ const (
 	// maxChangesPerEvent is the maximum number of changes in one watch event. It is exceeded only if a
 	// single command made more changes.
 	maxChangesPerEvent = 512
+	// An event is also complete once it has eventBytes. If the changes of one command have more than
+	// maxCommandBytes, the watcher gets a snapshot instead, because only a snapshot can be split.
+	eventBytes      = 4 << 20
+	maxCommandBytes = api.MaxMessageBytes / 2
 	// batchDelay is how long a watcher waits to batch changes when the number of watchers exceeds
 	// fewWatchers, so that not every command wakes every watcher.
 	batchDelay  = 5 * time.Millisecond
@@ -86,8 +92,7 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	}
 	switch {
 	case first && w.at == 0 || !ok:
-		w.at, w.sent = st.Index, st.Index
-		return changed, sendSnapshot(st, w.of, w.send)
+		return changed, w.sendSnapshot(st)
 	case first && len(news) == 0:
 		// The client has missed no changes. Send an empty event to confirm that its watch has
 		// resumed.
@@ -95,44 +100,64 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 			return nil, err
 		}
 	}
-	var changes []*pb.Change
+	var pending eventChanges
 	for _, e := range news {
-		if len(changes) > 0 && len(changes)+len(e.changes) > maxChangesPerEvent {
-			if err := w.sendEvent(changes); err != nil {
+		var next eventChanges
+		for i, c := range e.changes {
+			if next.add(w.of.Filter(st, c, e.before[i])...); next.bytes > maxCommandBytes {
+				return changed, w.sendSnapshot(st)
+			}
+		}
+		if len(pending.list) > 0 && (pending.isFull() || len(pending.list)+len(next.list) > maxChangesPerEvent) {
+			if err := w.sendEvent(pending.list); err != nil {
 				return nil, err
 			}
-			changes = nil
+			pending = eventChanges{}
 		}
-		for i, c := range e.changes {
-			changes = append(changes, w.of.Filter(st, c, e.before[i])...)
-		}
+		pending = eventChanges{append(pending.list, next.list...), pending.bytes + next.bytes}
 		w.at = e.index
 	}
 	w.at = max(w.at, st.Index) // advance past commands that produced no changes
 	if w.of.Broker != nil {
-		return changed, w.sendToBroker(st, changes)
+		return changed, w.sendToBroker(st, pending)
 	}
-	if len(changes) > 0 {
-		return changed, w.sendEvent(changes)
+	if len(pending.list) > 0 {
+		return changed, w.sendEvent(pending.list)
 	}
 	return changed, nil
+}
+
+// eventChanges collects the changes of one event.
+type eventChanges struct {
+	list  []*pb.Change
+	bytes int
+}
+
+func (e *eventChanges) add(changes ...*pb.Change) {
+	for _, c := range changes {
+		e.list, e.bytes = append(e.list, c), e.bytes+proto.Size(c)
+	}
+}
+
+func (e *eventChanges) isFull() bool {
+	return len(e.list) >= maxChangesPerEvent || e.bytes >= eventBytes
 }
 
 // sendToBroker sends changes together with the tables newly assigned to the broker. Otherwise the
 // broker could reach the log index at which a table was created without having received the table,
 // and would conclude that the table does not exist.
-func (w *watcher) sendToBroker(st *state.State, changes []*pb.Change) (err error) {
+func (w *watcher) sendToBroker(st *state.State, changes eventChanges) (err error) {
 	ok := w.of.Broker.SyncTables(st, time.Now(), lingerTime(st), func(c *pb.Change) bool {
 		// Never end an event at a table definition, because the two tables of a hybrid table must
 		// arrive in the same event.
-		if changes = append(changes, c); len(changes) >= maxChangesPerEvent && c.GetTable() == nil {
-			err = w.sendEvent(changes)
-			changes = nil
+		if changes.add(c); changes.isFull() && c.GetTable() == nil {
+			err = w.sendEvent(changes.list)
+			changes = eventChanges{}
 		}
 		return err == nil
 	})
-	if ok && len(changes) > 0 {
-		err = w.sendEvent(changes)
+	if ok && len(changes.list) > 0 {
+		err = w.sendEvent(changes.list)
 	}
 	return err
 }
@@ -188,20 +213,21 @@ func (n *Node) watchFrom(ctx context.Context, from uint64) (uint64, error) {
 	return from, nil
 }
 
-func sendSnapshot(st *state.State, of state.Interest, send func(*pb.WatchEvent) error) error {
-	ev := &pb.WatchEvent{Index: st.Index, Snapshot: true, ClusterId: st.ClusterID}
-	var err error
-	of.Entities(st, func(c *pb.Change) bool {
-		ev.Changes = append(ev.Changes, c)
-		if len(ev.Changes) == maxChangesPerEvent {
-			err = send(ev)
-			ev = &pb.WatchEvent{Index: st.Index, Snapshot: true, ClusterId: st.ClusterID}
+// sendSnapshot sends the watcher's whole part of st, in as many events as it takes.
+func (w *watcher) sendSnapshot(st *state.State) (err error) {
+	w.at, w.sent = st.Index, st.Index
+	var changes eventChanges
+	w.of.Entities(st, func(c *pb.Change) bool {
+		if changes.add(c); changes.isFull() {
+			err = w.send(&pb.WatchEvent{Index: st.Index, Snapshot: true, ClusterId: st.ClusterID, Changes: changes.list})
+			changes = eventChanges{}
 		}
 		return err == nil
 	})
 	if err != nil {
 		return err
 	}
-	ev.SnapshotEnd, ev.WithinMillis = true, withinMillis
-	return send(ev)
+	return w.send(&pb.WatchEvent{
+		Index: st.Index, Snapshot: true, ClusterId: st.ClusterID, Changes: changes.list, SnapshotEnd: true, WithinMillis: withinMillis,
+	})
 }

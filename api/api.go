@@ -46,11 +46,11 @@ type Controller interface {
 	// ReadAudit returns a page of the audit log, which includes every entry that was durable before
 	// the call.
 	ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error)
-	// Status returns the leader and the last heartbeat of each instance.
+	// Status returns the leader and the last heartbeat of each instance, without its segment reports.
 	Status(ctx context.Context) (*pb.StatusResponse, error)
 	// SelectedStatus is like Status, but reduces each heartbeat to the instance's state and the
-	// selected segment reports. Its cost does not depend on the number of other segments. A nil
-	// selection leaves the heartbeats complete.
+	// selected segment reports. Its cost does not depend on the number of other segments. With a nil
+	// selection, it is the same as Status.
 	SelectedStatus(ctx context.Context, only *pb.ReportSelection) (*pb.StatusResponse, error)
 	// LatestIndex returns a log index that covers everything committed before the call.
 	LatestIndex(ctx context.Context) (uint64, error)

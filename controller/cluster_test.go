@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -102,6 +103,16 @@ func testThreeVoters(t *testing.T) {
 	}
 	if o := f.liveness.Observe(context.Background()); !o["Server_a_1"].Alive {
 		t.Errorf("a follower does not know that the server is alive: %v", o)
+	}
+	// A follower gets the reports that it asks for, also beyond the first page, and no others.
+	seg := consuming(f, tab.Id, 0)
+	reports := []*pb.SegmentReport{{Name: seg.Name, Rows: 7}, {Name: "other"}}
+	if _, err := c.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: "Server_a_1", Segments: reports}); err != nil {
+		t.Fatal(err)
+	}
+	wanted := append(slices.Repeat([]*pb.Segment{{Name: "absent", Replicas: seg.Replicas}}, 10_000), seg)
+	if o := f.liveness.ObserveSegments(t.Context(), slices.Values(wanted))["Server_a_1"]; o.Report(seg.Name).GetRows() != 7 || o.Report("other") != nil {
+		t.Errorf("a follower has the reports %v and %v", o.Report(seg.Name), o.Report("other"))
 	}
 	eventually(t, "all controllers are registered and alive", func() bool {
 		var doc struct {

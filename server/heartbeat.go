@@ -66,7 +66,9 @@ func (s *Server) sendHeartbeat(registered *registration) error {
 		return s.notifyIfFenced(err)
 	}
 	registered.known = !res.UnknownInstance
-	s.reports.acknowledge(res.Acknowledged)
+	if s.reports.acknowledge(res.Acknowledged) {
+		s.env.RequestHeartbeat()
+	}
 	s.scrubber.Suspect(res.SuspectObjects)
 	return nil
 }

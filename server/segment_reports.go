@@ -1,8 +1,6 @@
 package server
 
 import (
-	"maps"
-	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -13,6 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
+// maxReportsPerHeartbeat bounds the size of a heartbeat to a few megabytes.
+const maxReportsPerHeartbeat = 20_000
+
 // segmentReports holds the report of each segment, so that a heartbeat computes and sends only those
 // that may have changed. It is safe for concurrent use.
 type segmentReports struct {
@@ -22,10 +23,11 @@ type segmentReports struct {
 	mu      sync.Mutex
 	current map[string]*pb.SegmentReport // a report is never modified
 	stale   map[string]bool              // reports to compute again, besides those of unsettled segments
-	unsent  map[string]bool              // reports that were changed or removed since the last heartbeat
+	unsent  map[string]bool              // reports that were changed or removed, and have not been sent since
 	number  uint64                       // of the last heartbeat
 	// acknowledged is true if the leader has applied the last heartbeat, so that the next can be a delta.
 	acknowledged bool
+	truncated    bool // some reports did not fit in the last heartbeat
 }
 
 // invalidate makes the next heartbeat compute the reports of segments that are not unsettled.
@@ -73,21 +75,28 @@ func (r *segmentReports) set(name string, report *pb.SegmentReport) {
 	addName(&r.unsent, name)
 }
 
-// encode adds to a heartbeat the reports that the leader does not have yet.
+// encode adds to a heartbeat the reports that the leader does not have yet, or as many as fit.
 func (r *segmentReports) encode(beat *pb.HeartbeatRequest) *pb.HeartbeatRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.number++
 	unsent := r.unsent
 	// Until the response arrives, it is unknown whether the leader applied this heartbeat. If the
-	// call fails, the next heartbeat must be complete: a delta could be applied to the wrong base.
+	// call fails, the next heartbeat must start over: a delta could be applied to the wrong base.
 	beat.Number, beat.Delta = r.number, r.acknowledged
-	r.unsent, r.acknowledged = nil, false
+	r.unsent, r.acknowledged, r.truncated = nil, false, false
 	if !beat.Delta {
-		beat.Segments = slices.Collect(maps.Values(r.current))
-		return beat
+		unsent = make(map[string]bool, len(r.current))
+		for name := range r.current {
+			unsent[name] = true
+		}
 	}
 	for name := range unsent {
+		if len(beat.Segments)+len(beat.RemovedSegments) == maxReportsPerHeartbeat {
+			r.unsent, r.truncated = unsent, true
+			break
+		}
+		delete(unsent, name)
 		if report := r.current[name]; report != nil {
 			beat.Segments = append(beat.Segments, report)
 		} else {
@@ -97,11 +106,13 @@ func (r *segmentReports) encode(beat *pb.HeartbeatRequest) *pb.HeartbeatRequest 
 	return beat
 }
 
-// acknowledge makes the last heartbeat the base of the next delta if the leader applied it.
-func (r *segmentReports) acknowledge(heard uint64) {
+// acknowledge makes the last heartbeat the base of the next delta if the leader applied it. It reports
+// whether that delta should follow at once, with the reports that did not fit.
+func (r *segmentReports) acknowledge(heard uint64) (more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.acknowledged = heard == r.number
+	return r.acknowledged && r.truncated
 }
 
 // updateReports computes the reports that may have changed. It returns the number of local files that

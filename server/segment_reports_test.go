@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -30,5 +31,25 @@ func TestHeartbeatAfterLostResponseIsComplete(t *testing.T) {
 	d.set("s", nil)
 	if r := d.encode(&pb.HeartbeatRequest{}); len(r.RemovedSegments) != 1 {
 		t.Errorf("the removal is not sent: %v", r)
+	}
+}
+
+func TestHeartbeatsAreBounded(t *testing.T) {
+	var d segmentReports
+	for i := range maxReportsPerHeartbeat + 1 {
+		d.set(strconv.Itoa(i), &pb.SegmentReport{Name: strconv.Itoa(i)})
+	}
+	sent := map[string]bool{}
+	for i, want := range []int{maxReportsPerHeartbeat, 1} {
+		r := d.encode(&pb.HeartbeatRequest{})
+		if more := d.acknowledge(r.Number); len(r.Segments) != want || r.Delta != (i > 0) || more != (i == 0) {
+			t.Fatalf("heartbeat %d has %d reports; delta: %v, more: %v", i, len(r.Segments), r.Delta, more)
+		}
+		for _, s := range r.Segments {
+			sent[s.Name] = true
+		}
+	}
+	if len(sent) != maxReportsPerHeartbeat+1 {
+		t.Errorf("%d reports were sent", len(sent))
 	}
 }

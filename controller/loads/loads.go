@@ -157,7 +157,7 @@ func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Durat
 	start := mgr.Now()
 	deadline := start.Add(wait)
 	for {
-		missing := Unloaded(mgr.Cluster.State(), l, mgr.Liveness.Observe(ctx))
+		missing := mgr.Unloaded(ctx, mgr.Cluster.State(), l)
 		if len(missing) == 0 {
 			return nil
 		}
@@ -177,33 +177,12 @@ func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Durat
 	}
 }
 
-// stagedReports returns what live instances report about the segments of a load, by instance and
-// segment name.
-func stagedReports(st *state.State, l *pb.Load, observed map[string]members.Observation) map[string]map[string]*pb.SegmentReport {
-	want := map[string]bool{}
-	for seg := range st.LoadSegments(l) {
-		want[seg.Name] = true
-	}
-	reports := map[string]map[string]*pb.SegmentReport{}
-	for id, o := range observed {
-		if o.Alive {
-			reports[id] = map[string]*pb.SegmentReport{}
-			for _, r := range o.Heartbeat.GetSegments() {
-				if want[r.Name] {
-					reports[id][r.Name] = r
-				}
-			}
-		}
-	}
-	return reports
-}
-
 // Unloaded describes the staged segments of a load that are not served yet.
-func Unloaded(st *state.State, l *pb.Load, observed map[string]members.Observation) []string {
-	reports := stagedReports(st, l, observed)
+func (mgr *Manager) Unloaded(ctx context.Context, st *state.State, l *pb.Load) []string {
+	observed := mgr.Liveness.ObserveSegments(ctx, st.LoadSegments(l))
 	var out []string
 	for seg := range st.LoadSegments(l) {
-		if why := notServedReason(seg, reports); why != "" {
+		if why := notServedReason(seg, observed); why != "" {
 			out = append(out, "segment "+seg.Name+" "+why)
 		}
 	}
@@ -211,15 +190,14 @@ func Unloaded(st *state.State, l *pb.Load, observed map[string]members.Observati
 }
 
 // notServedReason returns why a segment is not served yet, or "".
-func notServedReason(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport) string {
+func notServedReason(seg *pb.Segment, observed map[string]members.Observation) string {
 	if len(seg.Replicas) == 0 {
 		return "is not assigned to a server: no live server in the table's tenant has at least a tenth of its disk free"
 	}
 	served := 0
 	for _, id := range seg.Replicas {
-		list, alive := reports[id]
-		switch r := list[seg.Name]; {
-		case !alive:
+		switch r := observed[id].Report(seg.Name); {
+		case !observed[id].Alive:
 		case r.GetState() == "ONLINE":
 			served++
 		case r.GetError() != "":
@@ -324,11 +302,11 @@ func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l 
 
 // Failure describes an error that a live replica reports for a staged segment of a load. It
 // returns "" if there is none.
-func Failure(st *state.State, l *pb.Load, observed map[string]members.Observation) string {
-	reports := stagedReports(st, l, observed)
+func (mgr *Manager) Failure(ctx context.Context, st *state.State, l *pb.Load) string {
+	observed := mgr.Liveness.ObserveSegments(ctx, st.LoadSegments(l))
 	for seg := range st.LoadSegments(l) {
 		for _, id := range seg.Replicas {
-			if r := reports[id][seg.Name]; r.GetState() != "ONLINE" && r.GetError() != "" {
+			if r := observed[id].LiveReport(seg.Name); r.GetState() != "ONLINE" && r.GetError() != "" {
 				return fmt.Sprintf("%s cannot load segment %s: %s", id, seg.Name, r.Error)
 			}
 		}

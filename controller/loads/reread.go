@@ -6,7 +6,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/members"
 )
 
 // maxWaiting limits the reasons that WaitingFor returns.
@@ -15,7 +14,7 @@ const maxWaiting = 10
 // WaitingFor lists what blocks the commit of an open load.
 func (mgr *Manager) WaitingFor(ctx context.Context, l *pb.Load) []string {
 	st := mgr.Cluster.State()
-	out := Unloaded(st, l, mgr.Liveness.Observe(ctx))
+	out := mgr.Unloaded(ctx, st, l)
 	if st.WaitsForEnd(l) {
 		out = append([]string{"a consuming segment has not been sealed yet"}, out...)
 	}
@@ -27,15 +26,11 @@ func (mgr *Manager) WaitingFor(ctx context.Context, l *pb.Load) []string {
 // meantime, because committing it would duplicate rows.
 func (mgr *Manager) FinishRereads(ctx context.Context) error {
 	st := mgr.Cluster.State()
-	var observed map[string]members.Observation
 	for l := range st.Loads() {
 		if l.Mode != pb.LoadMode_LOAD_REREAD || l.Status != pb.LoadStatus_LOAD_OPEN || st.WaitsForEnd(l) {
 			continue
 		}
-		if observed == nil {
-			observed = mgr.Liveness.Observe(ctx)
-		}
-		if len(Unloaded(st, l, observed)) > 0 {
+		if len(mgr.Unloaded(ctx, st, l)) > 0 {
 			continue
 		}
 		_, err := mgr.Commit(ctx, l, l.Segments, 0)

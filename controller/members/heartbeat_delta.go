@@ -1,75 +1,67 @@
 package members
 
 import (
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
-// mergeHeartbeat turns a delta heartbeat r into a full one, by merging it in place with the segment
-// reports of the previous heartbeat, last. The reports end up sorted by name. It returns false if r
-// does not directly follow last.
-func mergeHeartbeat(last, r *pb.HeartbeatRequest) bool {
-	slices.SortFunc(r.Segments, func(a, b *pb.SegmentReport) int { return strings.Compare(a.Name, b.Name) })
-	if !r.Delta {
-		return true
+// segmentReports holds an instance's latest report on each segment. It is a persistent map, so a delta
+// costs time in proportion to its size, and readers need no lock.
+type segmentReports = treemap.Map[segmentName, *pb.SegmentReport]
+
+type segmentName string
+
+// Compare implements treemap.Key.
+func (n segmentName) Compare(o segmentName) int { return strings.Compare(string(n), string(o)) }
+
+// mergeHeartbeat returns the segment reports as of heartbeat r, given the previous heartbeat, last, and
+// the reports as of that one. ok is false if r is a delta that does not directly follow last.
+func mergeHeartbeat(last *pb.HeartbeatRequest, known segmentReports, r *pb.HeartbeatRequest) (_ segmentReports, ok bool) {
+	sameProcess := last != nil && last.Incarnation == r.Incarnation
+	if !r.Delta || !sameProcess {
+		known = segmentReports{}
 	}
-	if last == nil || last.Incarnation != r.Incarnation || last.Number+1 != r.Number {
-		return false
+	if r.Delta && (!sameProcess || last.Number+1 != r.Number) {
+		return known, false
 	}
-	if len(r.Segments) == 0 && len(r.RemovedSegments) == 0 {
-		r.Segments = last.Segments
-		return true
-	}
-	changed := make(map[string]*pb.SegmentReport, len(r.Segments)+len(r.RemovedSegments)) // nil for a removed segment
 	for _, name := range r.RemovedSegments {
-		changed[name] = nil
+		known = treemap.Delete(known, segmentName(name))
 	}
-	for _, s := range r.Segments {
-		changed[s.Name] = s
-	}
-	// The unchanged reports between two changes are copied as a block, without being visited.
-	merged, rest := make([]*pb.SegmentReport, 0, len(last.Segments)+len(r.Segments)), last.Segments
-	for _, name := range slices.Sorted(maps.Keys(changed)) {
-		i, found := findReport(rest, name)
-		if merged, rest = append(merged, rest[:i]...), rest[i:]; found {
-			rest = rest[1:]
-		}
-		if s := changed[name]; s != nil {
-			merged = append(merged, s)
-		}
-	}
-	r.Segments, r.RemovedSegments = append(merged, rest...), nil
-	return true
+	return withReports(known, r.Segments), true
 }
 
-// selectReports replaces each merged heartbeat by a copy that has only the instance's state and the
-// selected segment reports.
-func selectReports(heartbeats []*pb.HeartbeatRequest, only *pb.ReportSelection) {
-	wanted := map[string][]string{}
+func withReports(known segmentReports, reports []*pb.SegmentReport) segmentReports {
+	for _, s := range reports {
+		known = treemap.Set(known, segmentName(s.Name), s)
+	}
+	return known
+}
+
+// selectReports replaces each heartbeat by a copy that has only the instance's state and the selected
+// segment reports.
+func selectReports(heartbeats []*pb.HeartbeatRequest, observed map[string]Observation, only *pb.ReportSelection) {
+	selected := map[string][]*pb.SegmentReport{}
 	for _, r := range only.Replicas {
-		wanted[r.InstanceId] = append(wanted[r.InstanceId], r.Segment)
+		if report := observed[r.InstanceId].Report(r.Segment); report != nil {
+			selected[r.InstanceId] = append(selected[r.InstanceId], report)
+		}
 	}
 	for i, full := range heartbeats {
-		heartbeats[i] = &pb.HeartbeatRequest{InstanceId: full.InstanceId, Draining: full.Draining, Health: full.Health}
-		for _, name := range wanted[full.InstanceId] {
-			if at, found := findReport(full.Segments, name); found {
-				heartbeats[i].Segments = append(heartbeats[i].Segments, full.Segments[at])
-			}
-		}
+		heartbeats[i] = &pb.HeartbeatRequest{InstanceId: full.InstanceId, Draining: full.Draining, Health: full.Health, Segments: selected[full.InstanceId]}
 	}
 }
 
-func findReport(sorted []*pb.SegmentReport, name string) (int, bool) {
-	return slices.BinarySearchFunc(sorted, name, func(s *pb.SegmentReport, name string) int { return strings.Compare(s.Name, name) })
-}
-
-// Report returns the instance's latest report on a segment, or nil.
+// Report returns the instance's latest report on a segment, or nil. On a follower, it knows only the
+// segments that were passed to Tracker.ObserveSegments.
 func (o Observation) Report(segment string) *pb.SegmentReport {
-	if i, found := findReport(o.Heartbeat.GetSegments(), segment); found {
-		return o.Heartbeat.Segments[i]
-	}
-	return nil
+	report, _ := treemap.Get(o.reports, segmentName(segment))
+	return report
+}
+
+// WithReports returns a copy of o that also has the given reports.
+func (o Observation) WithReports(reports []*pb.SegmentReport) Observation {
+	o.reports = withReports(o.reports, reports)
+	return o
 }

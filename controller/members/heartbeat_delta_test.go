@@ -14,7 +14,8 @@ func TestDeltaHeartbeats(t *testing.T) {
 		Number:      1,
 		Segments:    []*pb.SegmentReport{report("y", "ONLINE"), report("x", "LOADING"), report("z", "ONLINE")},
 	}
-	if !mergeHeartbeat(nil, first) {
+	known, ok := mergeHeartbeat(nil, segmentReports{}, first)
+	if !ok {
 		t.Fatal("a full heartbeat was rejected without a predecessor")
 	}
 	second := &pb.HeartbeatRequest{
@@ -25,28 +26,29 @@ func TestDeltaHeartbeats(t *testing.T) {
 		Segments:        []*pb.SegmentReport{report("x", "ONLINE")},
 	}
 	third := &pb.HeartbeatRequest{Incarnation: "a", Number: 3, Delta: true}
-	if !mergeHeartbeat(first, second) || !mergeHeartbeat(second, third) {
-		t.Fatal("consecutive delta heartbeats were not merged")
-	}
+	last := first
 	for _, r := range []*pb.HeartbeatRequest{second, third} {
-		if len(r.Segments) != 2 || r.Segments[0].State != "ONLINE" || r.Segments[1].Name != "z" {
-			t.Errorf("heartbeat %d has %v", r.Number, r.Segments)
+		known, ok = mergeHeartbeat(last, known, r)
+		if o := (Observation{reports: known}); !ok || known.Len() != 2 || o.Report("x").GetState() != "ONLINE" || o.Report("z") == nil {
+			t.Errorf("heartbeat %d: merged %v, with %d reports", r.Number, ok, known.Len())
 		}
+		last = r
 	}
 	for what, last := range map[string]*pb.HeartbeatRequest{"unknown": nil, "another one": first, "another process": {Incarnation: "b", Number: 3}} {
-		if mergeHeartbeat(last, &pb.HeartbeatRequest{Incarnation: "a", Number: 4, Delta: true}) {
+		if _, ok := mergeHeartbeat(last, known, &pb.HeartbeatRequest{Incarnation: "a", Number: 4, Delta: true}); ok {
 			t.Errorf("a delta was merged with a heartbeat that is %s", what)
 		}
 	}
 }
 
 func TestSelectReports(t *testing.T) {
-	full := &pb.HeartbeatRequest{InstanceId: "a", Draining: true, Segments: []*pb.SegmentReport{{Name: "x"}, {Name: "y"}, {Name: "z"}}}
+	full := &pb.HeartbeatRequest{InstanceId: "a", Draining: true}
+	observed := map[string]Observation{"a": {reports: withReports(segmentReports{}, []*pb.SegmentReport{{Name: "x"}, {Name: "y"}, {Name: "z"}})}}
 	got := []*pb.HeartbeatRequest{full}
-	selectReports(got, &pb.ReportSelection{Replicas: []*pb.ReportSelection_Replica{
+	selectReports(got, observed, &pb.ReportSelection{Replicas: []*pb.ReportSelection_Replica{
 		{InstanceId: "a", Segment: "y"}, {InstanceId: "a", Segment: "unknown"}, {InstanceId: "b", Segment: "x"},
 	}})
-	if h := got[0]; h.InstanceId != "a" || !h.Draining || len(h.Segments) != 1 || h.Segments[0].Name != "y" || len(full.Segments) != 3 {
+	if h := got[0]; h.InstanceId != "a" || !h.Draining || len(h.Segments) != 1 || h.Segments[0].Name != "y" || len(full.Segments) != 0 {
 		t.Errorf("got %v from %v", h, full)
 	}
 }

@@ -25,7 +25,8 @@ type Leases struct {
 // report is the latest heartbeat of an instance. heartbeat is nil if the instance has registered
 // but not sent a heartbeat yet.
 type report struct {
-	heartbeat *pb.HeartbeatRequest
+	heartbeat *pb.HeartbeatRequest // without its segment reports
+	segments  segmentReports
 	at        time.Time
 	// unwritableSince is when the instance began to report a disk fault, or zero.
 	unwritableSince time.Time
@@ -48,18 +49,17 @@ func (l *Leases) Reset() {
 // of its next delta heartbeat, or 0 to request a full report.
 func (l *Leases) record(r *pb.HeartbeatRequest) uint64 {
 	l.mu.Lock()
-	last := l.seen[r.InstanceId].heartbeat
+	last := l.seen[r.InstanceId]
 	l.mu.Unlock()
 	next := r.Number
-	if !mergeHeartbeat(last, r) {
+	segments, merged := mergeHeartbeat(last.heartbeat, last.segments, r)
+	if !merged {
 		next = 0
-		if last.GetIncarnation() == r.Incarnation {
-			r.Segments = last.GetSegments()
-		}
 	}
+	r.Segments, r.RemovedSegments = nil, nil
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	latest := report{heartbeat: r, at: l.now()}
+	latest := report{heartbeat: r, segments: segments, at: l.now()}
 	if r.Health[clusterstate.HealthDisk] != "" {
 		latest.unwritableSince = cmp.Or(l.seen[r.InstanceId].unwritableSince, latest.at)
 	}
@@ -141,6 +141,7 @@ func (l *Leases) All() map[string]Observation {
 	now := l.now()
 	for id, r := range l.seen {
 		o := NewObservation(r.heartbeat, true, now.Sub(r.at), l.lease)
+		o.reports = r.segments
 		if !r.unwritableSince.IsZero() {
 			o.UnwritableFor = now.Sub(r.unwritableSince)
 		}
@@ -158,12 +159,13 @@ func (l *Leases) TermAge() time.Duration {
 
 // Observation is the leader's view of one instance. The zero value means unknown.
 type Observation struct {
-	Heartbeat *pb.HeartbeatRequest // the instance's latest heartbeat; nil before the first
+	Heartbeat *pb.HeartbeatRequest // the instance's latest heartbeat, without segment reports; nil before the first
 	Age       time.Duration        // time since the last heartbeat, or else since the leader was elected
 	Alive     bool
 	State     string // liveness as classified by clusterstate.InstanceState
 	// UnwritableFor is how long the instance has reported a disk fault. Only the leader knows it.
 	UnwritableFor time.Duration
+	reports       segmentReports
 }
 
 // NewObservation describes an instance whose last heartbeat is age old. heard is false if the

@@ -7,59 +7,29 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// UnsealedReports groups the reports of live instances by segment, omitting sealed segments.
-func UnsealedReports(observed map[string]Observation) map[string][]ReplicaReport {
-	out := map[string][]ReplicaReport{}
-	for id, o := range observed {
-		if !o.Alive {
-			continue
-		}
-		for _, s := range o.Heartbeat.GetSegments() {
-			if s.State != "ONLINE" {
-				out[s.Name] = append(out[s.Name], ReplicaReport{id, s})
-			}
+// ReportsOn returns the reports of the live replicas of seg. observed must come from
+// Tracker.ObserveSegments.
+func ReportsOn(observed map[string]Observation, seg *pb.Segment) (out []ReplicaReport) {
+	for _, id := range seg.GetReplicas() {
+		if r := observed[id].LiveReport(seg.Name); r != nil {
+			out = append(out, ReplicaReport{id, r})
 		}
 	}
 	return out
+}
+
+// LiveReport is like Report, but returns nil unless the instance is alive.
+func (o Observation) LiveReport(segment string) *pb.SegmentReport {
+	if !o.Alive {
+		return nil
+	}
+	return o.Report(segment)
 }
 
 // ReplicaReport is one instance's report on one segment.
 type ReplicaReport struct {
 	Instance string
 	Report   *pb.SegmentReport
-}
-
-// ReportsBySegment groups the reports of live instances by segment name.
-func ReportsBySegment(observed map[string]Observation) map[string][]ReplicaReport {
-	out := map[string][]ReplicaReport{}
-	for id, o := range observed {
-		if !o.Alive {
-			continue
-		}
-		for _, s := range o.Heartbeat.GetSegments() {
-			out[s.Name] = append(out[s.Name], ReplicaReport{id, s})
-		}
-	}
-	return out
-}
-
-// ReportsAbout is like ReportsBySegment, but covers only the given segments.
-func ReportsAbout(observed map[string]Observation, segs []*pb.Segment) map[string][]ReplicaReport {
-	out := make(map[string][]ReplicaReport, len(segs))
-	for _, s := range segs {
-		out[s.Name] = nil
-	}
-	for id, o := range observed {
-		if !o.Alive {
-			continue
-		}
-		for _, s := range o.Heartbeat.GetSegments() {
-			if list, wanted := out[s.Name]; wanted {
-				out[s.Name] = append(list, ReplicaReport{id, s})
-			}
-		}
-	}
-	return out
 }
 
 // ConsumersOf returns the reports of live servers on a table's consuming partitions, ordered by
@@ -92,19 +62,4 @@ func IsFeederReport(r *pb.ConsumerReport) bool { return r.Segment == "" }
 type Consumer struct {
 	Server string
 	Report *pb.ConsumerReport
-}
-
-// ReportsByServer indexes the reports of live instances by instance ID and segment name.
-func ReportsByServer(observed map[string]Observation) map[string]map[string]*pb.SegmentReport {
-	out := map[string]map[string]*pb.SegmentReport{}
-	for id, o := range observed {
-		if !o.Alive {
-			continue
-		}
-		out[id] = map[string]*pb.SegmentReport{}
-		for _, s := range o.Heartbeat.GetSegments() {
-			out[id][s.Name] = s
-		}
-	}
-	return out
 }

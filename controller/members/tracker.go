@@ -2,6 +2,7 @@ package members
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -62,7 +63,8 @@ func (t *Tracker) CountPeerBrokers(id string) (n uint32) {
 	return n
 }
 
-// Status returns the leader's identity and the latest heartbeats. A follower forwards the call.
+// Status returns the leader's identity and the latest heartbeats, without their segment reports. A
+// follower forwards the call.
 func (t *Tracker) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	return t.SelectedStatus(ctx, nil)
 }
@@ -79,7 +81,8 @@ func (t *Tracker) SelectedStatus(ctx context.Context, only *pb.ReportSelection) 
 	}
 	res := &pb.StatusResponse{LeaderId: t.ID, LeaderGrpc: t.AdvertiseGRPC, Index: t.Cluster.State().Index,
 		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.Leases.TermAge().Milliseconds(), ArchivedIndex: t.ArchivedIndex()}
-	for id, o := range t.Leases.All() {
+	observed := t.Leases.All()
+	for id, o := range observed {
 		heartbeat := o.Heartbeat
 		if heartbeat == nil {
 			heartbeat = &pb.HeartbeatRequest{InstanceId: id}
@@ -88,7 +91,7 @@ func (t *Tracker) SelectedStatus(ctx context.Context, only *pb.ReportSelection) 
 		res.HeartbeatAgeMillis = append(res.HeartbeatAgeMillis, o.Age.Milliseconds())
 	}
 	if only != nil {
-		selectReports(res.Heartbeats, only)
+		selectReports(res.Heartbeats, observed, only)
 	}
 	return res, nil
 }
@@ -96,6 +99,12 @@ func (t *Tracker) SelectedStatus(ctx context.Context, only *pb.ReportSelection) 
 // Observe returns the leader's view of every instance, by ID. On a follower it makes an RPC to the
 // leader; if the RPC fails, all instances are reported as not alive.
 func (t *Tracker) Observe(ctx context.Context) map[string]Observation {
+	return t.ObserveSegments(ctx, func(func(*pb.Segment) bool) {})
+}
+
+// ObserveSegments is like Observe, and includes what the replicas of segs report on them. Only a follower
+// iterates over segs.
+func (t *Tracker) ObserveSegments(ctx context.Context, segs iter.Seq[*pb.Segment]) map[string]Observation {
 	var out map[string]Observation
 	var leading time.Duration
 	lease := t.Lease
@@ -107,6 +116,9 @@ func (t *Tracker) Observe(ctx context.Context) map[string]Observation {
 		for i, h := range res.Heartbeats {
 			out[h.InstanceId] = NewObservation(h, true, millis(res.HeartbeatAgeMillis[i]), lease)
 		}
+		if err := t.fetchReports(ctx, segs, out); err != nil {
+			clear(out)
+		}
 	} else {
 		out = map[string]Observation{}
 	}
@@ -116,6 +128,31 @@ func (t *Tracker) Observe(ctx context.Context) map[string]Observation {
 		}
 	}
 	return out
+}
+
+// reportsPerRequest bounds the size of a request for segment reports, and of its response.
+const reportsPerRequest = 10_000
+
+// fetchReports adds the leader's reports on the replicas of segs to observed.
+func (t *Tracker) fetchReports(ctx context.Context, segs iter.Seq[*pb.Segment], observed map[string]Observation) error {
+	var replicas []*pb.ReportSelection_Replica
+	for seg := range segs {
+		for _, id := range seg.Replicas {
+			replicas = append(replicas, &pb.ReportSelection_Replica{InstanceId: id, Segment: seg.Name})
+		}
+	}
+	for page := range slices.Chunk(replicas, reportsPerRequest) {
+		res, err := t.SelectedStatus(ctx, &pb.ReportSelection{Replicas: page})
+		if err != nil {
+			return err
+		}
+		for _, h := range res.Heartbeats {
+			if o, ok := observed[h.InstanceId]; ok {
+				observed[h.InstanceId] = o.WithReports(h.Segments)
+			}
+		}
+	}
+	return nil
 }
 
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }

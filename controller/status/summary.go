@@ -69,14 +69,28 @@ func (rp *Reporter) Summary(ctx context.Context) *Summary {
 }
 
 func (rp *Reporter) sumUp(ctx context.Context) *Summary {
-	st, observed := rp.Cluster.State(), rp.Liveness.Observe(ctx)
-	reported, consumption := members.UnsealedReports(observed), consumptionOf(observed)
-	faults, lost := StreamErrorsOf(observed), lostByTable(st, observed)
-	superseded := supersededRows(st, observed)
+	st := rp.Cluster.State()
+	keyed := rp.sums.keyedTables(st)
+	observed := rp.Liveness.ObserveSegments(ctx, func(yield func(*pb.Segment) bool) {
+		for t := range st.Tables() {
+			segs := st.PendingSegments(t.Id)
+			if keyed[t.Id] {
+				segs = st.TableSegments(t.Id)
+			}
+			for seg := range segs {
+				if !yield(seg) {
+					return
+				}
+			}
+		}
+	})
+	consumption, faults, lost := consumptionOf(observed), StreamErrorsOf(observed), lostByTable(st, observed)
 	out := &Summary{Tables: []rest.TableInfo{}, Sum: rest.TableInfo{Lag: -1, Freshness: -1}}
 	for t := range st.Tables() {
-		info := rp.TableInfo(t, reported)
-		info.Rows -= min(superseded[t.Id], info.Rows)
+		info := rp.TableInfo(t, observed)
+		if keyed[t.Id] {
+			info.Rows -= min(supersededRows(st, t.Id, observed), info.Rows)
+		}
 		info.Problem = cmp.Or(rp.IngestionProblem(st, t, faults), lost[t.Id].problem(observed))
 		if of := consumption[t.Id]; of != nil {
 			info.RowsPerSecond, info.Lag, info.Freshness = of.sums()
@@ -94,26 +108,23 @@ func addTableInfo(t *rest.TableInfo, o *rest.TableInfo) {
 	t.Lag, t.Freshness = max(t.Lag, o.Lag), max(t.Freshness, o.Freshness)
 }
 
-// supersededRows returns, by table ID, the number of rows that upserts or deduplication hide from
-// queries and that the state does not already record as deleted.
-func supersededRows(st *state.State, observed map[string]members.Observation) map[uint32]uint64 {
-	bySegment := map[string]uint64{}
-	for _, o := range observed {
-		for _, s := range o.Heartbeat.GetSegments() {
+// supersededRows returns the number of a table's rows that upserts or deduplication hide from queries and
+// that the state does not already record as deleted.
+func supersededRows(st *state.State, table uint32, observed map[string]members.Observation) (rows uint64) {
+	for seg := range st.TableSegments(table) {
+		var n uint64
+		for _, id := range seg.Replicas {
 			// Trust a dead server's count only for sealed (ONLINE) segments. The count for an
 			// unsealed segment is provisional, and a dead server will never correct it.
-			if (o.Alive || s.State == "ONLINE") && s.SupersededRows > bySegment[s.Name] {
-				bySegment[s.Name] = s.SupersededRows
+			if r := observed[id].Report(seg.Name); observed[id].Alive || r.GetState() == "ONLINE" {
+				n = max(n, r.GetSupersededRows())
 			}
 		}
-	}
-	byTable := map[uint32]uint64{}
-	for name, n := range bySegment {
-		if seg := st.Segment(name); seg != nil && clusterstate.Visible(seg) {
-			byTable[seg.TableId] += n - min(clusterstate.DeletedRowCount(seg), n)
+		if clusterstate.Visible(seg) {
+			rows += n - min(clusterstate.DeletedRowCount(seg), n)
 		}
 	}
-	return byTable
+	return rows
 }
 
 // consumption holds the report of the most advanced replica of each partition of a table.
@@ -157,17 +168,19 @@ func (c consumption) sums() (rate float64, lag, freshness int64) {
 }
 
 // TableInfo summarizes a table, excluding its deleted rows. For a consuming segment, it uses the
-// highest row count that any replica reports.
-func (rp *Reporter) TableInfo(t *pb.Table, reported map[string][]members.ReplicaReport) rest.TableInfo {
+// highest row count that any replica reports in observed, which may be nil.
+func (rp *Reporter) TableInfo(t *pb.Table, observed map[string]members.Observation) rest.TableInfo {
 	info := rest.TableInfo{Name: t.Name, Type: t.Type, Lag: -1, Freshness: -1}
-	sums := rp.sums.table(rp.Cluster.State(), t.Id)
+	st := rp.Cluster.State()
+	sums := rp.sums.table(st, t.Id)
 	info.Segments, info.Consuming, info.Rows, info.Bytes = sums.segments, len(sums.consuming), sums.sealed.rows-sums.sealed.deleted, sums.sealed.bytes
 	for name, known := range sums.consuming {
 		rows, size := known.rows, known.bytes
-		for _, rep := range reported[name] {
+		reports := members.ReportsOn(observed, st.Segment(name))
+		for _, rep := range reports {
 			rows, size = max(rows, rep.Report.Rows), max(size, rep.Report.Bytes)
 		}
-		if len(reported[name]) == 0 {
+		if len(reports) == 0 {
 			info.Uncounted++
 		}
 		info.Rows += rows - min(known.deleted, rows)

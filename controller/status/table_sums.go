@@ -120,20 +120,37 @@ func (rp *Reporter) UnderReplicated(ctx context.Context) (segments int) {
 	defer rp.sums.mu.Unlock()
 	rp.sums.update(st)
 	for tab := range st.Tables() {
-		of := rp.sums.tables[tab.Id]
-		if of == nil {
-			continue
+		if of := rp.sums.tables[tab.Id]; of != nil && of.updateRules(tab) {
+			segments += of.servedByFewerThan(cluster.Replication(of.rules), observed)
 		}
-		if of.rules == nil || of.version != tab.Version {
-			rules, err := assign.RulesOf(tab)
-			if err != nil {
-				continue // the table's config is from a newer release
-			}
-			of.rules, of.version = rules, tab.Version
-		}
-		segments += of.servedByFewerThan(cluster.Replication(of.rules), observed)
 	}
 	return segments
+}
+
+// keyedTables returns the IDs of the tables in which a primary-key index supersedes rows.
+func (t *tableSums) keyedTables(st *state.State) map[uint32]bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.update(st)
+	keyed := map[uint32]bool{}
+	for tab := range st.Tables() {
+		if of := t.tables[tab.Id]; of != nil && !tab.Temporal && of.updateRules(tab) && of.rules.Together {
+			keyed[tab.Id] = true
+		}
+	}
+	return keyed
+}
+
+// updateRules brings s.rules up to date. It returns false if the table's config is from a newer release.
+func (s *segmentSums) updateRules(tab *pb.Table) bool {
+	if s.rules == nil || s.version != tab.Version {
+		rules, err := assign.RulesOf(tab)
+		if err != nil {
+			return false
+		}
+		s.rules, s.version = rules, tab.Version
+	}
+	return true
 }
 
 func (s *segmentSums) servedByFewerThan(replicas int, observed map[string]members.Observation) (segments int) {

@@ -254,9 +254,8 @@ func (s *Scheduler) Step(ctx context.Context, st *state.State, job *pb.Job) (*pb
 // therefore abort every attempt that cannot succeed, whether because servers keep failing to load
 // the output or because the commit is rejected.
 func (s *Scheduler) swap(ctx context.Context, st *state.State, job *pb.Job, l *pb.Load) error {
-	observed := s.Liveness.Observe(ctx)
-	if len(loads.Unloaded(st, l, observed)) > 0 {
-		failure := loads.Failure(st, l, observed)
+	if len(s.Loads.Unloaded(ctx, st, l)) > 0 {
+		failure := s.Loads.Failure(ctx, st, l)
 		if s.Leases.ObserveLoading(l.Id, failure != "", s.Now()) {
 			return s.failAttempt(ctx, l, failure)
 		}

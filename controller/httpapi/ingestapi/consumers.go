@@ -104,13 +104,14 @@ func (h *Handlers) unfinishedSegments(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	reported := members.ReportsBySegment(h.Liveness.Observe(r.Context()))
+	segs := h.Cluster.State().TableSegments(tab.Id)
+	observed := h.Liveness.ObserveSegments(r.Context(), segs)
 	out := unfinished{map[string][]string{}, []string{}}
-	for seg := range h.Cluster.State().TableSegments(tab.Id) {
+	for seg := range segs {
 		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {
 			out.Committing = append(out.Committing, seg.Name)
 		}
-		for _, o := range reported[seg.Name] {
+		for _, o := range members.ReportsOn(observed, seg) {
 			if o.Report.State == "ERROR" {
 				out.Errors[o.Instance] = append(out.Errors[o.Instance], seg.Name)
 			}

@@ -66,10 +66,11 @@ func (h *Handlers) externalView(r *http.Request, tab *pb.Table) (any, error) {
 
 // externalStates returns the placement that servers report.
 func (h *Handlers) externalStates(r *http.Request, tab *pb.Table) segmentStates {
-	reported := members.ReportsBySegment(h.Liveness.Observe(r.Context()))
+	segs := h.Cluster.State().TableSegments(tab.Id)
+	observed := h.Liveness.ObserveSegments(r.Context(), segs)
 	view := segmentStates{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		for _, rep := range reported[s.Name] {
+	for s := range segs {
+		for _, rep := range members.ReportsOn(observed, s) {
 			if view[s.Name] == nil {
 				view[s.Name] = map[string]string{}
 			}

@@ -67,7 +67,7 @@ type TableMetadata struct {
 }
 
 func (h *Handlers) tableMetadata(r *http.Request, tab *pb.Table) (any, error) {
-	info := h.Reporter.TableInfo(tab, members.ReportsBySegment(h.Liveness.Observe(r.Context())))
+	info := h.Reporter.TableInfo(tab, h.Liveness.ObserveSegments(r.Context(), h.Cluster.State().PendingSegments(tab.Id)))
 	out := TableMetadata{Table: lookup.TypedName(tab), Bytes: info.Bytes, Segments: info.Segments, Rows: info.Rows}
 	wanted := httpapi.SplitList(r.URL.Query().Get("columns"))
 	if len(wanted) == 0 {
@@ -125,12 +125,13 @@ type indexCounts struct {
 // indexCounts counts the segments that have each index. It includes only segments built with the
 // current index config, because the controller does not know which indexes older segments have.
 func (h *Handlers) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
-	reported, layouts := members.ReportsBySegment(h.Liveness.Observe(r.Context())), lookup.LayoutsOf(tab)
+	segs := h.Cluster.State().TableSegments(tab.Id)
+	observed, layouts := h.Liveness.ObserveSegments(r.Context(), segs), lookup.LayoutsOf(tab)
 	byVersion := map[uint32]int{} // number of segments per schema version
 	out := indexCounts{Columns: map[string]map[string]int{}}
-	for seg := range h.Cluster.State().TableSegments(tab.Id) {
+	for seg := range segs {
 		online, current := false, false
-		for _, o := range reported[seg.Name] {
+		for _, o := range members.ReportsOn(observed, seg) {
 			if o.Report.State == "ONLINE" && lookup.HasFile(seg) && clusterstate.Visible(seg) {
 				online, current = true, current || o.Report.Layout == layouts(seg.SchemaVersion)
 			}

@@ -70,7 +70,7 @@ func (h *Handlers) v1Segments(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, observed := r.URL.Query(), h.Liveness.Observe(r.Context())
+	q := r.URL.Query()
 	words, status := strings.Fields(strings.ToLower(q.Get("search"))), strings.ToUpper(q.Get("status"))
 	found := []*pb.Segment{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
@@ -78,9 +78,10 @@ func (h *Handlers) v1Segments(r *http.Request, tab *pb.Table) (any, error) {
 			found = append(found, s)
 		}
 	}
-	reported := members.ReportsAbout(observed, found)
+	var observed map[string]members.Observation
 	if faulty {
-		found = slices.DeleteFunc(found, func(s *pb.Segment) bool { return !isFaulty(segmentInfoOf(s, reported[s.Name], observed)) })
+		observed = h.Liveness.ObserveSegments(r.Context(), slices.Values(found))
+		found = slices.DeleteFunc(found, func(s *pb.Segment) bool { return !isFaulty(segmentInfoOf(s, observed)) })
 	}
 	if err := httpapi.SortBy(found, q.Get("sort"), segmentOrders); err != nil {
 		return nil, err
@@ -89,9 +90,12 @@ func (h *Handlers) v1Segments(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !faulty {
+		observed = h.Liveness.ObserveSegments(r.Context(), slices.Values(page))
+	}
 	out := make([]segmentInfo, 0, len(page))
 	for _, s := range page {
-		out = append(out, segmentInfoOf(s, reported[s.Name], observed))
+		out = append(out, segmentInfoOf(s, observed))
 	}
 	return SegmentList{tab.Name, tab.Type, len(found), out}, nil
 }
@@ -103,7 +107,8 @@ func isFaulty(s segmentInfo) bool {
 	})
 }
 
-func segmentInfoOf(s *pb.Segment, reports []members.ReplicaReport, observed map[string]members.Observation) segmentInfo {
+func segmentInfoOf(s *pb.Segment, observed map[string]members.Observation) segmentInfo {
+	reports := members.ReportsOn(observed, s)
 	info := segmentInfo{
 		Name: s.Name, Partition: s.Partition, Sequence: s.Sequence, Status: lookup.SegmentStatus(s), Rows: s.Rows, Rejected: s.Rejected,
 		Bytes: s.Bytes, FirstSeq: s.FirstSeq, Start: s.StartOffsetText, End: s.EndOffsetText,

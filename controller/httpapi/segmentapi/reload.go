@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
-	"github.com/alluviumdb/alluvium/controller/members"
 )
 
 // reloadRoutes returns Pinot's segment reload routes. Servers rebuild outdated indexes
@@ -113,16 +112,16 @@ const maxReloadErrors = 10
 // layout. If the segment name is empty, it covers the whole table.
 func (h *Handlers) reloadProgressOf(r *http.Request, tab *pb.Table, segment string) *reloadProgress {
 	p := &reloadProgress{servers: map[string]bool{}}
-	observed := h.Liveness.Observe(r.Context())
-	reports := members.ReportsByServer(observed)
+	segs := h.Cluster.State().TableSegments(tab.Id)
+	observed := h.Liveness.ObserveSegments(r.Context(), segs)
 	layouts := lookup.LayoutsOf(tab)
-	for seg := range h.Cluster.State().TableSegments(tab.Id) {
+	for seg := range segs {
 		if segment != "" && seg.Name != segment || !clusterstate.Visible(seg) || !lookup.HasFile(seg) {
 			continue
 		}
 		want := layouts(seg.SchemaVersion)
 		for _, id := range seg.Replicas {
-			p.add(id, seg.Name, reports[id][seg.Name], want)
+			p.add(id, seg.Name, observed[id].LiveReport(seg.Name), want)
 		}
 	}
 	for id := range p.servers {

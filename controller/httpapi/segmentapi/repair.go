@@ -89,10 +89,10 @@ type staleSegment struct {
 }
 
 func (h *Handlers) staleSegments(r *http.Request, tab *pb.Table) (any, error) {
-	observed := h.Liveness.Observe(r.Context())
-	reports, layouts := members.ReportsByServer(observed), lookup.LayoutsOf(tab)
+	segs := h.Cluster.State().TableSegments(tab.Id)
+	observed, layouts := h.Liveness.ObserveSegments(r.Context(), segs), lookup.LayoutsOf(tab)
 	out := map[string]staleSegments{}
-	for seg := range h.Cluster.State().TableSegments(tab.Id) {
+	for seg := range segs {
 		if !clusterstate.Visible(seg) || !lookup.HasFile(seg) {
 			continue
 		}
@@ -102,7 +102,7 @@ func (h *Handlers) staleSegments(r *http.Request, tab *pb.Table) (any, error) {
 			if !known {
 				s = staleSegments{[]staleSegment{}, observed[id].Alive, observed[id].UnresponsiveReason()}
 			}
-			if rep := reports[id][seg.Name]; rep.GetState() == "ONLINE" && !hasLayout(rep, want) {
+			if rep := observed[id].LiveReport(seg.Name); rep.GetState() == "ONLINE" && !hasLayout(rep, want) {
 				s.Segments = append(s.Segments, staleSegment{seg.Name, "encodings or indexes differ from the table config; the server is rebuilding the file"})
 			}
 			out[id] = s
@@ -127,11 +127,12 @@ func (h *Handlers) resetSegments(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	reported := members.ReportsBySegment(h.Liveness.Observe(r.Context()))
+	segs := h.Cluster.State().TableSegments(tab.Id)
+	observed := h.Liveness.ObserveSegments(r.Context(), segs)
 	var list []*pb.Segment
-	for seg := range h.Cluster.State().TableSegments(tab.Id) {
+	for seg := range segs {
 		inError := func(o members.ReplicaReport) bool { return o.Report.State == "ERROR" || o.Report.Error != "" }
-		if !failed || slices.ContainsFunc(reported[seg.Name], inError) {
+		if !failed || slices.ContainsFunc(members.ReportsOn(observed, seg), inError) {
 			list = append(list, seg)
 		}
 	}

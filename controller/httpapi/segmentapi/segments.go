@@ -101,15 +101,16 @@ type tableSize struct {
 }
 
 func (h *Handlers) tableSize(r *http.Request, tab *pb.Table) (any, error) {
-	reported := members.ReportsBySegment(h.Liveness.Observe(r.Context()))
+	all := h.Cluster.State().TableSegments(tab.Id)
+	observed := h.Liveness.ObserveSegments(r.Context(), all)
 	var total uint64
 	segs := map[string]segmentSize{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
+	for s := range all {
 		if !clusterstate.Visible(s) {
 			continue
 		}
 		size := s.Bytes
-		for _, rep := range reported[s.Name] {
+		for _, rep := range members.ReportsOn(observed, s) {
 			size = max(size, rep.Report.Bytes)
 		}
 		total += size

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -182,8 +183,9 @@ type serverState struct {
 }
 
 // replicaStates returns a segment's replicas and its status: GOOD, UPDATING, PARTIAL or BAD.
-func replicaStates(s *pb.Segment, reports []members.ReplicaReport, observed map[string]members.Observation) (out []serverState, status string) {
+func replicaStates(s *pb.Segment, observed map[string]members.Observation) (out []serverState, status string) {
 	out = []serverState{}
+	reports := members.ReportsOn(observed, s)
 	served, loading := 0, false
 	for _, id := range s.Replicas {
 		st := serverState{Server: id, Ideal: helixState(s), External: "OFFLINE"}
@@ -213,12 +215,12 @@ func replicaStates(s *pb.Segment, reports []members.ReplicaReport, observed map[
 }
 
 func (h *Handlers) segmentsStatus(r *http.Request, tab *pb.Table) (any, error) {
-	observed := h.Liveness.Observe(r.Context())
-	reported := members.ReportsBySegment(observed)
+	segs := h.Cluster.State().TableSegments(tab.Id)
+	observed := h.Liveness.ObserveSegments(r.Context(), segs)
 	out := []segmentStatus{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
+	for s := range segs {
 		if clusterstate.Visible(s) {
-			_, status := replicaStates(s, reported[s.Name], observed)
+			_, status := replicaStates(s, observed)
 			out = append(out, segmentStatus{s.Name, status})
 		}
 	}
@@ -230,8 +232,7 @@ func (h *Handlers) debugSegment(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	observed := h.Liveness.Observe(r.Context())
-	states, _ := replicaStates(seg, members.ReportsBySegment(observed)[seg.Name], observed)
+	states, _ := replicaStates(seg, h.Liveness.ObserveSegments(r.Context(), slices.Values([]*pb.Segment{seg})))
 	return states, nil
 }
 
@@ -253,9 +254,9 @@ type tableDebug struct {
 
 func (h *Handlers) debugTable(r *http.Request, tab *pb.Table) (any, error) {
 	all := r.URL.Query().Get("verbosity") > "0"
-	observed := h.Liveness.Observe(r.Context())
-	reported := members.ReportsBySegment(observed)
-	info := h.Reporter.TableInfo(tab, reported)
+	segs := h.Cluster.State().TableSegments(tab.Id)
+	observed := h.Liveness.ObserveSegments(r.Context(), segs)
+	info := h.Reporter.TableInfo(tab, observed)
 	out := tableDebug{
 		Table:    lookup.TypedName(tab),
 		Segments: info.Segments,
@@ -266,11 +267,11 @@ func (h *Handlers) debugTable(r *http.Request, tab *pb.Table) (any, error) {
 		Details: []segmentDebug{},
 	}
 	servers := map[string]bool{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
+	for s := range segs {
 		if !clusterstate.Visible(s) {
 			continue
 		}
-		states, status := replicaStates(s, reported[s.Name], observed)
+		states, status := replicaStates(s, observed)
 		for _, st := range states {
 			servers[st.Server] = true
 		}
@@ -354,12 +355,12 @@ func (h *Handlers) unservedByPartition(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	observed := h.Liveness.Observe(r.Context())
-	reported := members.ReportsBySegment(observed)
+	segs := h.Cluster.State().TableSegments(tab.Id)
+	observed := h.Liveness.ObserveSegments(r.Context(), segs)
 	out := map[string][]string{}
 	for p := range h.Cluster.State().TablePartitions(tab.Id) {
 		for seg := range h.Cluster.State().PartitionSegments(tab.Id, p.Id) {
-			if _, status := replicaStates(seg, reported[seg.Name], observed); status == "BAD" && clusterstate.Visible(seg) {
+			if _, status := replicaStates(seg, observed); status == "BAD" && clusterstate.Visible(seg) {
 				id := strconv.Itoa(int(p.Id))
 				out[id] = append(out[id], seg.Name)
 			}

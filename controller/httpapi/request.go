@@ -49,11 +49,7 @@ func SortBy[T any](rows []T, by string, orders map[string]func(a, b *T) int) err
 
 // PageOf applies the offset and limit parameters. def is the default limit, and 0 means unlimited.
 func PageOf[T any](r *http.Request, rows []T, def int) ([]T, error) {
-	offset, err := countParam(r, "offset", 0)
-	if err != nil {
-		return nil, err
-	}
-	limit, err := countParam(r, "limit", def)
+	offset, limit, err := PageParams(r, def)
 	if err != nil {
 		return nil, err
 	}
@@ -62,6 +58,14 @@ func PageOf[T any](r *http.Request, rows []T, def int) ([]T, error) {
 		rows = rows[:min(limit, len(rows))]
 	}
 	return rows, nil
+}
+
+// PageParams returns the parameters that PageOf applies.
+func PageParams(r *http.Request, def int) (offset, limit int, err error) {
+	if offset, err = countParam(r, "offset", 0); err == nil {
+		limit, err = countParam(r, "limit", def)
+	}
+	return offset, limit, err
 }
 
 func countParam(r *http.Request, name string, def int) (int, error) {

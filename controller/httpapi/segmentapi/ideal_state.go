@@ -1,6 +1,7 @@
 package segmentapi
 
 import (
+	"iter"
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -33,14 +34,18 @@ func byType(tab *pb.Table, v segmentStates) statesByType {
 	return statesByType{Offline: &v}
 }
 
-func (h *Handlers) idealState(_ *http.Request, tab *pb.Table) (any, error) {
-	return byType(tab, h.idealStates(tab)), nil
+func (h *Handlers) idealState(r *http.Request, tab *pb.Table) (any, error) {
+	page, err := segmentPage(r, h.Cluster.State().TableSegments(tab.Id), nil, maxListed)
+	if err != nil {
+		return nil, err
+	}
+	return byType(tab, idealStates(page)), nil
 }
 
-// idealStates returns the desired placement of a table's segments.
-func (h *Handlers) idealStates(tab *pb.Table) segmentStates {
+// idealStates returns the desired placement of segments.
+func idealStates(segs iter.Seq[*pb.Segment]) segmentStates {
 	view := segmentStates{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
+	for s := range segs {
 		view[s.Name] = map[string]string{}
 		for _, in := range s.Replicas {
 			view[s.Name][in] = helixState(s)
@@ -61,12 +66,15 @@ func observedState(s string) string {
 }
 
 func (h *Handlers) externalView(r *http.Request, tab *pb.Table) (any, error) {
-	return byType(tab, h.externalStates(r, tab)), nil
+	page, err := segmentPage(r, h.Cluster.State().TableSegments(tab.Id), nil, maxListed)
+	if err != nil {
+		return nil, err
+	}
+	return byType(tab, h.externalStates(r, page)), nil
 }
 
 // externalStates returns the placement that servers report.
-func (h *Handlers) externalStates(r *http.Request, tab *pb.Table) segmentStates {
-	segs := h.Cluster.State().TableSegments(tab.Id)
+func (h *Handlers) externalStates(r *http.Request, segs iter.Seq[*pb.Segment]) segmentStates {
 	observed := h.Liveness.ObserveSegments(r.Context(), segs)
 	view := segmentStates{}
 	for s := range segs {

@@ -90,6 +90,9 @@ func (h *Handlers) v1Segments(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(page) > maxDescribed {
+		return nil, errTooMany(maxDescribed)
+	}
 	if !faulty {
 		observed = h.Liveness.ObserveSegments(r.Context(), slices.Values(page))
 	}

@@ -2,6 +2,7 @@ package segmentapi
 
 import (
 	"fmt"
+	"iter"
 	"net/http"
 	"strconv"
 
@@ -15,15 +16,22 @@ import (
 )
 
 func (h *Handlers) segmentRoutes() []httpapi.Route {
-	typ := [][2]string{{"type", "realtime or offline"}}
+	paged := withPaging([2]string{"type", "realtime or offline"})
 	const table, segments = "/tables/{table}", "/segments/{table}"
 	return []httpapi.Route{
-		{Method: "GET", Path: table + "/size", Summary: "Get the size of a table", Out: tableSize{}, Handle: h.Resolve.ForTable(h.tableSize)},
+		{
+			Method:  "GET",
+			Path:    table + "/size",
+			Summary: "Get the size of a table",
+			Params:  withPaging(),
+			Out:     tableSize{},
+			Handle:  h.Resolve.ForTable(h.tableSize),
+		},
 		{
 			Method:  "GET",
 			Path:    table + "/idealstate",
 			Summary: "Get the desired placement of each segment (ideal state)",
-			Params:  typ,
+			Params:  paged,
 			Out:     statesByType{},
 			Handle:  h.Resolve.ForTable(h.idealState),
 		},
@@ -31,7 +39,7 @@ func (h *Handlers) segmentRoutes() []httpapi.Route {
 			Method:  "GET",
 			Path:    table + "/externalview",
 			Summary: "Get the actual placement of each segment (external view)",
-			Params:  typ,
+			Params:  paged,
 			Out:     statesByType{},
 			Handle:  h.Resolve.ForTable(h.externalView),
 		},
@@ -46,7 +54,7 @@ func (h *Handlers) segmentRoutes() []httpapi.Route {
 			Method:  "GET",
 			Path:    segments,
 			Summary: "List the segments of a table",
-			Params:  typ,
+			Params:  paged,
 			Out:     []map[string][]string{},
 			Handle:  h.Resolve.ForTable(h.listSegments),
 		},
@@ -54,7 +62,7 @@ func (h *Handlers) segmentRoutes() []httpapi.Route {
 			Method:  "GET",
 			Path:    segments + "/servers",
 			Summary: "List segments by server",
-			Params:  typ,
+			Params:  paged,
 			Out:     []serverSegments{},
 			Handle:  h.Resolve.ForTable(h.segmentServers),
 		},
@@ -102,18 +110,27 @@ type tableSize struct {
 
 func (h *Handlers) tableSize(r *http.Request, tab *pb.Table) (any, error) {
 	all := h.Cluster.State().TableSegments(tab.Id)
+	page, err := segmentPage(r, all, clusterstate.Visible, maxListed)
+	if err != nil {
+		return nil, err
+	}
 	observed := h.Liveness.ObserveSegments(r.Context(), all)
-	var total uint64
-	segs := map[string]segmentSize{}
-	for s := range all {
-		if !clusterstate.Visible(s) {
-			continue
-		}
+	sizeOf := func(s *pb.Segment) uint64 {
 		size := s.Bytes
 		for _, rep := range members.ReportsOn(observed, s) {
 			size = max(size, rep.Report.Bytes)
 		}
-		total += size
+		return size
+	}
+	var total uint64 // of the whole table, whatever the page
+	for s := range all {
+		if clusterstate.Visible(s) {
+			total += sizeOf(s)
+		}
+	}
+	segs := map[string]segmentSize{}
+	for s := range page {
+		size := sizeOf(s)
 		segs[s.Name] = segmentSize{size, size}
 	}
 	part := &segmentSizes{total, total, 0, segs}
@@ -184,12 +201,19 @@ func consumerInfoOfPinot(con members.Consumer) consumerInfo {
 	}}
 }
 
-func (h *Handlers) listSegments(_ *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) listSegments(r *http.Request, tab *pb.Table) (any, error) {
+	return listNames(r, tab, h.Cluster.State().TableSegments(tab.Id), clusterstate.Visible)
+}
+
+// listNames returns Pinot's list of segment names. See segmentPage for keep.
+func listNames(r *http.Request, tab *pb.Table, segs iter.Seq[*pb.Segment], keep func(*pb.Segment) bool) (any, error) {
+	page, err := segmentPage(r, segs, keep, maxListed)
+	if err != nil {
+		return nil, err
+	}
 	names := []string{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if clusterstate.Visible(s) {
-			names = append(names, s.Name)
-		}
+	for s := range page {
+		names = append(names, s.Name)
 	}
 	return []map[string][]string{{tab.Type: names}}, nil
 }
@@ -199,9 +223,13 @@ type serverSegments struct {
 	Segments map[string][]string `json:"serverToSegmentsMap"`
 }
 
-func (h *Handlers) segmentServers(_ *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) segmentServers(r *http.Request, tab *pb.Table) (any, error) {
+	page, err := segmentPage(r, h.Cluster.State().TableSegments(tab.Id), nil, maxListed)
+	if err != nil {
+		return nil, err
+	}
 	servers := map[string][]string{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
+	for s := range page {
 		for _, in := range s.Replicas {
 			servers[in] = append(servers[in], s.Name)
 		}

@@ -48,7 +48,7 @@ func (h *Handlers) statusRoutes() []httpapi.Route {
 			Method:  "GET",
 			Path:    table + "/segmentsStatus",
 			Summary: "List segments with their status, which shows whether all, some or none of their replicas are serving queries",
-			Params:  typ,
+			Params:  withPaging(typ...),
 			Out:     []segmentStatus{},
 			Handle:  h.Resolve.ForTable(h.segmentsStatus),
 		},
@@ -57,7 +57,7 @@ func (h *Handlers) statusRoutes() []httpapi.Route {
 			Path:    "/debug/tables/{table}",
 			Summary: "List the errors of a table by segment and server",
 			Out:     []tableDebug{},
-			Params:  [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists only errors; 1 lists everything"}},
+			Params:  withPaging(typ[0], [2]string{"verbosity", "0 lists only errors; 1 lists everything"}),
 			Handle:  h.Resolve.ForTable(h.debugTable),
 		},
 		{
@@ -71,7 +71,7 @@ func (h *Handlers) statusRoutes() []httpapi.Route {
 			Method:  "GET",
 			Path:    segments + "/metadata",
 			Summary: "Get the metadata of all segments of a table",
-			Params:  typ,
+			Params:  withPaging(typ...),
 			Out:     map[string]map[string]string{},
 			Handle:  h.Resolve.ForTable(h.allSegmentMetadata),
 		},
@@ -79,7 +79,7 @@ func (h *Handlers) statusRoutes() []httpapi.Route {
 			Method:  "GET",
 			Path:    segments + "/zkmetadata",
 			Summary: "Get the metadata of all segments of a table",
-			Params:  typ,
+			Params:  withPaging(typ...),
 			Out:     map[string]map[string]string{},
 			Handle:  h.Resolve.ForTable(h.allSegmentMetadata),
 		},
@@ -87,7 +87,7 @@ func (h *Handlers) statusRoutes() []httpapi.Route {
 			Method:  "GET",
 			Path:    segments + "/select",
 			Summary: "List the segments with rows in a time range",
-			Params:  span,
+			Params:  withPaging(span...),
 			Out:     []map[string][]string{},
 			Handle:  h.selectSegments,
 		},
@@ -103,6 +103,7 @@ func (h *Handlers) statusRoutes() []httpapi.Route {
 			Method:  "GET",
 			Path:    segments + "/crc",
 			Summary: "Get the checksums of the sealed segments of a table",
+			Params:  withPaging(),
 			Out:     map[string]string{},
 			Handle:  h.Resolve.ForTable(h.segmentChecksums),
 		},
@@ -215,14 +216,15 @@ func replicaStates(s *pb.Segment, observed map[string]members.Observation) (out 
 }
 
 func (h *Handlers) segmentsStatus(r *http.Request, tab *pb.Table) (any, error) {
-	segs := h.Cluster.State().TableSegments(tab.Id)
-	observed := h.Liveness.ObserveSegments(r.Context(), segs)
+	page, err := segmentPage(r, h.Cluster.State().TableSegments(tab.Id), clusterstate.Visible, maxListed)
+	if err != nil {
+		return nil, err
+	}
+	observed := h.Liveness.ObserveSegments(r.Context(), page)
 	out := []segmentStatus{}
-	for s := range segs {
-		if clusterstate.Visible(s) {
-			_, status := replicaStates(s, observed)
-			out = append(out, segmentStatus{s.Name, status})
-		}
+	for s := range page {
+		_, status := replicaStates(s, observed)
+		out = append(out, segmentStatus{s.Name, status})
 	}
 	return out, nil
 }
@@ -266,29 +268,32 @@ func (h *Handlers) debugTable(r *http.Request, tab *pb.Table) (any, error) {
 			status.Unserved(h.Cluster.State(), tab, observed))),
 		Details: []segmentDebug{},
 	}
-	servers := map[string]bool{}
-	for s := range segs {
-		if !clusterstate.Visible(s) {
-			continue
-		}
-		states, status := replicaStates(s, observed)
-		for _, st := range states {
-			servers[st.Server] = true
-		}
-		if all || status != "GOOD" {
-			out.Details = append(out.Details, segmentDebug{s.Name, states})
-		}
+	for range h.Cluster.State().Holds(tab.Id) {
+		out.Servers++
 	}
-	out.Servers = len(servers)
+	isListed := func(s *pb.Segment) bool {
+		_, status := replicaStates(s, observed)
+		return clusterstate.Visible(s) && (all || status != "GOOD")
+	}
+	page, err := segmentPage(r, segs, isListed, maxListed)
+	if err != nil {
+		return nil, err
+	}
+	for s := range page {
+		states, _ := replicaStates(s, observed)
+		out.Details = append(out.Details, segmentDebug{s.Name, states})
+	}
 	return []tableDebug{out}, nil
 }
 
-func (h *Handlers) allSegmentMetadata(_ *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) allSegmentMetadata(r *http.Request, tab *pb.Table) (any, error) {
+	page, err := segmentPage(r, h.Cluster.State().TableSegments(tab.Id), clusterstate.Visible, maxDescribed)
+	if err != nil {
+		return nil, err
+	}
 	out := map[string]map[string]string{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if clusterstate.Visible(s) {
-			out[s.Name] = metadataOf(tab, s)
-		}
+	for s := range page {
+		out[s.Name] = metadataOf(tab, s)
 	}
 	return out, nil
 }
@@ -333,19 +338,18 @@ func (h *Handlers) selectSegments(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := []string{}
-	for _, s := range list {
-		names = append(names, s.Name)
-	}
-	return []map[string][]string{{tab.Type: names}}, nil
+	return listNames(r, tab, slices.Values(list), nil)
 }
 
-func (h *Handlers) segmentChecksums(_ *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) segmentChecksums(r *http.Request, tab *pb.Table) (any, error) {
+	isSealed := func(s *pb.Segment) bool { return clusterstate.Visible(s) && lookup.HasFile(s) }
+	page, err := segmentPage(r, h.Cluster.State().TableSegments(tab.Id), isSealed, maxListed)
+	if err != nil {
+		return nil, err
+	}
 	out := map[string]string{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if clusterstate.Visible(s) && lookup.HasFile(s) {
-			out[s.Name] = metadataOf(tab, s)["segment.crc"]
-		}
+	for s := range page {
+		out[s.Name] = strconv.FormatUint(uint64(s.Crc), 10)
 	}
 	return out, nil
 }

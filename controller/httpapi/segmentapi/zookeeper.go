@@ -178,8 +178,10 @@ func (h *Handlers) zkCluster(r *http.Request) *zkNode {
 			}}}),
 			"PARTICIPANT": h.zkInstances(nil),
 		}),
-		"EXTERNALVIEW":  h.zkTables(func(tab *pb.Table) *zkNode { return zkStates(h.externalStates(r, tab)) }),
-		"IDEALSTATES":   h.zkTables(func(tab *pb.Table) *zkNode { return zkStates(h.idealStates(tab)) }),
+		"EXTERNALVIEW": h.zkTables(func(tab *pb.Table) *zkNode {
+			return zkStates(h.externalStates(r, h.Cluster.State().TableSegments(tab.Id)))
+		}),
+		"IDEALSTATES":   h.zkTables(func(tab *pb.Table) *zkNode { return zkStates(idealStates(h.Cluster.State().TableSegments(tab.Id))) }),
 		"INSTANCES":     h.zkInstances(nil),
 		"LIVEINSTANCES": h.zkInstances(h.Liveness.Observe(r.Context())),
 		"PROPERTYSTORE": zkDir(map[string]*zkNode{

@@ -1598,7 +1598,7 @@ export interface Operations {
   /** Get the status of a segment on each server */
   "GET /debug/segments/{table}/{segment}": { path: "table" | "segment"; query: never; in: undefined; out: ServerState[] };
   /** List the errors of a table by segment and server */
-  "GET /debug/tables/{table}": { path: "table"; query: "type" | "verbosity"; in: undefined; out: TableDebug[] };
+  "GET /debug/tables/{table}": { path: "table"; query: "type" | "verbosity" | "offset" | "limit"; in: undefined; out: TableDebug[] };
   /** Re-ingest partitions from the start of a segment, replacing the existing rows */
   "DELETE /deleteSegmentsFromSequenceNum/{table}": { path: "table"; query: "segments" | "dryRun"; in: undefined; out: Rewound };
   /** Readiness check; returns OK */
@@ -1702,11 +1702,11 @@ export interface Operations {
   /** Delete all sealed segments of a table */
   "DELETE /segments/{table}": { path: "table"; query: "type"; in: undefined; out: Change };
   /** List the segments of a table */
-  "GET /segments/{table}": { path: "table"; query: "type"; in: undefined; out: (Record<string, string[]>)[] };
+  "GET /segments/{table}": { path: "table"; query: "type" | "offset" | "limit"; in: undefined; out: (Record<string, string[]>)[] };
   /** Delete the sealed segments that are entirely within a time range */
   "DELETE /segments/{table}/choose": { path: "table"; query: "startTimestamp" | "endTimestamp" | "excludeOverlapping"; in: undefined; out: Change };
   /** Get the checksums of the sealed segments of a table */
-  "GET /segments/{table}/crc": { path: "table"; query: never; in: undefined; out: Record<string, string> };
+  "GET /segments/{table}/crc": { path: "table"; query: "offset" | "limit"; in: undefined; out: Record<string, string> };
   /** Delete sealed segments */
   "POST /segments/{table}/delete": { path: "table"; query: never; in: string[]; out: Change };
   /** Complete a segment replacement atomically */
@@ -1718,7 +1718,7 @@ export interface Operations {
   /** Get the segment lineage of a table */
   "GET /segments/{table}/lineage": { path: "table"; query: "type"; in: undefined; out: Lineage };
   /** Get the metadata of all segments of a table */
-  "GET /segments/{table}/metadata": { path: "table"; query: "type"; in: undefined; out: Record<string, Record<string, string>> };
+  "GET /segments/{table}/metadata": { path: "table"; query: "type" | "offset" | "limit"; in: undefined; out: Record<string, Record<string, string>> };
   /** Check whether servers are still building the configured indexes */
   "GET /segments/{table}/needReload": { path: "table"; query: "type" | "verbose"; in: undefined; out: ReloadNeed };
   /** Start a job that completes when all segments have the configured indexes */
@@ -1728,9 +1728,9 @@ export interface Operations {
   /** Revert a segment replacement. This is possible only while the old segments are still retained */
   "POST /segments/{table}/revertReplaceSegments": { path: "table"; query: "type" | "segmentLineageEntryId" | "forceRevert"; in: undefined; out: Change };
   /** List the segments with rows in a time range */
-  "GET /segments/{table}/select": { path: "table"; query: "startTimestamp" | "endTimestamp" | "excludeOverlapping"; in: undefined; out: (Record<string, string[]>)[] };
+  "GET /segments/{table}/select": { path: "table"; query: "startTimestamp" | "endTimestamp" | "excludeOverlapping" | "offset" | "limit"; in: undefined; out: (Record<string, string[]>)[] };
   /** List segments by server */
-  "GET /segments/{table}/servers": { path: "table"; query: "type"; in: undefined; out: ServerSegments[] };
+  "GET /segments/{table}/servers": { path: "table"; query: "type" | "offset" | "limit"; in: undefined; out: ServerSegments[] };
   /** Start a segment replacement; upload the new segments with POST /segments */
   "POST /segments/{table}/startReplaceSegments": { path: "table"; query: "type" | "forceCleanup"; in: ReplaceRequest; out: ReplaceEntry };
   /** Get the target tier of each segment of a table */
@@ -1740,7 +1740,7 @@ export interface Operations {
   /** Retry uploading segments that are missing from the deep store */
   "POST /segments/{table}/uploadFromServerToDeepstore": { path: "table"; query: "segmentNames"; in: undefined; out: Change };
   /** Get the metadata of all segments of a table */
-  "GET /segments/{table}/zkmetadata": { path: "table"; query: "type"; in: undefined; out: Record<string, Record<string, string>> };
+  "GET /segments/{table}/zkmetadata": { path: "table"; query: "type" | "offset" | "limit"; in: undefined; out: Record<string, Record<string, string>> };
   /** Delete a sealed segment */
   "DELETE /segments/{table}/{segment}": { path: "table" | "segment"; query: "lost"; in: undefined; out: Change };
   /** Download a segment file */
@@ -1802,11 +1802,11 @@ export interface Operations {
   /** Get the offsets and lag of consuming segments */
   "GET /tables/{table}/consumingSegmentsInfo": { path: "table"; query: never; in: undefined; out: ConsumingSegments };
   /** Get the actual placement of each segment (external view) */
-  "GET /tables/{table}/externalview": { path: "table"; query: "type"; in: undefined; out: StatesByType };
+  "GET /tables/{table}/externalview": { path: "table"; query: "type" | "offset" | "limit"; in: undefined; out: StatesByType };
   /** Seal consuming segments now */
   "POST /tables/{table}/forceCommit": { path: "table"; query: "partitions" | "segments" | "batchSize"; in: undefined; out: ForceCommit };
   /** Get the desired placement of each segment (ideal state) */
-  "GET /tables/{table}/idealstate": { path: "table"; query: "type"; in: undefined; out: StatesByType };
+  "GET /tables/{table}/idealstate": { path: "table"; query: "type" | "offset" | "limit"; in: undefined; out: StatesByType };
   /** For each column and index type, count the sealed segments that have the index */
   "GET /tables/{table}/indexes": { path: "table"; query: "type"; in: undefined; out: IndexCounts };
   /** Return to automatic assignment of servers */
@@ -1842,9 +1842,9 @@ export interface Operations {
   /** Get the schema of a table, using Pinot types */
   "GET /tables/{table}/schema": { path: "table"; query: never; in: undefined; out: SchemaDoc };
   /** List segments with their status, which shows whether all, some or none of their replicas are serving queries */
-  "GET /tables/{table}/segmentsStatus": { path: "table"; query: "type"; in: undefined; out: SegmentStatus[] };
+  "GET /tables/{table}/segmentsStatus": { path: "table"; query: "type" | "offset" | "limit"; in: undefined; out: SegmentStatus[] };
   /** Get the size of a table */
-  "GET /tables/{table}/size": { path: "table"; query: never; in: undefined; out: TableSize };
+  "GET /tables/{table}/size": { path: "table"; query: "offset" | "limit"; in: undefined; out: TableSize };
   /** Check whether a table is enabled */
   "GET /tables/{table}/state": { path: "table"; query: "type"; in: undefined; out: TableState };
   /** Enable or disable a table; a disabled table does not ingest or serve queries */

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -17,21 +18,51 @@ import (
 // A client that can reach S3 uploads a segment file with a request that the controller has signed, so it
 // needs no credentials for the bucket. The signature fixes the key, the size, the checksum and the
 // server-side encryption. The controller then reads only the footer. Servers verify the checksum when
-// they download the file, and DeleteLeftovers removes a file that is never staged.
+// they download the file.
+//
+// A request is recorded in its load before the client gets it. The file counts against storage quotas from
+// then on, and DeleteLeftovers removes it if it is never staged.
+
+// signedUploadGrace is how long after the end of a load its client may still upload a file: the 5 minutes
+// for which a request is valid, and some for the transfer. The orphan task deletes a later file.
+const signedUploadGrace = 15 * time.Minute
 
 // PresignUpload returns the request that uploads a segment file of an open load to the deep store. url is
 // "" if the file must be sent to Stage instead.
 func (mgr *Manager) PresignUpload(ctx context.Context, tab *pb.Table, l *pb.Load, name string, size int64, crc uint32) (url string, _ http.Header, _ error) {
-	def, err := mgr.checkUpload(tab, l, name, size)
+	def, err := mgr.checkUpload(tab, l, name, size, crc)
 	if err != nil || len(def.Config.Indexing.Partition) > 0 { // partitionsOf needs the whole file
 		return "", nil, err
 	}
-	e := def.Config.Encryption
-	url, header, err := mgr.DeepStore.PresignPut(ctx, objectKey(tab, l, name, crc), size, crc, objstore.Encrypted(e.SSE, e.KMSKey), objstore.EncryptedBy(e.Key))
-	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	e, key := def.Config.Encryption, objectKey(tab, l, name, crc)
+	url, header, err := mgr.DeepStore.PresignPut(ctx, key, size, crc, objstore.Encrypted(e.SSE, e.KMSKey), objstore.EncryptedBy(e.Key))
+	if errors.Is(err, errors.ErrUnsupported) {
+		return "", nil, nil
+	} else if err != nil {
 		return "", nil, api.Errorf(http.StatusBadGateway, "could not sign the upload of segment %s: %v", name, err)
 	}
+	if mgr.Cluster.State().Segment(name).GetUri() == mgr.DeepStore.URI(key) {
+		return url, header, nil // a retry: the file is staged, and the request cannot replace it
+	}
+	reserve := &pb.ReserveUpload{Load: l.Id, Upload: &pb.SignedUpload{Uri: mgr.DeepStore.URI(key), Bytes: uint64(size)}}
+	_, err = mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ReserveUpload{ReserveUpload: reserve}})
+	if errors.Is(err, api.ErrConflict) {
+		return "", nil, nil // too many uploads, or the load has just ended, which Stage then reports
+	} else if err != nil {
+		return "", nil, err
+	}
 	return url, header, nil
+}
+
+// checkQuota checks that a table may grow by the file with the given key, which counts already if its
+// upload has been signed.
+func (mgr *Manager) checkQuota(tab *pb.Table, l *pb.Load, key string, size int64) error {
+	for _, u := range mgr.Cluster.State().Load(l.Id).GetSignedUploads() {
+		if u.Uri == mgr.DeepStore.URI(key) && int64(u.Bytes) == size {
+			return mgr.Usage.CheckQuota(tab, 0)
+		}
+	}
+	return mgr.Usage.CheckQuota(tab, size)
 }
 
 // StageUploaded is like Stage, for a file that the client has uploaded with the request from
@@ -52,7 +83,7 @@ func (mgr *Manager) StageUploaded(ctx context.Context, tab *pb.Table, l *pb.Load
 	} else if err != nil {
 		return nil, object.failed(err)
 	}
-	def, err := mgr.checkUpload(tab, l, name, info.Bytes)
+	def, err := mgr.checkUpload(tab, l, name, info.Bytes, crc)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +104,7 @@ func (mgr *Manager) StageUploaded(ctx context.Context, tab *pb.Table, l *pb.Load
 }
 
 // checkUpload checks that a load accepts a segment file, and returns the table's definition.
-func (mgr *Manager) checkUpload(tab *pb.Table, l *pb.Load, name string, size int64) (*schema.Table, error) {
+func (mgr *Manager) checkUpload(tab *pb.Table, l *pb.Load, name string, size int64, crc uint32) (*schema.Table, error) {
 	switch err := CheckSegmentName(name); {
 	case err != nil:
 		return nil, err
@@ -82,7 +113,7 @@ func (mgr *Manager) checkUpload(tab *pb.Table, l *pb.Load, name string, size int
 	case size <= 0 || size > MaxSegmentBytes:
 		return nil, apierr.Invalid("a segment must have 1 to %d bytes, not %d", int64(MaxSegmentBytes), size)
 	}
-	if err := mgr.Usage.CheckQuota(tab, size); err != nil {
+	if err := mgr.checkQuota(tab, l, objectKey(tab, l, name, crc), size); err != nil {
 		return nil, err
 	}
 	return clusterstate.DecodeTable(tab)

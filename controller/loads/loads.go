@@ -251,6 +251,9 @@ func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 		if l.Status == pb.LoadStatus_LOAD_OPEN || l.Cleaned || !mgr.Archive.IsArchivedUntil(time.UnixMicro(l.FinishedMicros)) {
 			continue
 		}
+		if len(l.SignedUploads) > 0 && mgr.Now().Sub(time.UnixMicro(l.FinishedMicros)) < signedUploadGrace {
+			continue
+		}
 		if err := mgr.deleteLoadLeftovers(ctx, st, l); err != nil {
 			return fmt.Errorf("could not clean up after load %d: %w", l.Id, err)
 		}

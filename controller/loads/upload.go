@@ -74,7 +74,8 @@ func (mgr *Manager) Receive(ctx context.Context, body io.Reader) (f *Upload, don
 
 // stageFile adds a spooled file to an open load.
 func (mgr *Manager) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, name string, f *Upload) (*pb.Segment, error) {
-	if err := mgr.Usage.CheckQuota(tab, f.Size); err != nil {
+	key := objectKey(tab, l, name, f.CRC)
+	if err := mgr.checkQuota(tab, l, key, f.Size); err != nil {
 		return nil, err
 	}
 	def, err := clusterstate.DecodeTable(tab)
@@ -85,7 +86,6 @@ func (mgr *Manager) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, na
 	if err != nil {
 		return nil, err
 	}
-	key := objectKey(tab, l, name, f.CRC)
 	seg.Uri = mgr.DeepStore.URI(key)
 	if old := mgr.Cluster.State().Segment(name); old != nil && old.Load == l.Id && old.Uri == seg.Uri {
 		return old, nil // a retry: the same file is already staged

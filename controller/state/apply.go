@@ -190,6 +190,8 @@ func (t *tx) runLoad(cmd *pb.Command) (proto.Message, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_BeginLoad:
 		return t.beginLoad(b.BeginLoad)
+	case *pb.Command_ReserveUpload:
+		return t.reserveUpload(b.ReserveUpload)
 	case *pb.Command_StageSegment:
 		return t.stageSegment(b.StageSegment)
 	case *pb.Command_CommitLoad:

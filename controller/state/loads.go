@@ -121,6 +121,43 @@ func (t *tx) openLoad(id uint64) (*pb.Load, error) {
 	return l, nil
 }
 
+// MaxSignedUploads limits the files of a table that clients may have uploaded without staging them.
+const MaxSignedUploads = 64
+
+// reserveUpload records that a client may upload a file, until the file is staged or the load's leftovers
+// are deleted. Reserving the same file again is a no-op.
+func (t *tx) reserveUpload(c *pb.ReserveUpload) (proto.Message, error) {
+	l, err := t.openLoad(c.Load)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(l.SignedUploads, func(u *pb.SignedUpload) bool { return proto.Equal(u, c.Upload) }) {
+		return nil, nil
+	}
+	n := 0
+	for other := range t.TableLoads(l.TableId) {
+		n += len(other.SignedUploads)
+	}
+	if n >= MaxSignedUploads {
+		return nil, apierr.Conflict("the table has %d uploads that have not been staged", n)
+	}
+	l = clone(l)
+	l.SignedUploads = append(l.SignedUploads, clone(c.Upload))
+	t.work.SetLoad(l)
+	return nil, nil
+}
+
+// UnstagedBytes returns the size of the files in Load.SignedUploads, by table ID.
+func (s *State) UnstagedBytes() map[uint32]int64 {
+	out := map[uint32]int64{}
+	for l := range s.Loads() {
+		for _, u := range l.SignedUploads {
+			out[l.TableId] += int64(u.Bytes)
+		}
+	}
+	return out
+}
+
 // stageSegment adds a segment to an open load. Servers start to download the segment, but queries
 // do not see it until the load commits. Staging the same file again is a no-op.
 func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
@@ -156,6 +193,7 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	t.setSegment(seg)
 	l = clone(l)
 	l.Segments, l.Rows, l.Bytes = l.Segments+1, l.Rows+seg.Rows, l.Bytes+seg.Bytes
+	l.SignedUploads = slices.DeleteFunc(l.SignedUploads, func(u *pb.SignedUpload) bool { return u.Uri == seg.Uri })
 	l.TouchedMicros = t.cmd.TimeMicros
 	t.work.SetLoad(l)
 	return seg, nil
@@ -339,7 +377,7 @@ func (t *tx) markLoadsCleaned(c *pb.MarkLoadsCleaned) (proto.Message, error) {
 				continue
 			}
 			l = clone(l)
-			l.Cleaned = true
+			l.Cleaned, l.SignedUploads = true, nil
 			t.work.SetLoad(l)
 		}
 	}

@@ -24,12 +24,13 @@ func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[
 	}
 	var ids []uint32
 	var stored []resource.Stored
+	unstaged := st.UnstagedBytes()
 	for tab := range st.Tables() {
 		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			continue // the health check reports tables that cannot be decoded
 		}
-		t := metering.StoredOf(def, a.Authz.Model(st), st.Stored(tab.Id).Bytes)
+		t := metering.StoredOf(def, a.Authz.Model(st), st.Stored(tab.Id).Bytes+unstaged[tab.Id])
 		if tab.Id == growing {
 			t.Bytes += more
 		}
@@ -70,19 +71,22 @@ func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 	return nil
 }
 
-// CheckQuota returns a 403 error if size more bytes would exceed a storage quota.
+// CheckQuota returns a 403 error if size more bytes would exceed a storage quota. Presigned uploads count
+// from the moment they are signed.
 func (a *Accountant) CheckQuota(tab *pb.Table, size int64) error {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return err
 	}
-	quota := def.Config.Quota.StorageBytes
-	if used := a.Cluster.State().Stored(tab.Id).Bytes; quota > 0 && used+size > quota {
-		return api.Errorf(http.StatusForbidden,
-			"storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes",
-			tab.Name, used, size, quota)
+	st := a.Cluster.State()
+	if quota := def.Config.Quota.StorageBytes; quota > 0 {
+		if used := st.Stored(tab.Id).Bytes + st.UnstagedBytes()[tab.Id]; used+size > quota {
+			return api.Errorf(http.StatusForbidden,
+				"storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes",
+				tab.Name, used, size, quota)
+		}
 	}
-	if why := a.overQuota(a.Cluster.State(), tab.Id, size)[tab.Id]; why != "" {
+	if why := a.overQuota(st, tab.Id, size)[tab.Id]; why != "" {
 		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q cannot grow by %d bytes: %s (including this load)", tab.Name, size, why)
 	}
 	return nil

@@ -54,7 +54,8 @@ type Config struct {
 	Demo bool
 	// MaxConsumingBytes limits the memory of consuming segments, including sealed ones whose file
 	// is not built yet. Above the limit, the largest segment is sealed early. At 25% above the
-	// limit, consumers pause. Zero means an eighth of the machine's memory, at most 4 GiB.
+	// limit, consumers pause. Zero means an eighth of the machine's memory. Primary-key
+	// indexes may use three quarters of it.
 	MaxConsumingBytes int64
 	// DiscoveryInterval is how often partitions are listed; 0 means 10 s.
 	DiscoveryInterval time.Duration
@@ -105,7 +106,7 @@ func (c *Config) setDefaults() {
 		c.FS = vfs.OS
 	}
 	if c.MaxConsumingBytes == 0 {
-		c.MaxConsumingBytes = min(resource.Process().Consuming, 4<<30)
+		c.MaxConsumingBytes = resource.Process().Consuming
 	}
 	if c.OpenSegmentBytes == 0 {
 		c.OpenSegmentBytes = resource.Process().Caches / 2

@@ -100,7 +100,7 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 	fs.StringSliceVar(&f.cfg.SecretEnv, "secret-env", []string{"ALLUVIUM_SECRET_", "KAFKA_", "KINESIS_", "SASL_"},
 		"prefixes of the environment variables that stream configs may reference as ${env:NAME}")
 	fs.Int64Var(&f.cfg.MaxConsumingBytes, "max-consuming-bytes", 0,
-		"memory limit for all consuming segments combined; when it is exceeded, segments are sealed early (default: 1/8 of memory, at most 4 GiB)")
+		"memory limit for all consuming segments combined; when it is exceeded, segments are sealed early (default: 1/8 of memory)")
 	fs.DurationVar(&f.cfg.ScrubAge, "scrub-age", 0, "time after which the checksum of an unchanged segment file is verified again (default 168h)")
 	fs.Int64Var(&f.cfg.ScrubBytes, "scrub-bytes", 0, "maximum bytes per second that integrity checks read (default 8 MiB)")
 	fs.IntVar(&f.cfg.Workers, "query-workers", 0, "number of query worker goroutines (default: the number of CPU cores minus 1)")

@@ -121,7 +121,7 @@ func (bal *Balancer) prune(st *state.State) {
 func (bal *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Time) []*pb.Assignment {
 	var out []*pb.Assignment
 	still, seen := map[string]time.Time{}, map[string]bool{}
-	for seg := range st.Unsettled() {
+	for seg := range st.Moving() {
 		rules := bal.rulesOf(st, seg)
 		key := assign.UnitKey(rules, seg)
 		if seen[key] {
@@ -197,19 +197,14 @@ func hashInstancePartitions(tab *pb.Table) int {
 // stops after the table that takes the number of examined segments over budget.
 func (bal *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, budget int) (cmds []*pb.Command) {
 	var out []*pb.Assignment
-	health, gone, bare := c.Signature(true), c.LostServers(), map[uint32]bool{}
-	for seg := range st.Unsettled() {
-		if len(seg.Replicas) == 0 {
-			bare[seg.TableId] = true
-		}
-	}
+	health, gone := c.Signature(true), c.LostServers()
 	var urgent, unseen []*pb.Table
 	for tab := range st.Tables() {
 		w := bal.tableStateOf(tab)
 		if w == nil {
 			continue
 		}
-		lost := bare[tab.Id] || w.short
+		lost := st.NumUnassigned(tab.Id) > 0 || w.short
 		for _, id := range gone {
 			lost = lost || st.Held(tab.Id, id) != (state.Held{})
 		}

@@ -171,8 +171,8 @@ func (m *mover) refresh(st *state.State, job *pb.Job) {
 		m.done++
 		m.bytes += t.bytes
 	}
-	for seg := range st.Unsettled() {
-		if _, known := m.moving[seg.Name]; !known && len(seg.Leaving) > 0 && belongsToJob(job, seg) {
+	for seg := range st.Moving() {
+		if _, known := m.moving[seg.Name]; !known && belongsToJob(job, seg) {
 			m.moving[seg.Name] = activeMove{bytes: int64(seg.Bytes)}
 		}
 	}

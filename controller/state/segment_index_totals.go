@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -18,6 +19,10 @@ type SegmentTotals struct {
 	// unsettled is the set of names of the segments that are moving, have no replica, or are served
 	// by only some of their replicas.
 	unsettled sortedMap[struct{}]
+	// moving is the subset with replicas that are leaving. unassigned is the number of segments that have
+	// no replica, by table ID.
+	moving     sortedMap[struct{}]
+	unassigned sortedMap[int]
 	// rowNumberEnds holds the end of each segment's range of row numbers, by table ID and then in
 	// descending order.
 	rowNumberEnds sortedMap[uint64]
@@ -83,11 +88,10 @@ func (t *SegmentTotals) Holds(tableID uint32) iter.Seq2[string, Held] {
 	}
 }
 
-// Unsettled iterates over the segments that are moving, have no replica, or are served by only some
-// of their replicas.
-func (t *SegmentTotals) Unsettled(segments *segmentIndex) iter.Seq[*pb.Segment] {
+// segmentsNamed iterates over the segments whose names are in a set.
+func segmentsNamed(names sortedMap[struct{}], segments *segmentIndex) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for name := range entriesWithPrefix(t.unsettled, "") {
+		for name := range entriesWithPrefix(names, "") {
 			if seg := segments.Get(name); seg != nil && !yield(seg) {
 				return
 			}
@@ -95,22 +99,42 @@ func (t *SegmentTotals) Unsettled(segments *segmentIndex) iter.Seq[*pb.Segment] 
 	}
 }
 
-// NumUnsettled returns the number of segments that Unsettled yields.
+// NumUnsettled returns the number of segments that State.Unsettled yields.
 func (t *SegmentTotals) NumUnsettled() int { return t.unsettled.Len() }
 
 func isUnsettled(seg *pb.Segment) bool {
 	return seg != nil && (len(seg.Leaving) > 0 || len(seg.Replicas) == 0 || len(seg.Serving) > 0 && len(seg.Serving) < len(seg.Replicas))
 }
 
+// updatePlacement maintains unsettled, moving and unassigned. Either argument may be nil.
+func (t *SegmentTotals) updatePlacement(old, next *pb.Segment) {
+	update := func(set *sortedMap[struct{}], was, is bool) {
+		if is && !was {
+			set.Set(next.Name, struct{}{})
+		} else if was && !is {
+			set.Delete(old.Name)
+		}
+	}
+	update(&t.unsettled, isUnsettled(old), isUnsettled(next))
+	update(&t.moving, len(old.GetLeaving()) > 0, len(next.GetLeaving()) > 0)
+	if was, is := old != nil && len(old.Replicas) == 0, next != nil && len(next.Replicas) == 0; was != is {
+		key := key32(cmp.Or(next, old).TableId)
+		switch n, _ := t.unassigned.Get(key); {
+		case is:
+			t.unassigned.Set(key, n+1)
+		case n > 1:
+			t.unassigned.Set(key, n-1)
+		default:
+			t.unassigned.Delete(key)
+		}
+	}
+}
+
 // Update accounts for a segment change. Either argument may be nil.
 func (t *SegmentTotals) Update(old, next *pb.Segment) {
 	t.store(old, -1)
 	t.store(next, 1)
-	if was, is := isUnsettled(old), isUnsettled(next); is && !was {
-		t.unsettled.Set(next.Name, struct{}{})
-	} else if was && !is {
-		t.unsettled.Delete(old.Name)
-	}
+	t.updatePlacement(old, next)
 	if was, is := old.GetFirstRowNumber() != 0, next.GetFirstRowNumber() != 0; is && !was {
 		t.rowNumberEnds.Set(rowNumberEnd(next))
 	} else if was && !is {
@@ -155,9 +179,7 @@ func (t *SegmentTotals) Rebuild(segments iter.Seq[*pb.Segment]) {
 	sums := map[string]Held{}
 	for seg := range segments {
 		t.store(seg, 1)
-		if isUnsettled(seg) {
-			t.unsettled.Set(seg.Name, struct{}{})
-		}
+		t.updatePlacement(nil, seg)
 		if seg.FirstRowNumber != 0 {
 			t.rowNumberEnds.Set(rowNumberEnd(seg))
 		}

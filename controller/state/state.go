@@ -219,7 +219,18 @@ func (s *State) Holds(tableID uint32) iter.Seq2[string, Held] {
 
 // Unsettled iterates over the segments that are moving, have no replica, or are served by only some
 // of their replicas.
-func (s *State) Unsettled() iter.Seq[*pb.Segment] { return s.totals.Unsettled(&s.segments) }
+func (s *State) Unsettled() iter.Seq[*pb.Segment] {
+	return segmentsNamed(s.totals.unsettled, &s.segments)
+}
+
+// Moving iterates over the segments that have a leaving replica.
+func (s *State) Moving() iter.Seq[*pb.Segment] { return segmentsNamed(s.totals.moving, &s.segments) }
+
+// NumUnassigned returns the number of a table's segments that have no replica.
+func (s *State) NumUnassigned(tableID uint32) int {
+	n, _ := s.totals.unassigned.Get(key32(tableID))
+	return n
+}
 
 // NumUnsettled returns the number of segments that Unsettled yields.
 func (s *State) NumUnsettled() int { return s.totals.NumUnsettled() }

@@ -19,6 +19,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -62,23 +63,50 @@ type Collector struct {
 	Now             func() time.Time
 
 	unexpirable atomic.Pointer[unexpirable]
+	lastExpiry  atomic.Pointer[expiryPass]
 	wipedLog    atomic.Uint64
 	wipedBlocks atomic.Uint64
 	// settledUploads is the latest wipe job before which all uploads of block objects have ended.
 	settledUploads atomic.Uint64
 }
 
+// expiryPass is what a call of Expire has learned about the tables in which nothing was due or blocked.
+// It is immutable once it is published.
+type expiryPass struct {
+	st *state.State
+	// due holds, by table ID, the Unix time in microseconds before which a table needs no scan, unless it changes.
+	due map[uint32]int64
+}
+
+// maxExpiryPause is the longest time between two scans of an unchanged table.
+const maxExpiryPause = time.Hour
+
 // Expire deletes the segments whose rows are all past their table's retention, and counts the
 // segments that cannot expire.
 func (c *Collector) Expire(ctx context.Context) error {
 	st := c.Cluster.State()
-	blocked := unexpirable{}
+	blocked, policy := unexpirable{}, st.Setting(settings.ImplausibleTime)
+	pass := &expiryPass{st, map[uint32]int64{}}
+	if last := c.lastExpiry.Load(); last != nil && last.st.Setting(settings.ImplausibleTime) == policy {
+		changed := st.ChangedTables(last.st)
+		for id, due := range last.due {
+			if _, found := slices.BinarySearch(changed, id); !found && st.Table(id) == last.st.Table(id) && c.Now().UnixMicro() < due {
+				pass.due[id] = due
+			}
+		}
+	}
 	for tab := range st.Tables() {
+		if pass.due[tab.Id] != 0 {
+			continue
+		}
 		def, err := clusterstate.DecodeTable(tab)
 		if err != nil || def.Config.Retention == 0 {
 			continue
 		}
-		names, kept := Expired(st, def, c.Now(), st.Setting(settings.ImplausibleTime))
+		names, kept, due := scanExpiry(st, def, c.Now(), policy)
+		if len(names)+len(kept) == 0 {
+			pass.due[tab.Id] = due
+		}
 		blocked.add(tab.Name, kept)
 		if names, err = c.Boundaries.CoverExpired(ctx, tab, names); err != nil {
 			return err
@@ -89,6 +117,7 @@ func (c *Collector) Expire(ctx context.Context) error {
 			}
 		}
 	}
+	c.lastExpiry.Store(pass)
 	if old := c.unexpirable.Swap(&blocked); blocked.segments > 0 && (old == nil || old.segments != blocked.segments) {
 		c.Log.Warn("retention cannot expire some segments", "segments", blocked.segments, "first", blocked.first)
 	}
@@ -129,7 +158,14 @@ func (u *unexpirable) health() string {
 // Expired returns the committed segments that are past retention, and a reason for each segment
 // that cannot expire.
 func Expired(st *state.State, def *schema.Table, now time.Time, policy string) (names, kept []string) {
-	oldest := now.Add(-def.Config.Retention).UnixMicro()
+	names, kept, _ = scanExpiry(st, def, now, policy)
+	return names, kept
+}
+
+// scanExpiry is like Expired. It also returns the Unix time in microseconds at which to scan again, which is
+// no later than the next segment's expiry.
+func scanExpiry(st *state.State, def *schema.Table, now time.Time, policy string) (names, kept []string, due int64) {
+	oldest, wait := now.Add(-def.Config.Retention).UnixMicro(), maxExpiryPause.Microseconds()
 	// If rows can supersede each other, as in upsert tables, a partition's segments must expire
 	// oldest first. Otherwise superseded rows could reappear.
 	together, stays := def.Model().Versioned(), map[uint32]bool{}
@@ -142,6 +178,9 @@ func Expired(st *state.State, def *schema.Table, now time.Time, policy string) (
 			continue // not yet committed by its load, or already replaced
 		}
 		expires, implausible := checkExpiry(def, seg, oldest, policy)
+		if soon, _ := checkExpiry(def, seg, oldest+wait, policy); soon {
+			wait = 0
+		}
 		implausible = cmp.Or(implausible, clusterstate.RetentionObstacle(def, seg, now.UnixMicro()))
 		switch {
 		case together && stays[seg.Partition]:
@@ -157,7 +196,7 @@ func Expired(st *state.State, def *schema.Table, now time.Time, policy string) (
 			stays[seg.Partition] = true
 		}
 	}
-	return names, kept
+	return names, kept, now.UnixMicro() + wait
 }
 
 // checkExpiry reports whether a segment is older than the retention cutoff oldest. If the segment

@@ -26,13 +26,7 @@ func (s *State) TableLoads(tableID uint32) iter.Seq[*pb.Load] { return s.work.Ta
 
 // LoadSegments iterates over the remaining segments of a load.
 func (s *State) LoadSegments(l *pb.Load) iter.Seq[*pb.Segment] {
-	return func(yield func(*pb.Segment) bool) {
-		for seg := range s.TableSegments(l.TableId) {
-			if seg.Load == l.Id && !yield(seg) {
-				return
-			}
-		}
-	}
+	return s.segments.OfLoad(l.TableId, l.Id)
 }
 
 // beginLoad opens a load. It is idempotent: it returns an existing load with the same key if that
@@ -98,11 +92,14 @@ func openOrIntact(l *pb.Load) bool {
 // needs in order to recognize files that are already loaded.
 func (t *tx) trimLoads(tableID uint32) {
 	var finished []*pb.Load
-	visible := t.visibleLoads(tableID)
 	for l := range t.TableLoads(tableID) {
-		if l.Status != pb.LoadStatus_LOAD_OPEN && l.Cleaned && !(len(l.Files) > 0 && visible[l.Id]) {
+		if l.Status != pb.LoadStatus_LOAD_OPEN && l.Cleaned {
 			finished = append(finished, l)
 		}
+	}
+	if len(finished) >= maxFinishedLoads && slices.ContainsFunc(finished, func(l *pb.Load) bool { return len(l.Files) > 0 }) {
+		visible := t.visibleLoads(tableID) // scans the table
+		finished = slices.DeleteFunc(finished, func(l *pb.Load) bool { return len(l.Files) > 0 && visible[l.Id] })
 	}
 	for len(finished) >= maxFinishedLoads {
 		t.work.DropLoad(finished[0])
@@ -122,6 +119,43 @@ func (t *tx) openLoad(id uint64) (*pb.Load, error) {
 		return nil, apierr.Conflict("load %d is already committed", id)
 	}
 	return l, nil
+}
+
+// MaxSignedUploads limits the files of a table that clients may have uploaded without staging them.
+const MaxSignedUploads = 64
+
+// reserveUpload records that a client may upload a file, until the file is staged or the load's leftovers
+// are deleted. Reserving the same file again is a no-op.
+func (t *tx) reserveUpload(c *pb.ReserveUpload) (proto.Message, error) {
+	l, err := t.openLoad(c.Load)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(l.SignedUploads, func(u *pb.SignedUpload) bool { return proto.Equal(u, c.Upload) }) {
+		return nil, nil
+	}
+	n := 0
+	for other := range t.TableLoads(l.TableId) {
+		n += len(other.SignedUploads)
+	}
+	if n >= MaxSignedUploads {
+		return nil, apierr.Conflict("the table has %d uploads that have not been staged", n)
+	}
+	l = clone(l)
+	l.SignedUploads = append(l.SignedUploads, clone(c.Upload))
+	t.work.SetLoad(l)
+	return nil, nil
+}
+
+// UnstagedBytes returns the size of the files in Load.SignedUploads, by table ID.
+func (s *State) UnstagedBytes() map[uint32]int64 {
+	out := map[uint32]int64{}
+	for l := range s.Loads() {
+		for _, u := range l.SignedUploads {
+			out[l.TableId] += int64(u.Bytes)
+		}
+	}
+	return out
 }
 
 // stageSegment adds a segment to an open load. Servers start to download the segment, but queries
@@ -159,6 +193,7 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	t.setSegment(seg)
 	l = clone(l)
 	l.Segments, l.Rows, l.Bytes = l.Segments+1, l.Rows+seg.Rows, l.Bytes+seg.Bytes
+	l.SignedUploads = slices.DeleteFunc(l.SignedUploads, func(u *pb.SignedUpload) bool { return u.Uri == seg.Uri })
 	l.TouchedMicros = t.cmd.TimeMicros
 	t.work.SetLoad(l)
 	return seg, nil
@@ -342,7 +377,7 @@ func (t *tx) markLoadsCleaned(c *pb.MarkLoadsCleaned) (proto.Message, error) {
 				continue
 			}
 			l = clone(l)
-			l.Cleaned = true
+			l.Cleaned, l.SignedUploads = true, nil
 			t.work.SetLoad(l)
 		}
 	}

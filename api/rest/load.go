@@ -253,6 +253,27 @@ func (l *LoadClient) Abort(ctx context.Context, table string, id uint64, why err
 	return l.Call(ctx, "DELETE", loadPath(table, id)+"?reason="+url.QueryEscape(strings.ToValidUTF8(reason, "")), nil, nil)
 }
 
+// LogRejected logs the rows that a file load into a temporal table has skipped. A retry after a lost response logs them twice.
+func (l *LoadClient) LogRejected(ctx context.Context, table string, rows RejectedRows) error {
+	return l.Call(ctx, "POST", TablePath(table)+"/rejectedRows", rows, nil)
+}
+
+// MaxRejectedRows limits RejectedRows.First. The log has no room for more rows of one request.
+const MaxRejectedRows = 500
+
+// RejectedRows are the rows of a file load that do not match the table's schema.
+type RejectedRows struct {
+	Count uint64        `json:"count"`
+	First []RejectedRow `json:"first"`
+}
+
+// RejectedRow is an entry of system.ingestion_errors.
+type RejectedRow struct {
+	Offset     string `json:"offset"`     // file name and row number
+	TimeMicros int64  `json:"timeMicros"` // modification time of the file
+	Reason     string `json:"reason"`
+}
+
 // LoadInfo is the state of a batch load. Status is OPEN, COMMITTED or ABORTED. Times are in Unix
 // milliseconds.
 type LoadInfo struct {

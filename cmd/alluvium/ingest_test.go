@@ -385,6 +385,42 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 	in.write("c.csv", []byte("k,v,vf,vt\n"))
 	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--sql", address,
 		"--table", "px", filepath.Join(in.dir, "c.csv")), 0, "no rows")
+
+	in.write("a.csv", []byte("k,v,vf,vt\n3,,2024-01-01,\nx,,2024-01-01,\n"))
+	for range 2 { // the second run commits nothing, so it logs nothing
+		in.run(load("--key", "once"), loadcmd.ExitSkipped, "skipped: .*a.csv")
+	}
+	testutil.Eventually(t, func() error {
+		err := conn.QueryRow(t.Context(), "SELECT string_agg(offset_text || ' ' || reason, ';') FROM system.ingestion_errors").Scan(&got)
+		if err != nil || !strings.Contains(got, "a.csv, row 2 k: ") || strings.Contains(got, ";") {
+			return fmt.Errorf("rejected rows: %q, error %w", got, err)
+		}
+		return nil
+	})
+	if _, err := conn.Exec(t.Context(), "CREATE USER loader PASSWORD '"+testPassword+"'"); err != nil {
+		t.Fatal(err)
+	}
+	client, err := rest.NewLoadClient(&rest.Client{Address: "http://" + in.addrs["controller-addr"], User: "loader", Password: testPassword})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, privilege := range []string{"SELECT", "INSERT"} {
+		if _, err := conn.Exec(t.Context(), "GRANT "+privilege+" ON px TO loader"); err != nil {
+			t.Fatal(err)
+		}
+		err := client.LogRejected(t.Context(), "px", rest.RejectedRows{Count: 10, First: []rest.RejectedRow{{Reason: "invalid"}}})
+		if rest.HasStatus(err, http.StatusForbidden) != (privilege == "SELECT") {
+			t.Errorf("with %s: %v", privilege, err)
+		}
+	}
+	res, err := httpClient.Get("http://admin:" + testPassword + "@" + in.addrs["controller-addr"] + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if metrics, _ := io.ReadAll(res.Body); !strings.Contains(string(metrics), `alluvium_records_rejected_total{partition="file",table="px"} 11`) {
+		t.Error("the metric does not count 11 rows")
+	}
 }
 
 func TestIngestErrors(t *testing.T) {

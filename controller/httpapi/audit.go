@@ -121,7 +121,7 @@ func (srv *Server) auditIntent(rt *Route, next http.Handler) http.Handler {
 		at.entry.Statement = redactedURL(r.URL)
 		// Omit the body of an erasure request, because its predicate identifies the person being
 		// erased.
-		if !rt.File && at.entry.Kind != audit.Erasure {
+		if !rt.File && !rt.Ingests && at.entry.Kind != audit.Erasure {
 			at.entry.Statement += redactedBody(r)
 		}
 		if p != nil && at.entry.Kind != audit.AuditLog {

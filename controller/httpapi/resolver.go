@@ -38,6 +38,11 @@ func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) 
 		need = access.Administer
 	case rt.SelfService, rt.ReadOnly, reads && readableByAll[rt.Path]:
 		return nil
+	case rt.Ingests:
+		if !ofTable || privileges.On(table, 0).Has(access.Insert) {
+			return nil
+		}
+		return authz.Forbidden(r.Context(), "the INSERT privilege on table %q", table.Name)
 	case reads && exposesRows[rt.Path]:
 		if !ofTable || privileges.ReadsAll(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), privileges.Restricted) {
 			return nil

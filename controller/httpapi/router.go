@@ -72,6 +72,9 @@ type Route struct {
 	// Public routes need no credentials. SelfService routes check ownership in the handler.
 	// ReadOnly routes have no side effects, whatever their method.
 	Public, SelfService, ReadOnly bool
+	// Ingests marks a route whose body has values of input records. It requires INSERT on the table in
+	// its path, and the audit log omits the body.
+	Ingests bool
 	// Needs overrides the default privilege; see access.go.
 	Needs access.Action
 	// Text marks a plain text response, and Records a JSON Lines response.

@@ -48,6 +48,15 @@ func (r *Rejected) Check(taken int64) error {
 	return fmt.Errorf("no row matches the table's schema: %w", r.First[0])
 }
 
+// LogEntry describes a rejected row of a file for system.ingestion_errors.
+func LogEntry(in file.Input, e *file.Error) segment.RowError {
+	reason := strings.TrimPrefix(e.Err.Error(), file.ErrMismatch.Error()+": ")
+	if e.Column != "" {
+		reason = e.Column + ": " + reason
+	}
+	return segment.RowError{Offset: fmt.Sprintf("%s, row %d", e.Path, e.Row), Time: in.ModifiedMicros, Reason: strings.ToValidUTF8(reason, "?")}
+}
+
 // retryByRows reloads a work unit's Parquet row groups row by row, so that invalid rows can be
 // skipped. The faster columnar path cannot skip rows, because it builds each column independently.
 func (l *loader) retryByRows(ctx context.Context, i int, u *unit) error {
@@ -73,15 +82,7 @@ func (rl *rowLoader) options(in file.Input) file.Options {
 	}
 	opt.Rejected = func(e *file.Error) {
 		if rl.rejected++; len(rl.errors) < mutable.MaxErrors {
-			reason := strings.TrimPrefix(e.Err.Error(), file.ErrMismatch.Error()+": ")
-			if e.Column != "" {
-				reason = e.Column + ": " + reason
-			}
-			rl.errors = append(rl.errors, segment.RowError{
-				Offset: fmt.Sprintf("%s, row %d", e.Path, e.Row),
-				Time:   in.ModifiedMicros,
-				Reason: strings.ToValidUTF8(reason, "?"),
-			})
+			rl.errors = append(rl.errors, LogEntry(in, e))
 		}
 		rl.l.mu.Lock()
 		defer rl.l.mu.Unlock()

@@ -47,6 +47,7 @@ type ingestion struct {
 	skipped  []string // files with an unrecognized extension
 	unused   []string // input columns that the table does not have
 	rejected load.Rejected
+	logged   rest.RejectedRows // the rejected rows of a temporal table, whose load builds no segment that could log them
 }
 
 func (in *ingestion) run(ctx context.Context, paths []string) error {

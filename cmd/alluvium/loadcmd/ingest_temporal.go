@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/sqlcmd"
 	"github.com/alluviumdb/alluvium/ingest/file"
@@ -22,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/server/load"
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
@@ -54,9 +56,10 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 		return fmt.Errorf("%w; pass the broker's PostgreSQL address with --sql", err)
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
-	if commit, err := commitOf(ctx, conn, token); err != nil || commit > 0 && in.opt.key == "" {
+	earlier, err := commitOf(ctx, conn, token)
+	if err != nil || earlier > 0 && in.opt.key == "" {
 		if err == nil {
-			fmt.Fprintf(in.out, "nothing to do: commit %d already contains these files; use --again to commit them again\n", commit)
+			fmt.Fprintf(in.out, "nothing to do: commit %d already contains these files; use --again to commit them again\n", earlier)
 		}
 		return err
 	}
@@ -74,6 +77,11 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 	}
 	if err := conn.Exec(ctx, "COMMIT MESSAGE "+sqlquote.Literal(message)+" TOKEN "+sqlquote.Literal(token)).Close(); err != nil {
 		return err
+	}
+	if earlier == 0 && in.logged.Count > 0 {
+		if err := in.c.LogRejected(ctx, in.apiName(), in.logged); err != nil { // the rows are committed, so the command must not fail
+			fmt.Fprintf(in.out, "warning: could not add the skipped rows to system.ingestion_errors: %v\n", err)
+		}
 	}
 	commit, err := commitOf(ctx, conn, token)
 	if err != nil {
@@ -150,9 +158,10 @@ func (in *ingestion) writeRows(ctx context.Context, w io.Writer) error {
 	out := bufio.NewWriterSize(w, 1<<20)
 	format := &fn.Context{Context: ctx}
 	opt, late := in.file, lateColumns{known: in.unused}
-	opt.Rejected, opt.Unused = in.rejected.Add, late.add
+	opt.Unused = late.add
 	defer func() { in.unused = append(in.unused, late.found...) }()
 	for _, input := range in.inputs {
+		opt.Rejected = func(e *file.Error) { in.reject(input, e) }
 		r, err := transform.OpenFile(ctx, input, withoutGenerated(in.table), opt)
 		if err != nil {
 			return err
@@ -164,6 +173,15 @@ func (in *ingestion) writeRows(ctx context.Context, w io.Writer) error {
 		}
 	}
 	return out.Flush()
+}
+
+// reject records a row that the load skips.
+func (in *ingestion) reject(input file.Input, e *file.Error) {
+	in.rejected.Add(e)
+	if in.logged.Count++; len(in.logged.First) < rest.MaxRejectedRows {
+		entry := load.LogEntry(input, e)
+		in.logged.First = append(in.logged.First, rest.RejectedRow{Offset: entry.Offset, TimeMicros: entry.Time, Reason: entry.Reason})
+	}
 }
 
 var copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)

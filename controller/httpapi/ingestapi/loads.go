@@ -49,6 +49,15 @@ func (h *Handlers) loadRoutes() []httpapi.Route {
 			Out:     rest.KnownFiles{},
 			Handle:  h.loadedFiles,
 		},
+		{
+			Method:  "POST",
+			Path:    table + "/rejectedRows",
+			Summary: "Log the rows that a file load into a temporal table has skipped",
+			In:      rest.RejectedRows{},
+			Out:     rest.Change{},
+			Ingests: true,
+			Handle:  h.Resolve.ForTable(h.postRejectedRows),
+		},
 		{Method: "GET", Path: one, Summary: "Get a batch load and its segments", Out: rest.LoadInfo{}, Handle: h.getLoad},
 		{Method: "PUT", Path: one + "/segments/{segment}", Summary: "Stage a segment: servers load it, but it is not yet visible to queries", File: true,
 			Params: [][2]string{{"crc", "CRC32C of the file in hexadecimal, checked on arrival"}}, Out: rest.StagedSegment{}, Handle: h.putStaged},
@@ -161,6 +170,14 @@ func (h *Handlers) loadedFiles(r *http.Request) (any, error) {
 		}
 	}
 	return rest.KnownFiles{Files: states, Loads: loads}, nil
+}
+
+func (h *Handlers) postRejectedRows(r *http.Request, tab *pb.Table) (any, error) {
+	var rows rest.RejectedRows
+	if err := httpapi.ReadJSON(r, &rows); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("the rows were logged", nil), h.Loads.LogRejected(r.Context(), tab, rows)
 }
 
 func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {

@@ -935,6 +935,17 @@ export interface RecordToPreview {
   "record": string;
 }
 
+export interface RejectedRow {
+  "offset": string;
+  "reason": string;
+  "timeMicros": number;
+}
+
+export interface RejectedRows {
+  "count": number;
+  "first": RejectedRow[];
+}
+
 export interface ReloadNeed {
   "needReload": boolean;
   "serverToSegmentsCheckReloadList"?: Record<string, ServerNeed>;
@@ -2121,6 +2132,8 @@ export interface Operations {
   "POST /v1/tables/{table}/purge": { path: "table"; query: never; in: PurgeRequest; out: PurgeResponse };
   /** Preview a rebalance and run its pre-checks */
   "GET /v1/tables/{table}/rebalance": { path: "table"; query: never; in: undefined; out: Preview };
+  /** Log the rows that a file load into a temporal table has skipped */
+  "POST /v1/tables/{table}/rejectedRows": { path: "table"; query: never; in: RejectedRows; out: Change };
   /** Roll a table back to an earlier definition */
   "POST /v1/tables/{table}/rollback": { path: "table"; query: "version" | "dryRun"; in: undefined; out: VersionDiff };
   /** List the segments of a table with their desired and observed state */

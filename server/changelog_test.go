@@ -155,31 +155,47 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 }
 
 // A table that resolves keys within each stream partition takes no record that was produced after the stream
-// gained a partition, even if the servers have not discovered that partition yet.
+// gained a partition, even if the servers have not discovered that partition yet. The documented steps then
+// replace it with a table that has the latest row of every key.
 func TestAddedPartitionLeavesNoKeyTwice(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newController(t, 2)
 		c.start()
+		c.serveController()
 		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
-		if _, err := conn.Exec(t.Context(), "CREATE TABLE orders (id int PRIMARY KEY, n int) "+
-			"WITH (mode = upsert, replication = 1, stream = kafka, stream.brokers = 'none:1', stream.topic = 'orders', stream.start = smallest)"); err != nil {
-			t.Fatal(err)
+		exec := func(sql string) {
+			t.Helper()
+			if _, err := conn.Exec(t.Context(), sql); err != nil {
+				t.Fatal(err)
+			}
 		}
-		produce := func(partitions int) {
-			for id := range 30 {
+		const definition = " (id int PRIMARY KEY, n int) WITH (mode = upsert, replication = 1, " +
+			"stream = kafka, stream.brokers = 'none:1', stream.topic = 'orders', "
+		exec("CREATE TABLE orders" + definition + "stream.start = smallest)")
+		produce := func(partitions, keys int) {
+			for id := range keys {
 				c.stream.Add(uint32(id%partitions), fmt.Sprintf(`{"id":%d,"n":%d}`, id, partitions))
 			}
 		}
 		const query = "SELECT count(*), count(DISTINCT id), max(n) FROM orders"
-		produce(2)
+		produce(2, 30)
 		awaitResult(t, conn, query, "30 30 2\n")
 		c.stream.AddPartition(2)
-		produce(3)
+		produce(3, 20)
 		awaitResult(t, conn, "SELECT state, count(*) FROM system.consumers GROUP BY 1", "PAUSED 3\n")
 		c.kill()
 		c.start()
 		time.Sleep(time.Second)
 		awaitResult(t, conn, query, "30 30 2\n")
+
+		c.stream.Trim(1, 15) // only the paused table has some of the keys
+		exec("CREATE TABLE orders_new" + definition + "stream.writable = true, stream.start = largest, compare_by = n)")
+		exec("INSERT INTO orders_new SELECT * FROM orders")
+		awaitResult(t, conn, "SELECT count(*) FROM system.consumers WHERE table_name = 'orders_new' AND partition BETWEEN 0 AND 2", "3\n")
+		c.call("POST", "/v1/tables/orders_new/offsets", []byte(`{"to":"smallest"}`))
+		exec("DROP TABLE orders")
+		exec("ALTER TABLE orders_new RENAME TO orders")
+		awaitResult(t, conn, "SELECT n, count(*), min(id), max(id) FROM orders GROUP BY n ORDER BY n", "2 10 20 29\n3 20 0 19\n")
 	})
 }
 

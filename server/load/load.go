@@ -7,8 +7,6 @@
 package load
 
 import (
-	"context"
-
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -57,13 +55,12 @@ type Options struct {
 
 // Progress describes a running load.
 type Progress struct {
-	Rows              int64 // rows read; TotalRows is 0 if unknown
-	TotalRows         int64
-	Bytes             int64 // input bytes read
-	TotalBytes        int64
-	Files, TotalFiles int // files read to the end, and all input files
-	Segments          int // emitted or skipped; TotalSegments is 0 while it is unknown
-	TotalSegments     int
+	Rows          int64 // rows read; TotalRows is 0 if unknown
+	TotalRows     int64
+	Bytes         int64 // input bytes read
+	TotalBytes    int64
+	Segments      int // emitted or skipped; TotalSegments is 0 while it is unknown
+	TotalSegments int
 }
 
 // Built is a finished segment.
@@ -79,22 +76,9 @@ type Built struct {
 
 // Summary is the result of a load.
 type Summary struct {
-	Files        int
-	Rows         int64 // rows in emitted segments
-	InputBytes   int64
-	Segments     int // number of segments emitted
-	SegmentBytes int64
-	Skipped      int // segments skipped because of Options.Done
 	// Rejected counts the rows that were skipped because they do not match the schema.
 	Rejected Rejected
 	// Names lists all segments of the load in order, including skipped ones. They must be published
 	// together.
 	Names []string
-}
-
-// Build builds segments from inputs and calls emit for each, in no particular order. Calls to emit
-// are serialized, but other workers keep building meanwhile. The first error aborts the load
-// without retracting emitted segments, so the caller must publish only after Build succeeds.
-func Build(ctx context.Context, opt Options, inputs []file.Input, emit func(context.Context, Built) error) (Summary, error) {
-	return run(ctx, opt, inputs, emit)
 }

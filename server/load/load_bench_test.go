@@ -87,15 +87,18 @@ func benchmarkLoad(b *testing.B, table *schema.Table, path string) {
 		stop, peak := make(chan struct{}), make(chan uint64)
 		go watchHeap(stop, peak)
 		start := time.Now()
-		sum, err := Build(ctx, Options{Table: table, Dir: b.TempDir()}, inputs,
-			func(_ context.Context, s Built) error { return os.Remove(s.Path) })
+		var rows, bytes int64
+		_, err := Build(ctx, Options{Table: table, Dir: b.TempDir()}, inputs, func(_ context.Context, s Built) error {
+			rows, bytes = rows+int64(s.Metadata.NumDocs), bytes+s.Bytes
+			return os.Remove(s.Path)
+		})
 		if err != nil {
 			b.Fatal(err)
 		}
 		close(stop)
-		b.ReportMetric(float64(sum.Rows)/time.Since(start).Seconds(), "rows/s")
+		b.ReportMetric(float64(rows)/time.Since(start).Seconds(), "rows/s")
 		b.ReportMetric(float64(<-peak)/(1<<20), "peak-MB")
-		b.ReportMetric(float64(sum.SegmentBytes)/(1<<20), "segment-MB")
+		b.ReportMetric(float64(bytes)/(1<<20), "segment-MB")
 	}
 }
 

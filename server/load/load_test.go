@@ -21,6 +21,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+func rowsOf(segments map[string]Built) (n int) {
+	for _, b := range segments {
+		n += int(b.Metadata.NumDocs)
+	}
+	return n
+}
+
 func mustFind(t *testing.T, paths ...string) []file.Input {
 	t.Helper()
 	inputs, err := file.Find(context.Background(), paths, file.Options{})
@@ -51,7 +58,7 @@ func TestParquetSegmentEqualsBatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(got) != 1 || sum.Rows != rows || sum.Segments != 1 || len(sum.Names) != 1 {
+	if len(got) != 1 || rowsOf(got) != rows || len(sum.Names) != 1 {
 		t.Fatalf("%d segments, summary %+v", len(got), sum)
 	}
 	b := got[sum.Names[0]]
@@ -89,14 +96,14 @@ func TestBuildIsDeterministic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if last.Rows != 130_000 || last.TotalRows != 130_000 || last.Bytes > last.TotalBytes || last.Files != 1 || last.Segments != len(sum.Names) {
+		if last.Rows != 130_000 || last.TotalRows != 130_000 || last.Bytes > last.TotalBytes || last.Segments != len(sum.Names) {
 			t.Fatalf("progress %+v", last)
 		}
 		return got, sum
 	}
 	one, sum := load(1, nil)
 	two, sum2 := load(3, nil)
-	if len(one) != 3 || !slices.Equal(sum.Names, sum2.Names) || sum.Rows != 130_000 {
+	if len(one) != 3 || !slices.Equal(sum.Names, sum2.Names) || rowsOf(one) != 130_000 {
 		t.Fatalf("%d segments, %+v and %+v", len(one), sum, sum2)
 	}
 	for name, b := range one {
@@ -105,7 +112,7 @@ func TestBuildIsDeterministic(t *testing.T) {
 		}
 	}
 	rest, sum3 := load(2, func(name string) bool { return name != sum.Names[1] })
-	if len(rest) != 1 || sum3.Skipped != 2 || !slices.Equal(sum3.Names, sum.Names) || rest[sum.Names[1]].CRC != one[sum.Names[1]].CRC {
+	if len(rest) != 1 || !slices.Equal(sum3.Names, sum.Names) || rest[sum.Names[1]].CRC != one[sum.Names[1]].CRC {
 		t.Fatalf("resumed: %d segments, %+v", len(rest), sum3)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"path"
 	"runtime"
-	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/ingest/file"
@@ -38,10 +37,12 @@ type loader struct {
 	progress Progress
 	summary  Summary
 	names    [][]string // segment names, indexed by work unit
-	left     []int64    // rows of each Parquet file that are not in a segment yet
 }
 
-func run(ctx context.Context, opt Options, inputs []file.Input, emit func(context.Context, Built) error) (Summary, error) {
+// Build builds segments from inputs and calls emit for each, in no particular order. Calls to emit
+// are serialized, but other workers keep building meanwhile. The first error aborts the load
+// without retracting emitted segments, so the caller must publish only after Build succeeds.
+func Build(ctx context.Context, opt Options, inputs []file.Input, emit func(context.Context, Built) error) (Summary, error) {
 	if err := opt.check(); err != nil {
 		return Summary{}, err
 	}
@@ -83,12 +84,8 @@ func run(ctx context.Context, opt Options, inputs []file.Input, emit func(contex
 // begin fills in the totals of progress.
 func (l *loader) begin() {
 	p := &l.progress
-	p.TotalFiles = len(l.inputs)
-	for i, in := range l.inputs {
+	for _, in := range l.inputs {
 		p.TotalBytes += in.Bytes
-		if l.plan.byColumns(in) && l.plan.rows[i] == 0 {
-			p.Files++
-		}
 	}
 	p.TotalSegments = len(l.plan.units)
 	for _, u := range l.plan.units {
@@ -101,37 +98,17 @@ func (l *loader) begin() {
 	}
 	p.TotalRows, p.TotalSegments = max(p.TotalRows, 0), max(p.TotalSegments, 0)
 	l.names = make([][]string, len(l.plan.units))
-	l.left = slices.Clone(l.plan.rows)
-	l.summary.Files, l.summary.InputBytes = p.TotalFiles, p.TotalBytes
 }
 
 // work runs the planned work units in parallel. The first error cancels the rest.
 func (l *loader) work(ctx context.Context) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	units := make(chan int)
-	var workers sync.WaitGroup
-	for range min(l.opt.Workers, len(l.plan.units)) {
-		safego.Daemon(&workers, func() {
-			for i := range units {
-				if err := safego.Call(func() error { return l.unit(ctx, i) }); err != nil {
-					cancel(err)
-				}
-			}
-		})
-	}
+	workers, unitCtx := safego.NewGroup(ctx)
+	workers.SetLimit(l.opt.Workers)
 	for i := range l.plan.units {
-		select {
-		case units <- i:
-		case <-ctx.Done():
-		}
+		workers.Start(func() error { return l.unit(unitCtx, i) })
 	}
-	close(units)
-	workers.Wait()
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return nil
+	err := workers.Wait()
+	return cmp.Or(context.Cause(ctx), err)
 }
 
 func (l *loader) unit(ctx context.Context, i int) error {
@@ -143,7 +120,6 @@ func (l *loader) unit(ctx context.Context, i int) error {
 		return l.loadByRows(ctx, i, u)
 	}
 	if l.skip(i, u.name, u.rows) {
-		l.unitDone(u)
 		l.advance(0, u.bytes)
 		return nil
 	}
@@ -164,9 +140,8 @@ func (l *loader) unit(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
-	l.unitDone(u)
 	src.finish()
-	return l.built(ctx, i, u, u.name, name, res)
+	return l.built(ctx, u, u.name, name, res)
 }
 
 // skip records a segment name and reports whether an earlier attempt built the segment.
@@ -176,23 +151,10 @@ func (l *loader) skip(unit int, name string, rows int64) bool {
 	defer l.mu.Unlock()
 	l.names[unit] = append(l.names[unit], name)
 	if done {
-		l.summary.Skipped++
 		l.progress.Segments++
 		l.progress.Rows += rows
 	}
 	return done
-}
-
-// unitDone updates the progress with the Parquet files whose last remaining rows were in u.
-func (l *loader) unitDone(u *unit) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, c := range u.rowGroups {
-		l.left[c.input] -= c.to - c.from
-		if l.left[c.input] == 0 {
-			l.progress.Files++
-		}
-	}
 }
 
 // config returns the build configuration. Timestamps come from the inputs to keep the output
@@ -207,7 +169,7 @@ func (l *loader) config(name string, u *unit, workers build.Workers) build.Confi
 }
 
 // built emits a finished segment.
-func (l *loader) built(ctx context.Context, i int, u *unit, name, path string, res build.Result) error {
+func (l *loader) built(ctx context.Context, u *unit, name, path string, res build.Result) error {
 	b := Built{
 		Name: name, Path: path, Metadata: res.Metadata, CRC: res.CRC, Bytes: int64(res.Bytes), Inputs: u.inputs(l.inputs),
 	}
@@ -220,9 +182,6 @@ func (l *loader) built(ctx context.Context, i int, u *unit, name, path string, r
 		return fmt.Errorf("segment %s: %w", name, err)
 	}
 	l.mu.Lock()
-	l.summary.Segments++
-	l.summary.Rows += int64(res.Metadata.NumDocs)
-	l.summary.SegmentBytes += b.Bytes
 	l.progress.Segments++
 	l.mu.Unlock()
 	l.advance(0, 0)
@@ -389,7 +348,7 @@ func (rl *rowLoader) file(ctx context.Context, in file.Input) error {
 	for {
 		batch, err := r.Next(ctx)
 		if errors.Is(err, io.EOF) {
-			rl.l.fileDone(in.Bytes - read)
+			rl.l.advance(0, in.Bytes-read)
 			return nil
 		}
 		if err == nil {
@@ -402,13 +361,6 @@ func (rl *rowLoader) file(ctx context.Context, in file.Input) error {
 		rl.l.advance(int64(batch.N), now-read)
 		read = now
 	}
-}
-
-func (l *loader) fileDone(bytes int64) {
-	l.mu.Lock()
-	l.progress.Files++
-	l.mu.Unlock()
-	l.advance(0, bytes)
 }
 
 // begin creates the writer's builder if needed.
@@ -495,5 +447,5 @@ func (rl *rowLoader) flush(ctx context.Context, l *partitionWriter) error {
 	if err != nil {
 		return err
 	}
-	return rl.l.built(ctx, rl.i, rl.u, name, file, res)
+	return rl.l.built(ctx, rl.u, name, file, res)
 }

@@ -26,7 +26,7 @@ func keyedTable(count int) *schema.Table {
 }
 
 // loadPartitioned loads a file and returns each segment's partitions and the total row checksum.
-func loadPartitioned(t *testing.T, opt Options, path string) (sum Summary, has [][]uint32, rowSum uint64) {
+func loadPartitioned(t *testing.T, opt Options, path string) (sum Summary, has [][]uint32, rows int, rowSum uint64) {
 	t.Helper()
 	got, emit := collect()
 	opt.Dir = t.TempDir()
@@ -52,7 +52,7 @@ func loadPartitioned(t *testing.T, opt Options, path string) (sum Summary, has [
 	if rejected != sum.Rejected.Rows {
 		t.Errorf("segments report %d rejected rows, want %d", rejected, sum.Rejected.Rows)
 	}
-	return sum, has, rowSum
+	return sum, has, rowsOf(got), rowSum
 }
 
 func TestSegmentsArePartitioned(t *testing.T) {
@@ -65,14 +65,14 @@ func TestSegmentsArePartitioned(t *testing.T) {
 	if err := os.WriteFile(path, []byte(text.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	whole, _, wantSum := loadPartitioned(t, Options{Table: keyedTable(1)}, path)
-	if whole.Segments != 1 {
+	whole, _, _, wantSum := loadPartitioned(t, Options{Table: keyedTable(1)}, path)
+	if len(whole.Names) != 1 {
 		t.Fatalf("of one partition: %+v", whole)
 	}
 	f := func(opt Options, want ...[]uint32) []string {
 		t.Helper()
-		sum, has, rowSum := loadPartitioned(t, opt, path)
-		if !slices.EqualFunc(has, want, slices.Equal) || rowSum != wantSum || sum.Rows != 9 || sum.Rejected.Rows != 1 {
+		sum, has, rows, rowSum := loadPartitioned(t, opt, path)
+		if !slices.EqualFunc(has, want, slices.Equal) || rowSum != wantSum || rows != 9 || sum.Rejected.Rows != 1 {
 			t.Errorf("partitions %v, want %v; %+v", has, want, sum)
 		}
 		return sum.Names
@@ -89,8 +89,8 @@ func TestSegmentsArePartitioned(t *testing.T) {
 
 func TestPartitionsOfParquet(t *testing.T) {
 	path := ssbFile(t, 2000)
-	_, _, wantSum := loadPartitioned(t, Options{Table: ssbTable()}, path)
-	_, has, rowSum := loadPartitioned(t, Options{Table: partitioned(ssbTable(), "c_city", schema.PartitionMurmur, 3)}, path)
+	_, _, _, wantSum := loadPartitioned(t, Options{Table: ssbTable()}, path)
+	_, has, _, rowSum := loadPartitioned(t, Options{Table: partitioned(ssbTable(), "c_city", schema.PartitionMurmur, 3)}, path)
 	if !slices.EqualFunc(has, [][]uint32{{0}, {1}, {2}}, slices.Equal) || rowSum != wantSum {
 		t.Errorf("partitions %v, checksum %x, want %x", has, rowSum, wantSum)
 	}

@@ -69,7 +69,6 @@ func (l *loader) retryByRows(ctx context.Context, i int, u *unit) error {
 			return err
 		}
 	}
-	l.unitDone(u)
 	l.advance(0, u.bytes)
 	return rl.finish(ctx)
 }

@@ -250,7 +250,7 @@ type Source interface {
 // Reader reads one partition in order. It is used by one goroutine.
 type Reader interface {
 	// Fetch blocks until a batch is available or ctx is done. The batch is valid until the next
-	// Fetch. Transient errors are retried with backoff and reported to the source's Events.
+	// Fetch. Transient errors are retried with backoff and reported to the source's RetryFunc.
 	Fetch(ctx context.Context) (*RawBatch, error)
 	// LastResponse returns when the stream last responded, even without new records, or the zero time
 	// if it never has. tracked is false if the reader does not record responses. Unlike the other
@@ -259,16 +259,9 @@ type Reader interface {
 	Close() error
 }
 
-// Events receives notifications from a source. Its methods must be safe for concurrent use and must
-// not block. A nil Events is allowed.
-type Events interface {
-	// FetchRetry is called when a fetch has failed and will be retried after a backoff.
-	FetchRetry(partition uint32, attempt int, err error)
-	// PartitionsChanged is called when the source notices that the set of partitions has changed.
-	PartitionsChanged(count int)
-	// Throttled is called when a request exceeds the stream's rate limit.
-	Throttled(partition uint32)
-}
+// RetryFunc is called when a fetch has failed and its source will retry it after a backoff. It must be safe
+// for concurrent use and must not block. A source accepts nil.
+type RetryFunc func(partition uint32, attempt int, err error)
 
 // Decoded is the result of decoding a batch: columns in the order of the
 // schema's fields, plus the rejected records.

@@ -366,7 +366,7 @@ func (c *cluster) tryStart() error {
 	s, err := New(Config{
 		Instance: inst,
 		DataDir:  c.data, FS: c.disk, Disk: c.monitor, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
-		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
+		OpenSource: func(context.Context, *schema.StreamConfig, ingest.RetryFunc) (ingest.Source, []string, error) {
 			if c.open != nil {
 				return c.open(), nil, nil
 			}

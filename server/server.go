@@ -113,8 +113,8 @@ func New(cfg Config) (*Server, error) {
 		cfg: cfg, env: env, cancel: cancel, cache: cfg.blockCache(),
 		usage: resource.Usage{Scheduler: scheduler}, peerSlots: make(chan struct{}, 4),
 	}
-	s.cfg.OpenSource = func(ctx context.Context, stream *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
-		return cfg.OpenSource(ingest.WithCluster(ctx, view.State().ClusterID), stream, ev)
+	s.cfg.OpenSource = func(ctx context.Context, stream *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error) {
+		return cfg.OpenSource(ingest.WithCluster(ctx, view.State().ClusterID), stream, onRetry)
 	}
 	view.WantSecrets()
 	view.WantOwn()

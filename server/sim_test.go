@@ -114,7 +114,7 @@ func (s *simServer) start() {
 	srv, err := New(Config{
 		Instance: &pb.Instance{Id: s.id, Role: pb.Role_ROLE_SERVER, Tags: []string{schema.DefaultTenant}},
 		DataDir:  "data", FS: s.disk, Controller: s.line, DeepStore: s.deep, ScrubInterval: -1, Logger: quiet(),
-		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
+		OpenSource: func(context.Context, *schema.StreamConfig, ingest.RetryFunc) (ingest.Source, []string, error) {
 			return s.replica, nil, nil
 		},
 	})

@@ -29,10 +29,10 @@ import (
 // concurrent use.
 type Source struct {
 	options
-	store  objstore.Store // rooted at the S3 bucket, not at the prefix
-	queue  *queue         // SQS queue of S3 event notifications; nil if none is configured
-	ledger *ledger
-	events ingest.Events // notified of read retries; may be nil
+	store   objstore.Store // rooted at the S3 bucket, not at the prefix
+	queue   *queue         // SQS queue of S3 event notifications; nil if none is configured
+	ledger  *ledger
+	onRetry ingest.RetryFunc // may be nil
 
 	mu        sync.Mutex // guards the fields below
 	nextList  time.Time
@@ -45,12 +45,12 @@ var _ ingest.Source = (*Source)(nil)
 
 // Open creates the source without contacting S3, and returns warnings for ignored properties.
 // Without WithLedger, the source only previews some files and persists nothing.
-func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (*Source, []string, error) {
+func Open(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (*Source, []string, error) {
 	o, warnings, err := readOptions(cfg)
 	if err != nil {
 		return nil, nil, fmt.Errorf("s3: %w", err)
 	}
-	s := &Source{options: o, ledger: newLedger(nil, ""), events: ev}
+	s := &Source{options: o, ledger: newLedger(nil, ""), onRetry: onRetry}
 	if home, ok := ctx.Value(ledgerKey{}).(ledgerLocation); ok {
 		// Each S3 prefix that a table reads gets its own ledger (log of discovered files).
 		address := hashOf(cfg.Topic)

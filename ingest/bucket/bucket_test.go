@@ -53,8 +53,6 @@ func (fx *fixture) FetchRetry(_ uint32, _ int, err error) {
 	default:
 	}
 }
-func (*fixture) PartitionsChanged(int) {}
-func (*fixture) Throttled(uint32)      {}
 
 func (fx *fixture) source(properties ...string) *Source {
 	fx.t.Helper()
@@ -62,7 +60,7 @@ func (fx *fixture) source(properties ...string) *Source {
 	for pair := range slices.Chunk(properties, 2) {
 		cfg.Properties[pair[0]] = pair[1]
 	}
-	s, warnings, err := Open(WithLedger(fx.t.Context(), fx.deep, "sources/t/"), cfg, fx)
+	s, warnings, err := Open(WithLedger(fx.t.Context(), fx.deep, "sources/t/"), cfg, fx.FetchRetry)
 	if must(fx.t, err); len(warnings) > 0 {
 		fx.t.Fatal(warnings)
 	}

@@ -46,8 +46,8 @@ func (r *reader) run(ctx context.Context) error {
 			continue
 		}
 		attempt++
-		if r.events != nil {
-			r.events.FetchRetry(0, attempt, err)
+		if r.onRetry != nil {
+			r.onRetry(0, attempt, err)
 		}
 		retry.Sleep(ctx, retry.Delay(attempt, 50*time.Millisecond, maxBackoff))
 	}

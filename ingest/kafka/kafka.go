@@ -33,18 +33,15 @@ type Source struct {
 	fetchBytes int32 // size limit of one fetch response
 	only       partitionSet
 	admin      *kadm.Client
-	events     ingest.Events
+	onRetry    ingest.RetryFunc
 	broker     string // first seed broker, for error messages
-
-	mu         sync.Mutex
-	partitions int // last observed partition count; guarded by mu
 }
 
 var _ ingest.Source = (*Source)(nil)
 
 // Open returns a source for the stream of cfg, and warnings for properties
 // that have no effect. It does not wait for a broker.
-func Open(ctx context.Context, cfg *schema.StreamConfig, events ingest.Events) (*Source, []string, error) {
+func Open(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (*Source, []string, error) {
 	o, warnings, err := readOptions(ctx, cfg)
 	if err != nil {
 		return nil, nil, err
@@ -55,7 +52,7 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, events ingest.Events) (
 	}
 	return &Source{
 		topic: cfg.Topic, committed: o.committed, metadata: cfg.Metadata, fetchBytes: o.fetchBytes, only: o.only,
-		sharedClient: shared, admin: kadm.NewClient(shared.client), events: events, broker: o.broker, parkAfter: defaultParkAfter,
+		sharedClient: shared, admin: kadm.NewClient(shared.client), onRetry: onRetry, broker: o.broker, parkAfter: defaultParkAfter,
 	}, warnings, nil
 }
 
@@ -88,18 +85,7 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	if len(out) == 0 && len(t.partitions) > 0 {
 		return nil, fmt.Errorf("kafka: partition.ids matches none of the %d partitions of %s", len(t.partitions), s.topic)
 	}
-	s.noteCount(len(out))
 	return out, nil
-}
-
-func (s *Source) noteCount(n int) {
-	s.mu.Lock()
-	changed := s.partitions != 0 && s.partitions != n
-	s.partitions = n
-	s.mu.Unlock()
-	if changed && s.events != nil {
-		s.events.PartitionsChanged(n)
-	}
 }
 
 // Resolve turns a start position into an offset.

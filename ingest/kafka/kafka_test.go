@@ -73,7 +73,7 @@ func (fx *fixture) open(props map[string]string) *Source {
 	for k, v := range props {
 		all[k] = v
 	}
-	src, warnings, err := Open(fx.ctx, &schema.StreamConfig{Kind: "kafka", Topic: fx.topic, Properties: all}, fx.events)
+	src, warnings, err := Open(fx.ctx, &schema.StreamConfig{Kind: "kafka", Topic: fx.topic, Properties: all}, fx.events.FetchRetry)
 	if err != nil {
 		fx.t.Fatal(err)
 	}
@@ -142,11 +142,10 @@ func (fx *fixture) trim(before int64) {
 	}
 }
 
-// recorder implements ingest.Events and records the calls.
+// recorder counts the retries of a source.
 type recorder struct {
 	mu      sync.Mutex
 	retries int
-	changed []int
 }
 
 func (r *recorder) FetchRetry(uint32, int, error) {
@@ -154,14 +153,6 @@ func (r *recorder) FetchRetry(uint32, int, error) {
 	defer r.mu.Unlock()
 	r.retries++
 }
-
-func (r *recorder) PartitionsChanged(n int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.changed = append(r.changed, n)
-}
-
-func (*recorder) Throttled(uint32) {}
 
 func (r *recorder) retryCount() int {
 	r.mu.Lock()
@@ -342,7 +333,6 @@ func TestPartitionGrowthIsNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(t, "partitions", list(), 5)
-	expect(t, "events", fx.events.changed, []int{5})
 }
 
 func TestUnknownTopic(t *testing.T) {
@@ -494,7 +484,8 @@ func TestFetchEndsWithItsContext(t *testing.T) {
 
 func TestBrokerOutageIsReported(t *testing.T) {
 	fx := newFixture(t, 1, nil)
-	src, _, err := Open(fx.ctx, &schema.StreamConfig{Topic: topic, Properties: map[string]string{"stream.kafka.broker.list": "127.0.0.1:1"}}, fx.events)
+	cfg := &schema.StreamConfig{Topic: topic, Properties: map[string]string{"stream.kafka.broker.list": "127.0.0.1:1"}}
+	src, _, err := Open(fx.ctx, cfg, fx.events.FetchRetry)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -148,8 +148,8 @@ func (r *reader) LastResponse() (time.Time, bool) {
 
 func (r *reader) report(err error) (attempt int) {
 	attempt = int(r.attempt.Add(1))
-	if r.src.events != nil {
-		r.src.events.FetchRetry(uint32(r.partition), attempt, err)
+	if r.src.onRetry != nil {
+		r.src.onRetry(uint32(r.partition), attempt, err)
 	}
 	return attempt
 }

@@ -32,12 +32,12 @@ func NewHub() *Hub { return &Hub{streams: map[access]*stream{}} }
 
 // Open returns a source for the stream of cfg, and warnings for properties that
 // have no effect. It does not wait for the stream.
-func (h *Hub) Open(ctx context.Context, cfg *schema.StreamConfig, events ingest.Events) (*Source, []string, error) {
+func (h *Hub) Open(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (*Source, []string, error) {
 	opt, warnings, err := readOptions(cfg)
 	if err != nil {
 		return nil, nil, err
 	}
-	s := newSource(h, events, opt)
+	s := newSource(h, onRetry, opt)
 	if s.stream, err = h.register(ctx, opt, s); err != nil {
 		return nil, nil, err
 	}

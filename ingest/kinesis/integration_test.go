@@ -31,7 +31,7 @@ func realFixture(t *testing.T, shards int32) *fixture {
 	fx := &fixture{t: t, ctx: ctx, events: &recorder{}, clock: &clock{}, stream: fmt.Sprintf("test-%d", time.Now().UnixNano())}
 	src, _, err := NewHub().Open(ctx, &schema.StreamConfig{Kind: "kinesis", Topic: fx.stream, Properties: map[string]string{
 		"region": "us-east-1", "endpoint": endpoint, "accessKey": "k", "secretKey": "s", "requests_per_second_limit": "100",
-	}}, fx.events)
+	}}, fx.events.FetchRetry)
 	fx.must(err)
 	fx.src, fx.client = src, src.stream.api
 	t.Cleanup(func() { src.Close() })

@@ -35,10 +35,10 @@ import (
 // Source reads one Kinesis stream for one table. Each shard is a partition, numbered after its
 // shard ID: shardId-000000000012 is partition 12.
 type Source struct {
-	hub    *Hub
-	stream *stream
-	events ingest.Events
-	limit  int32 // records per GetRecords
+	hub     *Hub
+	stream  *stream
+	onRetry ingest.RetryFunc
+	limit   int32 // records per GetRecords
 	// now is the clock for stream positions and retention checks, so that tests can age a stream by
 	// days. Timeouts, backoff and rate limits use package time.
 	now func() time.Time
@@ -52,8 +52,8 @@ type Source struct {
 
 var _ ingest.Source = (*Source)(nil)
 
-func newSource(h *Hub, events ingest.Events, opt options) *Source {
-	return &Source{hub: h, events: events, limit: opt.limit, now: time.Now, checkHashKeys: opt.checkHashKeys}
+func newSource(h *Hub, onRetry ingest.RetryFunc, opt options) *Source {
+	return &Source{hub: h, onRetry: onRetry, limit: opt.limit, now: time.Now, checkHashKeys: opt.checkHashKeys}
 }
 
 // Close releases the source. Close its readers first.
@@ -89,7 +89,9 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 		out = append(out, p)
 	}
 	slices.SortFunc(out, func(a, b ingest.Partition) int { return cmp.Compare(a.ID, b.ID) })
-	s.setShards(known)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.shards = known
 	return out, nil
 }
 
@@ -143,16 +145,6 @@ func (s *Source) hashKeys(ctx context.Context, partition uint32) (*hashRange, er
 		return nil, fmt.Errorf("kinesis: stream %s did not report the hash key range of shard %d", s.stream.name, partition)
 	}
 	return h, nil
-}
-
-func (s *Source) setShards(known map[uint32]types.Shard) {
-	s.mu.Lock()
-	changed := len(s.shards) != 0 && len(s.shards) != len(known)
-	s.shards = known
-	s.mu.Unlock()
-	if changed && s.events != nil {
-		s.events.PartitionsChanged(len(known))
-	}
 }
 
 // shardNumber parses the number in an ID such as shardId-000000000012.

@@ -68,7 +68,7 @@ func newFixture(t testing.TB, shards int) *fixture {
 	fake.SetClock(fx.clock.Now)
 	fx.src, _, err = NewHub().Open(ctx, &schema.StreamConfig{Kind: "kinesis", Topic: fx.stream, Properties: map[string]string{
 		"region": "us-east-1", "endpoint": fake.URL(), "accessKey": "k", "secretKey": "s", "requests_per_second_limit": "1000",
-	}}, fx.events)
+	}}, fx.events.FetchRetry)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,12 +161,11 @@ func (fx *fixture) lost(r ingest.Reader) *ingest.OutOfRangeError {
 	return out
 }
 
-// recorder implements ingest.Events and records the calls.
+// recorder records the retries of a source.
 type recorder struct {
-	mu                  sync.Mutex
-	retries, throttled  int
-	partitionsChangedTo []int
-	fault               error // the last reported error
+	mu      sync.Mutex
+	retries int
+	fault   error // the last reported error
 }
 
 func (r *recorder) FetchRetry(_ uint32, _ int, err error) {
@@ -185,18 +184,10 @@ func (r *recorder) takeError() string {
 	return fmt.Sprint(err)
 }
 
-func (r *recorder) Throttled(uint32) { r.mu.Lock(); r.throttled++; r.mu.Unlock() }
-
 func (r *recorder) retryCount() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.retries
-}
-
-func (r *recorder) PartitionsChanged(n int) {
-	r.mu.Lock()
-	r.partitionsChangedTo = append(r.partitionsChangedTo, n)
-	r.mu.Unlock()
 }
 
 func numbers(first, n int) []string {
@@ -278,7 +269,7 @@ func TestThrottlingIsRetried(t *testing.T) {
 	fx.fake.Fail("GetRecords", 1, "KMSThrottlingException")
 	values, _ := fx.read(fx.open(0, trimHorizon), 3)
 	expect(t, "values", values, numbers(0, 3))
-	expect(t, "throttled", fx.events.throttled, 2)
+	expect(t, "throttled", fx.src.stream.usage().Throttled, 2)
 	expect(t, "retries", fx.events.retries, 0)
 }
 
@@ -368,7 +359,6 @@ func TestReshardingParentsBeforeChildren(t *testing.T) {
 	fx.must(err)
 	fx.put(5, 2)
 	expect(t, "after the merge", shards(fx.partitions())[3], "3 [1 2]")
-	expect(t, "events", fx.events.partitionsChangedTo, []int{3, 4})
 
 	f := func(partition uint32, want []string) {
 		t.Helper()

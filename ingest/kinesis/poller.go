@@ -137,8 +137,8 @@ func (p *poller) subscribe(ctx context.Context) error {
 	// Report only repeated subscription failures. A single failure is normal for a long-lived
 	// connection.
 	if _, n, why := p.fanOut.state(); n != p.failures {
-		if p.failures = n; n > 1 && p.src.events != nil {
-			p.src.events.FetchRetry(p.partition, n-1, why)
+		if p.failures = n; n > 1 && p.src.onRetry != nil {
+			p.src.onRetry(p.partition, n-1, why)
 		}
 	}
 	return nil

@@ -99,15 +99,11 @@ func isPermanent(err error) bool {
 const throttleErrorThreshold = 3
 
 func (p *poller) report(attempt int, err error) {
-	if p.src.events == nil {
+	if p.src.onRetry == nil || isThrottle(err) && attempt < throttleErrorThreshold {
 		return
 	}
 	if isThrottle(err) {
-		p.src.events.Throttled(p.partition)
-		if attempt < throttleErrorThreshold {
-			return
-		}
 		err = fmt.Errorf("kinesis: reads of shard %s are throttled (all consumers of a shard share its read limit): %w", p.shard.id, err)
 	}
-	p.src.events.FetchRetry(p.partition, attempt, err)
+	p.src.onRetry(p.partition, attempt, err)
 }

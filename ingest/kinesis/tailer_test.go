@@ -37,7 +37,7 @@ func (fx *fixture) table(props map[string]string) *Source {
 	fx.t.Helper()
 	all := map[string]string{"region": "us-east-1", "accessKey": "k", "secretKey": "s"}
 	maps.Copy(all, props)
-	src, _, err := fx.hub.Open(ingest.WithCluster(fx.ctx, "c1"), &schema.StreamConfig{Kind: "kinesis", Topic: fx.stream, Properties: all}, fx.events)
+	src, _, err := fx.hub.Open(ingest.WithCluster(fx.ctx, "c1"), &schema.StreamConfig{Kind: "kinesis", Topic: fx.stream, Properties: all}, fx.events.FetchRetry)
 	fx.must(err)
 	fx.t.Cleanup(func() { src.Close() })
 	return src
@@ -90,7 +90,7 @@ func TestTablesShareTheReadsOfAShard(t *testing.T) {
 		if n := fx.fake.Calls("GetRecords") - before; n > 2*int(time.Since(start).Seconds()+20*time.Second.Seconds()) {
 			t.Errorf("%d reads", n)
 		}
-		expect(t, "throttled", fx.events.throttled, 0)
+		expect(t, "throttled", fx.usage().Throttled, 0)
 	})
 }
 
@@ -165,7 +165,7 @@ func TestPersistentThrottlingIsReported(t *testing.T) {
 		fx.fake.Fail("GetRecords", 5, "ProvisionedThroughputExceededException")
 		fx.putOne("x")
 		fx.read(r, 1)
-		expect(t, "throttled", fx.events.throttled, 5)
+		expect(t, "throttled", fx.usage().Throttled, 5)
 		expect(t, "shown", fx.events.retries, 3)
 	})
 }

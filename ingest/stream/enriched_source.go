@@ -26,9 +26,9 @@ type enrichedSource struct {
 }
 
 // openEnriched opens one stream and wraps it in an enrichedSource if necessary.
-func openEnriched(ctx context.Context, open opener, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
+func openEnriched(ctx context.Context, open opener, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error) {
 	if !cfg.Format.Registry && !cfg.Metadata {
-		return open(ctx, cfg, ev)
+		return open(ctx, cfg, onRetry)
 	}
 	s, own := &enrichedSource{changes: cfg.Decoder == "debezium"}, *cfg
 	if cfg.Metadata {
@@ -53,7 +53,7 @@ func openEnriched(ctx context.Context, open opener, cfg *schema.StreamConfig, ev
 			return nil, nil, err
 		}
 	}
-	src, warnings, err := open(ctx, &own, ev)
+	src, warnings, err := open(ctx, &own, onRetry)
 	if err != nil {
 		return nil, nil, err
 	}

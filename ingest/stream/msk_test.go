@@ -194,8 +194,6 @@ func (m *msk) set(change func()) {
 }
 
 func (m *msk) FetchRetry(_ uint32, _ int, err error) { m.set(func() { m.fault = err }) }
-func (m *msk) PartitionsChanged(int)                 {}
-func (m *msk) Throttled(uint32)                      {}
 
 // open opens the first streamConfigs example under a heading of the MSK documentation, substituting
 // the fake's brokers and CA.
@@ -219,7 +217,7 @@ func (m *msk) open(heading string, more ...string) (ingest.Source, error) {
 	for i := 0; i < len(more); i += 2 {
 		cfg.Stream.Properties[more[i]] = strings.ReplaceAll(more[i+1], "DIR", m.dir)
 	}
-	if src, _, err = refs.Open(m.t.Context(), cfg.Stream, m); err == nil {
+	if src, _, err = refs.Open(m.t.Context(), cfg.Stream, m.FetchRetry); err == nil {
 		m.t.Cleanup(func() { src.Close() })
 	}
 	return src, err

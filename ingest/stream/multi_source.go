@@ -18,13 +18,13 @@ type multiSource struct {
 	names []string
 }
 
-func openTopics(ctx context.Context, open opener, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
+func openTopics(ctx context.Context, open opener, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error) {
 	s := &multiSource{}
 	var warnings []string
 	for i, one := range cfg.All() {
-		var own ingest.Events
-		if ev != nil {
-			own = topicEvents{ev, uint32(i * schema.TopicPartitions)}
+		var own ingest.RetryFunc
+		if first := uint32(i * schema.TopicPartitions); onRetry != nil {
+			own = func(partition uint32, attempt int, err error) { onRetry(first+partition, attempt, err) }
 		}
 		src, more, err := openEnriched(ctx, open, one, own)
 		if err != nil {
@@ -122,17 +122,3 @@ func (s *multiSource) Close() (err error) {
 	}
 	return err
 }
-
-// topicEvents translates one stream's partition numbers to the table's.
-type topicEvents struct {
-	ingest.Events
-	first uint32
-}
-
-// FetchRetry implements ingest.Events.
-func (e topicEvents) FetchRetry(partition uint32, attempt int, err error) {
-	e.Events.FetchRetry(e.first+partition, attempt, err)
-}
-
-// Throttled implements ingest.Events.
-func (e topicEvents) Throttled(partition uint32) { e.Events.Throttled(e.first + partition) }

@@ -57,16 +57,16 @@ func (r *References) Producer(ctx context.Context, topic string, properties map[
 }
 
 // Open is like the package-level Open, but first expands secret references. It redacts secrets from
-// its error, its warnings and the source's events.
-func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
+// its error, its warnings and the errors that the source passes to onRetry.
+func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error) {
 	own, secrets, err := r.resolve(cfg)
 	if err != nil {
 		return nil, nil, err
 	}
-	if ev != nil {
-		ev = redactingEvents{ev, secrets}
+	if report := onRetry; report != nil {
+		onRetry = func(partition uint32, attempt int, err error) { report(partition, attempt, redactError(err, secrets)) }
 	}
-	src, warnings, err := Open(ctx, own, ev)
+	src, warnings, err := Open(ctx, own, onRetry)
 	for i := range warnings {
 		warnings[i] = redact.Values(warnings[i], secrets)
 	}
@@ -228,17 +228,6 @@ func (r *References) file(path string) (string, error) {
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxSecretBytes))
 	return strings.TrimRight(string(b), "\r\n"), err
-}
-
-// redactingEvents removes secrets from the errors that it forwards.
-type redactingEvents struct {
-	ingest.Events
-	secrets []string
-}
-
-// FetchRetry implements ingest.Events.
-func (e redactingEvents) FetchRetry(partition uint32, attempt int, err error) {
-	e.Events.FetchRetry(partition, attempt, redactError(err, e.secrets))
 }
 
 // redactedError is an error with secrets removed from its message.

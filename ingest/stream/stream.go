@@ -17,7 +17,7 @@ import (
 )
 
 // opener opens a source and returns warnings for properties without effect.
-type opener func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error)
+type opener func(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error)
 
 // hub lets the tables of a process share their reads of Kinesis.
 var hub = kinesis.NewHub()
@@ -39,9 +39,9 @@ var drivers = map[string]driver{
 
 // source converts a driver's Open function to an opener. On error the opener returns a nil
 // interface rather than a typed nil.
-func source[S ingest.Source](open func(context.Context, *schema.StreamConfig, ingest.Events) (S, []string, error)) opener {
-	return func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
-		src, warnings, err := open(ctx, cfg, ev)
+func source[S ingest.Source](open func(context.Context, *schema.StreamConfig, ingest.RetryFunc) (S, []string, error)) opener {
+	return func(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error) {
+		src, warnings, err := open(ctx, cfg, onRetry)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -51,13 +51,13 @@ func source[S ingest.Source](open func(context.Context, *schema.StreamConfig, in
 
 // Open returns the source for cfg and warnings for ignored properties. It does not wait for the
 // stream to respond.
-func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
+func Open(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error) {
 	d, ok := drivers[strings.ToLower(cfg.Kind)]
 	if !ok {
 		return nil, nil, fmt.Errorf("streamType %q is not supported (supported: %s)", cfg.Kind, strings.Join(schema.StreamKinds(), ", "))
 	}
 	if len(cfg.Others) > 0 {
-		return openTopics(ctx, d.open, cfg, ev)
+		return openTopics(ctx, d.open, cfg, onRetry)
 	}
-	return openEnriched(ctx, d.open, cfg, ev)
+	return openEnriched(ctx, d.open, cfg, onRetry)
 }

@@ -50,7 +50,7 @@ func startReplica(t *testing.T, id, addr string, n int) *Consumer {
 	set.Memory.Limit.Store(1 << 30)
 	s := New(env, set, pool, pkindex.NewSet(env, set, nil), nil, feed.New(env, pool, nil), Config{Config: streams.Config{
 		DiscoveryInterval: time.Hour, StuckAfter: time.Hour,
-		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
+		OpenSource: func(context.Context, *schema.StreamConfig, ingest.RetryFunc) (ingest.Source, []string, error) {
 			return stream, nil, nil
 		},
 	}})

@@ -32,7 +32,7 @@ func (blockedSource) Open(context.Context, uint32, ingest.Position) (ingest.Read
 func TestReplayFetchTimesOut(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		c := &replayer{appender{next: "17", seg: &pb.Segment{EndOffsetText: "20"}}}
-		connect := func(context.Context, *schema.Table, ingest.Events) (ingest.Source, error) {
+		connect := func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) {
 			return blockedSource{}, nil
 		}
 		c.reader = streams.NewTable(t.Context(), nil, nil, streams.Config{}).NewStream("stream", connect).NewReader(0)

@@ -27,11 +27,11 @@ type tableRuntime struct {
 }
 
 // connect opens the source of the table's consumers.
-func (rt *tableRuntime) connect(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, error) {
+func (rt *tableRuntime) connect(ctx context.Context, def *schema.Table, onRetry ingest.RetryFunc) (ingest.Source, error) {
 	if def.Source().AcceptsSQL() {
 		return rt.svc.writes.Source(def.ID), nil
 	}
-	return rt.OpenStream(ctx, def, ev)
+	return rt.OpenStream(ctx, def, onRetry)
 }
 
 // external returns the table's own stream, if it has one, and otherwise its committed writes.

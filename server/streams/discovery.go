@@ -144,7 +144,7 @@ func (s *Stream) probeLag(ctx context.Context, src ingest.Source) {
 	offsets := map[uint32]string{}
 	for _, p := range s.Tracked() {
 		// Skip stuck readers. The lag probe would repeat their failing read, and its retries
-		// would overwrite the STUCK state with RETRYING (see FetchRetry).
+		// would overwrite the STUCK state with RETRYING (see reportRetry).
 		if r := p.describe(nil); !Fetching(r.State) && r.State != ConsumerStuck && !schema.IsWritePartition(r.Partition) {
 			offsets[r.Partition] = r.OffsetText
 		}

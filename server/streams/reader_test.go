@@ -23,7 +23,7 @@ func TestReader(t *testing.T) {
 			t.Fatal(err)
 		}
 		table := streams.NewTable(t.Context(), nil, nil, streams.Config{})
-		r := table.NewStream("stream", func(context.Context, *schema.Table, ingest.Events) (ingest.Source, error) { return stream, nil }).NewReader(0)
+		r := table.NewStream("stream", func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) { return stream, nil }).NewReader(0)
 		defer r.Release()
 		open := func() {
 			if _, err := r.Connect(t.Context()); err != nil {

@@ -10,13 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
-	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
 // Stream is a server's connection to one stream of a table. It lists the stream's partitions, and
 // watches the progress of those that the server reads. It is safe for concurrent use.
 //
-// Lock order: mu comes first, because a source may deliver events while it is being opened. statusMu
+// Lock order: mu comes first, because a source may report retries while it is being opened. statusMu
 // and Progress.mu may follow it, and are never held together.
 type Stream struct {
 	// SinkError, if not nil, returns what has been keeping the sinks from storing records, or nil. It must
@@ -50,7 +49,7 @@ type Stream struct {
 }
 
 // Connect opens a source for a table's definition.
-type Connect func(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, error)
+type Connect func(ctx context.Context, def *schema.Table, onRetry ingest.RetryFunc) (ingest.Source, error)
 
 // NewStream returns a stream that connects on first use. Its entry in the server's health status is
 // kind followed by the table's name. The caller must close the stream.
@@ -77,7 +76,7 @@ func (s *Stream) Acquire(ctx context.Context) (*Conn, error) {
 		return nil, instance.ErrNoTable
 	}
 	if s.conn == nil {
-		src, err := s.connect(ctx, s.table.Def(), streamEvents{s})
+		src, err := s.connect(ctx, s.table.Def(), s.reportRetry)
 		if err != nil {
 			return nil, err
 		}
@@ -174,12 +173,9 @@ func (s *Stream) sinceFetchError() time.Duration {
 	return time.Since(time.UnixMilli(s.lastFetchError.Load()))
 }
 
-// streamEvents turns what a source reports into metrics and logs.
-type streamEvents struct{ s *Stream }
-
-// FetchRetry implements ingest.Events.
-func (e streamEvents) FetchRetry(partition uint32, attempt int, err error) {
-	s, name := e.s, e.s.table.Def().Name
+// reportRetry is the ingest.RetryFunc of the stream's source.
+func (s *Stream) reportRetry(partition uint32, attempt int, err error) {
+	name := s.table.Def().Name
 	if tracker := s.table.Tracker(partition); tracker != nil {
 		tracker.FetchFailed()
 	}
@@ -197,15 +193,4 @@ func (e streamEvents) FetchRetry(partition uint32, attempt int, err error) {
 	if attempt == 1 || attempt%10 == 0 {
 		s.env.Log.Warn("fetch failed; retrying", "table", name, "partition", partition, "attempt", attempt, "err", err)
 	}
-}
-
-// PartitionsChanged implements ingest.Events.
-func (e streamEvents) PartitionsChanged(count int) {
-	e.s.env.Log.Info("stream partitions changed", "table", e.s.table.Def().Name, "partitions", count)
-	e.s.RequestDiscovery()
-}
-
-// Throttled implements ingest.Events.
-func (e streamEvents) Throttled(uint32) {
-	e.s.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
 }

@@ -58,7 +58,7 @@ func (t *Table) Def() *schema.Table { return t.definition.Load() }
 func (t *Table) SetDef(def *schema.Table) { t.definition.Store(def) }
 
 // OpenSource opens the stream of a table.
-type OpenSource func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error)
+type OpenSource func(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error)
 
 // SwitchDelay is how long a source must keep reporting a different stream ID before ingestion
 // switches to it. Stale Kafka brokers can report a deleted topic for a while. Package feed always
@@ -71,7 +71,7 @@ const GapRecheck = 10 * time.Second
 // OpenStream opens a new connection to the external stream in def. An S3 source records the files
 // that it has listed in a ledger, which its offsets refer to. A table's branches share that ledger,
 // because they start from the table's offsets.
-func (t *Table) OpenStream(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, error) {
+func (t *Table) OpenStream(ctx context.Context, def *schema.Table, onRetry ingest.RetryFunc) (ingest.Source, error) {
 	if def.Config.Stream.Kind == "s3" {
 		table := t.env.View.State().Tables[def.ID]
 		if table == nil {
@@ -79,7 +79,7 @@ func (t *Table) OpenStream(ctx context.Context, def *schema.Table, ev ingest.Eve
 		}
 		ctx = bucket.WithLedger(ctx, t.env.DeepStore, clusterstate.LedgerPrefix+table.Lineage()+"/")
 	}
-	src, warnings, err := t.OpenSource(ctx, def.Config.Stream, ev)
+	src, warnings, err := t.OpenSource(ctx, def.Config.Stream, onRetry)
 	for _, w := range warnings {
 		t.env.Log.Info("stream configuration warning", "table", def.Name, "warning", w)
 	}

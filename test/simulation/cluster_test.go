@@ -174,7 +174,7 @@ func (c *cluster) start(m *machine) {
 	p, cfg := c.net.newProcess(m.name, m.ip), c.config(m)
 	cfg.Platform = node.Platform{
 		Listen: p.listen, Dial: p.dial, ServerFS: m.disk.mount(p, cfg.DataDir), DiskFault: m.disk.fault(p), DisableHedging: !c.settings.hedging,
-		OpenSource: func(_ context.Context, cfg *schema.StreamConfig, _ ingest.Events) (ingest.Source, []string, error) {
+		OpenSource: func(_ context.Context, cfg *schema.StreamConfig, _ ingest.RetryFunc) (ingest.Source, []string, error) {
 			return remoteSource{c.stream(cfg.Topic), p}, nil, nil
 		},
 		DeepStore: c.bucket.connect(p, c.settings.deepStoreLatency),

@@ -57,7 +57,7 @@ func (r *BackgroundReader) Fetch(ctx context.Context) (*RawBatch, error) {
 }
 
 // LastResponse implements Reader.
-func (r *BackgroundReader) LastResponse() (time.Time, bool) { return *r.lastResponse.Load(), true }
+func (r *BackgroundReader) LastResponse() time.Time { return *r.lastResponse.Load() }
 
 // Close implements Reader. It waits until the goroutine has ended.
 func (r *BackgroundReader) Close() error {

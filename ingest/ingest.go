@@ -253,9 +253,9 @@ type Reader interface {
 	// Fetch. Transient errors are retried with backoff and reported to the source's RetryFunc.
 	Fetch(ctx context.Context) (*RawBatch, error)
 	// LastResponse returns when the stream last responded, even without new records, or the zero time
-	// if it never has. tracked is false if the reader does not record responses. Unlike the other
+	// if it never has. A reader whose source is in this process returns the current time. Unlike the other
 	// methods, LastResponse is safe for concurrent use.
-	LastResponse() (at time.Time, tracked bool)
+	LastResponse() time.Time
 	Close() error
 }
 

@@ -37,7 +37,7 @@ func (s countedSource) Open(_ context.Context, partition uint32, _ ingest.Positi
 
 type oneBatch struct{ batch *ingest.RawBatch }
 
-func (b oneBatch) LastResponse() (time.Time, bool) { return time.Time{}, false }
+func (b oneBatch) LastResponse() time.Time { return time.Now() }
 
 func (b oneBatch) Fetch(context.Context) (*ingest.RawBatch, error) { return b.batch, nil }
 func (oneBatch) Close() error                                      { return nil }

@@ -190,7 +190,7 @@ type lateReader struct {
 	came time.Time
 }
 
-func (r lateReader) LastResponse() (time.Time, bool) { return r.came, true }
+func (r lateReader) LastResponse() time.Time { return r.came }
 
 // A batch without lag shows that the consumer was at the end of the stream when the batch arrived,
 // not when it was later processed.

@@ -92,11 +92,11 @@ type replicaReader struct {
 
 // LastResponse implements ingest.Reader. While fetches are blocked, the stream appears
 // unresponsive.
-func (r *replicaReader) LastResponse() (time.Time, bool) {
+func (r *replicaReader) LastResponse() time.Time {
 	if at := r.heard.Load(); at > 0 {
-		return time.Unix(0, at), true
+		return time.Unix(0, at)
 	}
-	return time.Time{}, true
+	return time.Time{}
 }
 
 func (r *replicaReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {

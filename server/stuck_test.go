@@ -33,8 +33,8 @@ func (deafReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
-func (deafReader) LastResponse() (time.Time, bool) { return time.Time{}, true }
-func (deafReader) Close() error                    { return nil }
+func (deafReader) LastResponse() time.Time { return time.Time{} }
+func (deafReader) Close() error            { return nil }
 
 // A stalled consumer reconnects. If that does not help, it is reported as stuck until it makes
 // progress.
@@ -76,7 +76,7 @@ func (panickingStream) Open(context.Context, uint32, ingest.Position) (ingest.Re
 
 type panickingReader struct{ deafReader }
 
-func (panickingReader) LastResponse() (time.Time, bool) { return time.Time{}, false }
+func (panickingReader) LastResponse() time.Time { return time.Now() }
 
 func (panickingReader) Fetch(context.Context) (*ingest.RawBatch, error) { panic("bug in a reader") }
 

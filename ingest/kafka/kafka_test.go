@@ -205,7 +205,7 @@ func TestLastResponseIsMonotonic(t *testing.T) {
 	fx.produce(0, 5)
 	r := fx.reader(0)
 	fx.read(r, 5)
-	at, _ := r.LastResponse()
+	at := r.LastResponse()
 	if at.IsZero() || at == at.Round(0) {
 		t.Errorf("LastResponse %v has no monotonic clock reading", at)
 	}

@@ -19,11 +19,11 @@ func TestDelayedResponseIsBackdated(t *testing.T) {
 	r := reader{decompressor: d}
 	before := time.Now()
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, time.Hour, nil)
-	if at, _ := r.LastResponse(); !at.Before(before) {
+	if at := r.LastResponse(); !at.Before(before) {
 		t.Errorf("a response delayed by an hour was not backdated: %v", at)
 	}
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, fetchMaxWait, nil)
-	if at, _ := r.LastResponse(); at.Before(before) {
+	if at := r.LastResponse(); at.Before(before) {
 		t.Errorf("a prompt response was backdated to %v", at)
 	}
 }

@@ -139,11 +139,11 @@ func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, 
 }
 
 // LastResponse implements ingest.Reader.
-func (r *reader) LastResponse() (time.Time, bool) {
+func (r *reader) LastResponse() time.Time {
 	if at := r.lastResponse.Load(); at != nil {
-		return *at, true
+		return *at
 	}
-	return time.Time{}, true
+	return time.Time{}
 }
 
 func (r *reader) report(err error) (attempt int) {

@@ -314,7 +314,7 @@ func TestLastResponseIsRequestTime(t *testing.T) {
 		start, err := fx.src.Resolve(fx.ctx, 0, ingest.Start{})
 		fx.must(err)
 		r := fx.follow(fx.src, start)
-		age := func() time.Duration { at, _ := r.LastResponse(); return time.Since(at) }
+		age := func() time.Duration { return time.Since(r.LastResponse()) }
 		fx.expectNoRecords(5*time.Second, r)
 		if age() > 2*time.Second {
 			fx.t.Errorf("LastResponse of an idle shard is %v old", age())

@@ -217,7 +217,7 @@ const maxBatch = 50
 var errNothing = errors.New("nothing new")
 
 // LastResponse implements ingest.Reader.
-func (r *reader) LastResponse() (time.Time, bool) { return time.Time{}, false }
+func (r *reader) LastResponse() time.Time { return time.Now() }
 
 // Fetch implements ingest.Reader.
 func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {

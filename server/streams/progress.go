@@ -130,16 +130,13 @@ func (p *Progress) Record(b *BatchSummary) {
 // caller must obtain it before the fetch, because a later response may carry unprocessed records.
 // The reader returns to CONSUMING if it was catching up, or was retrying and has had no recent
 // error. caughtUp is called, with p.mu held, if the stream is healthy and has no more records.
-func (p *Progress) recordIdleFetch(heard time.Time, tracked bool, caughtUp func(asOf time.Time)) {
+func (p *Progress) recordIdleFetch(heard time.Time, caughtUp func(asOf time.Time)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	faulty := p.stream.sinceFetchError() < errorWindow
-	if tracked || !faulty {
-		p.asOf = latest(p.asOf, heard)
-	}
-	if p.asOf.IsZero() {
+	if p.asOf = latest(p.asOf, heard); p.asOf.IsZero() {
 		return // the stream has never responded
 	}
+	faulty := p.stream.sinceFetchError() < errorWindow
 	if !faulty {
 		caughtUp(p.asOf)
 	}

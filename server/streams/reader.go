@@ -162,14 +162,10 @@ func (r *Reader) poll(ctx context.Context, timeout time.Duration) (*ingest.RawBa
 	if len(r.unread) > 0 { // fetchedAt still applies
 		return r.Fetch(ctx)
 	}
-	start := time.Now()
-	heard, tracked := r.open.LastResponse()
-	if !tracked {
-		heard = start
-	}
+	start, heard := time.Now(), r.open.LastResponse()
 	b, err := r.Fetch(ctx)
 	if r.wasIdle = isIdle(ctx, err); r.wasIdle {
-		r.progress.recordIdleFetch(heard, tracked, r.sink.CaughtUp)
+		r.progress.recordIdleFetch(heard, r.sink.CaughtUp)
 		return nil, nil
 	}
 	if err != nil {

@@ -41,7 +41,7 @@ func (t *StalenessTracker) Staleness() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.fetching != nil {
-		t.observeIdle(lastResponse(t.fetching))
+		t.observeIdle(t.fetching.LastResponse())
 	}
 	return max(time.Since(t.currentAt)-t.grace, 0)
 }
@@ -87,7 +87,7 @@ func (t *StalenessTracker) beginFetch(conn ingest.Reader) {
 func (t *StalenessTracker) endFetch(conn ingest.Reader, b *ingest.RawBatch, idle bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	heard := lastResponse(conn)
+	heard := conn.LastResponse()
 	t.fetching = nil
 	if idle {
 		t.observeIdle(heard)
@@ -123,14 +123,6 @@ func (t *StalenessTracker) observeIdle(heard time.Time) {
 	if heard.Sub(t.currentAt) < maxResponseGap+t.grace {
 		t.currentAt = latest(t.currentAt, heard)
 	}
-}
-
-// lastResponse returns when the stream last responded, or the current time if conn does not track that.
-func lastResponse(conn ingest.Reader) time.Time {
-	if at, tracked := conn.LastResponse(); tracked {
-		return at
-	}
-	return time.Now()
 }
 
 // slowSourceGrace is the grace of the sources that confirm an idle partition only every few seconds:

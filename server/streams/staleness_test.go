@@ -24,7 +24,7 @@ func (s *scriptedStream) Open(context.Context, uint32, ingest.Position) (ingest.
 
 func (s *scriptedStream) Close() error { return nil }
 
-func (s *scriptedStream) LastResponse() (time.Time, bool) { return *s.heard.Load(), true }
+func (s *scriptedStream) LastResponse() time.Time { return *s.heard.Load() }
 
 func (s *scriptedStream) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	select {

@@ -98,7 +98,7 @@ type writeReader struct {
 }
 
 // LastResponse implements ingest.Reader.
-func (r *writeReader) LastResponse() (time.Time, bool) { return time.Time{}, false }
+func (r *writeReader) LastResponse() time.Time { return time.Now() }
 
 // Fetch implements ingest.Reader.
 func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {

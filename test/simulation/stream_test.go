@@ -80,11 +80,11 @@ type fetchResponse struct {
 	sent  time.Time
 }
 
-func (r *remoteReader) LastResponse() (time.Time, bool) {
+func (r *remoteReader) LastResponse() time.Time {
 	if res := r.latest.Load(); res != nil {
-		return res.sent, true
+		return res.sent
 	}
-	return time.Time{}, true
+	return time.Time{}
 }
 
 func (r *remoteReader) Fetch(ctx context.Context) (_ *ingest.RawBatch, err error) {

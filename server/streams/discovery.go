@@ -134,24 +134,6 @@ func (s *Stream) UnreachableSince() time.Time {
 	return s.unlistedSince
 }
 
-// lagProbeTimeout bounds one round of lag measurements, which delays partition discovery.
-const lagProbeTimeout = 5 * time.Second
-
-// probeLag measures the lag of the partitions that are not being read.
-func (s *Stream) probeLag(ctx context.Context, src ingest.Source) {
-	ctx, cancel := context.WithTimeout(ctx, lagProbeTimeout)
-	defer cancel()
-	offsets := map[uint32]string{}
-	for _, p := range s.Tracked() {
-		// Skip stuck readers. The lag probe would repeat their failing read, and its retries
-		// would overwrite the STUCK state with RETRYING (see reportRetry).
-		if r := p.describe(nil); !Fetching(r.State) && r.State != ConsumerStuck && !schema.IsWritePartition(r.Partition) {
-			offsets[r.Partition] = r.OffsetText
-		}
-	}
-	s.lag.Measure(ctx, src, offsets, time.Now().Add(3*s.table.DiscoveryInterval+lagProbeTimeout))
-}
-
 // ResolveStart returns the offset at which a table begins to read a new partition. Its initial partitions
 // start at the position that cfg specifies. Later ones start at their first record, so nothing written
 // between two listings is lost. createdAfter is a time in Unix ms before the partition was created, or 0.

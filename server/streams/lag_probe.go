@@ -2,24 +2,12 @@ package streams
 
 import (
 	"context"
-	"maps"
-	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
-
-// LagProbe measures the lag of partitions that are not being read, for example because the table is
-// paused. A consumer learns its lag from the batches that it fetches, so without the probe the lag
-// would be unknown exactly when it grows.
-//
-// Measurements appear only in reports. They never decide whether a replica has reached the end of
-// its partition (see consume.Service.AtEnd).
-type LagProbe struct {
-	mu       sync.Mutex
-	measured map[uint32]measuredLag // latest lag of each stream partition; the map is replaced, never modified
-}
 
 // measuredLag is the distance from a consumer's position to the end of its partition.
 type measuredLag struct {
@@ -34,28 +22,33 @@ func Fetching(state string) bool {
 	return state == ConsumerConsuming || state == ConsumerCatchingUp || state == ConsumerEnded
 }
 
-// Measure updates the lag of the partitions in offsets and forgets all others. A partition that
-// cannot be measured keeps its previous measurement until that expires.
-func (p *LagProbe) Measure(ctx context.Context, src ingest.Source, offsets map[uint32]string, expires time.Time) {
-	p.mu.Lock()
-	previous := maps.Clone(p.measured)
-	p.mu.Unlock()
-	measured := make(map[uint32]measuredLag, len(offsets))
-	for partition, offset := range offsets {
-		lag, err := measureLag(ctx, src, partition, offset, previous[partition])
-		if err != nil {
-			measured[partition] = previous[partition]
-			continue
+// lagProbeTimeout bounds one round of lag measurements, which delays partition discovery.
+const lagProbeTimeout = 5 * time.Second
+
+// probeLag measures the lag of partitions that are not being read, for example because the table is
+// paused. A consumer learns its lag from the batches that it fetches, so without the probe the lag
+// would be unknown exactly when it grows. A partition that cannot be measured keeps its previous
+// measurement until that expires.
+//
+// Measurements appear only in reports. They never decide whether a replica has reached the end of
+// its partition (see consume.Service.AtEnd).
+func (s *Stream) probeLag(ctx context.Context, src ingest.Source) {
+	ctx, cancel := context.WithTimeout(ctx, lagProbeTimeout)
+	defer cancel()
+	for _, p := range s.Tracked() {
+		// Skip stuck readers. The lag probe would repeat their failing read, and its retries
+		// would overwrite the STUCK state with RETRYING (see reportRetry).
+		r := p.describe(nil)
+		if Fetching(r.State) || r.State == ConsumerStuck || schema.IsWritePartition(r.Partition) {
+			p.measured.Store(nil)
+		} else if lag, err := measureLag(ctx, src, r.Partition, r.OffsetText, p.measured.Load()); err == nil {
+			lag.expires = time.Now().Add(3*s.table.DiscoveryInterval + lagProbeTimeout)
+			p.measured.Store(&lag)
 		}
-		lag.expires = expires
-		measured[partition] = lag
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.measured = measured
 }
 
-func measureLag(ctx context.Context, src ingest.Source, partition uint32, offset string, previous measuredLag) (measuredLag, error) {
+func measureLag(ctx context.Context, src ingest.Source, partition uint32, offset string, previous *measuredLag) (measuredLag, error) {
 	at, err := src.ParseOffset(offset)
 	if err != nil {
 		return measuredLag{}, err
@@ -67,7 +60,7 @@ func measureLag(ctx context.Context, src ingest.Source, partition uint32, offset
 	lag := measuredLag{offset: offset, end: src.FormatOffset(end), records: max(src.Distance(at, end), -1)}
 	switch {
 	case lag.records <= 0:
-	case previous.offset == offset && !previous.oldest.IsZero():
+	case previous != nil && previous.offset == offset && !previous.oldest.IsZero():
 		lag.oldest = previous.oldest
 	default:
 		lag.oldest = firstTimestamp(ctx, src, partition, at)
@@ -100,13 +93,10 @@ func firstTimestamp(ctx context.Context, src ingest.Source, partition uint32, at
 	}
 }
 
-// Apply replaces the lag in r with the latest measurement if the partition is not being read, and
-// reports whether it did.
-func (p *LagProbe) Apply(r *pb.ConsumerReport, now time.Time) bool {
-	p.mu.Lock()
-	lag := p.measured[r.Partition]
-	p.mu.Unlock()
-	if Fetching(r.State) || lag.offset != r.OffsetText || !now.Before(lag.expires) {
+// apply replaces the lag in r with the measurement, which may be nil, if the partition is not being read,
+// and reports whether it did.
+func (lag *measuredLag) apply(r *pb.ConsumerReport, now time.Time) bool {
+	if lag == nil || Fetching(r.State) || lag.offset != r.OffsetText || !now.Before(lag.expires) {
 		return false
 	}
 	r.LagRecords, r.HighWatermarkText = lag.records, lag.end

@@ -18,9 +18,10 @@ import (
 type Progress struct {
 	Partition uint32
 	stream    *Stream
-	reader    atomic.Pointer[Reader] // the partition's latest reader, or nil
-	stall     stall                  // owned by Stream.Poll
-	stuck     atomic.Bool            // reopening the stream did not help
+	reader    atomic.Pointer[Reader]      // the partition's latest reader, or nil
+	stall     stall                       // owned by Stream.Poll
+	stuck     atomic.Bool                 // reopening the stream did not help
+	measured  atomic.Pointer[measuredLag] // set by Stream.probeLag; nil while the partition is being read
 
 	mu        sync.Mutex // guards the fields below
 	table     string     // the table's name in the partition's gauges
@@ -250,7 +251,7 @@ func (p *Progress) describe(sample func(*pb.ConsumerReport)) *pb.ConsumerReport 
 		r.FreshnessMillis = max(now.Sub(time.UnixMicro(p.newest)).Milliseconds(), 0)
 	}
 	lagAge := now.Sub(p.asOf)
-	if p.stream.lag.Apply(r, now) {
+	if p.measured.Load().apply(r, now) {
 		lagAge = 0
 	}
 	r.LossHorizonMillis = LossHorizon(p.stream.retention.Load(), r, lagAge)

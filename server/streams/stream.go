@@ -32,7 +32,6 @@ type Stream struct {
 	retention      atomic.Int64
 	retentionAt    time.Time    // when the retention was fetched; owned by Poll
 	lastFetchError atomic.Int64 // time of the last failed fetch, in Unix ms
-	lag            LagProbe
 	// listing holds the latest result of PartitionsAsOf. A caller takes it out while it lists.
 	listing chan Listing
 

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -97,59 +98,45 @@ func (r *eventRules) deletes(rows *column.Batch, row int) bool {
 	return col >= 0 && !rows.Cols[col].IsNull(row) && rows.Cols[col].Bools[row]
 }
 
-// validate returns why row i is invalid, or "".
-func (r *eventRules) validate(rows []column.Encoded, i int) string {
-	name := func(col int) string { return r.schema.Fields[col].Name }
-	switch op := rows[r.op].Values.Int32s[i]; {
-	case op == schema.OpClose && r.from < 0:
-		return "CLOSE does not apply to tables without valid time: use DELETE instead"
-	case op == schema.OpClose && r.to >= 0:
-		return "CLOSE does not apply to tables with a valid-time end column: use DELETE with a period instead"
-	case op == schema.OpPut:
-		for _, col := range r.needed {
-			if rows[col].IDs == nil && rows[col].Values.IsNull(i) {
-				return name(col) + ": missing value (the field is NOT NULL)"
-			}
-		}
-	}
-	if r.to >= 0 && rows[r.from].Values.Value(i).I >= rows[r.to].Values.Value(i).I {
-		return fmt.Sprintf("the end of valid time (%s) is not after its start (%s)", name(r.to), name(r.from))
-	}
-	return ""
-}
-
-// allValid is the fast path of validation. If it returns false, each row must be checked.
-func (r *eventRules) allValid(rows []column.Encoded, n int) bool {
+// validate returns why rows are invalid, by row number. It checks one column at a time, so that valid
+// rows cost little.
+func (r *eventRules) validate(rows []column.Encoded, n int) map[int]string {
 	if r.op < 0 {
-		return true
+		return nil
 	}
-	ops := rows[r.op].Values.Int32s[:n]
-	if (r.to >= 0 || r.from < 0) && slices.Contains(ops, schema.OpClose) {
-		return false
+	reasons, ops := map[int]string{}, rows[r.op].Values.Int32s[:n]
+	reject := func(row int, reason string) { reasons[row] = cmp.Or(reasons[row], reason) }
+	name := func(col int) string { return r.schema.Fields[col].Name }
+	for i, op := range ops {
+		switch {
+		case op != schema.OpClose:
+		case r.from < 0:
+			reject(i, "CLOSE does not apply to tables without valid time: use DELETE instead")
+		case r.to >= 0:
+			reject(i, "CLOSE does not apply to tables with a valid-time end column: use DELETE with a period instead")
+		}
 	}
 	for _, col := range r.needed {
 		// Skip dictionary-encoded columns (IDs != nil), in which the decoder puts no NULLs.
-		if rows[col].IDs == nil && rows[col].Values.HasNulls() {
-			return false
+		if rows[col].IDs != nil || !rows[col].Values.HasNulls() {
+			continue
+		}
+		for i, op := range ops {
+			if op == schema.OpPut && rows[col].Values.IsNull(i) {
+				reject(i, name(col)+": missing value (the field is NOT NULL)")
+			}
 		}
 	}
-	if r.to < 0 {
-		return true
-	}
-	from, to := rows[r.from].Values, rows[r.to].Values
-	if from.Kind() == schema.KindInt32 {
-		return allBefore(from.Int32s[:n], to.Int32s)
-	}
-	return allBefore(from.Int64s[:n], to.Int64s)
-}
-
-func allBefore[T int32 | int64](a, b []T) bool {
-	for i, x := range a {
-		if x >= b[i] {
-			return false
+	if r.to >= 0 {
+		from, to := rows[r.from].Values, rows[r.to].Values
+		isDate := from.Kind() == schema.KindInt32
+		for i := range n {
+			if isDate && from.Int32s[i] >= to.Int32s[i] || !isDate && from.Int64s[i] >= to.Int64s[i] {
+				reject(i, fmt.Sprintf("the end of valid time (%s) is not after its start (%s)", name(r.to), name(r.from)))
+			}
 		}
 	}
-	return true
+	return reasons
 }
 
 // eventValidator rejects the records that have an invalid row.
@@ -160,27 +147,26 @@ type eventValidator struct {
 
 // Decode implements ingest.Decoder.
 func (ev *eventValidator) Decode(records []ingest.Record, out *ingest.Decoded) {
-	if ev.read(records, out); out.TooLarge || out.Rows.N == 0 || ev.rules.allValid(out.Runs, out.Rows.N) {
+	if ev.read(records, out); out.TooLarge || out.Rows.N == 0 {
 		return
 	}
-	rows, rejected := out.Runs, slices.Clone(out.Rejected)
-	row := 0
+	reasons := ev.rules.validate(out.Runs, out.Rows.N)
+	if len(reasons) == 0 {
+		return
+	}
+	rejected, row := slices.Clone(out.Rejected), 0
 	for i := range records {
 		n := 1
 		if out.RecordRows != nil {
 			n = int(out.RecordRows[i])
 		}
 		for end := row + n; row < end; row++ {
-			if reason := ev.rules.validate(rows, row); reason != "" {
+			if reason := reasons[row]; reason != "" {
 				rejected = append(rejected, ingest.Rejected{Record: i, Reason: reason})
 				row = end
 				break
 			}
 		}
-	}
-	if len(rejected) == len(out.Rejected) {
-		// Validation rejected nothing new. Any NULLs were in delete events, which allow them.
-		return
 	}
 	good := slices.Clone(records)
 	for _, x := range rejected {

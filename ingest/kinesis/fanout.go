@@ -57,10 +57,11 @@ var (
 	errEnded     = errors.New("the subscription ended prematurely")
 )
 
-// join returns a cursor that delivers all records after the given position, or nil if the reader
+// join returns a cursor that delivers all records after p's position, or nil if the reader
 // must poll for now. It starts a subscription if there is none, and cancels an unused subscription
 // that cannot deliver these records.
-func (fo *fanOut) join(ctx context.Context, identity string, at position) *cursor {
+func (fo *fanOut) join(ctx context.Context, p *poller) *cursor {
+	identity, at := p.identity, p.at
 	fo.mu.Lock()
 	defer fo.mu.Unlock()
 	if s := fo.sub; s != nil && s.isUnused() && !s.serves(identity, at) {
@@ -83,15 +84,14 @@ func (fo *fanOut) join(ctx context.Context, identity string, at position) *curso
 	if !s.live || s.ended || !s.serves(identity, at) {
 		return nil
 	}
-	s.readers++
-	return &cursor{sub: s, next: s.first}
+	return s.attach(p, s.first)
 }
 
 // begin starts a subscription. The caller holds mu.
 func (fo *fanOut) begin(identity string, at position) {
 	st := fo.consumer.stream
 	ctx, cancel := context.WithCancel(st.ctx)
-	s := newSubscription(fo, identity, at, cancel)
+	s := newSubscription(&fo.mu, identity, at, lingerFor, cancel)
 	fo.sub = s
 	safego.Go(&st.running, func() error { return fo.run(ctx, s, at.start()) }, func(err error) {
 		defer cancel()
@@ -151,7 +151,7 @@ func (fo *fanOut) subscribe(ctx context.Context, s *subscription, start *types.S
 	}
 	events, err := fo.consumer.stream.subscribeToShard(ctx, arn, fo.shard.id, start)
 	if err == nil {
-		s.opened()
+		fo.opened(s)
 		start, err = fo.receive(ctx, s, events, start, silence)
 		err = streamError(err, arn)
 	}
@@ -162,6 +162,18 @@ func (fo *fanOut) subscribe(ctx context.Context, s *subscription, start *types.S
 		fo.consumer.invalidate(ctx, arn)
 	}
 	return start, err
+}
+
+// opened records a successful SubscribeToShard call.
+func (fo *fanOut) opened(s *subscription) {
+	fo.mu.Lock()
+	defer fo.mu.Unlock()
+	fo.notBefore = time.Now().Add(subscribeEvery)
+	if !s.live {
+		s.live = true
+		s.markIdle()
+		s.signal()
+	}
 }
 
 // streamError adds context to an error received on the event stream.
@@ -196,9 +208,9 @@ func (fo *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.
 		if a.last && len(v.ChildShards) == 0 {
 			return nil, errors.New("invalid SubscribeToShard event: it has neither a continuation sequence number nor child shards")
 		}
-		// Pause the timer that detects dead connections, because s.add may block on slow readers.
+		// Pause the timer that detects dead connections, because fo.add may block on slow readers.
 		silence.Stop()
-		if err := s.add(ctx, a); err != nil || a.last {
+		if err := fo.add(ctx, s, a); err != nil || a.last {
 			return nil, err
 		}
 		silence.Reset(callTimeout)
@@ -207,14 +219,26 @@ func (fo *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.
 	return next, events.Err()
 }
 
-// end marks a subscription as ended, so that its readers drain it and leave, and schedules the next
-// attempt.
+// add buffers an event, then applies backpressure by blocking while the buffer is full.
+func (fo *fanOut) add(ctx context.Context, s *subscription, a response) error {
+	fo.mu.Lock()
+	defer fo.mu.Unlock()
+	err := s.add(a)
+	if err == nil {
+		fo.fallbackErr, fo.failures = nil, 0
+	}
+	for err == nil && s.trim() && !a.last {
+		err = s.wait(ctx)
+	}
+	return err
+}
+
+// end ends a subscription and schedules the next attempt.
 func (fo *fanOut) end(s *subscription, err error) {
 	fo.mu.Lock()
 	defer fo.mu.Unlock()
-	s.ended, s.failed, fo.sub = true, err != nil, nil
-	s.linger.Stop()
-	s.signal()
+	s.end(err)
+	fo.sub = nil
 	var wait time.Duration
 	switch {
 	case err == nil:

@@ -144,8 +144,7 @@ func (h *Hub) unregister(s *Source) {
 type stream struct {
 	*client
 	summaries summaryCache
-	// ctx bounds the lifetime of enhanced fan-out subscriptions, which can outlive the reader that
-	// started them.
+	// ctx bounds the lifetime of subscriptions, which can outlive the reader that started them.
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup

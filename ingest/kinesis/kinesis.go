@@ -3,7 +3,8 @@
 //
 // Each reader runs a poller, which switches between three ways of reading a shard: its own
 // GetRecords calls while it lags, a shared tailer once it has caught up, and a shared enhanced
-// fan-out subscription if one is available. A Hub owns the state that tables share.
+// fan-out subscription if one is available. The last two use the same kind of buffer.
+// A Hub owns the state that tables share.
 //
 // Lock order:
 //

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -43,13 +42,13 @@ type poller struct {
 	shard     *shard
 	identity  string // identity of the stream that the position belongs to
 	at        position
-	tail      *subscriber // queue from the shard's shared polling loop; nil unless subscribed
+	cursor    *cursor // read position in a subscription; nil while the poller calls GetRecords itself
 	iterator  *string
 	ended     bool
 	batches   batcher // holds the last response
 
 	fanOut   *fanOut // manages the shard's subscription; nil unless enhanced fan-out is used
-	cursor   *cursor // read position in the fan-out subscription; nil while polling instead
+	pushed   bool    // cursor belongs to the fan-out subscription instead of the tailer's
 	failures int     // last reported value of fanOut.failures
 	// suspectAt is when the poller last saw a sign that the stream may have been recreated. The
 	// identity check ignores DescribeStreamSummary results that were cached before then.
@@ -77,40 +76,16 @@ func (p *poller) poll(ctx context.Context) (*ingest.RawBatch, error) {
 	if err := p.subscribe(ctx); err != nil {
 		return nil, err
 	}
-	if p.cursor != nil {
-		return p.receive(ctx)
-	}
-	if p.tail == nil && p.iterator == nil && !p.isOld() {
+	if p.cursor == nil && p.iterator == nil && !p.isOld() {
 		if err := p.checkStreamIdentity(ctx); err != nil {
 			return nil, err
 		}
-		p.tail = p.shard.rejoin(p)
+		p.cursor = p.shard.rejoin(p)
 	}
-	if p.tail == nil {
+	if p.cursor == nil {
 		return p.read(ctx)
 	}
-	out, err := p.tail.next(ctx)
-	switch {
-	case err != nil:
-		return nil, err
-	case out == nil:
-		if p.tail.failed {
-			p.suspectAt = time.Now()
-		}
-		p.tail, p.iterator = nil, nil
-		return nil, nil
-	}
-	if err := p.checkEmulatorStream(ctx, out); err != nil {
-		p.leave()
-		return nil, err
-	}
-	a := responseOf(out)
-	a.records = p.unread(a.records)
-	b, err := p.handleResponse(ctx, a)
-	if err != nil {
-		p.leave()
-	}
-	return b, err
+	return p.receive(ctx)
 }
 
 // subscribe joins the fan-out subscription if possible. A position that may have expired must first
@@ -120,18 +95,20 @@ func (p *poller) subscribe(ctx context.Context) error {
 		return nil
 	}
 	if mayBeTrimmed, err := p.mayBeTrimmed(ctx); err != nil || mayBeTrimmed || p.check {
-		p.leaveSubscription()
+		if p.pushed {
+			p.leave()
+		}
 		return err
 	}
-	if p.cursor != nil {
+	if p.pushed {
 		return nil
 	}
 	if err := p.checkStreamIdentity(ctx); err != nil {
 		return err
 	}
-	if p.cursor = p.fanOut.join(ctx, p.identity, p.at); p.cursor != nil {
+	if c := p.fanOut.join(ctx, p); c != nil {
 		p.leave()
-		p.iterator = nil
+		p.cursor, p.pushed = c, true
 		p.shard.pollers.Add(-1)
 	}
 	// Report only repeated subscription failures. A single failure is normal for a long-lived
@@ -144,35 +121,38 @@ func (p *poller) subscribe(ctx context.Context) error {
 	return nil
 }
 
-// receive waits for records from the enhanced fan-out subscription. It leaves the subscription
-// after an error, or if the subscription has ended or has evicted unread events.
+// receive waits for records from the poller's subscription. It leaves the subscription after an
+// error, or if the subscription has ended or has evicted unread events.
 func (p *poller) receive(ctx context.Context) (b *ingest.RawBatch, err error) {
 	a, ok, err := p.cursor.read(ctx)
-	if ok {
+	if ok && !p.pushed {
+		err = p.checkEmulatorStream(ctx, a.records)
+	}
+	if ok && err == nil {
 		a.records = p.unread(a.records)
 		b, err = p.handleResponse(ctx, a)
 	}
 	if !ok || err != nil {
-		p.leaveSubscription()
+		p.leave()
 	}
 	return b, err
 }
 
-func (p *poller) leaveSubscription() {
-	if p.cursor == nil {
-		return
-	}
-	if p.cursor.leave() {
+// leave leaves the poller's subscription, if any, and discards the iterator, which is outdated by then.
+func (p *poller) leave() {
+	if p.cursor != nil && p.cursor.sub.detach(p) {
 		p.suspectAt = time.Now()
 	}
-	p.cursor = nil
-	p.shard.pollers.Add(1)
+	if p.pushed {
+		p.shard.pollers.Add(1)
+	}
+	p.cursor, p.pushed, p.iterator = nil, false, nil
 }
 
 // checkEmulatorStream rechecks the stream's identity after a read, because the iterators of some
 // emulators continue into a recreated stream.
-func (p *poller) checkEmulatorStream(ctx context.Context, out *kinesis.GetRecordsOutput) error {
-	if len(out.Records) == 0 || !p.shard.stream.isEmulator() {
+func (p *poller) checkEmulatorStream(ctx context.Context, records []types.Record) error {
+	if len(records) == 0 || !p.shard.stream.isEmulator() {
 		return nil
 	}
 	p.suspectAt = time.Now()
@@ -202,7 +182,7 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if err != nil {
 		return nil, p.pollError(err)
 	}
-	if err := p.checkEmulatorStream(ctx, out); err != nil {
+	if err := p.checkEmulatorStream(ctx, out.Records); err != nil {
 		return nil, err
 	}
 	b, err := p.handleResponse(ctx, responseOf(out))
@@ -210,17 +190,9 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 		return nil, err
 	}
 	if p.iterator = out.NextShardIterator; !p.ended && !p.check && aws.ToInt64(out.MillisBehindLatest) == 0 {
-		p.tail = p.shard.join(p)
+		p.cursor = p.shard.join(p)
 	}
 	return b, nil
-}
-
-// leave unsubscribes from the tailer, the shard's shared polling loop.
-func (p *poller) leave() {
-	if p.tail != nil {
-		p.shard.leave(p.tail)
-		p.tail, p.iterator = nil, nil
-	}
 }
 
 // unread returns the records at or after the poller's position.

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
-// Open begins to read a shard at a position. The reader holds two responses of up to 10 MiB each, plus its
-// queue in the tailer or subscription. An empty batch signals that it is caught up.
+// Open begins to read a shard at a position. The reader holds two responses of up to 10 MiB each, and shares
+// the buffer of a subscription. An empty batch signals that it is caught up.
 func (s *Source) Open(_ context.Context, partition uint32, from ingest.Position) (ingest.Reader, error) {
 	at, err := decodeOffset(from.Offset)
 	if err != nil {
@@ -31,7 +31,6 @@ func (s *Source) Open(_ context.Context, partition uint32, from ingest.Position)
 // run sends batches until a permanent error occurs or ctx is done.
 func (p *poller) run(ctx context.Context, out *ingest.BackgroundReader) error {
 	defer p.shard.pollers.Add(-1)
-	defer p.leaveSubscription()
 	defer p.leave()
 	for {
 		b, err := p.fetch(ctx, out)

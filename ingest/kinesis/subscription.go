@@ -3,13 +3,14 @@ package kinesis
 import (
 	"context"
 	"math/big"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
-// subscription buffers the recent events (record batches) that Kinesis enhanced fan-out has pushed
-// for one shard, so that all tables of the process can read them. It is guarded by fanOut.mu.
+// subscription buffers the recent events (record batches) of one shard, so that all tables of the
+// process can read them. Enhanced fan-out pushes the events, or a tailer polls for them.
 //
 // INVARIANT: every record at or after the position in the base field is buffered or still to
 // arrive. A reader at or after that position can therefore join without an API call: it starts at
@@ -18,12 +19,13 @@ import (
 // The buffer advances with the fastest reader. A reader whose next event has been evicted polls
 // with GetRecords until it has caught up.
 type subscription struct {
-	fanOut   *fanOut
-	identity string // the stream's ARN and creation time, to detect a recreated stream
-	begun    time.Time
-	cancel   context.CancelFunc
-	linger   *time.Timer
-	changed  chan struct{} // closed to wake waiters when the subscription's state changes
+	mu        *sync.Mutex // guards the subscription; belongs to its fanOut or, for a tailer, its shard
+	identity  string      // the stream's ARN and creation time, to detect a recreated stream
+	begun     time.Time
+	cancel    context.CancelFunc
+	linger    *time.Timer // calls cancel once there has been no reader for lingerFor
+	lingerFor time.Duration
+	changed   chan struct{} // closed to wake waiters when the subscription's state changes
 
 	live, ended, failed bool
 
@@ -36,7 +38,7 @@ type subscription struct {
 	head   position // position after the last record received
 	near   bool     // the subscription lags the shard's newest record by at most nearMillis
 
-	readers   int
+	readers   map[*poller]struct{}
 	idleSince time.Time // when the last reader left
 }
 
@@ -49,7 +51,8 @@ type event struct {
 const (
 	// keepFor is the age at which an event that has been read is evicted. Eviction is earlier if
 	// the buffer exceeds maxWaitingBytes.
-	keepFor = 3 * time.Second
+	keepFor         = 3 * time.Second
+	maxWaitingBytes = 10 << 20
 	// eventBytes is the estimated overhead per event and per record.
 	eventBytes = 128
 	// A reader whose position the subscription has not reached yet has to wait for it. Such a
@@ -57,12 +60,15 @@ const (
 	nearMillis = 1000
 )
 
-func newSubscription(fo *fanOut, identity string, at position, cancel context.CancelFunc) *subscription {
-	s := &subscription{fanOut: fo, identity: identity, begun: time.Now(), cancel: cancel, changed: make(chan struct{}), base: at.whole(), head: at.whole()}
+func newSubscription(mu *sync.Mutex, identity string, at position, lingerFor time.Duration, cancel context.CancelFunc) *subscription {
+	s := &subscription{
+		mu: mu, identity: identity, begun: time.Now(), cancel: cancel, lingerFor: lingerFor, changed: make(chan struct{}),
+		base: at.whole(), head: at.whole(), readers: map[*poller]struct{}{},
+	}
 	s.linger = time.AfterFunc(lingerFor, func() {
-		fo.mu.Lock()
-		defer fo.mu.Unlock()
-		if s.live && s.readers == 0 {
+		mu.Lock()
+		defer mu.Unlock()
+		if s.live && len(s.readers) == 0 {
 			cancel()
 		}
 	})
@@ -85,14 +91,14 @@ func (s *subscription) serves(identity string, at position) bool {
 // isUnused reports whether the subscription is open but has had no readers for longer than the
 // grace period reservedFor, so that it may be replaced.
 func (s *subscription) isUnused() bool {
-	return s.live && s.readers == 0 && time.Since(s.idleSince) > reservedFor
+	return s.live && len(s.readers) == 0 && time.Since(s.idleSince) > reservedFor
 }
 
-// wait blocks until signal is called. The caller holds fanOut.mu, which is released while waiting.
+// wait blocks until signal is called. The caller holds s.mu, which is released while waiting.
 func (s *subscription) wait(ctx context.Context) error {
 	changed := s.changed
-	s.fanOut.mu.Unlock()
-	defer s.fanOut.mu.Lock()
+	s.mu.Unlock()
+	defer s.mu.Lock()
 	select {
 	case <-changed:
 		return nil
@@ -106,27 +112,20 @@ func (s *subscription) signal() {
 	s.changed = make(chan struct{})
 }
 
-// opened records a successful SubscribeToShard call.
-func (s *subscription) opened() {
-	s.fanOut.mu.Lock()
-	defer s.fanOut.mu.Unlock()
-	s.fanOut.notBefore = time.Now().Add(subscribeEvery)
-	if !s.live {
-		s.live = true
-		s.markIdle()
-		s.signal()
-	}
-}
-
 func (s *subscription) markIdle() {
 	s.idleSince = time.Now()
-	s.linger.Reset(lingerFor)
+	s.linger.Reset(s.lingerFor)
 }
 
-// add buffers an event, then applies backpressure by blocking while the buffer is full.
-func (s *subscription) add(ctx context.Context, a response) error {
-	s.fanOut.mu.Lock()
-	defer s.fanOut.mu.Unlock()
+// end lets the readers drain the subscription and leave. The caller holds s.mu.
+func (s *subscription) end(err error) {
+	s.ended, s.failed = true, err != nil
+	s.linger.Stop()
+	s.signal()
+}
+
+// add buffers an event. The caller holds s.mu.
+func (s *subscription) add(a response) error {
 	if n := len(a.records); n > 0 {
 		first, err := sequencePosition(aws.ToString(a.records[0].SequenceNumber))
 		if err != nil {
@@ -142,18 +141,13 @@ func (s *subscription) add(ctx context.Context, a response) error {
 	}
 	e := event{response: a, bytes: sizeOf(a.records) + eventBytes*int64(1+len(a.records)), received: time.Now()}
 	s.events, s.bytes, s.near = append(s.events, e), s.bytes+e.bytes, a.lagMillis <= nearMillis
-	s.fanOut.fallbackErr, s.fanOut.failures = nil, 0
 	s.signal()
-	for s.trim(); s.bytes > maxWaitingBytes && !a.last; s.trim() {
-		if err := s.wait(ctx); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
-// trim evicts events that some reader has read, if they are old or the buffer is full.
-func (s *subscription) trim() {
+// trim evicts events that some reader has read, if they are old or the buffer is full. It reports whether
+// the buffer is still full.
+func (s *subscription) trim() (full bool) {
 	for s.first < s.taken && (s.bytes > maxWaitingBytes || time.Since(s.events[0].received) > keepFor) {
 		e := &s.events[0]
 		if n := len(e.records); n > 0 {
@@ -164,6 +158,7 @@ func (s *subscription) trim() {
 		*e = event{}
 		s.events, s.first = s.events[1:], s.first+1
 	}
+	return s.bytes > maxWaitingBytes
 }
 
 // cursor is a reader's position in a subscription.
@@ -172,12 +167,18 @@ type cursor struct {
 	next int // index of the next event to read, counted from the start of the subscription
 }
 
+// attach makes p a reader, which starts at the event with index next. The caller holds s.mu.
+func (s *subscription) attach(p *poller, next int) *cursor {
+	s.readers[p] = struct{}{}
+	return &cursor{sub: s, next: next}
+}
+
 // read waits for events and merges all available ones into one response. ok is false if the
 // cursor's next event was evicted or the subscription has ended.
 func (c *cursor) read(ctx context.Context) (a response, ok bool, err error) {
 	s := c.sub
-	s.fanOut.mu.Lock()
-	defer s.fanOut.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for c.next == s.first+len(s.events) && !s.ended {
 		if err := s.wait(ctx); err != nil {
 			return a, false, err
@@ -187,7 +188,7 @@ func (c *cursor) read(ctx context.Context) (a response, ok bool, err error) {
 		return a, false, nil
 	}
 	for _, e := range s.events[c.next-s.first:] {
-		a = response{records: append(a.records, e.records...), lagMillis: e.lagMillis, last: e.last}
+		a = response{records: append(a.records, e.records...), lagMillis: e.lagMillis, last: e.last, requested: e.requested}
 	}
 	c.next = s.first + len(s.events)
 	if s.taken = c.next; s.bytes > maxWaitingBytes {
@@ -198,12 +199,11 @@ func (c *cursor) read(ctx context.Context) (a response, ok bool, err error) {
 	return a, !s.ended || len(a.records) > 0 || a.last, nil
 }
 
-// leave releases the cursor and reports whether the subscription failed.
-func (c *cursor) leave() (failed bool) {
-	s := c.sub
-	s.fanOut.mu.Lock()
-	defer s.fanOut.mu.Unlock()
-	if s.readers--; s.readers == 0 && !s.ended {
+// detach removes a reader and reports whether the subscription failed.
+func (s *subscription) detach(p *poller) (failed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.readers, p); len(s.readers) == 0 && !s.ended {
 		s.markIdle()
 	}
 	return s.failed

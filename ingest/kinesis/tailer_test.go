@@ -158,6 +158,33 @@ func TestSlowTableDoesNotBlockTailer(t *testing.T) {
 	})
 }
 
+// The tailer stops when nobody takes its responses, so it neither uses up the shard's read limit nor falls
+// behind the tip, where a later reader joins it.
+func TestTailerStopsWithoutActiveReaders(t *testing.T) {
+	inBubble(t, 1, func(fx *fixture) {
+		expectNoReads := func() {
+			t.Helper()
+			time.Sleep(time.Minute)
+			before := fx.fake.Calls("GetRecords")
+			time.Sleep(time.Minute)
+			expect(t, "reads", fx.fake.Calls("GetRecords"), before)
+		}
+		stalled := fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon})
+		fx.expectNoRecords(3*time.Second, stalled)
+		const n = maxWaitingBytes>>20 + 3
+		for i := range n {
+			fx.putOne(numbers(i, 1)[0] + strings.Repeat(" ", 1<<20))
+			time.Sleep(time.Second)
+		}
+		expectNoReads()
+		values, _ := fx.read(stalled, n)
+		expect(t, "values", strings.Fields(strings.Join(values, "")), numbers(0, n))
+		fx.expectNoRecords(10*time.Second, stalled)
+		stalled.Close()
+		expectNoReads()
+	})
+}
+
 func TestPersistentThrottlingIsReported(t *testing.T) {
 	inBubble(t, 1, func(fx *fixture) {
 		r := fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -28,23 +27,17 @@ func Sample(ctx context.Context, src Source, maxRecords, bytes int) ([][]byte, e
 	// If there are at most sampleReaders partitions, each may read enough to fill the whole sample.
 	// With more partitions, the per-partition limits shrink to bound total memory.
 	shares := (len(parts) + sampleReaders - 1) / sampleReaders
-	samplers, errs := make([]sampler, len(parts)), make([]error, len(parts))
-	slots := make(chan struct{}, sampleReaders)
-	var wg sync.WaitGroup
+	samplers := make([]sampler, len(parts))
+	var readers safego.Group
+	readers.SetLimit(sampleReaders)
 	for i, p := range parts {
 		samplers[i] = sampler{maxRecords: (maxRecords + shares - 1) / shares, bytes: (bytes + shares - 1) / shares}
-		slots <- struct{}{}
-		safego.Go(&wg, func() error { return samplers[i].read(ctx, src, p.ID) }, func(err error) {
-			errs[i] = err
-			<-slots
-		})
+		readers.Start(func() error { return samplers[i].read(ctx, src, p.ID) })
 	}
-	wg.Wait()
+	err = readers.Wait()
 	records := interleave(samplers, maxRecords, bytes)
-	for _, err := range errs {
-		if err != nil && (ctx.Err() == nil || len(records) == 0) { // a partial sample is acceptable on timeout
-			return nil, err
-		}
+	if err != nil && (ctx.Err() == nil || len(records) == 0) { // a partial sample is acceptable on timeout
+		return nil, err
 	}
 	return records, nil
 }

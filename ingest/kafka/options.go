@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -104,7 +105,7 @@ func readOptions(ctx context.Context, cfg *schema.StreamConfig) (options, []stri
 	if cfg.Topic == "" {
 		return o, nil, fmt.Errorf("kafka: stream.kafka.topic.name is missing")
 	}
-	brokers := splitList(firstOf(p.get("broker.list"), p.get("bootstrap.servers")))
+	brokers := splitList(cmp.Or(p.get("broker.list"), p.get("bootstrap.servers")))
 	if len(brokers) == 0 {
 		return o, nil, fmt.Errorf("kafka: stream.kafka.broker.list is missing")
 	}
@@ -124,13 +125,6 @@ func readOptions(ctx context.Context, cfg *schema.StreamConfig) (options, []stri
 		return o, nil, err
 	}
 	return o, p.unused(), nil
-}
-
-func firstOf(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
 }
 
 // fetchBytes parses the fetch size, which bounds a reader's memory. The limit is soft: a broker

@@ -250,15 +250,14 @@ func (r *reader) outOfRange(ctx context.Context) error {
 	if err := r.awaitTopic(ctx); err != nil {
 		return err
 	}
-	earliest, end, err := r.src.Bounds(ctx, uint32(r.partition))
+	first, end, err := r.src.bounds(ctx, uint32(r.partition))
 	if err != nil {
 		return r.recover(ctx, err)
 	}
-	e := &ingest.OutOfRangeError{Wanted: encodeOffset(r.next), Earliest: earliest, Latest: end, Missing: -1}
-	if first, err := decodeOffset(earliest); err == nil && first > r.next {
+	e := &ingest.OutOfRangeError{Wanted: encodeOffset(r.next), Earliest: encodeOffset(first), Latest: encodeOffset(end), Missing: -1}
+	if first > r.next {
 		e.Missing = first - r.next
-	}
-	if last, err := decodeOffset(end); err == nil && e.Missing < 0 && r.next <= last {
+	} else if r.next <= end {
 		return r.reconnect(ctx) // the offset is in range, so the error was transient
 	}
 	return e

@@ -157,7 +157,8 @@ func shardNumber(id string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// isExpired reports whether the latest listing lacks a shard but contains a newer one.
+// isExpired reports whether the latest listing lacks a shard but contains a newer one. Shards are
+// numbered in creation order.
 func (s *Source) isExpired(partition uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -316,22 +316,13 @@ func (p *poller) seekError(ctx context.Context, err error) error {
 	return p.outOfRange(first)
 }
 
-// classifyNotFound classifies a not-found error. Shards are numbered in creation order, so an unlisted shard
-// has expired if a higher number is listed, and otherwise does not exist yet.
+// classifyNotFound tells an expired shard from one that does not exist yet.
 func (p *poller) classifyNotFound(ctx context.Context, err error) error {
-	shards, lerr := p.shard.stream.listShards(ctx)
-	if lerr != nil {
+	_, listErr := p.src.Partitions(ctx)
+	switch _, listed := p.src.listed(p.partition); {
+	case listErr != nil || listed:
 		return err
-	}
-	forgotten := false
-	for _, sh := range shards {
-		if aws.ToString(sh.ShardId) == p.shard.id {
-			return err
-		}
-		n, nerr := shardNumber(aws.ToString(sh.ShardId))
-		forgotten = forgotten || nerr == nil && n > p.partition
-	}
-	if forgotten {
+	case p.src.isExpired(p.partition):
 		return p.outOfRange(position{kind: atEnd})
 	}
 	return fmt.Errorf("kinesis: shard %s: %w: %w", p.shard.id, ingest.ErrUnknownPartition, err)

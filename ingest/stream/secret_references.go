@@ -40,17 +40,9 @@ const maxSecretBytes = 64 << 10
 // Producer opens a Kafka topic for writing. Like Open, it first expands secret references in the
 // properties.
 func (r *References) Producer(ctx context.Context, topic string, properties map[string]string) (*kafka.Producer, error) {
-	cfg := &schema.StreamConfig{Kind: "kafka", Topic: topic, Properties: map[string]string{}}
-	var secrets []string
-	for key, value := range properties {
-		out, found, err := r.expand(value)
-		if err != nil {
-			return nil, fmt.Errorf("property %s: %w", key, err)
-		}
-		cfg.Properties[key], secrets = out, append(secrets, found...)
-	}
-	if err := r.checkFiles(cfg); err != nil {
-		return nil, redactError(err, secrets)
+	cfg, secrets, err := r.resolve(&schema.StreamConfig{Kind: "kafka", Topic: topic, Properties: properties})
+	if err != nil {
+		return nil, err
 	}
 	p, err := kafka.NewProducer(ctx, cfg)
 	return p, redactError(err, secrets)

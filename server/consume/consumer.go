@@ -46,12 +46,11 @@ type Consumer struct {
 	refillTo uint64
 	// watermark is the position that the consumer must reach before the segment is queryable, so
 	// that queries never lose rows they have already seen. It is nil once the segment is queryable.
-	watermark         *watermark
-	pendingSkip       *offsetSkip // offsets to skip before the next segment, or nil
-	stopped           bool        // consumption has stopped because the stream lacks the next offset
-	stops             stopReporter
-	failedResume      int64 // timestamp of an operator's resume request that could not be applied
-	firstRecordMicros int64 // stream timestamp of the first record, µs, 0 until there is one
+	watermark    *watermark
+	pendingSkip  *offsetSkip // offsets to skip before the next segment, or nil
+	stopped      bool        // consumption has stopped because the stream lacks the next offset
+	stops        stopReporter
+	failedResume int64 // timestamp of an operator's resume request that could not be applied
 
 	checkedEnd    ingest.Offset // see keysAreInPlace
 	commitRequest commitRequest // progress of a forced commit; see hasRowsBeforeRequest
@@ -63,6 +62,8 @@ type Consumer struct {
 	// switchTimer delays the switch when the source reports the ID of a previously consumed stream,
 	// which may be stale metadata; see streams.SwitchDelay.
 	switchTimer streams.SwitchTimer
+
+	firstRecordMicros atomic.Int64 // stream timestamp of the first record, µs, 0 until there is one
 
 	forced    atomic.Bool // seal early to free memory
 	reconnect atomic.Bool // the stream may have been replaced, so reconnect

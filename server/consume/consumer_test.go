@@ -99,7 +99,7 @@ func TestWatermarkSurvivesJournalCopy(t *testing.T) {
 		if !c.copyJournalFromPeer(t.Context()) {
 			t.Fatal("the journal was not copied")
 		}
-		if w := c.rt.watermarks.take(0); w == nil || w.seq != 200 {
+		if w, ok := c.rt.watermarks.Load(uint32(0)); !ok || w.(*watermark).seq != 200 {
 			t.Errorf("the next consumer gets the watermark %v, want 200", w)
 		}
 	})

@@ -26,7 +26,7 @@ func (c *Consumer) flushDeadline() time.Time {
 	if d == 0 {
 		d = schema.DefaultFlushTime
 	}
-	return time.UnixMicro(max(c.seg.CreatedMicros, c.firstRecordMicros)).Add(d)
+	return time.UnixMicro(max(c.seg.CreatedMicros, c.firstRecordMicros.Load())).Add(d)
 }
 
 // flushReason returns why the segment should end now, or "". It returns "" while an EndSegment

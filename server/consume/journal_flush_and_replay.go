@@ -18,8 +18,7 @@ import (
 // slow disk does not delay ingestion. The consumer then adopts the written blocks, because only it
 // may modify the segment.
 type journalState struct {
-	file  *journal.Journal
-	first atomic.Int64 // copy of Consumer.firstRecordMicros for the goroutine that writes the journal
+	file *journal.Journal
 
 	mu        sync.Mutex // guards blocks
 	blocks    map[int]*mutable.Block
@@ -61,17 +60,16 @@ func (c *Consumer) restoreNote(res journal.Restored) {
 	if json.Unmarshal([]byte(res.Note), &n) != nil {
 		return // the journal has no saved consumer state
 	}
-	c.firstRecordMicros = n.First
+	c.firstRecordMicros.Store(n.First)
 	c.progress.SetOffset(n.Offset)
-	c.journal.first.Store(n.First)
 }
 
 // note returns the encoded journalNote.
 func (c *Consumer) note() string {
-	// Read the offset before the first record's timestamp (journal.first). Append writes them
+	// Read the offset before the first record's timestamp. Append writes them
 	// in the opposite order, so a note never has a batch's offset without the timestamp.
 	offset := c.progress.Offset()
-	n := journalNote{First: c.journal.first.Load(), Offset: offset}
+	n := journalNote{First: c.firstRecordMicros.Load(), Offset: offset}
 	raw, err := json.Marshal(n)
 	if err != nil {
 		panic("server: could not encode journal metadata: " + err.Error()) // unreachable

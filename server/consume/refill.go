@@ -147,7 +147,7 @@ func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
 	if c.watermark != nil {
 		// Pass the watermark on to the next consumer, because queries may have seen more rows than
 		// the copied journal has.
-		c.rt.watermarks.put(c.seg.Partition, c.watermark)
+		c.rt.watermarks.Store(c.seg.Partition, c.watermark)
 		c.watermark = nil
 	}
 	s.segments.Remove(c.Name())

@@ -99,9 +99,8 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 	if err := c.reader.WithCPUSlot(b, func() (err error) { b, err = c.appendPrefix(b); return err }); err != nil {
 		return 0, err
 	}
-	if c.firstRecordMicros == 0 && len(b.Records) > 0 {
-		c.firstRecordMicros = min(b.Records[0].Timestamp, time.Now().UnixMicro())
-		c.journal.first.Store(c.firstRecordMicros)
+	if c.firstRecordMicros.Load() == 0 && len(b.Records) > 0 {
+		c.firstRecordMicros.Store(min(b.Records[0].Timestamp, time.Now().UnixMicro()))
 	}
 	c.keys.TryAdvance(c.live)
 	c.h.Account(c.live.Bytes())

@@ -155,14 +155,7 @@ func (s *Service) addConsumer(c *Consumer) bool {
 
 // consumes reports whether a partition has a consumer on this server.
 func (s *Service) consumes(tableID, partition uint32) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, c := range s.consumers {
-		if c.table.ID == tableID && c.seg.Partition == partition {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.consumersOf(tableID), func(c *Consumer) bool { return c.seg.Partition == partition })
 }
 
 func (s *Service) removeConsumer(c *Consumer) {

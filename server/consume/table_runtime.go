@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -22,8 +23,8 @@ type tableRuntime struct {
 	cancel       context.CancelFunc
 	stream       *streams.Stream // what the consumers read: the table's stream or its committed writes
 	feed         *feed.Feed      // commits the table's stream; idle unless the table has both a stream and SQL writes
-	watermarks   watermarks
-	discoveredAt time.Time // when the partitions were listed; owned by register
+	watermarks   sync.Map        // each partition's *watermark between one consumer and the next, by partition ID
+	discoveredAt time.Time       // when the partitions were listed; owned by register
 }
 
 // connect opens the source of the table's consumers.

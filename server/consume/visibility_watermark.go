@@ -2,7 +2,6 @@ package consume
 
 import (
 	"context"
-	"sync"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -29,33 +28,11 @@ type watermark struct {
 // consumer must read to the end of the stream. w may be nil.
 func (w *watermark) unknown() bool { return w != nil && w.seq == unknownWatermark }
 
-// watermarks holds each partition's watermark between one consumer and the next.
-type watermarks struct {
-	mu sync.Mutex
-	m  map[uint32]*watermark
-}
-
-func (w *watermarks) put(partition uint32, x *watermark) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.m == nil {
-		w.m = map[uint32]*watermark{}
-	}
-	w.m[partition] = x
-}
-
-// take removes and returns a partition's watermark, or nil.
-func (w *watermarks) take(partition uint32) *watermark {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	x := w.m[partition]
-	delete(w.m, partition)
-	return x
-}
-
 // initWatermark derives a new consumer's watermark from its journal and the previous segment.
 func (c *Consumer) initWatermark(rows journal.Restored) {
-	c.watermark = c.rt.watermarks.take(c.seg.Partition)
+	if passed, ok := c.rt.watermarks.LoadAndDelete(c.seg.Partition); ok {
+		c.watermark = passed.(*watermark)
+	}
 	watermark := uint64(rows.ReadWatermark)
 	if watermark == 0 {
 		// The journal does not record how many rows queries have seen. Use the count in the cluster
@@ -144,7 +121,7 @@ func (c *Consumer) passWatermark(ended *pb.Segment) {
 		f = &watermark{seq: seen}
 	}
 	if f != nil {
-		c.rt.watermarks.put(c.seg.Partition, f)
+		c.rt.watermarks.Store(c.seg.Partition, f)
 	}
 	c.watermark = nil
 }

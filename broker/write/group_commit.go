@@ -82,7 +82,7 @@ func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch
 // groupedSize returns the encoded size of an insert that can join a group commit. ok is false if the
 // insert has to commit on its own.
 func (w *Writer) groupedSize(t *schema.Table, rows *column.Batch) (size int, ok bool) {
-	if rows.N >= maxGroupedRows || !w.inline.hasCapacity(w.view.State(), t.ID) {
+	if rows.N >= maxGroupedRows || !w.inline.HasCapacity(w.view.State(), t.ID) {
 		return 0, false
 	}
 	buf := buffers.Get().(*[]byte)

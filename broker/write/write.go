@@ -69,7 +69,7 @@ type Writer struct {
 	number uint64     // last sequence number given to a commit request of this Writer
 	open   []uint64   // sequence numbers of the commit requests in flight, ascending
 
-	inline      inlineBudget
+	inline      blockstore.InlineBudget
 	commitCache commitlog.Cache
 }
 
@@ -172,7 +172,7 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 			return nil, err
 		}
 	}
-	if len(data) <= min(carry, clusterstate.MaxInlineBlockBytes) && w.inline.hasCapacity(w.view.State(), t.ID) {
+	if len(data) <= min(carry, clusterstate.MaxInlineBlockBytes) && w.inline.HasCapacity(w.view.State(), t.ID) {
 		b.Data = bytes.Clone(data)
 		return b, nil
 	}

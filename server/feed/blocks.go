@@ -131,7 +131,7 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 		size += len(x.data)
 	}
 	out[len(out)-1].RejectedBytes = uint32(len(tail))
-	if mayInline && size <= clusterstate.MaxInlineBlockBytes && f.svc.canInline(f.table.ID) {
+	if mayInline && size <= clusterstate.MaxInlineBlockBytes && f.svc.inline.HasCapacity(f.env.View.State(), f.table.ID) {
 		for i, x := range list {
 			out[i].Data = x.data
 		}
@@ -208,16 +208,6 @@ func coalesce(t *schema.Table, parts []*feedPart, bucket schema.Bucket, hashKeys
 	}
 	err = flush()
 	return out, err
-}
-
-// canInline reports whether the cluster state has capacity for more inline blocks of a table.
-func (s *Service) canInline(table uint32) bool {
-	held := uint64(0)
-	tables := s.env.View.State().Tables
-	for _, t := range tables {
-		held += t.InlineBytes()
-	}
-	return tables[table].InlineBytes() < clusterstate.MaxInlineTableBytes && held < clusterstate.MaxInlineTotalBytes
 }
 
 // commitAuthor returns the author that is recorded for a stream's commits.

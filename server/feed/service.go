@@ -53,6 +53,7 @@ type Service struct {
 	env      *instance.Env
 	peers    *peer.Pool
 	uploader *blockstore.Uploader
+	inline   blockstore.InlineBudget
 }
 
 // New returns a service without feeds. keys is nil if the cluster does not encrypt. The caller must close

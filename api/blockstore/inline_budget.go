@@ -1,4 +1,4 @@
-package write
+package blockstore
 
 import (
 	"sync"
@@ -8,10 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 )
 
-// inlineBudget limits the size of the rows that commits embed in the replicated cluster state.
+// InlineBudget limits the size of the rows that commits embed in the replicated cluster state.
 // The leader normally moves such rows to the deep store long before they reach the limit. If it falls
-// behind, new rows are uploaded instead of being embedded.
-type inlineBudget struct {
+// behind, new rows are uploaded instead of being embedded. The zero value is ready to use.
+type InlineBudget struct {
 	mu        sync.Mutex // guards the fields below
 	checkedAt time.Time
 	full      bool // the rows embedded in the cluster state have reached clusterstate.MaxInlineTotalBytes
@@ -21,11 +21,12 @@ type inlineBudget struct {
 // recomputed.
 const inlineCheckInterval = time.Second
 
-func (b *inlineBudget) hasCapacity(st *clusterview.State, table uint32) bool {
+// HasCapacity reports whether the cluster state can take more inline blocks of a table.
+func (b *InlineBudget) HasCapacity(st *clusterview.State, table uint32) bool {
 	return st.Tables[table].InlineBytes() < clusterstate.MaxInlineTableBytes && !b.isFull(st)
 }
 
-func (b *inlineBudget) isFull(st *clusterview.State) bool {
+func (b *InlineBudget) isFull(st *clusterview.State) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if now := time.Now(); now.Sub(b.checkedAt) >= inlineCheckInterval {

@@ -3,7 +3,8 @@
 //
 // Each reader runs a poller, which switches between three ways of reading a shard: its own
 // GetRecords calls while it lags, a shared tailer once it has caught up, and a shared enhanced
-// fan-out subscription if one is available. A Hub owns the state that tables share.
+// fan-out subscription if one is available. The last two use the same kind of buffer.
+// A Hub owns the state that tables share.
 //
 // Lock order:
 //
@@ -35,10 +36,10 @@ import (
 // Source reads one Kinesis stream for one table. Each shard is a partition, numbered after its
 // shard ID: shardId-000000000012 is partition 12.
 type Source struct {
-	hub    *Hub
-	stream *stream
-	events ingest.Events
-	limit  int32 // records per GetRecords
+	hub     *Hub
+	stream  *stream
+	onRetry ingest.RetryFunc
+	limit   int32 // records per GetRecords
 	// now is the clock for stream positions and retention checks, so that tests can age a stream by
 	// days. Timeouts, backoff and rate limits use package time.
 	now func() time.Time
@@ -52,8 +53,8 @@ type Source struct {
 
 var _ ingest.Source = (*Source)(nil)
 
-func newSource(h *Hub, events ingest.Events, opt options) *Source {
-	return &Source{hub: h, events: events, limit: opt.limit, now: time.Now, checkHashKeys: opt.checkHashKeys}
+func newSource(h *Hub, onRetry ingest.RetryFunc, opt options) *Source {
+	return &Source{hub: h, onRetry: onRetry, limit: opt.limit, now: time.Now, checkHashKeys: opt.checkHashKeys}
 }
 
 // Close releases the source. Close its readers first.
@@ -89,7 +90,9 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 		out = append(out, p)
 	}
 	slices.SortFunc(out, func(a, b ingest.Partition) int { return cmp.Compare(a.ID, b.ID) })
-	s.setShards(known)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.shards = known
 	return out, nil
 }
 
@@ -145,16 +148,6 @@ func (s *Source) hashKeys(ctx context.Context, partition uint32) (*hashRange, er
 	return h, nil
 }
 
-func (s *Source) setShards(known map[uint32]types.Shard) {
-	s.mu.Lock()
-	changed := len(s.shards) != 0 && len(s.shards) != len(known)
-	s.shards = known
-	s.mu.Unlock()
-	if changed && s.events != nil {
-		s.events.PartitionsChanged(len(known))
-	}
-}
-
 // shardNumber parses the number in an ID such as shardId-000000000012.
 func shardNumber(id string) (uint32, error) {
 	n, err := strconv.ParseUint(strings.TrimPrefix(id, "shardId-"), 10, 32)
@@ -164,7 +157,8 @@ func shardNumber(id string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// isExpired reports whether the latest listing lacks a shard but contains a newer one.
+// isExpired reports whether the latest listing lacks a shard but contains a newer one. Shards are
+// numbered in creation order.
 func (s *Source) isExpired(partition uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -37,7 +37,7 @@ func (fx *fixture) table(props map[string]string) *Source {
 	fx.t.Helper()
 	all := map[string]string{"region": "us-east-1", "accessKey": "k", "secretKey": "s"}
 	maps.Copy(all, props)
-	src, _, err := fx.hub.Open(ingest.WithCluster(fx.ctx, "c1"), &schema.StreamConfig{Kind: "kinesis", Topic: fx.stream, Properties: all}, fx.events)
+	src, _, err := fx.hub.Open(ingest.WithCluster(fx.ctx, "c1"), &schema.StreamConfig{Kind: "kinesis", Topic: fx.stream, Properties: all}, fx.events.FetchRetry)
 	fx.must(err)
 	fx.t.Cleanup(func() { src.Close() })
 	return src
@@ -90,7 +90,7 @@ func TestTablesShareTheReadsOfAShard(t *testing.T) {
 		if n := fx.fake.Calls("GetRecords") - before; n > 2*int(time.Since(start).Seconds()+20*time.Second.Seconds()) {
 			t.Errorf("%d reads", n)
 		}
-		expect(t, "throttled", fx.events.throttled, 0)
+		expect(t, "throttled", fx.usage().Throttled, 0)
 	})
 }
 
@@ -158,6 +158,33 @@ func TestSlowTableDoesNotBlockTailer(t *testing.T) {
 	})
 }
 
+// The tailer stops when nobody takes its responses, so it neither uses up the shard's read limit nor falls
+// behind the tip, where a later reader joins it.
+func TestTailerStopsWithoutActiveReaders(t *testing.T) {
+	inBubble(t, 1, func(fx *fixture) {
+		expectNoReads := func() {
+			t.Helper()
+			time.Sleep(time.Minute)
+			before := fx.fake.Calls("GetRecords")
+			time.Sleep(time.Minute)
+			expect(t, "reads", fx.fake.Calls("GetRecords"), before)
+		}
+		stalled := fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon})
+		fx.expectNoRecords(3*time.Second, stalled)
+		const n = maxWaitingBytes>>20 + 3
+		for i := range n {
+			fx.putOne(numbers(i, 1)[0] + strings.Repeat(" ", 1<<20))
+			time.Sleep(time.Second)
+		}
+		expectNoReads()
+		values, _ := fx.read(stalled, n)
+		expect(t, "values", strings.Fields(strings.Join(values, "")), numbers(0, n))
+		fx.expectNoRecords(10*time.Second, stalled)
+		stalled.Close()
+		expectNoReads()
+	})
+}
+
 func TestPersistentThrottlingIsReported(t *testing.T) {
 	inBubble(t, 1, func(fx *fixture) {
 		r := fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon})
@@ -165,7 +192,7 @@ func TestPersistentThrottlingIsReported(t *testing.T) {
 		fx.fake.Fail("GetRecords", 5, "ProvisionedThroughputExceededException")
 		fx.putOne("x")
 		fx.read(r, 1)
-		expect(t, "throttled", fx.events.throttled, 5)
+		expect(t, "throttled", fx.usage().Throttled, 5)
 		expect(t, "shown", fx.events.retries, 3)
 	})
 }
@@ -314,7 +341,7 @@ func TestLastResponseIsRequestTime(t *testing.T) {
 		start, err := fx.src.Resolve(fx.ctx, 0, ingest.Start{})
 		fx.must(err)
 		r := fx.follow(fx.src, start)
-		age := func() time.Duration { at, _ := r.LastResponse(); return time.Since(at) }
+		age := func() time.Duration { return time.Since(r.LastResponse()) }
 		fx.expectNoRecords(5*time.Second, r)
 		if age() > 2*time.Second {
 			fx.t.Errorf("LastResponse of an idle shard is %v old", age())

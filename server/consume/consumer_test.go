@@ -50,7 +50,7 @@ func startReplica(t *testing.T, id, addr string, n int) *Consumer {
 	set.Memory.Limit.Store(1 << 30)
 	s := New(env, set, pool, pkindex.NewSet(env, set, nil), nil, feed.New(env, pool, nil), Config{Config: streams.Config{
 		DiscoveryInterval: time.Hour, StuckAfter: time.Hour,
-		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
+		OpenSource: func(context.Context, *schema.StreamConfig, ingest.RetryFunc) (ingest.Source, []string, error) {
 			return stream, nil, nil
 		},
 	}})
@@ -99,7 +99,7 @@ func TestWatermarkSurvivesJournalCopy(t *testing.T) {
 		if !c.copyJournalFromPeer(t.Context()) {
 			t.Fatal("the journal was not copied")
 		}
-		if w := c.rt.watermarks.take(0); w == nil || w.seq != 200 {
+		if w, ok := c.rt.watermarks.Load(uint32(0)); !ok || w.(*watermark).seq != 200 {
 			t.Errorf("the next consumer gets the watermark %v, want 200", w)
 		}
 	})

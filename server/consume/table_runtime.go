@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -22,16 +23,16 @@ type tableRuntime struct {
 	cancel       context.CancelFunc
 	stream       *streams.Stream // what the consumers read: the table's stream or its committed writes
 	feed         *feed.Feed      // commits the table's stream; idle unless the table has both a stream and SQL writes
-	watermarks   watermarks
-	discoveredAt time.Time // when the partitions were listed; owned by register
+	watermarks   sync.Map        // each partition's *watermark between one consumer and the next, by partition ID
+	discoveredAt time.Time       // when the partitions were listed; owned by register
 }
 
 // connect opens the source of the table's consumers.
-func (rt *tableRuntime) connect(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, error) {
+func (rt *tableRuntime) connect(ctx context.Context, def *schema.Table, onRetry ingest.RetryFunc) (ingest.Source, error) {
 	if def.Source().AcceptsSQL() {
 		return rt.svc.writes.Source(def.ID), nil
 	}
-	return rt.OpenStream(ctx, def, ev)
+	return rt.OpenStream(ctx, def, onRetry)
 }
 
 // external returns the table's own stream, if it has one, and otherwise its committed writes.

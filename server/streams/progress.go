@@ -18,9 +18,10 @@ import (
 type Progress struct {
 	Partition uint32
 	stream    *Stream
-	reader    atomic.Pointer[Reader] // the partition's latest reader, or nil
-	stall     stall                  // owned by Stream.Poll
-	stuck     atomic.Bool            // reopening the stream did not help
+	reader    atomic.Pointer[Reader]      // the partition's latest reader, or nil
+	stall     stall                       // owned by Stream.Poll
+	stuck     atomic.Bool                 // reopening the stream did not help
+	measured  atomic.Pointer[measuredLag] // set by Stream.probeLag; nil while the partition is being read
 
 	mu        sync.Mutex // guards the fields below
 	table     string     // the table's name in the partition's gauges
@@ -130,16 +131,13 @@ func (p *Progress) Record(b *BatchSummary) {
 // caller must obtain it before the fetch, because a later response may carry unprocessed records.
 // The reader returns to CONSUMING if it was catching up, or was retrying and has had no recent
 // error. caughtUp is called, with p.mu held, if the stream is healthy and has no more records.
-func (p *Progress) recordIdleFetch(heard time.Time, tracked bool, caughtUp func(asOf time.Time)) {
+func (p *Progress) recordIdleFetch(heard time.Time, caughtUp func(asOf time.Time)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	faulty := p.stream.sinceFetchError() < errorWindow
-	if tracked || !faulty {
-		p.asOf = latest(p.asOf, heard)
-	}
-	if p.asOf.IsZero() {
+	if p.asOf = latest(p.asOf, heard); p.asOf.IsZero() {
 		return // the stream has never responded
 	}
+	faulty := p.stream.sinceFetchError() < errorWindow
 	if !faulty {
 		caughtUp(p.asOf)
 	}
@@ -253,7 +251,7 @@ func (p *Progress) describe(sample func(*pb.ConsumerReport)) *pb.ConsumerReport 
 		r.FreshnessMillis = max(now.Sub(time.UnixMicro(p.newest)).Milliseconds(), 0)
 	}
 	lagAge := now.Sub(p.asOf)
-	if p.stream.lag.Apply(r, now) {
+	if p.measured.Load().apply(r, now) {
 		lagAge = 0
 	}
 	r.LossHorizonMillis = LossHorizon(p.stream.retention.Load(), r, lagAge)

@@ -4559,14 +4559,17 @@ func (x *Partition) GetWipedIndex() uint64 {
 
 // StreamPosition is a partition's position in transactional stream ingestion.
 type StreamPosition struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	Offset        []byte                 `protobuf:"bytes,2,opt,name=offset,proto3" json:"offset,omitempty"` // offset of the next record to ingest
-	OffsetText    string                 `protobuf:"bytes,3,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
-	Stream        string                 `protobuf:"bytes,4,opt,name=stream,proto3" json:"stream,omitempty"` // identity of the stream; see Partition.stream
-	Mark          string                 `protobuf:"bytes,5,opt,name=mark,proto3" json:"mark,omitempty"`     // record fingerprint for streams without an identity; see ingest.Position.Mark
-	Done          bool                   `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`    // the stream partition is closed and has been fully consumed
-	Moves         uint32                 `protobuf:"varint,7,opt,name=moves,proto3" json:"moves,omitempty"`  // number of times that an operator has changed the offset
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Partition  uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset     []byte                 `protobuf:"bytes,2,opt,name=offset,proto3" json:"offset,omitempty"` // offset of the next record to ingest
+	OffsetText string                 `protobuf:"bytes,3,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
+	Stream     string                 `protobuf:"bytes,4,opt,name=stream,proto3" json:"stream,omitempty"` // identity of the stream; see Partition.stream
+	Mark       string                 `protobuf:"bytes,5,opt,name=mark,proto3" json:"mark,omitempty"`     // record fingerprint for streams without an identity; see ingest.Position.Mark
+	Done       bool                   `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`    // the stream partition is closed and has been fully consumed
+	Moves      uint32                 `protobuf:"varint,7,opt,name=moves,proto3" json:"moves,omitempty"`  // number of times that an operator has changed the offset
+	// A time in Unix ms at which all of the stream's partitions were known, or 0. The table has a
+	// position for each of them, so a partition without one was created later.
+	ListedMillis  int64 `protobuf:"varint,8,opt,name=listed_millis,json=listedMillis,proto3" json:"listed_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4646,6 +4649,13 @@ func (x *StreamPosition) GetDone() bool {
 func (x *StreamPosition) GetMoves() uint32 {
 	if x != nil {
 		return x.Moves
+	}
+	return 0
+}
+
+func (x *StreamPosition) GetListedMillis() int64 {
+	if x != nil {
+		return x.ListedMillis
 	}
 	return 0
 }
@@ -18618,7 +18628,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x10stream_positions\x183 \x03(\v2#.alluvium.cluster.v1.StreamPositionR\x0fstreamPositions\x12\"\n" +
 	"\fpurged_index\x18\xc0\x02 \x01(\x04R\vpurgedIndex\x12 \n" +
 	"\vwiped_index\x18\xc1\x02 \x01(\x04R\n" +
-	"wipedIndex\"\xbd\x01\n" +
+	"wipedIndex\"\xe2\x01\n" +
 	"\x0eStreamPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\fR\x06offset\x12\x1f\n" +
@@ -18627,7 +18637,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06stream\x18\x04 \x01(\tR\x06stream\x12\x12\n" +
 	"\x04mark\x18\x05 \x01(\tR\x04mark\x12\x12\n" +
 	"\x04done\x18\x06 \x01(\bR\x04done\x12\x14\n" +
-	"\x05moves\x18\a \x01(\rR\x05moves\"\xa9\x01\n" +
+	"\x05moves\x18\a \x01(\rR\x05moves\x12#\n" +
+	"\rlisted_millis\x18\b \x01(\x03R\flistedMillis\"\xa9\x01\n" +
 	"\vOffsetRange\x127\n" +
 	"\x04from\x18\x01 \x01(\v2#.alluvium.cluster.v1.StreamPositionR\x04from\x123\n" +
 	"\x02to\x18\x02 \x01(\v2#.alluvium.cluster.v1.StreamPositionR\x02to\x12,\n" +

@@ -258,6 +258,65 @@ func testChildPartitionsAreReadAfterParents(t *testing.T) {
 	}
 }
 
+// shardedStream starts a partition as Kinesis does: the reader detects expired records only if the caller
+// says when the partition did not exist yet.
+type shardedStream struct {
+	*servertest.Stream
+	createdAfter atomic.Int64 // the last time that a caller gave, in Unix ms
+}
+
+func (s *shardedStream) Resolve(ctx context.Context, part uint32, start ingest.Start) (ingest.Offset, error) {
+	if start.Timestamp == 0 {
+		return s.Stream.Resolve(ctx, part, start)
+	}
+	s.createdAfter.Store(start.Timestamp)
+	return s.ParseOffset("0")
+}
+
+// Partitions that are created during an outage have a gap if their records expire before the outage ends.
+// That includes a partition that has expired entirely, and so is never listed.
+func TestPartitionsCreatedDuringOutage(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const record = `{"id":1,"quotes":[{"field":"f","px":1,"from":"2024-01-01"}]}`
+		c := newController(t, 1)
+		s := &shardedStream{Stream: c.stream}
+		c.open = func() ingest.Source { return s }
+		c.start()
+		c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.on.gap":"resume"`))
+		awaitWritten := func(rows uint64) {
+			t.Helper()
+			eventually(t, fmt.Sprintf("%d rows", rows), func() bool { return c.srv.View().State().TableByName("fed").Written() == rows })
+		}
+		s.Add(0, record)
+		awaitWritten(1)
+		registered := time.Now().UnixMilli()
+		time.Sleep(time.Second)
+		s.Add(0, record)
+		awaitWritten(2)
+
+		c.srv.Close()
+		stopped := time.Now().UnixMilli()
+		time.Sleep(time.Second)
+		s.ClosePartition(0)
+		s.AddPartition(1, 0)
+		s.Add(1, record)
+		s.ExpirePartition(1)
+		s.AddPartition(2)
+		s.Add(2, record, record, record)
+		s.Trim(2, 2)
+		c.start()
+		awaitWritten(3)
+		for _, g := range c.gaps(2) {
+			if g.Missing != int64(g.Partition) { // partition n has lost n records
+				t.Errorf("gap: %v", g)
+			}
+		}
+		if at := s.createdAfter.Load(); at <= registered || at > stopped {
+			t.Errorf("the partitions were created after %d, want the last listing in (%d, %d]", at, registered, stopped)
+		}
+	})
+}
+
 // TestOffsetsOfTransactionalIngestion pauses stream ingestion into a temporal table, resumes it at
 // a later offset, and rewinds it.
 func TestOffsetsOfTransactionalIngestion(t *testing.T) {

@@ -104,11 +104,12 @@ func planTransactionalMove(at *pb.StreamPosition, o *pb.PartitionOffsets) (rest.
 		return m, nil
 	}
 	move := &pb.OffsetRange{From: at, To: &pb.StreamPosition{
-		Partition:  at.Partition,
-		Offset:     o.At,
-		OffsetText: o.AtText,
-		Stream:     at.Stream,
-		Moves:      at.Moves + 1,
+		Partition:    at.Partition,
+		Offset:       o.At,
+		OffsetText:   o.AtText,
+		Stream:       at.Stream,
+		Moves:        at.Moves + 1,
+		ListedMillis: at.ListedMillis,
 	}}
 	if ahead > 0 {
 		m.Action, m.Records = moveSkip, o.Ahead

@@ -1,49 +1,14 @@
 package consume
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
-
-// missedPartitions returns the stream partitions that were created and expired between two polls,
-// and so were never listed. They show up as unlisted IDs between the highest known ID and the
-// highest listed ID. They are registered anyway, so that their consumers report the lost records.
-func missedPartitions(table *clusterview.Table, parts []ingest.Partition) (out []ingest.Partition) {
-	type topic struct {
-		stream string
-		place  uint32 // index among the table's streams; distinguishes streams whose source reports no ID
-	}
-	of := func(stream string, id uint32) topic {
-		if table.Def == nil || len(streamOf(table.Def).Others) == 0 {
-			return topic{stream: stream}
-		}
-		return topic{stream, id / schema.TopicPartitions}
-	}
-	next := map[topic]uint32{}
-	for _, p := range table.Partitions {
-		next[of(p.Stream, p.Id)] = max(next[of(p.Stream, p.Id)], p.Id+1)
-	}
-	listed := map[uint32]bool{}
-	for _, p := range parts {
-		listed[p.ID] = true
-	}
-	for _, p := range parts {
-		for id := next[of(p.Stream, p.ID)]; id > 0 && id < p.ID; id++ {
-			if !listed[id] {
-				listed[id] = true
-				out = append(out, ingest.Partition{ID: id, Name: fmt.Sprint(id), Stream: p.Stream, Closed: true})
-			}
-		}
-	}
-	return out
-}
 
 // lastDiscovery returns the latest known time, in Unix ms, at which a stream's partitions were
 // listed, or 0 if the stream was never read. A partition that is not registered yet was created
@@ -70,7 +35,7 @@ func (rt *tableRuntime) register(l streams.Listing) error {
 	}
 	rt.svc.reconnectReplaced(def.ID, l.Partitions)
 	var fresh []*pb.Partition
-	for _, p := range append(l.Partitions, missedPartitions(table, l.Partitions)...) {
+	for _, p := range streams.WithMissed(l.Partitions, streamOf(def), table.Partitions) {
 		if isRegistered(table.Partitions[p.ID], p) {
 			continue
 		}

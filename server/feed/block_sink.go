@@ -137,12 +137,15 @@ func (r *blockSink) RateLimit() float64 {
 
 // position returns the commit position for an offset in the current stream.
 func (r *blockSink) position(at ingest.Offset, mark string) *pb.StreamPosition {
-	return movedPosition(r.at, at, r.reader.FormatOffset(at), mark)
+	return r.f.movedPosition(r.at, at, r.reader.FormatOffset(at), mark)
 }
 
 // movedPosition returns another position in the partition and stream of from.
-func movedPosition(from *pb.StreamPosition, to ingest.Offset, text, mark string) *pb.StreamPosition {
-	return &pb.StreamPosition{Partition: from.Partition, Offset: []byte(to), OffsetText: text, Stream: from.Stream, Mark: mark, Moves: from.Moves}
+func (f *feeder) movedPosition(from *pb.StreamPosition, to ingest.Offset, text, mark string) *pb.StreamPosition {
+	return &pb.StreamPosition{
+		Partition: from.Partition, Offset: []byte(to), OffsetText: text, Stream: from.Stream, Mark: mark, Moves: from.Moves,
+		ListedMillis: f.feed.listedMillis.Load(),
+	}
 }
 
 // decodeBytes limits the input that is decoded at once, because unnesting arrays can multiply its

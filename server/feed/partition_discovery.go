@@ -25,7 +25,9 @@ func (fd *Feed) discovered(l streams.Listing) error {
 		fd.awaitState(f.ctx, func() bool { return f.partitionEvents() != before })
 		err = f.register(l)
 	}
-	if err != nil && f.ctx.Err() == nil {
+	if err == nil {
+		fd.listedMillis.Store(l.Time.UnixMilli())
+	} else if f.ctx.Err() == nil {
 		return err
 	}
 	parts := make(map[uint32]ingest.Partition, len(l.Partitions))
@@ -92,22 +94,31 @@ func committedPositions(t *clusterview.Table) map[uint32]*pb.StreamPosition {
 }
 
 // register commits the start offsets of new partitions, so that all feeders agree on them.
+//
+// A new partition was created after the last listing that any feeder has registered. The source needs
+// that time to detect expired records. Committed positions carry it across restarts. The times of
+// segments and commits would not do, because SQL writes continue while no server reads the stream.
 func (f *feeder) register(l streams.Listing) error {
-	positions := committedPositions(f.state())
+	cfg, positions := f.table.Config.Stream, committedPositions(f.state())
+	createdAfter := f.feed.listedMillis.Load()
+	for _, at := range positions {
+		createdAfter = max(createdAfter, at.ListedMillis)
+	}
 	w := &pb.TableWrites{TableId: f.table.ID}
-	for _, p := range l.Partitions {
+	for _, p := range streams.WithMissed(l.Partitions, cfg, positions) {
 		if positions[p.ID] != nil {
 			continue
 		}
-		off, err := l.ResolveStart(f.ctx, f.table.Config.Stream, p, len(positions) == 0, 0)
+		off, err := l.ResolveStart(f.ctx, cfg, p, len(positions) == 0, createdAfter)
 		if err != nil {
 			return err
 		}
 		w.OffsetRanges = append(w.OffsetRanges, &pb.OffsetRange{To: &pb.StreamPosition{
-			Partition:  p.ID,
-			Offset:     []byte(off),
-			OffsetText: l.Source.FormatOffset(off),
-			Stream:     p.Stream,
+			Partition:    p.ID,
+			Offset:       []byte(off),
+			OffsetText:   l.Source.FormatOffset(off),
+			Stream:       p.Stream,
+			ListedMillis: l.Time.UnixMilli(),
 		}})
 	}
 	if len(w.OffsetRanges) == 0 {

@@ -362,7 +362,7 @@ func (s *sequencer) add(e *changeEvent, keyChange bool) {
 func (s *sequencer) flush() error {
 	p := s.part
 	for l, e := range s.moved {
-		to := movedPosition(l.at, e.next, e.format(e.next), l.at.Mark)
+		to := s.f.movedPosition(l.at, e.next, e.format(e.next), l.at.Mark)
 		p.advances, l.at = append(p.advances, &advance{from: l.at, to: to, progress: l.progress}), to
 	}
 	if clear(s.moved); len(p.advances) == 0 {

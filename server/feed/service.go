@@ -104,6 +104,8 @@ type Feed struct {
 	announced atomic.Uint64 // version of the status that the peers were last sent
 	// committingSince is when the commit in progress began, or nil.
 	committingSince atomic.Pointer[time.Time]
+	// listedMillis is the time of this server's last listing whose partitions are all registered, or 0.
+	listedMillis atomic.Int64
 }
 
 // NewFeed returns a feed that is idle until Run. appended provides backpressure: it returns how far the

@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -132,6 +133,42 @@ func (s *Stream) UnreachableSince() time.Time {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
 	return s.unlistedSince
+}
+
+// WithMissed returns the listed partitions, followed by the partitions that were created and expired between
+// two listings. Such partitions show up as unlisted IDs between the highest registered ID and the highest
+// listed ID. The caller registers them anyway, so that their readers report the lost records. registered holds
+// the table's entries in the cluster state, by partition ID.
+func WithMissed[P interface{ GetStream() string }](parts []ingest.Partition, cfg *schema.StreamConfig, registered map[uint32]P) []ingest.Partition {
+	type topic struct {
+		stream string
+		place  uint32 // index among the table's streams; distinguishes streams whose source reports no ID
+	}
+	of := func(stream string, id uint32) topic {
+		if len(cfg.Others) == 0 {
+			return topic{stream: stream}
+		}
+		return topic{stream, id / schema.TopicPartitions}
+	}
+	next := map[topic]uint32{}
+	for id, p := range registered {
+		t := of(p.GetStream(), id)
+		next[t] = max(next[t], id+1)
+	}
+	listed := map[uint32]bool{}
+	for _, p := range parts {
+		listed[p.ID] = true
+	}
+	out := slices.Clip(parts)
+	for _, p := range parts {
+		for id := next[of(p.Stream, p.ID)]; id > 0 && id < p.ID; id++ {
+			if !listed[id] {
+				listed[id] = true
+				out = append(out, ingest.Partition{ID: id, Name: fmt.Sprint(id), Stream: p.Stream, Closed: true})
+			}
+		}
+	}
+	return out
 }
 
 // ResolveStart returns the offset at which a table begins to read a new partition. Its initial partitions

@@ -1,24 +1,24 @@
-package consume
+package streams
 
 import (
 	"fmt"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 func TestMissedPartitions(t *testing.T) {
 	parts := []ingest.Partition{{ID: 3, Stream: "s"}, {ID: 6, Stream: "s"}}
 	f := func(want string, seen ...*pb.Partition) {
 		t.Helper()
-		table := &clusterview.Table{Partitions: map[uint32]*pb.Partition{}}
+		registered := map[uint32]*pb.Partition{}
 		for _, p := range seen {
-			table.Partitions[p.Id] = p
+			registered[p.Id] = p
 		}
 		var ids []uint32
-		for _, p := range missedPartitions(table, parts) {
+		for _, p := range WithMissed(parts, &schema.StreamConfig{}, registered)[len(parts):] {
 			ids = append(ids, p.ID)
 		}
 		if got := fmt.Sprint(ids); got != want {

@@ -180,7 +180,7 @@ func (s *sampledStatistics) sample(ctx context.Context, id uint32) *plan.Distrib
 	scan := &plan.Leaf{
 		Table: s.table, Limit: 16 * sampleRows,
 		Sample: &plan.Sample{Share: sampleRows / s.Rows(), Seed: 1}, // a fixed seed makes all brokers choose the same plans
-		Cols:   []plan.LeafCol{{ID: id, Name: f.Name, Type: f.Type, Missing: f.Missing}},
+		Cols:   []plan.LeafCol{plan.NewLeafCol(f)},
 		Output: []plan.Expr{&plan.ColRef{Name: f.Name, Typ: f.Type}},
 		Out:    []plan.OutCol{{Name: f.Name, Type: f.Type}},
 	}

@@ -73,8 +73,7 @@ func (l *Leaf) ensureTimeColumn() (int, error) {
 			"cannot compute the time boundary: time column %q of hybrid table %q is missing or has an unsupported type",
 			l.Table.Config.TimeColumn, l.Table.Name)
 	}
-	f := &s.Fields[at]
-	l.Cols = append(l.Cols[:len(l.Cols):len(l.Cols)], LeafCol{ID: f.ID, Name: f.Name, Type: f.Type})
+	l.Cols = append(l.Cols[:len(l.Cols):len(l.Cols)], NewLeafCol(&s.Fields[at]))
 	return len(l.Cols) - 1, nil
 }
 

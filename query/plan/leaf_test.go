@@ -3,6 +3,7 @@ package plan_test
 import (
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -38,6 +39,20 @@ func TestSplitHybridIsSound(t *testing.T) {
 	}
 	if single < 500 {
 		t.Errorf("only %d filters select a single table", single)
+	}
+}
+
+// OFFLINE segments may be older than the time column. If the boundary's predicate read NULL there instead
+// of the column's default, it would drop their rows.
+func TestSplitHybridReadsMissingTime(t *testing.T) {
+	ts := schema.Field{ID: 2, Name: "ts", Type: schema.Int64, Missing: column.EncodeMissing(column.Value{Type: schema.Int64, I: 5})}
+	table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{ts}}, Config: &schema.TableConfig{TimeColumn: "ts"}}
+	parts, err := (&plan.Leaf{Table: table, Offline: table}).SplitHybrid(10)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := parts[0].Cols[0].Missing; got != ts.Missing {
+		t.Errorf("segments without the time column read %q, want %q", got, ts.Missing)
 	}
 }
 

@@ -50,6 +50,11 @@ type LeafCol struct {
 	BuildCol uint32
 }
 
+// NewLeafCol returns the leaf column that reads the table column f.
+func NewLeafCol(f *schema.Field) LeafCol {
+	return LeafCol{ID: f.ID, Name: f.Name, Type: f.Type, Missing: f.Missing}
+}
+
 // Leaf is the part of a plan that runs on servers over the segments of one table. All its
 // expressions refer to Cols by index.
 //

@@ -80,7 +80,7 @@ func (f *feeder) bucketVersions(bucket schema.Bucket, st *clusterview.State, key
 func (f *feeder) selectAll(s *schema.Schema) *plan.Leaf {
 	leaf := &plan.Leaf{Table: f.table, Limit: -1}
 	for i, field := range s.Fields {
-		leaf.Cols = append(leaf.Cols, plan.LeafCol{ID: field.ID, Name: field.Name, Type: field.Type})
+		leaf.Cols = append(leaf.Cols, plan.NewLeafCol(&field))
 		leaf.Output = append(leaf.Output, &plan.ColRef{Index: i, Name: field.Name, Typ: field.Type})
 		leaf.Out = append(leaf.Out, plan.OutCol{Name: field.Name, Type: field.Type})
 	}

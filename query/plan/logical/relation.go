@@ -399,6 +399,7 @@ func (r *Relation) LeafCol(i int) plan.LeafCol {
 	default:
 		return plan.LeafCol{Name: c.Pseudo, Type: c.Typ, Pseudo: c.Pseudo}
 	}
-	f := &r.Table.Table.Schema.Fields[c.Source]
-	return plan.LeafCol{ID: f.ID, Name: f.Name, Type: c.Typ, Missing: f.Missing}
+	col := plan.NewLeafCol(&r.Table.Table.Schema.Fields[c.Source])
+	col.Type = c.Typ
+	return col
 }

@@ -71,8 +71,8 @@ func (s *shard) read(ctx context.Context, iterator *string, limit int32) (*kines
 //
 // INVARIANT: there is no gap between a poller's own reads and the tailer's. All reads hold
 // shard.readLock, and a poller joins while it still holds the lock for the read that reached the
-// tip. It has therefore seen everything that the tailer read earlier, and receives everything
-// later.
+// tip. join checks that the poller has seen everything that the tailer read earlier, and the poller
+// receives everything later.
 type tailer struct {
 	shard    *shard
 	sub      *subscription
@@ -82,6 +82,9 @@ type tailer struct {
 
 // join returns a cursor on the tailer's future responses for a poller that has just read the shard's
 // newest record. It starts the tailer if necessary. The caller holds readLock.
+//
+// It returns nil, so that p keeps its own iterator, if the tailer could skip records that p needs. A
+// tailer can outlive its stream, and a lag of zero milliseconds does not prove that p has read all records.
 func (s *shard) join(p *poller) *cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,6 +94,9 @@ func (s *shard) join(p *poller) *cursor {
 		s.tail.live = true
 		t := &tailer{shard: s, sub: s.tail, iterator: p.iterator, limit: p.src.limit}
 		safego.Go(&s.stream.running, func() error { return t.run(ctx) }, t.end)
+	}
+	if s.tail.identity != p.identity || p.at.kind == atRecord && p.at.whole().before(s.tail.head) {
+		return nil
 	}
 	return s.tail.attach(p, s.tail.first+len(s.tail.events))
 }

@@ -1,9 +1,13 @@
 package kinesis
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
 	"maps"
+	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -331,6 +335,55 @@ func TestEmulatorStreamRecreated(t *testing.T) {
 		if !errors.As(err, &other) {
 			t.Errorf("got %v", err)
 		}
+	})
+}
+
+// The tailer of a deleted stream lingers, and on an emulator its iterator keeps working. A reader of the
+// new stream must not join it, because that iterator is past the new records.
+func TestTailerOfDeletedStreamIsNotJoined(t *testing.T) {
+	inBubble(t, 1, func(fx *fixture) {
+		src := fx.table(map[string]string{"endpoint": "http://stand-in", "requests_per_second_limit": "5"})
+		fx.put(0, 5)
+		old := fx.follow(src, trimHorizon)
+		fx.read(old, 5)
+		fx.expectNoRecords(2*time.Second, old)
+		old.Close()
+		_, err := fx.client.DeleteStream(fx.ctx, &kinesis.DeleteStreamInput{StreamName: &fx.stream})
+		fx.must(err)
+		fx.create(1)
+		r := fx.follow(src, trimHorizon)
+		fx.expectNoRecords(3*time.Second, r)
+		fx.put(0, 20)
+		values, _ := fx.read(r, 10)
+		expect(t, "values", values[:10], numbers(0, 10))
+	})
+}
+
+// zeroLag reports a lag of zero in every response, even if the limit on records has cut it short.
+type zeroLag struct{ http.RoundTripper }
+
+func (z zeroLag) RoundTrip(r *http.Request) (*http.Response, error) {
+	res, err := z.RoundTripper.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	body = regexp.MustCompile(`"MillisBehindLatest":\d+`).ReplaceAll(body, []byte(`"MillisBehindLatest":0`))
+	return &http.Response{StatusCode: res.StatusCode, Header: res.Header, Body: io.NopCloser(bytes.NewReader(body)), ContentLength: -1}, err
+}
+
+func TestReaderBehindTailerDoesNotJoin(t *testing.T) {
+	inBubble(t, 1, func(fx *fixture) {
+		fx.hub = NewHub()
+		fx.hub.transport = zeroLag{fx.fake}
+		fx.put(0, 10)
+		fx.read(fx.follow(fx.table(nil), trimHorizon), 10)
+		late := fx.follow(fx.table(map[string]string{"maxRecordsToFetch": "3"}), trimHorizon)
+		fx.read(late, 3)
+		fx.put(10, 10)
+		values, _ := fx.read(late, 10)
+		expect(t, "values", values[:10], numbers(3, 10))
 	})
 }
 

@@ -16,10 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/authz"
@@ -151,26 +149,6 @@ func (mgr *Manager) countRejected(l *pb.Load) {
 			mgr.Rejected.WithLabelValues(st.Table(l.TableId).GetName(), "file").Add(float64(seg.Rejected))
 		}
 	}
-}
-
-// LogRejected adds the rows that a file load into a temporal table has skipped to the log and the metric.
-// Such a load is a COPY, so it has no segments that carry them.
-func (mgr *Manager) LogRejected(ctx context.Context, tab *pb.Table, rows rest.RejectedRows) error {
-	if !tab.Temporal {
-		return apierr.Invalid("table %q is not temporal: the segments of its loads carry their rejected rows", tab.Name)
-	}
-	if n := len(rows.First); n == 0 || n > rest.MaxRejectedRows || uint64(n) > rows.Count {
-		return apierr.Invalid(`"first" must have from 1 to %d rows, and no more than "count"`, rest.MaxRejectedRows)
-	}
-	list := make([]segment.RowError, len(rows.First))
-	for i, r := range rows.First {
-		list[i] = segment.RowError{Offset: r.Offset, Time: r.TimeMicros, Reason: r.Reason}
-	}
-	_, err := mgr.Cluster.Propose(ctx, blockstore.LogRejected(tab.Id, list))
-	if err == nil {
-		mgr.Rejected.WithLabelValues(tab.Name, "file").Add(float64(rows.Count))
-	}
-	return err
 }
 
 // awaitStaged waits until every staged segment of a load is served by all of its live replicas, of

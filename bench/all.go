@@ -41,6 +41,8 @@ type AllOptions struct {
 	// Length is the duration of each throughput measurement. Freshness is probed for five times
 	// as long.
 	Length time.Duration
+	// Distributed configures the suite of the same name.
+	Distributed DistributedOptions
 }
 
 // All runs every suite that the benchmark page reports, and logs its progress to log. It rewrites
@@ -105,6 +107,8 @@ func measureNamedSuite(ctx context.Context, rr *runResults, name string, o *AllO
 	case "qps":
 		qps := QPSOptions{Rows: o.SSBRows, Clients: []int{32}, Length: o.Length, Alone: true, Cache: o.Cache}
 		err = measureQPS(ctx, &text, qps, []string{protoPrepared, protoHTTP})
+	case "distributed":
+		err = measureDistributed(ctx, &text, o)
 	default:
 		return measureQuerySuite(ctx, rr, name, o)
 	}
@@ -114,12 +118,9 @@ func measureNamedSuite(ctx context.Context, rr *runResults, name string, o *AllO
 	return err
 }
 
-func measureQuerySuite(ctx context.Context, rr *runResults, name string, all *AllOptions) error {
-	var (
-		o   = all.Options
-		s   *suite
-		err error
-	)
+// querySuite returns the named query suite and its options. The suite is nil if there is none.
+func (all *AllOptions) querySuite(ctx context.Context, name string) (s *suite, o Options, err error) {
+	o = all.Options
 	switch name {
 	case "tpch":
 		s, err = tpchSuite(all.TPCHScale)
@@ -134,6 +135,11 @@ func measureQuerySuite(ctx context.Context, rr *runResults, name string, all *Al
 		o.Scale = all.TPCDSScale
 		s, err = tpcdsSuite(ctx, all.Maker, &o)
 	}
+	return s, o, err
+}
+
+func measureQuerySuite(ctx context.Context, rr *runResults, name string, all *AllOptions) error {
+	s, o, err := all.querySuite(ctx, name)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,9 @@ type dataset struct {
 	Rows  int
 	Files []string
 	Bytes int64 // total size of Files
+	// Segments is the number of segments to load. Zero means one per file if the table has a config,
+	// and otherwise the default of `alluvium ingest`.
+	Segments int
 }
 
 // engine is a database under test. It is not safe for concurrent use.

@@ -15,28 +15,39 @@ import (
 	"github.com/alluviumdb/alluvium/bench/proc"
 )
 
-// fleet is a multi-process cluster of a controller, a broker and servers. Each server is limited to
-// a fraction of a core, so that a small machine can measure scale-out.
+// fleet is a multi-process cluster of a controller, a broker and servers. Each server can be
+// limited to a fraction of a core, so that a small machine can measure scale-out.
 type fleet struct {
-	store      // used only to call the controller and broker; has no process of its own
+	store      // its process is the broker
 	exe        string
-	controller string // the controller's gRPC address
-	cores      float64
+	controller string  // the controller's gRPC address
+	cores      float64 // per server; 0 means no limit
+	keep       bool    // close leaves the directory
 	servers    []*exec.Cmd
 	others     []*exec.Cmd
 	cgroups    []*proc.Cgroup
 }
 
 func startFleet(ctx context.Context, servers int, cores float64) (*fleet, error) {
+	return startFleetIn(ctx, "", servers, cores)
+}
+
+// startFleetIn starts or restarts a fleet in dir, or in a temporary directory if dir is empty. A
+// fleet of no servers is a standalone process.
+func startFleetIn(ctx context.Context, dir string, servers int, cores float64) (*fleet, error) {
 	exe, err := ServerBinary()
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "alluvium-bench-")
+	f := &fleet{exe: exe, cores: cores, keep: dir != ""}
+	if f.keep {
+		err = os.MkdirAll(dir, 0o755)
+	} else {
+		dir, err = os.MkdirTemp("", "alluvium-bench-")
+	}
 	if err != nil {
 		return nil, err
 	}
-	f := &fleet{exe: exe, cores: cores}
 	f.dir = dir
 	if err := f.launchAll(ctx, servers); err != nil {
 		logs, _ := filepath.Glob(filepath.Join(dir, "*.log"))
@@ -50,13 +61,17 @@ func startFleet(ctx context.Context, servers int, cores float64) (*fleet, error)
 }
 
 func (f *fleet) launchAll(ctx context.Context, servers int) error {
-	ports, err := freePorts(5)
+	ports, err := f.ports("controller", 7)
 	if err != nil {
 		return err
 	}
 	f.http, f.pg, f.broker, f.controller = ports[0], ports[1], ports[2], ports[3]
-	c, err := f.launch("controller", nil, "--data-dir", filepath.Join(f.dir, "controller"), "--controller-addr", f.http,
-		"--controller-grpc-addr", f.controller, "--raft-addr", ports[4], "--deep-store", f.deepStore())
+	controller := []string{"--data-dir", filepath.Join(f.dir, "controller"), "--controller-addr", f.http,
+		"--controller-grpc-addr", f.controller, "--raft-addr", ports[4], "--deep-store", f.deepStore()}
+	if servers == 0 {
+		return f.launchBroker(ctx, "standalone", append(controller, "--server-addr", ports[5], "--server-http-addr", ports[6])...)
+	}
+	c, err := f.launch("controller", nil, controller...)
 	if err != nil {
 		return err
 	}
@@ -69,28 +84,48 @@ func (f *fleet) launchAll(ctx context.Context, servers int) error {
 			return err
 		}
 	}
-	b, err := f.launch("broker", nil, "--controllers", f.controller, "--broker-addr", f.broker, "--pg-addr", f.pg)
-	if err != nil {
+	return f.launchBroker(ctx, "broker", "--controllers", f.controller)
+}
+
+// launchBroker starts the process that accepts queries.
+func (f *fleet) launchBroker(ctx context.Context, role string, flags ...string) (err error) {
+	if f.cmd, err = f.launch(role, nil, append(flags, "--broker-addr", f.broker, "--pg-addr", f.pg)...); err != nil {
 		return err
 	}
-	f.others = append(f.others, b)
-	return healthy(ctx, f.broker)
+	f.others = append(f.others, f.cmd)
+	return f.ready(ctx)
+}
+
+// ports returns n addresses for the named process. They are recorded in the fleet's directory,
+// because the cluster state refers to them after a restart.
+func (f *fleet) ports(name string, n int) ([]string, error) {
+	path := filepath.Join(f.dir, name+".ports")
+	if raw, err := os.ReadFile(path); err == nil {
+		return strings.Fields(string(raw)), nil
+	}
+	ports, err := freePorts(n)
+	if err != nil {
+		return nil, err
+	}
+	return ports, os.WriteFile(path, []byte(strings.Join(ports, " ")), 0o644)
 }
 
 func (f *fleet) deepStore() string { return "file://" + filepath.Join(f.dir, "deep") }
 
 // addServer starts one more server and waits until it is ready.
 func (f *fleet) addServer(ctx context.Context) error {
-	ports, err := freePorts(2)
-	if err != nil {
-		return err
-	}
 	name := fmt.Sprintf("server-%d", len(f.servers))
-	c, err := proc.NewCgroup(fmt.Sprintf("alluvium-bench-%d-%s", os.Getpid(), name), f.cores)
+	ports, err := f.ports(name, 2)
 	if err != nil {
 		return err
 	}
-	f.cgroups = append(f.cgroups, c)
+	var c *proc.Cgroup
+	if f.cores > 0 {
+		if c, err = proc.NewCgroup(fmt.Sprintf("alluvium-bench-%d-%s", os.Getpid(), name), f.cores); err != nil {
+			return err
+		}
+		f.cgroups = append(f.cgroups, c)
+	}
 	cmd, err := f.launch(name, c, "--data-dir", filepath.Join(f.dir, name), "--controllers", f.controller,
 		"--server-addr", ports[0], "--server-http-addr", ports[1], "--deep-store", f.deepStore())
 	if err != nil {
@@ -156,7 +191,7 @@ func (f *fleet) ingest(ctx context.Context, table, file string) error {
 	return nil
 }
 
-// close ends all processes and deletes their data.
+// close ends all processes and deletes their data, unless the caller chose the directory.
 func (f *fleet) close() error {
 	var errs []error
 	for _, cmd := range append(f.servers, f.others...) {
@@ -166,5 +201,8 @@ func (f *fleet) close() error {
 	for _, c := range f.cgroups {
 		errs = append(errs, c.Close())
 	}
-	return errors.Join(append(errs, os.RemoveAll(f.dir))...)
+	if !f.keep {
+		errs = append(errs, os.RemoveAll(f.dir))
+	}
+	return errors.Join(errs...)
 }

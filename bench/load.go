@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,10 +17,15 @@ import (
 )
 
 // configFlags writes the schema and table config of a dataset to disk. It returns the flags that
-// make `alluvium ingest` use both and build one segment per input file. A nil config needs no flags.
+// make `alluvium ingest` use both and build the dataset's number of segments. config may be nil.
 func (s *store) configFlags(d *dataset, config []byte) ([]string, error) {
-	if config == nil {
+	if config == nil && d.Segments == 0 {
 		return nil, nil
+	}
+	segments := cmp.Or(d.Segments, len(d.Files))
+	size := []string{"--rows-per-segment", fmt.Sprint((d.Rows + segments - 1) / segments)}
+	if config == nil {
+		return size, nil
 	}
 	sc, err := pinotconf.MarshalSchema(d.Schema)
 	if err != nil {
@@ -30,8 +36,7 @@ func (s *store) configFlags(d *dataset, config []byte) ([]string, error) {
 			return nil, err
 		}
 	}
-	return []string{"--schema", filepath.Join(s.dir, "schema.json"), "--table-config", filepath.Join(s.dir, "table.json"),
-		"--rows-per-segment", fmt.Sprint((d.Rows + len(d.Files) - 1) / len(d.Files))}, nil
+	return append(size, "--schema", filepath.Join(s.dir, "schema.json"), "--table-config", filepath.Join(s.dir, "table.json")), nil
 }
 
 // loadDataset creates a table and loads a dataset with `alluvium ingest`. It returns when all rows

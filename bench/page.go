@@ -44,6 +44,7 @@ func (rr *runResults) UpdatedPage(path string) ([]byte, error) {
 		"ingest":      rr.Tables["ingest"],
 		"freshness":   rr.Tables["freshness"],
 		"qps":         rr.Tables["qps"],
+		"distributed": rr.Tables["distributed"],
 	}
 	suites := rr.suites()
 	for name, write := range map[string]func(io.Writer, []*Result){

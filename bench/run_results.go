@@ -11,7 +11,7 @@ import (
 
 // suiteNames lists the suites of All in the order in which they run. TPC-DS takes longest and
 // comes last, so that an interrupted run has finished as many suites as possible.
-var suiteNames = []string{"ingest", "freshness", "qps", "tpch", "flat", "ssb-joined", "hits", "tpcds"}
+var suiteNames = []string{"ingest", "freshness", "qps", "tpch", "flat", "ssb-joined", "hits", "distributed", "tpcds"}
 
 // Environment records what was measured, where and when.
 type Environment struct {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench"
 	"github.com/alluviumdb/alluvium/bench/answer"
+	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/report"
 )
 
@@ -62,14 +63,34 @@ func (o *Options) familyNames() []string {
 	return names
 }
 
-func (o *Options) openFamily(ctx context.Context, name string) (*bench.Testbed, family, error) {
-	all := families(o.Scale)
+func findFamily(name string, scale float64) (family, error) {
+	all := families(scale)
 	i := slices.IndexFunc(all, func(f family) bool { return f.Name == name })
 	if i < 0 {
-		return nil, family{}, fmt.Errorf("unknown family %q", name)
+		return family{}, fmt.Errorf("unknown family %q", name)
 	}
-	t, err := bench.OpenTestbed(ctx, all[i].Tables(), o.Options)
-	return t, all[i], err
+	return all[i], nil
+}
+
+func (o *Options) openFamily(ctx context.Context, name string) (*bench.Testbed, family, error) {
+	f, err := findFamily(name, o.Scale)
+	if err != nil {
+		return nil, f, err
+	}
+	t, err := bench.OpenTestbed(ctx, f.Tables(), o.Options)
+	return t, f, err
+}
+
+// Family returns the tables of a family, and the name and SQL of one instance of each query.
+func Family(name string, scale float64) (tables []data.Table, queries [][2]string, err error) {
+	f, err := findFamily(name, scale)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, t := range f.Templates() {
+		queries = append(queries, [2]string{t.Name, t.Instances(1, 1)[0]})
+	}
+	return f.Tables(), queries, nil
 }
 
 func (o *Options) writeJSON(results any) error {

@@ -102,6 +102,16 @@ func CPUTime(pid int) time.Duration {
 	return time.Duration(sum)
 }
 
+// BytesWritten returns the number of bytes that a process has written to sockets and files, or 0 if
+// it is unknown.
+func BytesWritten(pid int) (n int64) {
+	raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	_, rest, _ := bytes.Cut(raw, []byte("wchar: "))
+	line, _, _ := bytes.Cut(rest, []byte("\n"))
+	n, _ = strconv.ParseInt(string(line), 10, 64)
+	return n
+}
+
 // DirBytes returns the total size of the files below dir.
 func DirBytes(dir string) (n int64, err error) {
 	err = filepath.Walk(dir, func(_ string, info os.FileInfo, err error) error {

@@ -2,11 +2,16 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/alluviumdb/alluvium/bench"
+	"github.com/alluviumdb/alluvium/bench/adhoc"
+	"github.com/alluviumdb/alluvium/bench/data"
 )
 
 // benchAll is the command behind `make bench`.
@@ -40,29 +45,62 @@ suites that finished. bench/scripts/bench.sh installs the peers, starts Kafka an
 	f := cmd.Flags()
 	f.StringVar(&o.Page, "page", "docs/benchmarks.md", "Markdown file to update; the chart is written next to it")
 	f.StringVar(&o.Commit, "commit", "unknown", "commit of the binary under test, to record on the page")
-	f.StringSliceVar(&o.Suites, "suites", nil, "suites to run: ingest, freshness, qps, tpch, flat, ssb-joined, hits, tpcds (default: all); "+
+	f.StringSliceVar(&o.Suites, "suites", nil, "suites to run: ingest, freshness, qps, tpch, flat, ssb-joined, hits, distributed, tpcds (default: all); "+
 		"the others keep their last results if the binary is unchanged")
 	f.DurationVar(&timeout, "timeout", 0, "stop after this long and keep the finished suites (default: no limit)")
+	addWorkloadFlags(f, &o)
+	f.IntVar(&o.IngestRows, "ingest-rows", 4_000_000, "number of records in the Kafka backlog")
+	f.DurationVar(&o.Length, "length", 3*time.Second, "duration of each queries-per-second measurement")
+	f.StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
+	addPeerFlags(f, &o.Options)
+	f.BoolVar(&quick, "quick", false, "use few rows and runs, to test the command rather than measure performance")
+	return cmd
+}
+
+func benchDistributed() *cobra.Command {
+	var (
+		o     bench.AllOptions
+		match string
+	)
+	cmd := &cobra.Command{
+		Use: "distributed", Short: "Compare the CPU time of queries on clusters of several sizes and on a standalone process", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if o.Distributed.Match, err = regexp.Compile(match); err != nil {
+				return fmt.Errorf("--match: %w", err)
+			}
+			return bench.Distributed(cmd.Context(), cmd.OutOrStdout(), o)
+		},
+	}
+	f := cmd.Flags()
+	addWorkloadFlags(f, &o)
+	f.StringVar(&o.Cache, "cache", benchCache(), "directory for generated data")
+	f.StringVar(&o.Peers, "peers", "bench/peers", "directory of the script that generates the TPC-DS data")
+	f.StringVar(&match, "match", "", "regular expression that selects queries by name")
+	f.BoolVar(&o.Distributed.Keep, "keep", false, "keep the loaded clusters in the directory clusters of --cache, and reuse them")
+	return cmd
+}
+
+// addWorkloadFlags adds the flags for the sizes of the query workloads and of the clusters.
+func addWorkloadFlags(f *pflag.FlagSet, o *bench.AllOptions) {
 	f.Float64Var(&o.TPCHScale, "tpch-sf", 1, "TPC-H scale factor")
 	f.Float64Var(&o.TPCDSScale, "tpcds-sf", 1, "TPC-DS scale factor")
 	f.IntVar(&o.SSBRows, "ssb-rows", 6_000_000, "number of rows in the SSB fact table")
 	f.IntVar(&o.HitsRows, "hits-rows", 2_000_000, "number of rows in the web analytics table")
-	f.IntVar(&o.IngestRows, "ingest-rows", 4_000_000, "number of records in the Kafka backlog")
 	f.IntVar(&o.Runs, "runs", 9, "maximum number of timed runs of each query")
 	f.DurationVar(&o.Budget, "budget", 500*time.Millisecond, "approximate time limit for the timed runs of one query; 0 means no limit")
-	f.DurationVar(&o.Length, "length", 3*time.Second, "duration of each queries-per-second measurement")
-	f.StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
 	f.StringVar(&o.Maker, "maker", ".tools/tpcds/bin/python", "Python interpreter that generates the TPC-DS data (installed by bench/scripts/tpcds.sh)")
-	addPeerFlags(f, &o.Options)
-	f.BoolVar(&quick, "quick", false, "use few rows and runs, to test the command rather than measure performance")
-	return cmd
+	f.IntSliceVar(&o.Distributed.Servers, "servers", []int{1, 4, 8}, "cluster sizes to measure")
+	f.StringSliceVar(&o.Distributed.Workloads, "workloads", []string{"tpch", "flat", "product"},
+		"workloads to run on clusters: tpch, flat, ssb-joined, hits, tpcds, or a workload family")
+	scale := f.Float64("family-sf", 1, "scale factor of the workload families; 1 is 2 to 6 million rows")
+	o.Distributed.Family = func(name string) ([]data.Table, [][2]string, error) { return adhoc.Family(name, *scale) }
 }
 
 // useQuickSizes sets small values for the size flags that were not given.
 func useQuickSizes(cmd *cobra.Command) error {
 	for name, value := range map[string]string{
 		"tpch-sf": "0.01", "tpcds-sf": "0.1", "ssb-rows": "60000", "hits-rows": "20000", "ingest-rows": "100000",
-		"runs": "1", "length": "200ms",
+		"family-sf": "0.05", "runs": "1", "length": "200ms",
 	} {
 		if cmd.Flags().Changed(name) {
 			continue

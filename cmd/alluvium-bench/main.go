@@ -57,6 +57,6 @@ alluvium binary in the same directory as alluvium-bench.`,
 		benchLatest(), benchTemporal(), benchUpsert(), benchBurst(), benchWide(), benchControllers(), benchScale(),
 		benchRemote(), benchJSON(), benchLoad(), benchKfake(), benchFamilies(), benchFuzz(),
 	)
-	root.AddCommand(benchIsolation(), benchIdleTables())
+	root.AddCommand(benchIsolation(), benchIdleTables(), benchDistributed())
 	return root
 }

@@ -1,0 +1,255 @@
+package bench
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/bench/answer"
+	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/bench/report"
+)
+
+// DistributedOptions configures Distributed.
+type DistributedOptions struct {
+	// Workloads names query suites of All, or families.
+	Workloads []string
+	// Family returns the tables of a workload family, and the name and SQL of each query.
+	Family func(name string) ([]data.Table, [][2]string, error)
+	// Servers lists the cluster sizes. Speedups are relative to the first.
+	Servers []int
+	// Match selects queries by name; nil means all.
+	Match *regexp.Regexp
+	// Keep leaves the loaded clusters in Options.Cache, where later runs find them.
+	Keep bool
+}
+
+const (
+	// A table of at least minSplitRows rows is loaded as splitSegments segments, whatever the size of
+	// the cluster, so that all clusters do the same work on the same segments.
+	minSplitRows  = 100_000
+	splitSegments = 8
+)
+
+// queryCost is the mean cost of one execution. Times are CPU milliseconds.
+type queryCost struct {
+	broker, busiest, total float64
+	bytes                  float64 // written by the broker and the servers
+}
+
+// critical estimates the query's latency with a machine for each process.
+func (c queryCost) critical() float64 { return c.broker + c.busiest }
+
+// Distributed runs workloads on a standalone process and on clusters of separate processes, and
+// reports their CPU time. It fails if a cluster's result differs from the standalone process's.
+func Distributed(ctx context.Context, w io.Writer, o AllOptions) error {
+	fmt.Fprintf(w, "%s.\n\n", report.Machine())
+	return measureDistributed(ctx, w, &o)
+}
+
+func measureDistributed(ctx context.Context, w io.Writer, o *AllOptions) error {
+	if len(o.Distributed.Servers) == 0 || slices.Min(o.Distributed.Servers) < 1 || o.Runs < 1 {
+		return errors.New("--servers and --runs must be positive")
+	}
+	for _, name := range o.Distributed.Workloads {
+		s, rows, err := o.distributedSuite(ctx, name)
+		if err != nil {
+			return err
+		}
+		sets := slices.Clone(s.Made)
+		for _, t := range s.Tables {
+			d, err := openDataset(o.Cache, t, cmp.Or(t.Rows, rows))
+			if err != nil {
+				return err
+			}
+			sets = append(sets, d)
+		}
+		costs, answers := [][]queryCost{}, map[string]answer.Rows{}
+		for _, servers := range slices.Concat([]int{0}, o.Distributed.Servers) {
+			c, err := measureCluster(ctx, s, sets, servers, answers, o)
+			if err != nil {
+				return fmt.Errorf("%s on %d servers: %w", name, servers, err)
+			}
+			costs = append(costs, c)
+		}
+		if err := report.WriteAll(w, distributedTables(s, o.Distributed.Servers, costs)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// distributedSuite returns the selected queries of a workload, and the default size of its tables.
+func (o *AllOptions) distributedSuite(ctx context.Context, name string) (*suite, int, error) {
+	s, opts, err := o.querySuite(ctx, name)
+	if err != nil {
+		return nil, 0, err
+	}
+	if s == nil {
+		tables, queries, err := o.Distributed.Family(name)
+		if err != nil {
+			return nil, 0, err
+		}
+		s = &suite{Name: name, Title: "Family " + name, Tables: tables}
+		for _, q := range queries {
+			s.Queries = append(s.Queries, query{Name: q[0], SQL: q[1]})
+		}
+	}
+	if match := o.Distributed.Match; match != nil {
+		s.Queries = slices.DeleteFunc(s.Queries, func(q query) bool { return !match.MatchString(q.Name) })
+	}
+	return s, opts.Rows, nil
+}
+
+// measureCluster returns the cost of each query on a cluster, or on a standalone process if servers
+// is 0. It compares the results with answers, and adds the results that answers lacks.
+func measureCluster(ctx context.Context, s *suite, sets []*dataset, servers int, answers map[string]answer.Rows, o *AllOptions) (_ []queryCost, err error) {
+	var dir string
+	if o.Distributed.Keep {
+		rows := 0
+		for _, d := range sets {
+			rows += d.Rows
+		}
+		if dir, err = filepath.Abs(filepath.Join(o.Cache, "clusters", fmt.Sprintf("%s-%d-rows-v%d-%d", s.Name, rows, datasetVersion, servers))); err != nil {
+			return nil, err
+		}
+	}
+	f, err := startLoadedFleet(ctx, dir, servers, sets)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.close()) }()
+	conn, err := f.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close(context.Background())
+	for _, d := range sets {
+		if err := awaitRecovery(ctx, conn, "SELECT count(*) FROM "+d.Schema.Name, d.Rows); err != nil {
+			return nil, err
+		}
+	}
+	a := &alluvium{&f.store, conn}
+	if _, notes := a.disableShortcuts(ctx); len(notes) > 0 {
+		return nil, errors.New(notes[0])
+	}
+	// The first pass also lets the heaps of the new processes grow, which takes many page faults.
+	for _, q := range s.Queries {
+		got, err := a.rows(ctx, &q)
+		if want, ok := answers[q.Name]; !ok {
+			answers[q.Name] = got
+		} else if err == nil {
+			err = answer.Same(got, want)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", q.Name, err)
+		}
+	}
+	costs := make([]queryCost, len(s.Queries))
+	for i, q := range s.Queries {
+		if costs[i], err = f.measureCost(ctx, a, &q, &o.Options); err != nil {
+			return nil, fmt.Errorf("%s: %w", q.Name, err)
+		}
+	}
+	return costs, nil
+}
+
+// startLoadedFleet starts a fleet that has the datasets. Unless dir is empty, the fleet keeps its
+// data there, and loads the datasets only once.
+func startLoadedFleet(ctx context.Context, dir string, servers int, sets []*dataset) (*fleet, error) {
+	const marker = "loaded"
+	if dir != "" {
+		if _, err := os.Stat(filepath.Join(dir, marker)); !errors.Is(err, fs.ErrNotExist) {
+			return startFleetIn(ctx, dir, servers, 0)
+		}
+		if err := os.RemoveAll(dir); err != nil { // an interrupted load
+			return nil, err
+		}
+	}
+	f, err := startFleetIn(ctx, dir, servers, 0)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range sets {
+		if d.Rows >= minSplitRows {
+			d.Segments = splitSegments
+		}
+		if _, err := f.loadDataset(ctx, d, d.Config); err != nil {
+			return nil, errors.Join(err, f.close())
+		}
+	}
+	if err := os.WriteFile(filepath.Join(f.dir, marker), nil, 0o644); err != nil {
+		return nil, errors.Join(err, f.close())
+	}
+	return f, nil
+}
+
+// measureCost runs q once to warm up, and then up to o.Runs times.
+func (f *fleet) measureCost(ctx context.Context, a *alluvium, q *query, o *Options) (c queryCost, err error) {
+	first, err := a.run(ctx, q, 1)
+	if err != nil {
+		return c, err
+	}
+	runs := runsWithin(o.Budget, first[0], o.Runs)
+	processes := append(slices.Clone(f.servers), f.cmd)
+	cpu, written := make([]time.Duration, len(processes)), make([]int64, len(processes))
+	for i, p := range processes {
+		cpu[i], written[i] = proc.CPUTime(p.Process.Pid), proc.BytesWritten(p.Process.Pid)
+	}
+	if _, err := a.run(ctx, q, runs); err != nil {
+		return c, err
+	}
+	for i, p := range processes {
+		millis := report.Millis(proc.CPUTime(p.Process.Pid)-cpu[i]) / float64(runs)
+		if p == f.cmd {
+			c.broker = millis
+		} else {
+			c.busiest = max(c.busiest, millis)
+		}
+		c.total += millis
+		c.bytes += float64(proc.BytesWritten(p.Process.Pid)-written[i]) / float64(runs)
+	}
+	return c, nil
+}
+
+// distributedTables formats a summary and a row per query. costs[0] holds the costs on a standalone
+// process, and costs[i+1] the costs on servers[i] servers.
+func distributedTables(s *suite, servers []int, costs [][]queryCost) []byte {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "| %s: servers | Speedup | Total CPU against standalone | Total CPU ms | Broker's share | MB sent |\n|--:|--:|--:|--:|--:|--:|\n", s.Title)
+	for i, n := range servers {
+		var speedup, overhead report.Geomean
+		var sum queryCost
+		for k, c := range costs[i+1] {
+			speedup.Add(costs[1][k].critical() / c.critical())
+			overhead.Add(c.total / costs[0][k].total)
+			sum.broker, sum.total, sum.bytes = sum.broker+c.broker, sum.total+c.total, sum.bytes+c.bytes
+		}
+		fmt.Fprintf(&b, "| %d | %.2f | %.2f | %.0f | %.0f%% | %.1f |\n", n, speedup.Value(), overhead.Value(), sum.total, 100*sum.broker/sum.total, sum.bytes/1e6)
+	}
+	fmt.Fprintf(&b, "\n<details markdown=\"1\">\n<summary>%s, each query</summary>\n\n| Query | Standalone ms |", s.Title)
+	for _, n := range servers {
+		fmt.Fprintf(&b, " %d: ms | CPU | Broker | MB |", n)
+	}
+	fmt.Fprintf(&b, "\n|---|%s\n", strings.Repeat("--:|", 1+4*len(servers)))
+	for k, q := range s.Queries {
+		fmt.Fprintf(&b, "| %s | %.1f |", q.Name, costs[0][k].total)
+		for _, cluster := range costs[1:] {
+			c := cluster[k]
+			fmt.Fprintf(&b, " %.1f | %.2f | %.0f%% | %.2f |", c.critical(), c.total/costs[0][k].total, 100*c.broker/c.total, c.bytes/1e6)
+		}
+		b.WriteString("\n")
+	}
+	return append(b.Bytes(), "\n</details>\n\n"...)
+}

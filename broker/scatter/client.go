@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -70,7 +71,7 @@ func (d *Dialer) Server(st *clusterview.State, instance string) (Server, error) 
 		}
 		d.conns[inst.GrpcAddr] = c
 	}
-	return &remote{pb.NewServerClient(c), inst}, nil
+	return &remote{c: pb.NewServerClient(c), inst: inst}, nil
 }
 
 // closeGone closes the connections to servers that are no longer in the cluster.
@@ -107,6 +108,8 @@ func (d *Dialer) Close() error {
 type remote struct {
 	c    pb.ServerClient
 	inst *pb.Instance
+	// memory is the account of the statement that receives the batches, or nil.
+	memory *resource.Account
 }
 
 // missingError is a server's report of segments that it lacks.
@@ -191,7 +194,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([
 		case chunk.Batch == nil && len(chunk.ReadPositions) > 0:
 			continue
 		}
-		b, err := batchcodec.Decode(chunk.Batch)
+		b, err := batchcodec.DecodeCharged(chunk.Batch, r.memory)
 		if err != nil {
 			return st, err
 		}

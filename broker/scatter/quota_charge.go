@@ -12,13 +12,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
 // execute runs a fragment on a server and charges its cost to the statement's quotas, even if it
 // fails or its rows are discarded.
-func (r *runner) execute(ctx context.Context, srv Server, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+func (r *runner) execute(ctx *fn.Context, srv Server, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+	if far, ok := srv.(*remote); ok {
+		srv = &remote{c: far.c, inst: far.inst, memory: ctx.Memory}
+	}
 	quota := r.opt.Charge
 	if quota == nil || f.Leaf == nil {
 		return srv.Execute(ctx, r.opt.QueryID, f, emit)

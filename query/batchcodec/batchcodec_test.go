@@ -5,11 +5,14 @@ import (
 	"math"
 	"math/big"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -99,6 +102,36 @@ func sameRow(a, b *column.Vector, i int) bool {
 	return string(kernel.AppendKey(nil, a, i)) == string(kernel.AppendKey(nil, b, i))
 }
 
+func TestIntegersTakeTheBytesOfTheirRange(t *testing.T) {
+	const rows = 1000
+	for width := 1; width <= 8; width++ {
+		for _, least := range []int64{math.MinInt64, -5} {
+			v := column.New(schema.Int64, rows)
+			for i := range rows {
+				v.Append(column.IntValue(schema.Int64, least+int64(i%2)*int64(uint64(math.MaxUint64)>>(65-8*width))))
+			}
+			data, err := Encode(&column.Batch{N: rows, Cols: []*column.Vector{v}})
+			if err != nil || len(data)/rows != width {
+				t.Fatalf("width %d: %d bytes, %v", width, len(data), err)
+			}
+			if b, err := Decode(data); err != nil || !slices.Equal(b.Cols[0].Int64s, v.Int64s) {
+				t.Errorf("width %d from %d: the values differ, %v", width, least, err)
+			}
+		}
+	}
+}
+
+func TestDecodeChargesBeforeAllocating(t *testing.T) {
+	const rows = 1 << 22 // 4 MiB encoded and 32 MiB decoded
+	data, err := Encode(&column.Batch{N: rows, Cols: []*column.Vector{column.NewConst(column.IntValue(schema.Int64, 1), rows)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := DecodeCharged(data, resource.NewAccount(8<<20)); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want out of memory", err)
+	}
+}
+
 func TestNoColumns(t *testing.T) {
 	data, err := Encode(&column.Batch{N: 5})
 	if err != nil {
@@ -121,7 +154,7 @@ func TestDecodeMalformed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for n := range len(data) - 16 {
+	for n := range len(data) {
 		if _, err := Decode(data[:n]); !errors.Is(err, ErrMalformed) {
 			t.Fatalf("cut at %d: %v", n, err)
 		}
@@ -167,6 +200,16 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		checkReadable(b)
+	})
+}
+
+// FuzzNewReader fails if a stream makes the Arrow library allocate without bounds.
+func FuzzNewReader(f *testing.F) {
+	f.Fuzz(func(_ *testing.T, data []byte) {
+		defer func() { _ = recover() }() // as every caller does
+		if r, err := NewReader(data); err == nil {
+			r.Next()
+		}
 	})
 }
 

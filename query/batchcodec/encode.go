@@ -1,126 +1,149 @@
 package batchcodec
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
+	"math/bits"
+	"slices"
+	"sync"
 
 	"github.com/apache/arrow/go/v17/arrow"
-	"github.com/apache/arrow/go/v17/arrow/array"
-	"github.com/apache/arrow/go/v17/arrow/memory"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// encodeVector converts a flat vector to Arrow data, sharing its value buffer if the layouts match.
-func encodeVector(v *column.Vector, t arrow.DataType) (arrow.ArrayData, error) {
-	buffers := []*memory.Buffer{validity(v)}
-	var children []arrow.ArrayData
-	switch v.Kind() {
-	case schema.KindBytes, schema.KindList:
-		offsets, err := rebase(v)
-		if err != nil {
+// encoder builds an encoding, whose size is not known in advance, in buffers that it reuses.
+type encoder struct {
+	out    []byte
+	fields []int64 // the three fields of decimals or intervals, one array after the other
+}
+
+var encoders = sync.Pool{New: func() any { return new(encoder) }}
+
+// maxPooledBytes is the size of the largest encoder that is reused.
+const maxPooledBytes = 8 << 20
+
+// Encode returns the encoding of b. It does not retain b.
+func Encode(b *column.Batch) ([]byte, error) {
+	e := encoders.Get().(*encoder)
+	e.out = append(e.out[:0], version)
+	e.out = binary.AppendUvarint(binary.AppendUvarint(e.out, uint64(b.N)), uint64(len(b.Cols)))
+	for _, v := range b.Cols {
+		t, dimensions := v.Type, uint8(0)
+		if t.List {
+			dimensions = 1 + t.More
+		}
+		e.out = binary.AppendUvarint(append(e.out, byte(t.ID), t.Precision, t.Scale, dimensions), uint64(t.Length))
+		if v.N != b.N {
+			return nil, fmt.Errorf("could not encode batch: a column has %d rows, expected %d", v.N, b.N)
+		}
+		if err := e.vector(v.Flatten()); err != nil {
 			return nil, err
 		}
-		buffers = append(buffers, buffer(arrow.Int32Traits.CastToBytes(offsets)))
-		if v.Kind() == schema.KindBytes {
-			buffers = append(buffers, buffer(v.Data[v.Offsets[0]:v.Offsets[v.N]]))
-			break
-		}
-		elems := v.Elems.Slice(int(v.Offsets[0]), int(v.Offsets[v.N])).Flatten()
-		child, err := encodeVector(elems, t.(*arrow.ListType).Elem())
-		if err != nil {
-			return nil, err
-		}
-		children = append(children, child)
-	default:
-		buffers = append(buffers, buffer(fixedBytes(v)))
 	}
-	return array.NewData(t, v.N, buffers, children, nullCount(v), 0), nil
+	e.out = append(e.out, make([]byte, padding)...)
+	if len(e.out) > math.MaxUint32 || len(b.Cols) > maxColumns {
+		return nil, fmt.Errorf("%w: %d bytes in %d columns", ErrTooLarge, len(e.out), len(b.Cols))
+	}
+	if cap(e.out)+8*cap(e.fields) > maxPooledBytes {
+		return e.out, nil
+	}
+	defer encoders.Put(e)
+	return bytes.Clone(e.out), nil
 }
 
-// encodeDigits returns an n-row binary column with d in the first row and the others empty.
-func encodeDigits(d []byte, n int) arrow.ArrayData {
-	offsets := make([]int32, n+1)
-	for i := range offsets[1:] {
-		offsets[i+1] = int32(len(d))
+// vector appends v, which must not be constant.
+func (e *encoder) vector(v *column.Vector) error {
+	if v.HasNulls() {
+		e.out = appendBits(append(e.out, 1), v.Nulls, v.N)
+	} else {
+		e.out = append(e.out, 0)
 	}
-	buffers := []*memory.Buffer{nil, buffer(arrow.Int32Traits.CastToBytes(offsets)), buffer(d)}
-	return array.NewData(arrow.BinaryTypes.Binary, n, buffers, nil, 0, 0)
-}
-
-func buffer(b []byte) *memory.Buffer { return memory.NewBufferBytes(b) }
-
-func nullCount(v *column.Vector) int {
-	if !v.HasNulls() {
-		return 0
-	}
-	return kernel.CountRange(v.Nulls, 0, v.N)
-}
-
-// validity returns Arrow's validity bitmap, or nil if v has no NULLs.
-func validity(v *column.Vector) *memory.Buffer {
-	if !v.HasNulls() {
-		return nil
-	}
-	valid := column.NewBitmap(v.N)
-	copy(valid, v.Nulls)
-	kernel.Not(valid, v.N)
-	return buffer(arrow.Uint64Traits.CastToBytes(valid))
-}
-
-// rebase shifts offsets to start at zero and converts them to int32.
-func rebase(v *column.Vector) ([]int32, error) {
-	first := v.Offsets[0]
-	if v.Offsets[v.N]-first > math.MaxInt32 {
-		return nil, fmt.Errorf("%w: the size of a column (%d bytes or array elements) exceeds the limit", ErrTooLarge, v.Offsets[v.N]-first)
-	}
-	out := make([]int32, v.N+1)
-	for i, o := range v.Offsets[:v.N+1] {
-		out[i] = int32(o - first)
-	}
-	return out, nil
-}
-
-// fixedBytes returns the values of a fixed-width kind as Arrow lays them out.
-func fixedBytes(v *column.Vector) []byte {
 	switch v.Kind() {
 	case schema.KindBool:
-		bits := column.NewBitmap(v.N)
-		kernel.PackBools(v.Bools[:v.N], bits)
-		return arrow.Uint64Traits.CastToBytes(bits)
+		set := column.NewBitmap(v.N)
+		kernel.PackBools(v.Bools[:v.N], set)
+		e.out = appendBits(e.out, set, v.N)
 	case schema.KindInt32:
-		return arrow.Int32Traits.CastToBytes(v.Int32s[:v.N])
+		e.out = appendInts(e.out, v.Int32s[:v.N], kernel.MinMaxInt32)
 	case schema.KindInt64:
-		return arrow.Int64Traits.CastToBytes(v.Int64s[:v.N])
+		e.out = appendInts(e.out, v.Int64s[:v.N], kernel.MinMaxInt64)
 	case schema.KindFloat32:
-		return arrow.Float32Traits.CastToBytes(v.Float32s[:v.N])
+		e.out = append(e.out, arrow.Float32Traits.CastToBytes(v.Float32s[:v.N])...)
 	case schema.KindFloat64:
-		return arrow.Float64Traits.CastToBytes(v.Float64s[:v.N])
+		e.out = append(e.out, arrow.Float64Traits.CastToBytes(v.Float64s[:v.N])...)
+	case schema.KindBytes:
+		from, to := e.offsets(v)
+		e.out = append(e.out, v.Data[from:to]...)
+	case schema.KindList:
+		return e.vector(v.Elems.Slice(e.offsets(v)).Flatten())
 	case schema.KindDecimal:
-		return decimalsToBytes(v.Decimals[:v.N])
+		lo, hi, scales := e.split(v.N)
+		for i, d := range v.Decimals[:v.N] {
+			lo[i], hi[i], scales[i] = int64(d.Coef.Lo), d.Coef.Hi, int64(d.Scale)
+		}
+		e.pack(lo, hi, scales)
+		e.out = append(binary.AppendUvarint(e.out, uint64(len(v.Data))), v.Data...)
+	case schema.KindInterval:
+		months, days, micros := e.split(v.N)
+		for i, x := range v.Intervals[:v.N] {
+			months[i], days[i], micros[i] = int64(x.Months), int64(x.Days), x.Micros
+		}
+		e.pack(months, days, micros)
+	default:
+		return fmt.Errorf("could not encode batch: no encoding for type %s", v.Type)
 	}
-	return intervalsToBytes(v.Intervals[:v.N])
+	return nil
 }
 
-func decimalsToBytes(vals []column.Decimal) []byte {
-	out := make([]byte, 0, len(vals)*decimalBytes)
-	for _, d := range vals {
-		out = binary.LittleEndian.AppendUint64(out, d.Coef.Lo)
-		out = binary.LittleEndian.AppendUint64(out, uint64(d.Coef.Hi))
-		out = append(out, d.Scale)
-	}
-	return out
+// offsets appends the offsets of v, shifted to start at zero, and returns the range that they cover.
+func (e *encoder) offsets(v *column.Vector) (from, to int) {
+	first, last := v.Offsets[0], v.Offsets[v.N]
+	e.out = appendPacked(e.out, v.Offsets[:v.N+1], first, last, 0)
+	return int(first), int(last)
 }
 
-func intervalsToBytes(vals []column.Interval) []byte {
-	out := make([]byte, 0, len(vals)*intervalBytes)
-	for _, iv := range vals {
-		out = binary.LittleEndian.AppendUint32(out, uint32(iv.Months))
-		out = binary.LittleEndian.AppendUint32(out, uint32(iv.Days))
-		out = binary.LittleEndian.AppendUint64(out, uint64(iv.Micros))
+// split returns three arrays of n elements, which are valid until the next call.
+func (e *encoder) split(n int) (a, b, c []int64) {
+	e.fields = slices.Grow(e.fields[:0], 3*n)[:3*n]
+	return e.fields[:n], e.fields[n : 2*n], e.fields[2*n:]
+}
+
+func (e *encoder) pack(arrays ...[]int64) {
+	for _, vals := range arrays {
+		e.out = appendInts(e.out, vals, kernel.MinMaxInt64)
 	}
-	return out
+}
+
+// appendBits appends the first n bits of set, which may be shorter.
+func appendBits(dst []byte, set column.Bitmap, n int) []byte {
+	size := (n + 7) / 8
+	dst = append(dst, make([]byte, size)...)
+	copy(dst[len(dst)-size:], arrow.Uint64Traits.CastToBytes(set))
+	return dst
+}
+
+func appendInts[T int32 | int64](dst []byte, vals []T, minMax func([]T) (T, T)) []byte {
+	var lo, hi T
+	if len(vals) > 0 {
+		lo, hi = minMax(vals)
+	}
+	return appendPacked(dst, vals, lo, hi, int64(lo))
+}
+
+// appendPacked appends vals, which are between lo and hi. The value lo decodes as base.
+func appendPacked[T int32 | int64 | uint32](dst []byte, vals []T, lo, hi T, base int64) []byte {
+	width := max(1, (bits.Len64(uint64(hi)-uint64(lo))+7)/8)
+	dst = binary.AppendVarint(append(dst, byte(width)), base)
+	at, size := len(dst), len(vals)*width
+	dst = slices.Grow(dst, size+padding)[:at+size+padding]
+	for _, x := range vals {
+		binary.LittleEndian.PutUint64(dst[at:at+8:at+8], uint64(x)-uint64(lo)) // the next value overwrites the excess
+		at += width
+	}
+	return dst[:at]
 }

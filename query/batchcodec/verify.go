@@ -6,8 +6,8 @@ import (
 )
 
 // verifier validates FlatBuffers metadata before the Arrow library, which trusts its counts when
-// allocating, reads it. It bounds-checks every table, vector and string, and rejects features that
-// Encode never uses (dictionaries, unions, compression).
+// allocating, reads it. It bounds-checks every table, vector and string, and rejects dictionaries,
+// unions and compression.
 type verifier struct {
 	b []byte
 	// left is the number of FlatBuffers tables that may still be visited. It bounds the work on

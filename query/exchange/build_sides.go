@@ -45,16 +45,12 @@ func (h *Hub) ReceiveBuildSides(ctx *fn.Context, f *plan.Fragment, joins []plan.
 func readBuildSide(ctx *fn.Context, p *Port, s *plan.Input) (*column.Batch, error) {
 	parts, bytes := []*column.Batch{emptyBatch(s)}, int64(0)
 	for {
-		r, err := p.next()
+		b, err := p.Next()
 		if err != nil {
 			return nil, err
 		}
-		if r == nil {
+		if b == nil {
 			break
-		}
-		b, err := r.decode()
-		if err != nil {
-			return nil, err
 		}
 		n := (&Rows{Batch: b}).bytes()
 		if err := ctx.Memory.Reserve(n); err != nil {

@@ -24,11 +24,11 @@ func (r *Rows) bytes() int64 {
 	return 64 + column.MemoryBytes(r.Batch.Cols)
 }
 
-func (r *Rows) decode() (*column.Batch, error) {
+func (r *Rows) decode(memory *resource.Account) (*column.Batch, error) {
 	if r.Batch != nil {
 		return r.Batch, nil
 	}
-	return batchcodec.Decode(r.Encoded)
+	return batchcodec.DecodeCharged(r.Encoded, memory)
 }
 
 // maxQueuedBytes is the queue size at which senders to an active port block.
@@ -135,7 +135,7 @@ func (p *Port) Next() (*column.Batch, error) {
 	if err != nil || r == nil {
 		return nil, err
 	}
-	return r.decode()
+	return r.decode(p.memory)
 }
 
 func (p *Port) next() (*Rows, error) {

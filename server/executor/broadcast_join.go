@@ -3,6 +3,7 @@ package executor
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -25,11 +26,11 @@ func buildJoinTables(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 		if len(raw) == 0 {
 			continue // the broker did not broadcast this build side; other servers send it
 		}
-		if err := ctx.Memory.Reserve(int64(len(raw))); err != nil {
+		rows, err := batchcodec.DecodeCharged(raw, ctx.Memory)
+		if err != nil {
 			return err
 		}
-		rows, err := batchcodec.Decode(raw)
-		if err != nil {
+		if err := ctx.Memory.Reserve(column.MemoryBytes(rows.Cols)); err != nil {
 			return err
 		}
 		for _, k := range j.BuildKeys {

@@ -83,7 +83,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	n.serveGRPC(grpcL, true, func(g *grpc.Server) {
 		s.RegisterGRPC(g)
 		pb.RegisterSegmentBuilderServer(g, builds)
-	})
+	}, api.QueryServerOptions()...)
 	n.onClose(s.Leave) // runs before the server's listeners are closed
 	return s, nil
 }

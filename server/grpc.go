@@ -21,8 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// grpcServer is the query service over the network: fragments in, Arrow IPC
-// batches out.
+// grpcServer is the query service over the network: fragments in, batches out.
 type grpcServer struct {
 	pb.UnimplementedServerServer
 	s *Server
@@ -67,9 +66,9 @@ func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServe
 			CRC:           b.Location.GetCrc(),
 		})
 	}
-	out := &resultStream{ServerStreamingServer: stream, immediate: f.Send != nil}
+	out := &resultStream{ServerStreamingServer: stream, immediate: f.Send != nil, groups: f.Leaf != nil && f.Leaf.Aggregate}
 	f.OnStart = out.start
-	st, err := g.s.Execute(out.Context(), r.QueryId, f, sendBatches(out))
+	st, err := g.s.Execute(out.Context(), r.QueryId, f, out.put)
 	raw, bad := json.Marshal(&st)
 	if bad != nil {
 		return status.Error(codes.Internal, bad.Error())
@@ -82,15 +81,38 @@ func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServe
 		// usage.
 		return out.Send(&pb.QueryChunk{Error: queryError(err), Stats: raw})
 	}
-	return out.Send(&pb.QueryChunk{Stats: raw})
+	return out.Send(&pb.QueryChunk{Batch: out.held, Stats: raw})
 }
 
-// resultStream adds a fragment's read positions to the first chunk of its result, which saves a message.
+// resultStream adds a fragment's read positions to the first chunk of its result, and a small last batch
+// of groups to the last chunk. A typical dashboard query thus gets one message from each server.
 type resultStream struct {
 	grpc.ServerStreamingServer[pb.QueryChunk]
 	// immediate sends the positions in a chunk of their own, for a fragment whose rows go to other servers.
 	immediate bool
 	positions []*pb.PartitionProgress
+	// groups is true for an aggregation, whose batches mostly come at its end, so that holding one back delays nothing.
+	groups bool
+	held   []byte
+}
+
+// maxHeldBytes is the size of the largest encoded batch that waits for the next chunk.
+const maxHeldBytes = 16 << 10
+
+// put sends b, or holds it until the next call. An empty batch is a signal, and is never held.
+func (s *resultStream) put(b *column.Batch) error {
+	raw, err := batchcodec.Encode(b)
+	if err == nil && s.held != nil {
+		err = s.Send(&pb.QueryChunk{Batch: s.held})
+	}
+	if s.held = nil; err != nil {
+		return err
+	}
+	if s.groups && b.N > 0 && len(raw) <= maxHeldBytes {
+		s.held = raw
+		return nil
+	}
+	return s.Send(&pb.QueryChunk{Batch: raw})
 }
 
 // start implements plan.Fragment.OnStart.
@@ -107,16 +129,6 @@ func (s *resultStream) start(positions []plan.ReadPosition) {
 func (s *resultStream) Send(chunk *pb.QueryChunk) error {
 	chunk.ReadPositions, s.positions = s.positions, nil
 	return s.ServerStreamingServer.Send(chunk)
-}
-
-func sendBatches(out grpc.ServerStreamingServer[pb.QueryChunk]) func(*column.Batch) error {
-	return func(b *column.Batch) error {
-		raw, err := batchcodec.Encode(b)
-		if err != nil {
-			return err
-		}
-		return out.Send(&pb.QueryChunk{Batch: raw})
-	}
 }
 
 func queryError(err error) *pb.QueryError {
@@ -211,7 +223,8 @@ func (g grpcServer) ReadBucket(r *pb.ReadBucketRequest, out grpc.ServerStreaming
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
-	return api.ToStatus(g.s.feeds.ReadBucket(out.Context(), f.Leaf, schema.Bucket(r.Bucket), r.Index, sendBatches(out)))
+	rows := &resultStream{ServerStreamingServer: out}
+	return api.ToStatus(g.s.feeds.ReadBucket(out.Context(), f.Leaf, schema.Bucket(r.Bucket), r.Index, rows.put))
 }
 
 // Exchange implements pb.ServerServer.

@@ -64,9 +64,10 @@ func (c *cluster) leaf() (*plan.Leaf, []string) {
 
 // wireResult is a fragment's result as received over gRPC.
 type wireResult struct {
-	rows  int
-	stats *stats.Leaf
-	err   *pb.QueryError
+	chunks int
+	rows   int
+	stats  *stats.Leaf
+	err    *pb.QueryError
 }
 
 func executeOverGRPC(ctx context.Context, client pb.ServerClient, r *pb.QueryRequest) (a wireResult, err error) {
@@ -82,6 +83,7 @@ func executeOverGRPC(ctx context.Context, client pb.ServerClient, r *pb.QueryReq
 		if err != nil {
 			return a, err
 		}
+		a.chunks++
 		switch {
 		case chunk.Error != nil:
 			a.err = chunk.Error
@@ -90,7 +92,8 @@ func executeOverGRPC(ctx context.Context, client pb.ServerClient, r *pb.QueryReq
 			if err := json.Unmarshal(chunk.Stats, a.stats); err != nil {
 				return a, err
 			}
-		default:
+		}
+		if chunk.Batch != nil {
 			b, err := batchcodec.Decode(chunk.Batch)
 			if err != nil {
 				return a, err
@@ -139,6 +142,11 @@ func testQueryService(t *testing.T) {
 		Snapshot:  []plan.SnapshotMark{{Partition: 0, Seq: 120}},
 	}); a.rows != 120 || a.err != nil {
 		t.Errorf("response at a snapshot: %+v", a)
+	}
+	groups := *leaf
+	groups.Aggregate, groups.GroupBy, groups.Output = true, leaf.Output, nil
+	if a := ask(&plan.Fragment{Leaf: &groups, Segments: names, Consuming: names}); a.rows != 250 || a.stats == nil || a.chunks != 1 {
+		t.Errorf("a small aggregation must take one message: %+v", a)
 	}
 	other := *leaf
 	other.Table = &schema.Table{ID: 99, Name: "other"}

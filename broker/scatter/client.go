@@ -49,7 +49,7 @@ var reconnect = grpc.WithConnectParams(grpc.ConnectParams{
 
 // NewDialer returns a dialer that authenticates with the cluster secret.
 func NewDialer(secret string, more ...grpc.DialOption) *Dialer {
-	return &Dialer{options: append(api.DialOptions(secret, more...), reconnect), conns: map[string]*grpc.ClientConn{}}
+	return &Dialer{options: append(api.QueryDialOptions(secret, more...), reconnect), conns: map[string]*grpc.ClientConn{}}
 }
 
 // Server implements Servers.
@@ -189,8 +189,9 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([
 			json.Unmarshal(chunk.Stats, &st) // the query error matters more than unreadable statistics
 			return st, decodeQueryError(chunk.Error)
 		case chunk.Stats != nil:
-			err := json.Unmarshal(chunk.Stats, &st)
-			return st, err
+			if err := json.Unmarshal(chunk.Stats, &st); err != nil || chunk.Batch == nil {
+				return st, err
+			}
 		case chunk.Batch == nil && len(chunk.ReadPositions) > 0:
 			continue
 		}
@@ -198,7 +199,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([
 		if err != nil {
 			return st, err
 		}
-		if err := emit(b); err != nil {
+		if err := emit(b); err != nil || chunk.Stats != nil {
 			return st, err
 		}
 	}

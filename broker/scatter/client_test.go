@@ -120,7 +120,7 @@ func TestRemoteAnswers(t *testing.T) {
 		if f, err := fragcodec.Decode(r.Fragment); err != nil || r.QueryId != "q" || !slices.Equal(f.Segments, []string{"s1"}) {
 			t.Errorf("request %v, %v", r, err)
 		}
-		for _, c := range []*pb.QueryChunk{{Batch: oneRow("a")}, {Batch: oneRow("b")}, {Stats: stats}} {
+		for _, c := range []*pb.QueryChunk{{Batch: oneRow("a")}, {Batch: oneRow("b"), Stats: stats}} {
 			if err := out.Send(c); err != nil {
 				return err
 			}

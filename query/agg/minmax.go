@@ -194,20 +194,21 @@ func (a *numericExtreme[T]) State(from, to int, dst []*column.Vector) error {
 }
 
 func (a *numericExtreme[T]) Final(from, to int, dst *column.Vector) error {
-	wide := dst.Kind() != a.spec.Args[0].Kind()
-	scale := column.Decimal{Coef: column.Int128From(1), Scale: a.spec.Args[0].Scale}.Float64()
-	for g := from; g < to; g++ {
-		switch {
-		case !a.seen[g]:
-			dst.AppendNull()
-			continue
-		case wide:
-			dst.Float64s = append(dst.Float64s, float64(a.val[g])*scale)
-		default:
-			p := a.of(dst)
-			*p = append(*p, a.val[g])
+	at := dst.N
+	if dst.Kind() == a.spec.Args[0].Kind() {
+		p := a.of(dst)
+		*p = append(*p, a.val[from:to]...)
+	} else {
+		scale := column.Decimal{Coef: column.Int128From(1), Scale: a.spec.Args[0].Scale}.Float64()
+		for _, x := range a.val[from:to] {
+			dst.Float64s = append(dst.Float64s, float64(x)*scale)
 		}
-		dst.N++
+	}
+	dst.N += to - from
+	for i, seen := range a.seen[from:to] {
+		if !seen {
+			dst.SetNull(at + i)
+		}
 	}
 	return nil
 }

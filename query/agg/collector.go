@@ -70,15 +70,41 @@ func (a *distinct) Evict(batchRows int, f func(groups []uint32, cols []*column.V
 		}
 		groups, words = groups[:0], words[:0]
 	}
-	a.pairs.Each(func(g uint32, w uint64) {
+	a.each(0, len(a.n), func(g uint32, w uint64) {
 		if groups, words = append(groups, g), append(words, w); len(words) == batchRows {
 			flush()
 		}
 	})
 	flush()
+	if err == nil && a.strings {
+		err = a.evictStrings(batchRows, f)
+	}
 	n := len(a.n)
 	*a = *newDistinct(a.spec)
 	a.Grow(n)
+	return err
+}
+
+// evictStrings passes the unhashed strings to f.
+func (a *distinct) evictStrings(batchRows int, f func(groups []uint32, cols []*column.Vector) error) (err error) {
+	var groups []uint32
+	values := column.New(a.spec.Args[0], 0)
+	flush := func() {
+		if err == nil && len(groups) > 0 {
+			err = f(groups, []*column.Vector{values})
+		}
+		groups = groups[:0]
+		values.Reset(values.Type)
+	}
+	for g, set := range a.unhashed.sets {
+		eachString(set, int(a.n[g]), func(s []byte) {
+			values.AppendBytes(s)
+			if groups = append(groups, uint32(g)); len(groups) == batchRows {
+				flush()
+			}
+		})
+	}
+	flush()
 	return err
 }
 

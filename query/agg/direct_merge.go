@@ -95,6 +95,12 @@ func (a *numericExtreme[T]) Absorb(groups []uint32, other accum.Accumulator) err
 // Absorb implements Absorber.
 func (a *distinct) Absorb(groups []uint32, other accum.Accumulator) error {
 	o := other.(*distinct)
+	a.mixed = true
+	for g, set := range o.unhashed.sets {
+		if set != nil {
+			a.mergeSet(groups[g], int(o.n[g]), set)
+		}
+	}
 	if o.intern == nil {
 		o.pairs.Each(func(g uint32, w uint64) { a.add(groups[g], w) })
 		return nil

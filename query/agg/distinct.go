@@ -3,6 +3,7 @@ package agg
 import (
 	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -15,18 +16,21 @@ import (
 // to the inner aggregate in Final.
 //
 // All groups share one set of (group, word) pairs. A word is the value itself if it fits in 64
-// bits, and otherwise its ID in an intern table.
+// bits, and otherwise its ID in an intern table. Values enter that set only when they have to be
+// deduplicated (see unhashedSets).
 //
 // The state is one bytes column: the header, the uvarint number of tuples, and for each argument of
 // each tuple a NULL flag byte and the value (AppendValue). See distinct_state.go for the compact
 // encoding of 64-bit kinds.
 type distinct struct {
 	spec  *Spec
-	pairs groupWords
+	pairs kernel.PairSet
 	n     []uint32 // number of distinct values in each group
-	// fresh is true during UpdateFresh if the incoming values can be appended without checking for
-	// duplicates.
-	fresh bool
+	// unhashed holds the groups that have needed no deduplication. mixed is true once values have
+	// arrived other than by UpdateFresh, whose values may then be duplicates.
+	unhashed unhashedSets
+	mixed    bool
+	strings  bool // see countsStrings
 	// intern assigns IDs to tuples and to values that do not fit in 64 bits. vals holds the values
 	// by ID, with one vector per argument.
 	intern *kernel.KeyTable
@@ -42,7 +46,7 @@ type distinct struct {
 const maxListedWords = 1 << 20
 
 func newDistinct(s *Spec) *distinct {
-	a := &distinct{spec: s}
+	a := &distinct{spec: s, strings: countsStrings(s)}
 	if !a.fitsInWord() {
 		a.intern = kernel.NewKeyTable()
 		for _, t := range s.Args {
@@ -67,7 +71,7 @@ func (a *distinct) fitsInWord() bool {
 func (a *distinct) Grow(n int) { a.n = accum.Extend(a.n, n) }
 
 func (a *distinct) Bytes() int64 {
-	b := a.pairs.Bytes() + int64(cap(a.n))*4 + int64(cap(a.listed)+cap(a.starts))*8
+	b := a.pairs.Bytes() + a.unhashed.bytes + int64(cap(a.unhashed.sets))*24 + int64(cap(a.n))*4 + int64(cap(a.listed)+cap(a.starts))*8
 	if a.intern != nil {
 		b += a.intern.Bytes()
 	}
@@ -79,6 +83,7 @@ func (a *distinct) Bytes() int64 {
 // array_agg, which keeps one.
 func (a *distinct) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := args[0]
+	a.mixed = true
 	if !a.fitsInWord() || a.keepsNull() {
 		a.updateWide(groups, n, args)
 		return nil
@@ -88,20 +93,6 @@ func (a *distinct) Update(groups []uint32, n int, args []*column.Vector) error {
 	}
 	a.updateWords(groups, n, v)
 	return nil
-}
-
-// Fresh is implemented by DISTINCT accumulators that can skip deduplication of integers.
-// UpdateFresh is like Update, but the caller guarantees that no value is already in its group.
-type Fresh interface {
-	UpdateFresh(groups []uint32, n int, args []*column.Vector) error
-}
-
-// UpdateFresh implements Fresh.
-func (a *distinct) UpdateFresh(groups []uint32, n int, args []*column.Vector) error {
-	k := args[0].Kind()
-	a.fresh = a.fitsInWord() && !a.keepsNull() && (k == schema.KindInt32 || k == schema.KindInt64) && a.pairs.allowInterleaving()
-	defer func() { a.fresh = false }()
-	return a.Update(groups, n, args)
 }
 
 // updateWords adds the non-NULL integers, floats or booleans of v to their groups' sets. The sets
@@ -142,10 +133,8 @@ func addWords[T any](a *distinct, groups []uint32, vals []T, nulls column.Bitmap
 func (a *distinct) keepsNull() bool { return a.spec.ID == idArrayAgg }
 
 func (a *distinct) add(g uint32, w uint64) {
-	if a.fresh {
-		a.pairs.appendUnique(g, w)
-		a.n[g]++
-		return
+	if a.unhashed.values > 0 {
+		a.hashGroup(g)
 	}
 	if a.pairs.Insert(g, w) {
 		a.n[g]++
@@ -200,6 +189,10 @@ func (a *distinct) ensureIntern() {
 
 // internRow returns the ID of the tuple in row i, and assigns one if the tuple is new.
 func (a *distinct) internRow(args []*column.Vector, i int) uint32 {
+	if a.strings {
+		a.vals[0].Inherit(args[0])
+		return a.internString(args[0].Bytes(i))
+	}
 	a.key = a.key[:0]
 	for _, v := range args {
 		a.key = kernel.AppendKey(a.key, v, i)
@@ -214,13 +207,25 @@ func (a *distinct) internRow(args []*column.Vector, i int) uint32 {
 	return id
 }
 
+func (a *distinct) internString(s []byte) uint32 {
+	id, isNew := a.intern.Find(s)
+	if isNew {
+		a.vals[0].AppendBytes(s)
+	}
+	return id
+}
+
 // members returns the distinct values of groups [from, to), encoded as 64-bit words. The values of
-// group from+i are words[starts[i]:starts[i+1]].
+// group from+i are words[starts[i]:starts[i+1]]. A group of unhashed strings has no words.
 func (a *distinct) members(from, to int) (words []uint64, starts []int) {
-	if a.pairs.Len() > maxListedWords {
+	total := a.Entries()
+	if a.strings {
+		total = a.pairs.Len()
+	}
+	if total > maxListedWords || a.pairs.Len() == 0 {
 		return a.list(from, to)
 	}
-	if len(a.listed) != a.pairs.Len() || len(a.starts) != len(a.n)+1 {
+	if len(a.listed) != total || len(a.starts) != len(a.n)+1 {
 		a.listed, a.starts = a.list(0, len(a.n))
 	}
 	first := a.starts[from]
@@ -235,15 +240,15 @@ func (a *distinct) members(from, to int) (words []uint64, starts []int) {
 func (a *distinct) list(from, to int) (words []uint64, starts []int) {
 	starts = make([]int, to-from+1)
 	for g := from; g < to; g++ {
-		starts[g-from+1] = starts[g-from] + int(a.n[g])
+		if starts[g-from+1] = starts[g-from]; !a.strings || a.unhashed.of(uint32(g)) == nil {
+			starts[g-from+1] += int(a.n[g])
+		}
 	}
 	words = make([]uint64, starts[to-from])
 	next := slices.Clone(starts)
-	a.pairs.Each(func(g uint32, w uint64) {
-		if int(g) >= from && int(g) < to {
-			words[next[int(g)-from]] = w
-			next[int(g)-from]++
-		}
+	a.each(from, to, func(g uint32, w uint64) {
+		words[next[int(g)-from]] = w
+		next[int(g)-from]++
 	})
 	return words, starts
 }
@@ -303,14 +308,23 @@ func (a *distinct) State(from, to int, dst []*column.Vector) error {
 		}
 		return nil
 	}
-	vals := a.values(words)
+	size := 0
+	for g := from; g < to; g++ {
+		size += len(a.unhashed.of(uint32(g))) + 16
+	}
+	out := dst[0]
+	out.Grow(to-from, size)
 	for g := range to - from {
 		buf = accum.AppendHeader(buf[:0], a.spec.ID)
-		buf = binary.AppendUvarint(buf, uint64(starts[g+1]-starts[g]))
-		for i := starts[g]; i < starts[g+1]; i++ {
-			buf = appendTuple(buf, vals, i)
+		buf = binary.AppendUvarint(buf, uint64(a.n[from+g]))
+		for _, id := range words[starts[g]:starts[g+1]] {
+			buf = appendTuple(buf, a.vals, int(id))
 		}
-		dst[0].AppendBytes(buf)
+		out.AppendBytes(buf)
+		set := a.unhashed.of(uint32(from + g))
+		out.Grow(0, len(set))
+		out.Data = append(out.Data, set...)
+		out.Offsets[out.N] = uint32(len(out.Data))
 	}
 	return nil
 }
@@ -330,13 +344,14 @@ func (a *distinct) Merge(groups []uint32, n int, states []*column.Vector) error 
 	if err := a.spec.checkStates(groups, n, states); err != nil {
 		return err
 	}
+	a.mixed = true
 	args := make([]*column.Vector, len(a.spec.Args))
 	for i := range n {
 		if states[0].IsNull(i) {
 			return accum.ErrCorruptState
 		}
-		if a.usesWordSet() {
-			if err := a.mergeWordSet(accum.Group(groups, i), states[0].Bytes(i)); err != nil {
+		if a.usesWordSet() || a.strings {
+			if err := a.mergeState(accum.Group(groups, i), states[0].Bytes(i)); err != nil {
 				return err
 			}
 			continue
@@ -353,6 +368,18 @@ func (a *distinct) Merge(groups []uint32, n int, states []*column.Vector) error 
 		}
 	}
 	return nil
+}
+
+// mergeState adds a word set or a set of strings to group g.
+func (a *distinct) mergeState(g uint32, state []byte) error {
+	state, err := accum.ReadHeader(state, a.spec.ID)
+	if err != nil {
+		return err
+	}
+	d := accum.Decoder{Rest: state}
+	n := d.Uvarint()
+	d.Failed = d.Failed || n > math.MaxUint32 || !a.mergeSet(g, int(n), d.Rest)
+	return d.Err("set of distinct values")
 }
 
 // decode reads an encoded set into args.

@@ -42,14 +42,14 @@ func (a *distinct) appendWordSet(dst []byte, words []uint64) []byte {
 		return appendWordBitmap(append(dst, distinctBitmap), words, least, blocks)
 	}
 	dst = append(dst, distinctWords)
-	le := binary.LittleEndian
+	le, kind, width := binary.LittleEndian, a.spec.Args[0].Kind(), a.wordWidth()
 	for _, w := range words {
 		switch {
-		case a.spec.Args[0].Kind() == schema.KindFloat32:
+		case kind == schema.KindFloat32:
 			dst = le.AppendUint32(dst, math.Float32bits(float32(kernel.FloatOfKey(int64(w)))))
-		case a.wordWidth() == 1:
+		case width == 1:
 			dst = append(dst, byte(w))
-		case a.wordWidth() == 4:
+		case width == 4:
 			dst = le.AppendUint32(dst, uint32(w))
 		default:
 			dst = le.AppendUint64(dst, w)
@@ -92,59 +92,37 @@ func appendWordBitmap(dst []byte, words []uint64, least int64, blocks int) []byt
 // usesWordSet reports whether the state is encoded as a word set rather than as a list of tuples.
 func (a *distinct) usesWordSet() bool { return a.fitsInWord() && !a.keepsNull() }
 
-// mergeWordSet adds the values of an encoded set to a group.
-func (a *distinct) mergeWordSet(g uint32, b []byte) error {
-	b, err := accum.ReadHeader(b, a.spec.ID)
-	if err != nil {
-		return err
+// eachWord reports whether set, which starts at the form, is a word set of n values. It calls f for
+// them unless f is nil.
+func (a *distinct) eachWord(set []byte, n int, f func(uint64)) bool {
+	switch {
+	case len(set) > 0 && set[0] == distinctBitmap:
+		return a.eachBit(set[1:], n, f)
+	case len(set) != 1+n*a.wordWidth() || set[0] != distinctWords:
+		return false
 	}
-	if a.fresh = a.n[g] == 0; a.fresh {
-		a.pairs.begin(g)
-	}
-	defer func() { a.fresh = false }()
-	d := accum.Decoder{Rest: b}
-	n := d.Uvarint()
-	switch d.Take(1)[0] {
-	case distinctWords:
-		a.mergeWords(g, &d, n)
-	case distinctBitmap:
-		a.mergeBitmap(g, &d, n)
-	default:
-		d.Failed = true
-	}
-	d.Failed = d.Failed || len(d.Rest) > 0
-	return d.Err("set of distinct values")
-}
-
-func (a *distinct) mergeWords(g uint32, d *accum.Decoder, n uint64) {
-	width := a.wordWidth()
-	if d.Failed = d.Failed || n > uint64(len(d.Rest)/width); d.Failed {
-		return
-	}
-	vals := d.Take(int(n) * width)
-	le := binary.LittleEndian
-	for ; len(vals) >= width; vals = vals[width:] {
-		switch a.spec.Args[0].Kind() {
+	le, kind, width := binary.LittleEndian, a.spec.Args[0].Kind(), a.wordWidth()
+	for vals := set[1:]; len(vals) > 0 && f != nil; vals = vals[width:] {
+		switch kind {
 		case schema.KindBool:
-			a.add(g, uint64(vals[0]&1))
+			f(uint64(vals[0] & 1))
 		case schema.KindInt32:
-			a.add(g, uint64(int64(int32(le.Uint32(vals)))))
+			f(uint64(int64(int32(le.Uint32(vals)))))
 		case schema.KindFloat32:
-			a.add(g, uint64(kernel.FloatKey(float64(math.Float32frombits(le.Uint32(vals))))))
+			f(uint64(kernel.FloatKey(float64(math.Float32frombits(le.Uint32(vals))))))
 		case schema.KindFloat64:
-			a.add(g, uint64(kernel.FloatKey(math.Float64frombits(le.Uint64(vals)))))
+			f(uint64(kernel.FloatKey(math.Float64frombits(le.Uint64(vals)))))
 		default:
-			a.add(g, le.Uint64(vals))
+			f(le.Uint64(vals))
 		}
 	}
+	return true
 }
 
-func (a *distinct) mergeBitmap(g uint32, d *accum.Decoder, n uint64) {
-	least, blocks := int64(binary.LittleEndian.Uint64(d.Take(8))), d.Uvarint()
-	if d.Failed = d.Failed || blocks == 0 || blocks > uint64(len(d.Rest)/8) || isFloat(a.spec.Args[0]); d.Failed {
-		return
-	}
-	set := d.Take(int(blocks) * 8)
+// eachBit is eachWord for form 1.
+func (a *distinct) eachBit(set []byte, n int, f func(uint64)) bool {
+	d := accum.Decoder{Rest: set}
+	least, blocks := int64(binary.LittleEndian.Uint64(d.Take(8))), d.Length()
 	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
 	switch a.spec.Args[0].Kind() {
 	case schema.KindInt32:
@@ -152,17 +130,17 @@ func (a *distinct) mergeBitmap(g uint32, d *accum.Decoder, n uint64) {
 	case schema.KindBool:
 		lo, hi = 0, 1
 	}
-	for at := uint64(0); len(set) > 0; at, set = at+64, set[8:] {
-		b := binary.LittleEndian.Uint64(set)
-		n -= uint64(bits.OnesCount64(b))
-		for ; b != 0; b &= b - 1 {
-			w := uint64(least) + at + uint64(bits.TrailingZeros64(b))
-			if x := int64(w); x < least || x < lo || x > hi {
-				d.Failed = true
-				return
-			}
-			a.add(g, w)
+	if d.Failed || blocks == 0 || 8*blocks != len(d.Rest) || isFloat(a.spec.Args[0]) || least < lo || least > hi {
+		return false
+	}
+	for at, rest := uint64(0), d.Rest; len(rest) > 0; at, rest = at+64, rest[8:] {
+		b := binary.LittleEndian.Uint64(rest)
+		if b != 0 && at+uint64(bits.Len64(b)-1) > uint64(hi)-uint64(least) {
+			return false
+		}
+		for n -= bits.OnesCount64(b); b != 0 && f != nil; b &= b - 1 {
+			f(uint64(least) + at + uint64(bits.TrailingZeros64(b)))
 		}
 	}
-	d.Failed = n != 0
+	return n == 0
 }

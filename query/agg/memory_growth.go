@@ -7,7 +7,9 @@ import (
 
 // Growth implements Grower.
 func (a *distinct) Growth(groups, rows int) int64 {
-	n := accum.ExtendGrowth(cap(a.n), groups, 4) + a.pairs.Growth(rows)
+	// Any unhashed set may be hashed, or double in size.
+	rows += a.unhashed.values
+	n := accum.ExtendGrowth(cap(a.n), groups, 4) + accum.ExtendGrowth(cap(a.unhashed.sets), groups, 24) + a.pairs.Growth(rows) + 2*a.unhashed.bytes
 	if a.intern != nil {
 		n += a.intern.Growth(rows)
 	}
@@ -18,7 +20,7 @@ func (a *distinct) Growth(groups, rows int) int64 {
 }
 
 // Entries implements Grower.
-func (a *distinct) Entries() int { return a.pairs.Len() }
+func (a *distinct) Entries() int { return a.pairs.Len() + a.unhashed.values }
 
 // Growth implements Grower.
 func (a *arrayAgg) Growth(groups, rows int) int64 {

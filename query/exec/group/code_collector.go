@@ -38,11 +38,6 @@ func (inp *input) codeSpace(i int, build bool) *codeSpace {
 	return &codeSpace{size: int(hi-lo) + 2, base: lo, typ: inp.Exprs[i].Expr.Type()}
 }
 
-// value decodes a non-zero code to its integer.
-func (s *codeSpace) value(code uint32) column.Value {
-	return column.IntValue(s.typ, s.base+int64(code)-1)
-}
-
 // codeCollector is one worker's set of (group, code) pairs across all segments. Each distinct value
 // is aggregated only once, and count(DISTINCT) decodes no values.
 type codeCollector struct {
@@ -253,9 +248,16 @@ func (c *codeCollector) each(f func(g, code uint32)) {
 		}
 		return
 	}
-	for i := kernel.FirstSet(c.bits, 0); i >= 0; i = kernel.FirstSet(c.bits, i+1) {
-		if code := i % c.size; code != 0 {
-			f(uint32(i/c.size), uint32(code))
+	g, first := uint32(0), 0 // a group, and the position of its code 0
+	for w, word := range c.bits {
+		for ; word != 0; word &= word - 1 {
+			i := w<<6 + bits.TrailingZeros64(word)
+			if i >= first+c.size {
+				g, first = uint32(i/c.size), i-i%c.size
+			}
+			if i != first {
+				f(g, uint32(i-first))
+			}
 		}
 	}
 }
@@ -300,10 +302,15 @@ func (c *codeCollector) drainInts(a *aggState) (err error) {
 		groups = groups[:0]
 		vals.Reset(c.typ)
 	}
+	narrow := vals.Kind() == schema.KindInt32
 	c.each(func(g, code uint32) {
 		groups = append(groups, g)
-		vals.Append(c.value(code))
-		if vals.N == scan.ChunkRows {
+		if x := c.base + int64(code) - 1; narrow {
+			vals.Int32s = append(vals.Int32s, int32(x))
+		} else {
+			vals.Int64s = append(vals.Int64s, x)
+		}
+		if vals.N++; vals.N == scan.ChunkRows {
 			flush()
 		}
 	})

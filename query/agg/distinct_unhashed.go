@@ -1,0 +1,153 @@
+package agg
+
+import (
+	"encoding/binary"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// unhashedSets holds the values of groups that are known to have no duplicates: the first state that
+// is merged into a group, or what a scan has already deduplicated by dictionary codes. They stay in
+// the encoding of the state, and are hashed only if the group gets another value. A set that only one
+// server has, such as the visitors of one day, thus reaches the result without being hashed.
+//
+// INVARIANT: a group's values are either all here or all in distinct.pairs.
+type unhashedSets struct {
+	sets   [][]byte // by group: its state without the header and the count, or nil
+	values int
+	bytes  int64 // capacity of all sets
+}
+
+func (u *unhashedSets) of(g uint32) []byte {
+	if int(g) >= len(u.sets) {
+		return nil
+	}
+	return u.sets[g]
+}
+
+// extend appends size bytes, which will hold the given number of values, to the set of group g and
+// returns them.
+func (u *unhashedSets) extend(g uint32, values, size int) []byte {
+	if int(g) >= len(u.sets) {
+		u.sets = accum.Extend(u.sets, int(g)+1)
+	}
+	set := u.sets[g]
+	if len(set)+size > cap(set) {
+		grown := make([]byte, len(set), max(len(set)+size, 2*cap(set)))
+		copy(grown, set)
+		u.bytes, set = u.bytes+int64(cap(grown)-cap(set)), grown
+	}
+	u.sets[g], u.values = set[:len(set)+size], u.values+values
+	return set[len(set) : len(set)+size]
+}
+
+// countsStrings reports whether s is count(DISTINCT x) of a string. Unhashed strings have no IDs, and
+// the other aggregates need IDs for their result.
+func countsStrings(s *Spec) bool { return s.CountsDistinct() && kernel.IsBytewise(s.Args[0]) }
+
+// Fresh is implemented by DISTINCT accumulators that can skip deduplication of integers and strings.
+// UpdateFresh is like Update, but the caller guarantees that all its calls pass each value of a group
+// only once.
+type Fresh interface {
+	UpdateFresh(groups []uint32, n int, args []*column.Vector) error
+}
+
+// UpdateFresh implements Fresh.
+func (a *distinct) UpdateFresh(groups []uint32, n int, args []*column.Vector) error {
+	v := args[0]
+	switch k := v.Kind(); {
+	case a.mixed || v.Const || v.HasNulls():
+	case a.strings:
+		var prefix [1 + binary.MaxVarintLen32]byte // the NULL flag and the length
+		for i := range n {
+			g, s := accum.Group(groups, i), v.Bytes(i)
+			size := 1 + binary.PutUvarint(prefix[1:], uint64(len(s)))
+			dst := a.unhashed.extend(g, 1, size+len(s))
+			copy(dst[copy(dst, prefix[:size]):], s)
+			a.n[g]++
+		}
+		return nil
+	case a.usesWordSet() && k == schema.KindInt32:
+		for i, x := range v.Int32s[:n] {
+			binary.LittleEndian.PutUint32(a.freshWord(accum.Group(groups, i), 4), uint32(x))
+		}
+		return nil
+	case a.usesWordSet() && k == schema.KindInt64:
+		for i, x := range v.Int64s[:n] {
+			binary.LittleEndian.PutUint64(a.freshWord(accum.Group(groups, i), 8), uint64(x))
+		}
+		return nil
+	}
+	return a.Update(groups, n, args)
+}
+
+// freshWord adds a value to the unhashed word set of group g, and returns the bytes to store it in.
+func (a *distinct) freshWord(g uint32, width int) []byte {
+	if a.n[g]++; a.n[g] == 1 {
+		a.unhashed.extend(g, 0, 1)[0] = distinctWords
+	}
+	return a.unhashed.extend(g, 1, width)
+}
+
+// mergeSet adds a word set or a set of strings to group g. set is the state after its count, n.
+func (a *distinct) mergeSet(g uint32, n int, set []byte) bool {
+	if n == 0 || a.n[g] > 0 {
+		return a.hashSet(g, n, set)
+	}
+	if a.strings && !eachString(set, n, nil) || !a.strings && !a.eachWord(set, n, nil) {
+		return false
+	}
+	copy(a.unhashed.extend(g, n, len(set)), set)
+	a.n[g] = uint32(n)
+	return true
+}
+
+// hashSet inserts the n values of an encoded set into a.pairs, and reports whether the set is valid.
+func (a *distinct) hashSet(g uint32, n int, set []byte) bool {
+	if a.strings {
+		return eachString(set, n, func(s []byte) { a.add(g, uint64(a.internString(s))) })
+	}
+	return a.eachWord(set, n, func(w uint64) { a.add(g, w) })
+}
+
+// hashGroup moves the unhashed values of group g, if it has any, to a.pairs.
+func (a *distinct) hashGroup(g uint32) {
+	u, n := &a.unhashed, int(a.n[g])
+	if set := u.of(g); set != nil {
+		u.sets[g], u.values, u.bytes, a.n[g] = nil, u.values-n, u.bytes-int64(cap(set)), 0
+		a.hashSet(g, n, set)
+	}
+}
+
+// each calls f for the words of groups [from, to). It omits unhashed strings, which have no words.
+func (a *distinct) each(from, to int, f func(g uint32, w uint64)) {
+	a.pairs.Each(func(g uint32, w uint64) {
+		if int(g) >= from && int(g) < to {
+			f(g, w)
+		}
+	})
+	for g := from; g < min(to, len(a.unhashed.sets)) && !a.strings; g++ {
+		if set := a.unhashed.sets[g]; set != nil {
+			a.eachWord(set, int(a.n[g]), func(w uint64) { f(uint32(g), w) })
+		}
+	}
+}
+
+// eachString reports whether set consists of n tuples of one string that is not NULL, and calls f for
+// them unless it is nil.
+func eachString(set []byte, n int, f func([]byte)) bool {
+	for ; n > 0 && len(set) > 0 && set[0] == 0; n-- {
+		size, k := binary.Uvarint(set[1:])
+		if k <= 0 || size > uint64(len(set)-1-k) {
+			return false
+		}
+		if set = set[1+k:]; f != nil {
+			f(set[:size])
+		}
+		set = set[size:]
+	}
+	return n == 0 && len(set) == 0
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -327,5 +329,66 @@ func TestPartitionerFlushesWideRows(t *testing.T) {
 	}
 	if most := max(to[0].most, to[1].most); most > 4*maxBatchBytes {
 		t.Errorf("%d bytes were sent in one batch", most)
+	}
+}
+
+// keeper is an Outlet that retains its batches, as a port in the same process does.
+type keeper struct{ batches []*column.Batch }
+
+func (k *keeper) Put(b *column.Batch) error {
+	k.batches = append(k.batches, b)
+	return nil
+}
+
+func (k *keeper) End(error) error { return nil }
+
+// copier is a Copier, as a connection to another server is.
+type copier struct{ *keeper }
+
+func (c copier) Put(b *column.Batch) error { return c.keeper.Put(b.Clone()) }
+func (copier) Copies()                     {}
+
+// The partitioner and the stage both reuse their buffers, which must not change a batch that was sent.
+func TestReusedBuffersKeepRowsAndOrder(t *testing.T) {
+	key := []plan.Expr{&plan.ColRef{Typ: schema.Int64}}
+	for name, send := range map[string]*plan.Send{
+		"hash":      {Keys: key},
+		"range":     {Keys: key, Split: &plan.Split{Bounds: []int64{30_000}, Owners: []int{0, 1}}},
+		"broadcast": {Filters: make([]*plan.RangeFilter, 2)},
+	} {
+		local, remote := &keeper{}, &keeper{}
+		p, err := NewPartitioner(&fn.Context{Context: t.Context()}, send, []Outlet{local, copier{remote}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		sink, rows := &Sink{partitioner: p}, 0
+		for i := range 40 {
+			b := numbers(rows, rows+[]int{1500, 10, 1500, 1500, 3000}[i%5])
+			text := column.New(schema.Text, b.N)
+			for _, x := range b.Cols[0].Int64s {
+				text.AppendString(strconv.FormatInt(x, 10))
+			}
+			b.Cols, rows = append(b.Cols, text), rows+b.N
+			if err := sink.putCopy(b); err != nil {
+				t.Fatal(err)
+			}
+			clear(b.Cols[0].Int64s)
+		}
+		if err := sink.End(nil); err != nil {
+			t.Fatal(err)
+		}
+		total := 0
+		for _, k := range []*keeper{local, remote} {
+			all := reduce.Concat(k.batches)
+			for i, x := range all.Cols[0].Int64s {
+				if i > 0 && x <= all.Cols[0].Int64s[i-1] || string(all.Cols[1].Bytes(i)) != strconv.FormatInt(x, 10) {
+					t.Fatalf("%s: row %d is %d, %q", name, i, x, all.Cols[1].Bytes(i))
+				}
+			}
+			total += all.N
+		}
+		if want := rows * max(len(send.Filters), 1); total != want {
+			t.Errorf("%s: %d rows arrived, want %d", name, total, want)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
 // Outlet sends rows to one receiver.
@@ -20,6 +21,12 @@ type Outlet interface {
 	// End closes the stream, as failed if err is not nil, and waits until the receiver is notified.
 	// It must be called once.
 	End(err error) error
+}
+
+// Copier is an Outlet whose Put does not retain the batch, so that the sender can reuse it.
+type Copier interface {
+	Outlet
+	Copies()
 }
 
 // A receiver's buffer is flushed at either threshold, to bound message size.
@@ -39,13 +46,14 @@ type Partitioner struct {
 	left         int // number of receivers that are not done
 
 	hashes []uint64
+	all    []uint32 // 0, 1, 2, …
 }
 
 type receiver struct {
 	out     Outlet
 	done    bool
 	pos     []uint32      // positions of the rows of the current batch that go to this receiver
-	waiting *column.Batch // buffered rows, or nil
+	waiting *column.Batch // buffered rows; nil before the first row
 }
 
 // NewPartitioner returns a Partitioner over the outlets in to, which correspond to send.To.
@@ -63,12 +71,15 @@ func NewPartitioner(ctx *fn.Context, send *plan.Send, to []Outlet) (*Partitioner
 
 // Add sends the rows of b, which must not be modified afterwards. It returns ErrReceiverDone once
 // all receivers are done.
-func (p *Partitioner) Add(b *column.Batch) error {
+func (p *Partitioner) Add(b *column.Batch) error { return p.distribute(b, true) }
+
+// distribute is Add for a batch that the caller reuses unless owned is true.
+func (p *Partitioner) distribute(b *column.Batch, owned bool) error {
 	if b.N == 0 {
 		return nil
 	}
 	if len(p.to) == 1 && p.rangeFilters == nil {
-		return p.put(&p.to[0], b)
+		return p.putAll(&p.to[0], b, owned)
 	}
 	for i := range p.to {
 		p.to[i].pos = p.to[i].pos[:0]
@@ -84,7 +95,7 @@ func (p *Partitioner) Add(b *column.Batch) error {
 		return err
 	}
 	for i := range p.to {
-		if err := p.add(&p.to[i], b); err != nil {
+		if err := p.add(&p.to[i], b, owned); err != nil {
 			return err
 		}
 	}
@@ -93,12 +104,12 @@ func (p *Partitioner) Add(b *column.Batch) error {
 
 // broadcast assigns every row to each receiver, subject to the receiver's range filter.
 func (p *Partitioner) broadcast(b *column.Batch) error {
+	for len(p.all) < b.N {
+		p.all = append(p.all, uint32(len(p.all)))
+	}
 	for i, n := range p.rangeFilters {
 		r := &p.to[i]
-		for row := range b.N {
-			r.pos = append(r.pos, uint32(row))
-		}
-		if n != nil {
+		if r.pos = append(r.pos, p.all[:b.N]...); n != nil {
 			r.pos = FilterRanges(b.Cols[n.Col], r.pos, n.In)
 		}
 	}
@@ -161,42 +172,62 @@ func (p *Partitioner) hash(b *column.Batch) error {
 }
 
 // add sends or buffers the rows of b assigned to r.
-func (p *Partitioner) add(r *receiver, b *column.Batch) error {
-	if len(r.pos) == 0 || r.done {
+func (p *Partitioner) add(r *receiver, b *column.Batch, owned bool) error {
+	switch {
+	case len(r.pos) == 0 || r.done:
 		return nil
-	}
-	some := b
-	if len(r.pos) < b.N {
-		some = &column.Batch{N: len(r.pos)}
-		for _, v := range b.Cols {
-			dst := &column.Vector{}
-			kernel.Gather(v, r.pos, dst)
-			some.Cols = append(some.Cols, dst)
-		}
-	}
-	if r.waiting == nil {
-		if some.N >= maxBatchRows/2 {
-			return p.put(r, some)
-		}
+	case len(r.pos) == b.N && b.N >= maxBatchRows/2:
+		return p.putAll(r, b, owned)
+	case r.waiting == nil:
 		r.waiting = &column.Batch{}
-		for _, v := range some.Cols {
+		for _, v := range b.Cols {
 			r.waiting.Cols = append(r.waiting.Cols, column.New(v.Type, 0))
 		}
 	}
-	for i, v := range some.Cols {
-		kernel.Concat(r.waiting.Cols[i], v)
+	for i, v := range b.Cols {
+		kernel.AppendRows(r.waiting.Cols[i], v, r.pos)
 	}
-	r.waiting.N += some.N
-	if r.waiting.N < maxBatchRows && (&Rows{Batch: r.waiting}).bytes() < maxBatchBytes {
+	r.waiting.N += len(r.pos)
+	if r.waiting.N < maxBatchRows && column.MemoryBytes(r.waiting.Cols) < maxBatchBytes {
 		return nil
 	}
-	return p.flush(r)
+	return p.flush(r, true)
 }
 
-func (p *Partitioner) flush(r *receiver) error {
+// putAll sends all rows of b, after the buffered ones.
+func (p *Partitioner) putAll(r *receiver, b *column.Batch, owned bool) error {
+	if err := p.flush(r, false); err != nil {
+		return err
+	}
+	if _, copies := r.out.(Copier); !owned && !copies {
+		b = reduce.Concat([]*column.Batch{b})
+	}
+	return p.put(r, b)
+}
+
+// flush sends the buffered rows. If more is true, it prepares a buffer for as many rows again.
+func (p *Partitioner) flush(r *receiver, more bool) error {
 	b := r.waiting
-	if r.waiting = nil; b == nil || r.done {
+	if b == nil || b.N == 0 || r.done {
 		return nil
+	}
+	r.waiting = nil
+	more = more && column.MemoryBytes(b.Cols) < maxBatchBytes // otherwise a few long values have enlarged b
+	if _, copies := r.out.(Copier); more && copies {
+		err := p.put(r, b)
+		for _, v := range b.Cols {
+			v.Reset(v.Type)
+		}
+		b.N, r.waiting = 0, b
+		return err
+	}
+	if more {
+		r.waiting = &column.Batch{}
+		for _, v := range b.Cols {
+			next := column.New(v.Type, 0)
+			next.Grow(b.N+b.N/8, len(v.Data)+len(v.Data)/8)
+			r.waiting.Cols = append(r.waiting.Cols, next)
+		}
 	}
 	return p.put(r, b)
 }
@@ -224,7 +255,7 @@ func (p *Partitioner) End(err error) error {
 	}
 	for i := range p.to {
 		if err == nil {
-			if err = p.flush(&p.to[i]); errors.Is(err, ErrReceiverDone) {
+			if err = p.flush(&p.to[i], false); errors.Is(err, ErrReceiverDone) {
 				err = nil
 			}
 		}

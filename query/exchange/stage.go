@@ -59,6 +59,15 @@ func (s *Sink) Put(b *column.Batch) error {
 	return s.partitioner.Add(b)
 }
 
+// putCopy sends b, which the caller may reuse afterwards.
+func (s *Sink) putCopy(b *column.Batch) error {
+	if s.partitioner == nil {
+		return s.Put(reduce.Concat([]*column.Batch{b}))
+	}
+	s.rows += int64(b.N)
+	return s.partitioner.distribute(b, false)
+}
+
 // End closes the sink with the fragment's error, if any, and returns the error to report to the
 // broker.
 func (s *Sink) End(err error) error {
@@ -120,7 +129,7 @@ func send(ctx *fn.Context, f *plan.Fragment, rows rel.Rows, ways Dialer, emit fu
 // copyToSink sends copies of b and the remaining batches, because rows reuses its buffers.
 func copyToSink(b *column.Batch, rows rel.Rows, to *Sink) (err error) {
 	for ; b != nil && err == nil; b, err = rows.Next() {
-		if err := to.Put(reduce.Concat([]*column.Batch{b})); err != nil {
+		if err := to.putCopy(b); err != nil {
 			return err
 		}
 	}

@@ -113,14 +113,7 @@ func AppendRows(dst, src *column.Vector, pos []uint32) {
 	case schema.KindList:
 		appendLists(dst, src, pos)
 	default:
-		for _, p := range pos {
-			b := src.Data[src.Offsets[p]:src.Offsets[p+1]]
-			if len(b) > cap(dst.Data)-len(dst.Data) {
-				dst.Grow(0, len(b))
-			}
-			dst.Data = append(dst.Data, b...)
-			dst.Offsets = append(dst.Offsets, uint32(len(dst.Data)))
-		}
+		appendBytes(src, pos, dst)
 	}
 	at := dst.N
 	dst.N += len(pos)
@@ -135,8 +128,10 @@ func AppendRows(dst, src *column.Vector, pos []uint32) {
 }
 
 func appendRows[T any](dst, src []T, pos []uint32) []T {
-	for _, p := range pos {
-		dst = append(dst, src[p])
+	dst = slices.Grow(dst, len(pos))[:len(dst)+len(pos)]
+	added := dst[len(dst)-len(pos):]
+	for i, p := range pos {
+		added[i] = src[p]
 	}
 	return dst
 }
@@ -164,21 +159,28 @@ func appendLists(dst, src *column.Vector, pos []uint32) {
 // shortCopy is the length up to which a fixed-size copy replaces a call to memmove.
 const shortCopy = 16
 
-// gatherBytes copies the strings at pos to dst, which must be empty. NoRow produces an empty
-// string. It computes the total size first, because growing dst by appending would copy the data
-// several times.
+// gatherBytes copies the strings at pos to dst, which must be empty.
 func gatherBytes(src *column.Vector, pos []uint32, dst *column.Vector) {
-	dst.Offsets, dst.N = slices.Grow(dst.Offsets, len(pos))[:len(pos)+1], len(pos)
-	starts, ends, size := src.Offsets, dst.Offsets[1:], 0
+	appendBytes(src, pos, dst)
+	dst.N = len(pos)
+}
+
+// appendBytes appends the strings at pos to the arrays of dst. NoRow produces an empty string. It
+// computes the total size first, because growing dst by appending would copy the data several times.
+func appendBytes(src *column.Vector, pos []uint32, dst *column.Vector) {
+	before := len(dst.Offsets)
+	dst.Offsets = slices.Grow(dst.Offsets, len(pos))[:before+len(pos)]
+	starts, ends, at := src.Offsets, dst.Offsets[before:], len(dst.Data)
+	size := at
 	for i, p := range pos {
 		if p != NoRow {
 			size += int(starts[p+1] - starts[p])
 		}
 		ends[i] = uint32(size)
 	}
-	dst.Grow(0, size)
+	dst.Grow(0, size-at)
 	dst.Data = dst.Data[:size]
-	in, out, at := src.Data, dst.Data, 0
+	in, out := src.Data, dst.Data
 	for i, p := range pos {
 		if p == NoRow {
 			continue

@@ -78,6 +78,9 @@ func (es *exchangeSender) Put(b *column.Batch) error {
 	return es.send(&pb.ExchangeChunk{Batch: raw})
 }
 
+// Copies implements exchange.Copier.
+func (es *exchangeSender) Copies() {}
+
 func (es *exchangeSender) send(c *pb.ExchangeChunk) error {
 	err := es.stream.Send(c)
 	if errors.Is(err, io.EOF) { // the receiver has already responded

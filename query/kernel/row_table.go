@@ -19,6 +19,10 @@ type RowTable struct {
 	// slots holds hash<<32 | (ID + 1), or 0 if empty.
 	slots  []uint64
 	hashes []uint64 // hash of each stored row, indexed by row ID
+	// direct, if not nil, replaces slots and hashes. It holds ID + 1, or 0, for each key from base on.
+	direct     []uint32
+	base       int64
+	nextDirect int // number of rows at which to consider direct again
 }
 
 // rowChunk is the number of rows that are looked up together.
@@ -42,16 +46,21 @@ func (t *RowTable) Rows() []*column.Vector { return t.keys }
 
 // Bytes returns the memory that the table holds.
 func (t *RowTable) Bytes() int64 {
-	return int64(len(t.slots)+cap(t.hashes))*8 + column.MemoryBytes(t.keys)
+	return int64(len(t.slots)+cap(t.hashes))*8 + int64(len(t.direct))*4 + column.MemoryBytes(t.keys)
 }
 
 // Growth estimates the bytes allocated by adding rows of the current average length.
 func (t *RowTable) Growth(rows int) int64 {
 	room := t.extraCapacity(rows)
 	n := AppendGrowth(t.n, cap(t.hashes), room, 8)
+	index := 0
 	if size := t.slotsFor(t.n + rows); size > len(t.slots) {
-		n += int64(size) * 8
+		index = size * 8
 	}
+	if t.considersDirect(rows) {
+		index = max(index, (t.n+rows)*directSpread*4)
+	}
+	n += int64(index)
 	for _, v := range t.keys {
 		n += VectorGrowth(v, room)
 	}
@@ -74,7 +83,7 @@ func (t *RowTable) extraCapacity(rows int) int {
 
 // slotsFor returns the number of slots needed to hold n rows at a load factor of at most 2/3.
 func (t *RowTable) slotsFor(n int) int {
-	size := len(t.slots)
+	size := max(len(t.slots), 64)
 	for n*3 > size*2 {
 		size *= 2
 	}
@@ -89,6 +98,17 @@ func (t *RowTable) Number(cols []*column.Vector, ids []uint32) { t.number(cols, 
 func (t *RowTable) Find(cols []*column.Vector, ids []uint32) { t.number(cols, ids, false) }
 
 func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
+	if insert && len(ids) > 0 && t.considersDirect(len(ids)) {
+		t.chooseIndex(cols[0], len(ids))
+	}
+	if t.direct != nil {
+		if v, keys := cols[0].Flatten(), t.keys[0]; t.kinds[0] == schema.KindInt32 {
+			numberDirect(t, &keys.Int32s, v.Int32s, v.Nulls, ids, insert)
+		} else {
+			numberDirect(t, &keys.Int64s, v.Int64s, v.Nulls, ids, insert)
+		}
+		return
+	}
 	var buf [rowChunk]uint64
 	var candidates [rowChunk]uint32
 	for from := 0; from < len(ids); from += rowChunk {

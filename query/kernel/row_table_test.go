@@ -3,6 +3,7 @@ package kernel
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -166,7 +167,7 @@ func TestRowTableWithInputSortedByHash(t *testing.T) {
 	const rows = 1 << 17
 	v := column.New(schema.Int64, rows)
 	for i := range rows {
-		v.Append(column.IntValue(schema.Int64, int64(i)))
+		v.Append(column.IntValue(schema.Int64, int64(i)*100)) // too sparse for an array
 	}
 	h := make([]uint64, rows)
 	HashRows(h, v, 0)
@@ -189,5 +190,54 @@ func TestRowTableWithInputSortedByHash(t *testing.T) {
 	}
 	if steps > 20*rows {
 		t.Errorf("%d steps for %d rows", steps, rows)
+	}
+}
+
+// TestRowTableDirect takes a table of integers through both of its indexes, and compares it with a map.
+func TestRowTableDirect(t *testing.T) {
+	r := rand.New(rand.NewPCG(7, 8))
+	switches := map[bool]int{}
+	for round := range 120 {
+		typ, origins := schema.Int64, []int64{math.MinInt64, -500, math.MaxInt64 - 40_000}
+		if round%2 == 0 {
+			typ, origins = schema.Int32, []int64{math.MinInt32, -500, math.MaxInt32 - 40_000}
+		}
+		table, want := NewRowTable([]schema.Type{typ}), map[string]uint32{}
+		for range 12 {
+			v, spread, n := column.New(typ, 0), []int64{300, 2000, 2000, 40_001}[r.IntN(4)], r.IntN(700)
+			origin := origins[round%3] + int64(round/6%2)*(40_001-spread)
+			for range n {
+				v.Append(column.IntValue(typ, origin+r.Int64N(spread)))
+			}
+			switch r.IntN(20) {
+			case 0:
+				v.AppendNull()
+			case 1:
+				v.Append(column.IntValue(typ, origins[r.IntN(3)]))
+			case 2:
+				v = column.NewConst(column.IntValue(typ, origin), n)
+			}
+			ids, insert, wasDirect := make([]uint32, v.N), r.IntN(4) > 0, table.direct != nil
+			table.number([]*column.Vector{v}, ids, insert)
+			if isDirect := table.direct != nil; isDirect != wasDirect {
+				switches[isDirect]++
+			}
+			for i, got := range ids {
+				key := string(AppendKey(nil, v, i))
+				id, known := want[key]
+				if !known {
+					if id = NoRow; insert {
+						id = uint32(len(want))
+						want[key] = id
+					}
+				}
+				if got != id || id != NoRow && string(AppendKey(nil, table.Rows()[0], int(id))) != key {
+					t.Fatalf("round %d: row %v has ID %d, want %d", round, v.Value(i), got, id)
+				}
+			}
+		}
+	}
+	if switches[true] == 0 || switches[false] == 0 {
+		t.Errorf("switches to the array and back: %v", switches)
 	}
 }

@@ -1,0 +1,99 @@
+package kernel
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// A RowTable of one integer column replaces its hash table by an array, indexed by the key, while the
+// keys are dense and not NULL. A scan learns that from segment metadata. Operators that merge the rows
+// of several servers have to find it out from the rows.
+
+const (
+	// directSpread is the largest number of array elements per row. The array is then no larger than the
+	// hash table.
+	directSpread = 6
+	// minDirectRows is the number of rows at which a table first considers an array.
+	minDirectRows = 256
+)
+
+// considersDirect reports whether adding the given number of rows may allocate an array, or abandon it.
+func (t *RowTable) considersDirect(rows int) bool {
+	return t.direct != nil ||
+		len(t.kinds) == 1 && (t.kinds[0] == schema.KindInt32 || t.kinds[0] == schema.KindInt64) && t.n+rows >= max(t.nextDirect, minDirectRows)
+}
+
+// chooseIndex prepares the table for inserting the n > 0 rows of v. Afterwards, either t.direct covers
+// all of them, or it is nil and the hash table is complete.
+func (t *RowTable) chooseIndex(v *column.Vector, n int) {
+	keys := t.keys[0]
+	if !v.HasNulls() && !keys.HasNulls() && t.cover(intRange(v, n), n) {
+		return
+	}
+	t.nextDirect = 2 * (t.n + n)
+	if t.direct != nil {
+		t.direct, t.hashes = nil, make([]uint64, t.n)
+		HashRows(t.hashes, keys, 0)
+		t.grow(0)
+	}
+}
+
+// cover makes t.direct cover n more rows with keys in r. It returns false if the keys are too sparse.
+func (t *RowTable) cover(r keyRange, n int) bool {
+	if r.lo >= t.base && uint64(r.hi)-uint64(t.base) < uint64(len(t.direct)) {
+		return true
+	}
+	if t.n > 0 {
+		old := intRange(t.keys[0], t.n)
+		r = keyRange{min(r.lo, old.lo), max(r.hi, old.hi)}
+	}
+	// Filling the array takes time proportional to the table, so leave room at both ends.
+	span := uint64(r.hi) - uint64(r.lo)
+	slack := span / 8
+	if span >= uint64(t.n+n)*directSpread*4/5 || r.lo-int64(slack) > r.lo {
+		return false
+	}
+	t.direct, t.base, t.slots, t.hashes = make([]uint32, span+1+2*slack), r.lo-int64(slack), nil, nil
+	for id := range t.n {
+		x, _ := WordKey(t.keys[0], id)
+		t.direct[x-t.base] = uint32(id + 1)
+	}
+	return true
+}
+
+type keyRange struct{ lo, hi int64 }
+
+func intRange(v *column.Vector, n int) (r keyRange) {
+	if v.Const {
+		n = 1
+	}
+	if v.Kind() == schema.KindInt64 {
+		r.lo, r.hi = MinMaxInt64(v.Int64s[:n])
+		return r
+	}
+	lo, hi := MinMaxInt32(v.Int32s[:n])
+	return keyRange{int64(lo), int64(hi)}
+}
+
+// numberDirect is RowTable.number for a table that has an array. keys is the slice of t.keys[0].
+func numberDirect[T int32 | int64](t *RowTable, keys *[]T, vals []T, nulls column.Bitmap, ids []uint32, insert bool) {
+	direct, base := t.direct, uint64(t.base)
+	if !insert {
+		for i := range ids {
+			if ids[i] = NoRow; !nulls.Get(i) && uint64(vals[i])-base < uint64(len(direct)) {
+				ids[i] = direct[uint64(vals[i])-base] - 1
+			}
+		}
+		return
+	}
+	for i, x := range vals[:len(ids)] {
+		id := &direct[uint64(x)-base]
+		if *id == 0 {
+			*keys = append(*keys, x)
+			*id = uint32(len(*keys))
+		}
+		ids[i] = *id - 1
+	}
+	t.n = len(*keys)
+	t.keys[0].N = t.n
+}

@@ -81,7 +81,7 @@ type QueryRequest struct {
 	Fragment           []byte                 `protobuf:"bytes,3,opt,name=fragment,proto3" json:"fragment,omitempty"`
 	PlanIndex          uint64                 `protobuf:"varint,5,opt,name=plan_index,json=planIndex,proto3" json:"plan_index,omitempty"`                            // state index that the broker planned with
 	ClusterId          string                 `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`                             // the broker's cluster ID; a restored cluster has a new ID
-	BuildSides         [][]byte               `protobuf:"bytes,7,rep,name=build_sides,json=buildSides,proto3" json:"build_sides,omitempty"`                          // broadcast build side of each join, as Arrow IPC
+	BuildSides         [][]byte               `protobuf:"bytes,7,rep,name=build_sides,json=buildSides,proto3" json:"build_sides,omitempty"`                          // broadcast build side of each join, encoded by batchcodec
 	DeleteIndex        uint64                 `protobuf:"varint,30,opt,name=delete_index,json=deleteIndex,proto3" json:"delete_index,omitempty"`                     // log index of the table's last delete up to plan_index
 	UncommittedBlocks  []*WriteBlock          `protobuf:"bytes,40,rep,name=uncommitted_blocks,json=uncommittedBlocks,proto3" json:"uncommitted_blocks,omitempty"`    // the transaction's uncommitted inserts
 	UncommittedDeletes []*SegmentRows         `protobuf:"bytes,41,rep,name=uncommitted_deletes,json=uncommittedDeletes,proto3" json:"uncommitted_deletes,omitempty"` // the transaction's uncommitted deletes
@@ -182,8 +182,8 @@ func (x *QueryRequest) GetUncommittedDeletes() []*SegmentRows {
 	return nil
 }
 
-// QueryChunk is part of a result: an Arrow IPC stream with one record batch of rows or partial
-// aggregates. The last chunk carries the statistics.
+// QueryChunk is part of a result: a batch, encoded by batchcodec, of rows or partial
+// aggregates. The last chunk carries the statistics, and may also have a batch.
 type QueryChunk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Batch []byte                 `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
@@ -608,7 +608,7 @@ func (x *CancelResponse) GetFound() bool {
 }
 
 // SystemTableRequest asks a server for its rows of a system table
-// (ingestion_errors, segments, …), as one Arrow IPC record batch.
+// (ingestion_errors, segments, …), as one batch.
 type SystemTableRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
@@ -1507,7 +1507,7 @@ type ExchangeChunk struct {
 	Stage           string                 `protobuf:"bytes,2,opt,name=stage,proto3" json:"stage,omitempty"`
 	Port            uint32                 `protobuf:"varint,3,opt,name=port,proto3" json:"port,omitempty"`
 	From            string                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`   // the server that sends
-	Batch           []byte                 `protobuf:"bytes,5,opt,name=batch,proto3" json:"batch,omitempty"` // Arrow IPC
+	Batch           []byte                 `protobuf:"bytes,5,opt,name=batch,proto3" json:"batch,omitempty"` // encoded by batchcodec
 	Last            bool                   `protobuf:"varint,6,opt,name=last,proto3" json:"last,omitempty"`  // all rows were sent
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -48,7 +49,7 @@ var reconnect = grpc.WithConnectParams(grpc.ConnectParams{
 
 // NewDialer returns a dialer that authenticates with the cluster secret.
 func NewDialer(secret string, more ...grpc.DialOption) *Dialer {
-	return &Dialer{options: append(api.DialOptions(secret, more...), reconnect), conns: map[string]*grpc.ClientConn{}}
+	return &Dialer{options: append(api.QueryDialOptions(secret, more...), reconnect), conns: map[string]*grpc.ClientConn{}}
 }
 
 // Server implements Servers.
@@ -70,7 +71,7 @@ func (d *Dialer) Server(st *clusterview.State, instance string) (Server, error) 
 		}
 		d.conns[inst.GrpcAddr] = c
 	}
-	return &remote{pb.NewServerClient(c), inst}, nil
+	return &remote{c: pb.NewServerClient(c), inst: inst}, nil
 }
 
 // closeGone closes the connections to servers that are no longer in the cluster.
@@ -107,6 +108,8 @@ func (d *Dialer) Close() error {
 type remote struct {
 	c    pb.ServerClient
 	inst *pb.Instance
+	// memory is the account of the statement that receives the batches, or nil.
+	memory *resource.Account
 }
 
 // missingError is a server's report of segments that it lacks.
@@ -186,16 +189,17 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, start func([
 			json.Unmarshal(chunk.Stats, &st) // the query error matters more than unreadable statistics
 			return st, decodeQueryError(chunk.Error)
 		case chunk.Stats != nil:
-			err := json.Unmarshal(chunk.Stats, &st)
-			return st, err
+			if err := json.Unmarshal(chunk.Stats, &st); err != nil || chunk.Batch == nil {
+				return st, err
+			}
 		case chunk.Batch == nil && len(chunk.ReadPositions) > 0:
 			continue
 		}
-		b, err := batchcodec.Decode(chunk.Batch)
+		b, err := batchcodec.DecodeCharged(chunk.Batch, r.memory)
 		if err != nil {
 			return st, err
 		}
-		if err := emit(b); err != nil {
+		if err := emit(b); err != nil || chunk.Stats != nil {
 			return st, err
 		}
 	}

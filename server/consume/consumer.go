@@ -180,6 +180,7 @@ func (c *Consumer) halt(ctx context.Context, err error) {
 
 // finish releases the consumer's resources and unregisters it.
 func (c *Consumer) finish() {
+	c.cancel() // or the table's context would retain the consumer's
 	c.reader.Release()
 	c.closeJournal()
 	c.clearStopped()

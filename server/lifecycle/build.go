@@ -78,6 +78,7 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 		if err := h.Journal.Remove(); err != nil {
 			s.env.Log.Warn("could not remove journal of built segment", "segment", seg.Name, "err", err) // the periodic Sweep removes it later
 		}
+		h.Journal = nil
 	}
 	took := time.Since(start)
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepBuild).Observe(took.Seconds())

@@ -60,7 +60,7 @@ type Handle struct {
 	// next one.
 	visibleRows     atomic.Pointer[uint64]
 	supersededCount upsert.SupersededCount
-	// Journal is set if the segment was consumed or replayed on this server.
+	// Journal is set if the segment was consumed or replayed on this server, until its file is built.
 	Journal *journal.Journal
 	// Opened is when the handle was created. SeenInState is true once the cluster state has listed
 	// the segment, so that its later absence means deletion. The reconcile loop owns SeenInState.

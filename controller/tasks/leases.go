@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -109,13 +110,17 @@ func (l *Leases) ObserveLoading(load uint64, failing bool, now time.Time) (timed
 	return failing && now.Sub(a.failingSince) > LoadRetryTimeout
 }
 
-// Expired returns the job's attempts whose lease has expired, and drops the state of finished ones.
+// Expired returns the job's attempts whose lease has expired. It also drops the state of the finished
+// attempts of all jobs, because it is not called again for a job that has ended.
 func (l *Leases) Expired(st *state.State, job *pb.Job, now time.Time) (out []*pb.Load) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	maps.DeleteFunc(l.attempts, func(id uint64, a *attemptState) bool {
+		// An attempt with a recent report may be newer than st.
+		return st.Load(id).GetStatus() != pb.LoadStatus_LOAD_OPEN && now.Sub(a.report.At) > Lease
+	})
 	for load := range st.JobLoads(job.Number) {
 		if load.Status != pb.LoadStatus_LOAD_OPEN {
-			delete(l.attempts, load.Id)
 			continue
 		}
 		last := time.UnixMicro(load.CreatedMicros)

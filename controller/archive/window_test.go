@@ -62,6 +62,24 @@ func (p *pastStates) check(t *testing.T, now time.Time, ranges ...[2]uint64) {
 	}
 }
 
+// A quiet cluster must not keep the journals from long before its restore window.
+func TestOldJournalsArePruned(t *testing.T) {
+	store, _ := newStore(t)
+	h := newHistory(t, "c1")
+	w := h.writer(t, store, "k")
+	for range 20 {
+		clock.Add(maxChainSpan.Microseconds() + 1)
+		h.grow(t, w, 1)
+		if err := w.Prune(t.Context(), w.Time()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := len(w.objects); n > 6 {
+		t.Errorf("the archive has %d objects", n)
+	}
+	h.checkRestores(t, store)
+}
+
 func TestReadAt(t *testing.T) {
 	p := newPastStates(t)
 	last := p.st.Index

@@ -32,11 +32,13 @@ type Log interface {
 }
 
 // The writer archives a new snapshot when the journals written since the previous snapshot are
-// larger in total than both that snapshot and minJournalBytes, or when their number reaches
-// maxJournals.
+// larger in total than both that snapshot and minJournalBytes, when their number reaches maxJournals,
+// or when they span more than maxChainSpan. Prune deletes only whole chains, so without the last rule a
+// quiet cluster would keep its journals, and the rows in them, for months after the restore window.
 const (
 	minJournalBytes = 1 << 20
 	maxJournals     = 500
+	maxChainSpan    = 24 * time.Hour
 )
 
 // maxIdleEntries is the number of log entries that may wait for the next write (see IsIdle), which is
@@ -151,7 +153,7 @@ func (w *Writer) IsIdle(st *state.State) bool {
 var errNotIdle = errors.New("the log has commands that must be archived")
 
 func (w *Writer) snapshotDue() bool {
-	if len(w.chain) > maxJournals {
+	if len(w.chain) > maxJournals || w.head.Time.Sub(w.chain[0].Time) > maxChainSpan {
 		return true
 	}
 	var journalBytes int64

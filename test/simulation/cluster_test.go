@@ -72,8 +72,8 @@ type cluster struct {
 	exiting sync.WaitGroup
 }
 
-func startCluster(t *testing.T, seed uint64, log *slog.Logger, trace *trace) *cluster {
-	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 2)), log: log, net: newNetwork(trace), settings: chooseSettings(seed)}
+func startCluster(t *testing.T, seed uint64, s settings, log *slog.Logger, trace *trace) *cluster {
+	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 2)), log: log, net: newNetwork(trace), settings: s}
 	c.bucket = &bucket{objects: map[string]object{}}
 	if c.settings.encrypted {
 		c.encryption.ClusterKey, c.encryption.Dir = "file:cluster", c.newDir()
@@ -84,7 +84,7 @@ func startCluster(t *testing.T, seed uint64, log *slog.Logger, trace *trace) *cl
 	for subnet, role := range []struct {
 		name  string
 		count int
-	}{{"controller", 3}, {"broker", 2}, {"server", 3}, {"minion", 1}} {
+	}{{"controller", s.controllers}, {"broker", s.brokers}, {"server", s.servers}, {"minion", 1}} {
 		for i := range role.count {
 			m := &machine{name: fmt.Sprintf("%s-%d", role.name, i), role: role.name, ip: netip.AddrFrom4([4]byte{10, 0, byte(subnet + 1), byte(i)})}
 			c.wipe(m)
@@ -163,6 +163,9 @@ func (c *cluster) config(m *machine) node.Config {
 	for _, peer := range c.role("controller") {
 		cfg.Controllers = append(cfg.Controllers, peer.addr(grpcPort))
 		cfg.Peers = append(cfg.Peers, controllerID(peer)+"="+peer.addr(raftPort)+"="+peer.addr(grpcPort))
+	}
+	if c.settings.controllers == 1 {
+		cfg.Peers = nil
 	}
 	if m.join {
 		cfg.Peers, cfg.Join = nil, cfg.Controllers
@@ -336,6 +339,10 @@ func (c *cluster) call(ctx context.Context, m *machine, method, path string, bod
 	case res.StatusCode >= 300:
 		return fmt.Errorf("%s: %s %s: HTTP %d: %s", m.name, method, path, res.StatusCode, bytes.TrimSpace(raw))
 	case out == nil:
+		return nil
+	}
+	if text, ok := out.(*string); ok {
+		*text = string(raw)
 		return nil
 	}
 	return json.Unmarshal(raw, out)

@@ -13,6 +13,8 @@ const workloadsPerSeed = 7
 // settings are the choices of one seed. Seeds that differ in what they leave out find more bugs than
 // seeds that all do a little of everything (Groce et al., "Swarm Testing", ISSTA 2012).
 type settings struct {
+	controllers, brokers, servers int
+
 	workloads []string
 	// replication is 1, or 0 for the cluster's default of two replicas.
 	replication             int
@@ -35,6 +37,7 @@ func chooseSettings(seed uint64) settings {
 	names := workload.Names()
 	rng.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	s := settings{
+		controllers: 3, brokers: 2, servers: 3,
 		workloads:   names[:workloadsPerSeed],
 		replication: pick(rng, 0, 0, 1),
 		segmentRows: 50 + rng.IntN(300),

@@ -190,8 +190,12 @@ func runChild(t *testing.T, seed uint64) {
 		t.Cleanup(func() { time.Sleep(testutil.Timeout) })
 		defer func() { fmt.Println("trace hash", trace.finish(t)) }()
 		go tick(t.Context())
-		go collectGarbage(t.Context())
-		simulate(t, seed, slog.New(slog.NewTextHandler(logFile, nil)), trace)
+		run, gcInterval := simulate, 10*time.Second
+		if *soakDays > 0 {
+			run, gcInterval = soak, time.Minute
+		}
+		go collectGarbage(t.Context(), gcInterval)
+		run(t, seed, slog.New(slog.NewTextHandler(logFile, nil)), trace)
 	})
 }
 
@@ -200,8 +204,8 @@ var earliestStart = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // collectGarbage replaces the runtime's own collections, whose timing would show in pools and weak
 // pointers.
-func collectGarbage(ctx context.Context) {
-	for retry.Sleep(ctx, 10*time.Second) {
+func collectGarbage(ctx context.Context, interval time.Duration) {
+	for retry.Sleep(ctx, interval) {
 		runtime.GC()
 	}
 }
@@ -237,7 +241,7 @@ func startWatchdog(log io.Writer) (tick func(context.Context)) {
 		limit := time.Duration(*rounds+3) * (*faultTime + recoveryAllowance)
 		for began := time.Now(); ctx.Err() == nil; time.Sleep(time.Second) {
 			advanced.Store(true)
-			if time.Since(began) > limit {
+			if *soakDays == 0 && time.Since(began) > limit {
 				abort(fmt.Sprintf("the seed has not finished after %v of virtual time", limit))
 			}
 		}
@@ -255,7 +259,7 @@ func simulate(t *testing.T, seed uint64, log *slog.Logger, trace *trace) {
 		trace.printf("%s", line)
 	}
 
-	c := startCluster(t, seed, log, trace)
+	c := startCluster(t, seed, chooseSettings(seed), log, trace)
 	s := c.settings
 	record("settings: %+v", s)
 	runner, err := workload.New(ctx, c, workload.Config{

@@ -47,6 +47,9 @@ var patches = []patch{
 	{"runtime/time.go", "func time_runtimeNow() (sec int64, nsec int32, mono int64) {",
 		"& if gp := getg(); gp.goid == 1 && gp.lockedm != 0 { return 1e9, 0, 0 }"},
 
+	// The soak test skips time.
+	{"runtime/synctest.go", "bubble.now = next", "bubble.now, simSuspension = next+simSuspension, 0"},
+
 	// Scheduling.
 	{"runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {", "& if simEnqueue(gp) { return }"},
 	{"runtime/proc.go", "func globrunqput(gp *g) {", "& if simEnqueue(gp) { return }"},

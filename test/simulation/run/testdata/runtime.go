@@ -17,6 +17,7 @@ import (
 //go:linkname simQueued
 //go:linkname simPauser
 //go:linkname simPaused
+//go:linkname simSuspension
 //go:linkname simRand
 //go:linkname simEnqueue
 //go:linkname simDequeue
@@ -50,6 +51,9 @@ var simQueued uint64
 // simPauser is the goroutine that has called simPause, and simPaused is its bubble.
 var simPauser *g
 var simPaused *synctestBubble
+
+// simSuspension is added to the next step of the bubble's clock, in nanoseconds. The test sets it.
+var simSuspension int64
 
 // simRand returns the next value of a SplitMix64 generator (Steele et al., OOPSLA 2014).
 //

@@ -222,6 +222,26 @@ func testRemoteSegmentsOverARestart(t *testing.T) {
 	})
 }
 
+// A restart reads no footers of remote segments, even without the disk cache.
+func TestRestartDoesNotOpenRemoteSegments(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		tc := newTiered(t)
+		time.Sleep(coldAge)
+		tc.awaitTier(true)
+		tc.srv.Close()
+		if err := os.RemoveAll(filepath.Join(tc.data, "block-cache")); err != nil {
+			t.Fatal(err)
+		}
+		before := tc.store.ranges.Load()
+		tc.start()
+		tc.awaitTier(true)
+		if n := tc.store.ranges.Load() - before; n != 0 {
+			t.Errorf("the start made %d requests", n)
+		}
+		tc.awaitEvents(1000)
+	})
+}
+
 // Segments stay remote and queryable while the disk is too full for their files, also across a
 // restart.
 func TestFilesWaitForDiskSpace(t *testing.T) { testutil.VirtualTime(t, testFilesWaitForDiskSpace) }

@@ -56,6 +56,15 @@ func cacheName(seg *pb.Segment) string {
 // OpenRemote reads a segment's footer from the block cache or the deep store, and checks that it
 // matches the committed segment.
 func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.Remote, error) {
+	object, err := s.remoteObject(seg)
+	if err != nil {
+		return nil, err
+	}
+	return s.openObject(ctx, seg, object)
+}
+
+// remoteObject returns a block cache object that reads a segment's file from the deep store.
+func (s *Service) remoteObject(seg *pb.Segment) (*blockcache.Object, error) {
 	key, err := s.env.DeepStore.Key(seg.Uri)
 	if err != nil {
 		return nil, err
@@ -74,7 +83,7 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 		}
 		return err
 	}
-	return s.openObject(ctx, seg, &blockcache.Object{Name: cacheName(seg), Read: read, Counters: &s.reads.of(tableID).Counters})
+	return &blockcache.Object{Name: cacheName(seg), Read: read, Counters: &s.reads.of(tableID).Counters}, nil
 }
 
 // openObject reads the footer of object, which holds the file of seg.

@@ -81,10 +81,27 @@ func (s *Service) loadRemote(ctx context.Context, t *clusterview.Table, seg *pb.
 	if _, err := s.env.FS.Stat(s.env.SegmentPath(seg.TableId, seg.Name)); !errors.Is(err, fs.ErrNotExist) {
 		return s.load(ctx, t, seg)
 	}
+	if s.env.Starting.Load() && s.env.Serves(seg) && !t.Def.Model().Versioned() {
+		return s.resumeRemote(t, seg)
+	}
 	if err := s.serveRemote(ctx, t, seg); !isLost(err) {
 		return err
 	}
 	return s.load(ctx, t, seg) // fall back to other servers and the stream
+}
+
+// resumeRemote adds a closed handle for a remote segment that this server checked and served before it
+// restarted. It does not read the footer, because a request for each segment would delay the start by
+// minutes. The first query that needs the segment checks the footer.
+func (s *Service) resumeRemote(t *clusterview.Table, seg *pb.Segment) error {
+	object, err := s.remoteObject(seg)
+	if err != nil {
+		return instance.StepFailed(metrics.StepLoad, err)
+	}
+	h := s.newHandle(t, seg, segstore.StateOnline)
+	h.SetUnopened(t.Def, seg, object)
+	s.segments.Add(h)
+	return nil
 }
 
 // isLost reports whether err means that an object is missing or corrupt.
@@ -206,7 +223,7 @@ func (s *Service) skipsChecksum(t *clusterview.Table, seg *pb.Segment) bool {
 // ReportedLayout returns the layout (encodings and indexes) to report in heartbeats for a segment
 // that is read from the deep store. Such segments are not reindexed, so an outdated layout is
 // reported as clusterstate.LayoutUnchanged, which keeps a table reload from waiting for the
-// segment.
+// segment. So is the unknown layout of a segment that has not been opened yet.
 func (s *Service) ReportedLayout(t *clusterview.Table, stored segstore.Summary) string {
 	if t != nil && t.Def != nil && s.layouts.isOutdated(t, stored) {
 		return clusterstate.LayoutUnchanged

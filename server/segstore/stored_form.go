@@ -3,6 +3,8 @@ package segstore
 import (
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -128,6 +130,17 @@ func (h *Handle) SetRemote(r *immutable.Remote) bool {
 	h.state, h.err = StateOnline, nil
 	h.setStored(remoteForm(r))
 	return true
+}
+
+// SetUnopened makes a new handle a closed remote segment, whose Summary comes from the cluster state
+// instead of the footer. Its Layout is "" until the segment is opened.
+func (h *Handle) SetUnopened(def *schema.Table, seg *pb.Segment, object *blockcache.Object) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.setStored(storedForm{object: object, Summary: Summary{
+		Rows: uint32(seg.Rows), SchemaVersion: seg.SchemaVersion, FirstSeq: seg.FirstSeq, Bytes: seg.Bytes,
+		HasErrors: seg.Rejected > 0, columns: int32(len(def.Schema.Fields)),
+	}})
 }
 
 // HasFile reports whether the segment is served from a local file.

@@ -12,13 +12,18 @@ import (
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
+// maxCountedMissing bounds the work of a health check while a server loads many segments.
+const maxCountedMissing = 1000
+
 // missingSegments counts the assigned segments that are not ready for queries, except those that wait
-// for an unreachable stream.
+// for an unreachable stream. Above maxCountedMissing, it returns the number of unsettled segments.
 func (s *Server) missingSegments(list instance.Worklist) int {
 	n := 0
 	for t, seg := range s.assigned(list) {
 		if !seg.Staged && s.isMissing(t, seg) && !s.awaitsStream(seg) {
-			n++
+			if n++; n > maxCountedMissing {
+				return len(list.Segments)
+			}
 		}
 	}
 	return n
@@ -64,7 +69,9 @@ const maxWatchOutage = 5 * time.Second
 func (s *Server) components(st *clusterview.State, missing int) map[string]string {
 	h := s.env.Health.Snapshot()
 	h["segments"] = "ok"
-	if missing > 0 {
+	if missing > maxCountedMissing {
+		h["segments"] = fmt.Sprintf("up to %d not yet ready for queries", missing)
+	} else if missing > 0 {
 		h["segments"] = fmt.Sprintf("%d not yet ready for queries", missing)
 	}
 	for name, err := range s.failures() {

@@ -144,7 +144,7 @@ func (s *Server) finishStartup(list instance.Worklist) {
 	}
 	sealed, consuming := s.pendingAtStartup(list)
 	switch {
-	case sealed > 0:
+	case sealed:
 		c.began = time.Time{}
 		return
 	case c.began.IsZero():
@@ -159,19 +159,18 @@ func (s *Server) finishStartup(list instance.Worklist) {
 	s.env.Log.Info("server ready", "behind", consuming)
 }
 
-// pendingAtStartup counts the previously serving replicas that are not ready yet, except those that
-// failed to load.
-func (s *Server) pendingAtStartup(list instance.Worklist) (sealed, consuming int) {
+// pendingAtStartup looks for previously serving replicas that are not ready yet, except those that
+// failed to load. It reports whether any is sealed, and otherwise counts the consuming ones.
+func (s *Server) pendingAtStartup(list instance.Worklist) (sealed bool, consuming int) {
 	for t, seg := range s.assigned(list) {
 		_, good := s.canServe(seg)
 		if t.Def == nil || good || !slices.Contains(clusterstate.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
 			continue
 		}
-		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-			consuming++
-		} else {
-			sealed++
+		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+			return true, 0
 		}
+		consuming++
 	}
-	return sealed, consuming
+	return false, consuming
 }

@@ -387,6 +387,7 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 	silence := time.AfterFunc(time.Hour, abandon)
 	defer silence.Stop()
 	silence.Stop() // started below, once an event sets WithinMillis
+	replicas := replicaLists{}
 	for {
 		ev, err := stream.Recv()
 		started.Store(true)
@@ -394,6 +395,7 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		if err != nil || silent.Load() {
 			return fail(err)
 		}
+		replicas.intern(ev)
 		if err := f(ev); err != nil {
 			return err
 		}

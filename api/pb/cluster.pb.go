@@ -2152,6 +2152,9 @@ type Segment struct {
 	Conflicts []string `protobuf:"bytes,28,rep,name=conflicts,proto3" json:"conflicts,omitempty"` // describes each replica that built a different file
 	Load      uint64   `protobuf:"varint,29,opt,name=load,proto3" json:"load,omitempty"`          // ID of the Load that added the segment; 0 for none
 	Staged    bool     `protobuf:"varint,30,opt,name=staged,proto3" json:"staged,omitempty"`      // loaded on servers, but invisible until its load commits
+	// A merge found that the segment's values take more than half of the memory that a merge may use.
+	// Automatic merges skip the segment.
+	Full bool `protobuf:"varint,540,opt,name=full,proto3" json:"full,omitempty"`
 	// When the segment was retired, or 0. A retired segment is no longer part of the table, but is
 	// retained for queries on older snapshots.
 	RetiredMicros int64 `protobuf:"varint,31,opt,name=retired_micros,json=retiredMicros,proto3" json:"retired_micros,omitempty"`
@@ -2206,9 +2209,6 @@ type Segment struct {
 	// For a segment of a load: the table-wide number of its first row, from which ctid is computed
 	// for rows that have no sequence number. Numbers start at 1, and 0 means none.
 	FirstRowNumber uint64 `protobuf:"varint,276,opt,name=first_row_number,json=firstRowNumber,proto3" json:"first_row_number,omitempty"`
-	// A merge found that the segment's values take more than half of the memory that a merge may use.
-	// Automatic merges skip the segment.
-	Full bool `protobuf:"varint,540,opt,name=full,proto3" json:"full,omitempty"`
 	// The JSON paths that get sub-columns first when the segment is built. Cleared once it is durable.
 	QueriedPaths  []*QueriedPath `protobuf:"bytes,600,rep,name=queried_paths,json=queriedPaths,proto3" json:"queried_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2455,6 +2455,13 @@ func (x *Segment) GetStaged() bool {
 	return false
 }
 
+func (x *Segment) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
 func (x *Segment) GetRetiredMicros() int64 {
 	if x != nil {
 		return x.RetiredMicros
@@ -2628,13 +2635,6 @@ func (x *Segment) GetFirstRowNumber() uint64 {
 		return x.FirstRowNumber
 	}
 	return 0
-}
-
-func (x *Segment) GetFull() bool {
-	if x != nil {
-		return x.Full
-	}
-	return false
 }
 
 func (x *Segment) GetQueriedPaths() []*QueriedPath {
@@ -18402,7 +18402,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"end_reason\x18\x1b \x01(\tR\tendReason\x12\x1c\n" +
 	"\tconflicts\x18\x1c \x03(\tR\tconflicts\x12\x12\n" +
 	"\x04load\x18\x1d \x01(\x04R\x04load\x12\x16\n" +
-	"\x06staged\x18\x1e \x01(\bR\x06staged\x12%\n" +
+	"\x06staged\x18\x1e \x01(\bR\x06staged\x12\x13\n" +
+	"\x04full\x18\x9c\x04 \x01(\bR\x04full\x12%\n" +
 	"\x0eretired_micros\x18\x1f \x01(\x03R\rretiredMicros\x12\x16\n" +
 	"\x06stream\x18  \x01(\tR\x06stream\x12\x1e\n" +
 	"\n" +
@@ -18434,8 +18435,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\akms_key\x18\x83\x01 \x01(\tR\x06kmsKey\x12\x18\n" +
 	"\afile_of\x18\x84\x01 \x01(\tR\x06fileOf\x12\"\n" +
 	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\x12)\n" +
-	"\x10first_row_number\x18\x94\x02 \x01(\x04R\x0efirstRowNumber\x12\x13\n" +
-	"\x04full\x18\x9c\x04 \x01(\bR\x04full\x12F\n" +
+	"\x10first_row_number\x18\x94\x02 \x01(\x04R\x0efirstRowNumber\x12F\n" +
 	"\rqueried_paths\x18\xd8\x04 \x03(\v2 .alluvium.cluster.v1.QueriedPathR\fqueriedPaths\">\n" +
 	"\vQueriedPath\x12\x1b\n" +
 	"\tcolumn_id\x18\x01 \x01(\rR\bcolumnId\x12\x12\n" +

@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/alluviumdb/alluvium/bench/controlplane"
 	"github.com/alluviumdb/alluvium/bench/proc"
 )
 
@@ -105,7 +104,7 @@ func (f *fleet) addServer(ctx context.Context) error {
 func (f *fleet) launch(name string, c *proc.Cgroup, flags ...string) (*exec.Cmd, error) {
 	role, _, _ := strings.Cut(name, "-")
 	cmd := exec.Command(f.exe, append([]string{role, "--log-level", "warn"}, flags...)...)
-	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadPassword, "ALLUVIUM_CLUSTER_SECRET="+controlplane.ClusterSecret)
+	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadPassword, "ALLUVIUM_CLUSTER_SECRET=the secret of a benchmarked cluster")
 	log, err := os.Create(filepath.Join(f.dir, name+".log"))
 	if err != nil {
 		return nil, err

@@ -54,7 +54,7 @@ alluvium binary in the same directory as alluvium-bench.`,
 	root.AddCommand(benchSuites()...)
 	root.AddCommand(
 		benchAll(), benchIngest(), benchFreshness(), benchMarketplace(), benchInsert(), benchDeepStoreWrites(), benchKernels(), benchLevels(), benchQPS(),
-		benchLatest(), benchTemporal(), benchUpsert(), benchBurst(), benchWide(), benchControllers(), benchScale(),
+		benchLatest(), benchTemporal(), benchUpsert(), benchBurst(), benchWide(), benchSegments(), benchScale(),
 		benchRemote(), benchJSON(), benchLoad(), benchKfake(), benchFamilies(), benchFuzz(),
 	)
 	root.AddCommand(benchIsolation(), benchIdleTables())

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/alluviumdb/alluvium/bench"
-	"github.com/alluviumdb/alluvium/bench/controlplane"
 	"github.com/alluviumdb/alluvium/bench/kernels"
 )
 
@@ -244,29 +243,22 @@ func benchWide() *cobra.Command {
 	return cmd
 }
 
-func benchControllers() *cobra.Command {
-	o := controlplane.Options{}
+func benchSegments() *cobra.Command {
+	var o bench.SegmentsOptions
 	cmd := &cobra.Command{
-		Use: "cluster", Short: "Measure controller memory, update latency and failover in a large simulated cluster", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if o.Program, err = bench.ServerBinary(); err != nil {
-				return err
-			}
-			r, err := controlplane.Run(cmd.Context(), cmd.ErrOrStderr(), o)
-			if r != nil {
-				r.Print(cmd.OutOrStdout(), o)
-			}
-			return err
-		},
+		Use: "segments", Short: "Measure how CPU time, memory, startup and S3 requests grow with the number of segments", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return bench.Segments(cmd.Context(), cmd.OutOrStdout(), o) },
 	}
-	fs := cmd.Flags()
-	fs.IntVar(&o.Segments, "segments", 1_000_000, "number of segments, each with two replicas")
-	fs.IntVar(&o.Tables, "tables", 1000, "tables")
-	fs.IntVar(&o.Servers, "servers", 500, "simulated servers")
-	fs.IntVar(&o.Columns, "columns", 20, "columns with statistics")
-	fs.IntVar(&o.Changes, "changes", 200, "number of state changes to time")
-	fs.StringVar(&o.Beside, "beside", "", "command to run while the cluster is up; UI_URL and UI_PASSWORD give it access to the console")
-	fs.IntVar(&o.Port, "port", 19600, "first of 30 consecutive ports to use")
+	f := cmd.Flags()
+	f.IntSliceVar(&o.Segments, "segments", []int{1000, 100_000, 1_000_000}, "number of segments of each cluster; the first is the baseline")
+	f.IntVar(&o.Local, "local", 100_000, "maximum number of a cluster's segments on local disks; the others are only in S3")
+	f.IntVar(&o.PerServer, "per-server", 250_000, "maximum number of segments on one server")
+	f.IntVar(&o.Controllers, "controllers", 1, "controllers of each cluster; with 3 or more, the benchmark also measures a failover")
+	f.DurationVar(&o.Idle, "idle", 5*time.Minute, "how long to watch the idle clusters; the default includes one periodic pass over all segments")
+	f.IntVar(&o.Runs, "runs", 21, "runs of each operation")
+	f.IntVar(&o.Tables, "tables", 200, "tables to add to the first cluster, to measure the cost of a table and a partition; 0 skips that")
+	f.Float64Var(&o.MaxGrowth, "max-growth", 0, "fail if a figure that is shown with its growth exceeds this multiple of the baseline; 0 never fails")
+	f.StringVar(&o.Beside, "beside", "", "command to run at the end; UI_URL and UI_PASSWORD give it access to the console of the first cluster")
 	return cmd
 }
 

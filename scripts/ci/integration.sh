@@ -105,10 +105,18 @@ suite_peers() {
 
 # Simulates whole clusters in virtual time with overlapping faults. The seeds are fixed, so a commit
 # always gets the same result, and seed 1 runs twice to check that. `make nightly` uses fresh seeds.
-suite_simulation() { make simulation TESTFLAGS=-sim-seeds=1,1,2,3,4; }
+suite_simulation() {
+  make simulation TESTFLAGS=-sim-seeds=1,1,2,3,4
+  make simulation TESTFLAGS=-sim-soak-days=10
+}
 
 # Tests multi-process clusters through crashes, upgrades, restores and network partitions.
-suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./test/clustertest; }
+suite_cluster() { concurrently check_segment_growth test_clusters; }
+
+test_clusters() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./test/clustertest; }
+
+# Checks that CPU times do not grow with the number of segments. It mostly waits.
+check_segment_growth() { bin/alluvium-bench segments --segments 200,20000 --local 5000 --idle 4s --runs 9 --tables 0 --max-growth 2; }
 
 [ $# -gt 0 ] || set -- "${all_suites[@]}"
 for suite; do

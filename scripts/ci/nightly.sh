@@ -56,6 +56,7 @@ suite simulation
 run "random tables (200 seeds)" go test -timeout 60m ./query/exec -seeds 200
 run "replicas in virtual time (5000 seeds)" go test -timeout 60m ./server -run Simulated -sim-runs 5000
 run "whole-cluster simulation (one hour, fresh seeds)" make simulation TESTFLAGS=-sim-time=1h
+run "soak test (30 days)" make simulation TESTFLAGS=-sim-soak-days=30
 run "feature-interaction model (30 minutes, fresh seeds)" go test -count=1 -timeout 60m ./test/modeltest -model-time 30m
 
 suite storage
@@ -83,7 +84,7 @@ run "raw sketches and H3 cells compared with the Java libraries" scripts/compat/
 run "S3, SQS, KMS and STS of moto" scripts/services/s3-moto.sh
 run "encryption at rest: KMS of moto, Vault, kill -9, a restore" sh -c 'VAULT=$(scripts/build/external-tool.sh vault) && export VAULT && scripts/ci/encryption.sh'
 run "the Helm chart on a Kubernetes control plane" scripts/ci/kubernetes-check.sh
-run "console pages with 10,000 tables and a million segments" bin/alluvium-bench cluster --tables 10000 --columns 5 --servers 50 --beside "node controller/ui/app/e2e/speed.mjs"
+run "console pages with 10,000 tables and a million segments" bin/alluvium-bench segments --segments 1000000 --tables 10000 --idle 0 --runs 0 --beside "node controller/ui/app/e2e/speed.mjs"
 run "browser login through Keycloak" scripts/compat/keycloak-check.sh "$(mktemp -d)"
 run "Trino with its Pinot connector" scripts/compat/trino-check.sh "$(mktemp -d)"
 run "Superset over pinotdb" scripts/compat/superset-check.sh "$(mktemp -d)"
@@ -100,7 +101,7 @@ suite bench
 run "published benchmarks (dist/nightly-bench.md)" bench/scripts/bench.sh --page dist/nightly-bench.md
 
 suite microbench
-benchmarks=(levels latest wide kernels)
+benchmarks=(levels latest wide kernels segments)
 if [ "$(id -u)" = 0 ]; then
   benchmarks+=(scale)
 fi

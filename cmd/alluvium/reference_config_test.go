@@ -205,6 +205,7 @@ func writeLimitsPage(t *testing.T, pages pageSet) {
 		}
 		p.row(e.Heading, printer.Sprintf("%d %s", value, unit), e.Description)
 	}
+	p.paragraph(strings.TrimSpace(reference.ScaleLimits))
 }
 
 // readConstant reads an integer constant by parsing a Go source file, because most of the

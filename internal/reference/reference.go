@@ -45,6 +45,11 @@ var data embed.FS
 //go:embed data/sample.sql
 var SampleData string
 
+// ScaleLimits is the Markdown of the measured sizes and costs, which ends the page of limits.
+//
+//go:embed data/limits-scale.md
+var ScaleLimits string
+
 // Entry describes one function, table, setting or other item.
 type Entry struct {
 	Heading     string

@@ -245,9 +245,12 @@ func inputWidth(inputs []aggInput, rows int) int64 {
 	n := int64(0)
 	for _, in := range inputs {
 		for _, v := range in.vecs {
-			if v.Const {
+			switch {
+			case v.Const:
 				n += int64(fn.ResultBytes(v)) * int64(rows)
-			} else {
+			case v.Kind() == schema.KindBytes: // a slice shares the Data of the whole vector
+				n += int64(v.DataBytes())
+			default:
 				n += int64(len(v.Data))
 			}
 		}

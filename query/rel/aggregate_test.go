@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -50,6 +51,17 @@ func TestFinishedAndPartialGroups(t *testing.T) {
 	f("select k, count(*), sum(v) from events group by k order by k", "0 25 1200,1 25 1225,2 25 1250,3 25 1275")
 	f("select k, avg(v) from events where k >= 1 group by k having sum(v) <> 1250 order by k desc limit 1", "3 51.0000000000000000")
 	f("select count(*) from (select k from events where k < 3 group by k) x", "3")
+}
+
+// A few rows of a large column are not wide, or the aggregation would process them one by one.
+func TestInputWidthOfSlice(t *testing.T) {
+	v := column.New(schema.Text, 0)
+	for range 10 {
+		v.AppendString("abc")
+	}
+	if got := inputWidth([]aggInput{{vecs: []*column.Vector{v.Slice(4, 6)}}}, 2); got != 6 {
+		t.Errorf("got %d bytes, want 6", got)
+	}
 }
 
 // The sort keys of an aggregate with DISTINCT can differ between duplicates of its arguments.

@@ -346,14 +346,44 @@ func DistinctValues(card *Cardinality, e plan.Expr) float64 {
 	if c, ok := plan.BareColumn(e); ok {
 		return card.DistinctOf(c.Index)
 	}
-	n := 1.0
+	n, seen := 1.0, map[int]bool{}
 	plan.Walk(e, func(x plan.Expr) bool {
-		if c, ok := x.(*plan.ColRef); ok {
-			n *= card.DistinctOf(c.Index)
+		if buckets, ok := timeBuckets(card, x); ok {
+			n *= buckets
+			return false
+		}
+		if c, ok := x.(*plan.ColRef); ok && !seen[c.Index] {
+			n, seen[c.Index] = n*card.DistinctOf(c.Index), true
 		}
 		return true
 	})
 	return min(n, max(card.Rows, 1))
+}
+
+// unitDays holds the lengths of the units of date_trunc.
+var unitDays = map[string]float64{"minute": 1.0 / 1440, "hour": 1.0 / 24, "day": 1, "week": 7, "month": 30, "quarter": 91, "year": 365}
+
+// timeBuckets estimates the distinct values of date_trunc(unit, column) or column::date from the range
+// of the column. It reports false for other expressions.
+func timeBuckets(card *Cardinality, e plan.Expr) (float64, bool) {
+	var arg plan.Expr
+	days := 0.0
+	switch e := e.(type) {
+	case *plan.Cast:
+		if e.Typ == schema.Date {
+			arg, days = e.Arg, 1
+		}
+	case *plan.Call:
+		if e.Fn.Name == "date_trunc" && len(e.Args) >= 2 {
+			arg, days = e.Args[1], unitDays[plan.ConstText(e.Args[0])]
+		}
+	}
+	ref, ok := arg.(*plan.ColRef)
+	if !ok || days == 0 || ref.Index >= len(card.Cols) || ref.Typ.ID != schema.TypeTimestamp && ref.Typ.ID != schema.TypeTimestampTZ {
+		return 0, false
+	}
+	c := &card.Cols[ref.Index]
+	return min(max(c.hi-c.lo, 0)/(days*plan.DayMicros)+1, card.DistinctOf(ref.Index)), c.ranged
 }
 
 func exprEstimates(in *Cardinality, exprs []plan.Expr) []columnEstimate {

@@ -83,10 +83,16 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 		}
 	}
 	for _, s := range r.scans {
-		// Route each scan that produces a join's build side to match the servers of the probe side.
-		// r.scans lists probe sides first, so their assignments are already final.
-		if s.to != nil && s.to.stage == nil {
+		switch {
+		case s.to == nil:
+		case s.to.stage == nil:
+			// Route a scan that produces a join's build side to match the servers of the probe side.
+			// r.scans lists probe sides first, so their assignments are already final.
 			s.followProbeSide()
+		case s.to.by.Mode == plan.Local:
+			for _, asg := range s.parts {
+				s.receivers = append(s.receivers, slices.Index(r.servers, asg.Instance))
+			}
 		}
 	}
 	r.ctx, r.cancel = withCancel(ctx)
@@ -242,7 +248,11 @@ func (r *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 // send returns the plan.Send that instructs a producer to deliver its rows to this stage through
 // the given exchange.
 func (s *stage) send(by *plan.Redistribute) *plan.Send {
-	return &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split}
+	send := &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split}
+	if by.Mode == plan.Broadcast {
+		send.Filters = make([]*plan.RangeFilter, len(s.at))
+	}
+	return send
 }
 
 // execute runs a fragment on a server. Its error ends the attempt.

@@ -219,7 +219,7 @@ func (r *gatherRun) runScan(s *scan, part int, ready func()) {
 	a := reply{instance: asg.Instance, stats: cost, marks: f.ReadWatermarks, shared: shared}
 	if r.r.opt.Trace {
 		a.choice = s.run.choice(r.st, asg, "")
-		if s.receivers != nil {
+		if s.receivers != nil && (s.to.by == nil || s.to.by.Mode != plan.Local) {
 			a.choice += "; buckets sent to " + f.Send.To[0].Instance
 		}
 	}

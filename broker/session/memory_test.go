@@ -71,8 +71,10 @@ func TestAggregatesOfTablesSpill(t *testing.T) {
 	c.Spread(3, spill)
 	f("SELECT odd, percentile_disc(0.3) WITHIN GROUP (ORDER BY id::text) FROM ids GROUP BY odd ORDER BY odd")
 	mustAsk(t, s, "SET exchange = on")
+	f("SELECT odd, count(DISTINCT id::text), min(id) FROM ids GROUP BY ROLLUP (odd) ORDER BY odd")
 	f("SELECT mode() WITHIN GROUP (ORDER BY id::text) FROM ids GROUP BY CASE WHEN id % 10000 = 1 THEN id END ORDER BY 1")
 	f("SELECT median(a.id), count(DISTINCT b.id::text) FROM ids a JOIN ids b ON a.id = b.id")
 	mustAsk(t, s, "SET dialect = pinot")
 	f("SELECT distinctCountMV(list), percentileMV(list, 75), distinctCount(id) FROM ids")
+	f("SELECT distinctCount(id), count(*) FROM ids")
 }

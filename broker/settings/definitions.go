@@ -142,7 +142,7 @@ var ownSettings = []setting{
 		kind: settingEnum,
 		enum: []string{"auto", "on", "off"},
 		def:  "auto",
-		doc: "Whether servers shuffle rows among themselves for joins, aggregations and window functions. " +
+		doc: "Whether servers shuffle rows among themselves for joins, aggregations, set operations and window functions. " +
 			"If set to auto, the planner decides by estimated cost.",
 	},
 	{

@@ -13,7 +13,7 @@ func (env *Env) mayExchange(p *Prepared) bool {
 	return p.Query.Exchanges || set.Exchange == "on" || !set.LeafJoins && len(p.Query.JoinsInLeaves()) > 0
 }
 
-// addExchanges moves large joins, aggregations and windows from the broker to the servers. With
+// addExchanges moves operators from the broker to the servers where that is faster. With
 // allow_partial they stay on the broker, because the broker tracks which segments are missing from
 // the result.
 func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
@@ -23,7 +23,8 @@ func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
 		return root
 	}
 	always := p.Exchange == "on"
-	if n := e.Exchanging(plan.TablesBelow(root)); n == 0 || n == 1 && !always {
+	servers := e.Exchanging(plan.TablesBelow(root))
+	if servers == 0 || servers == 1 && !always {
 		return root
 	}
 	stats := env.Statistics
@@ -32,5 +33,5 @@ func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
 		// which values are common in rows that a security policy hides.
 		stats = costmodel.WithoutDistributions(stats)
 	}
-	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: p.Dialect, Always: always, Finished: e.Finished})
+	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: p.Dialect, Servers: servers, Always: always, Finished: e.Finished})
 }

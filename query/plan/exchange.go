@@ -6,19 +6,30 @@ import (
 )
 
 // Gather runs its input on several servers, each over one partition, and returns their rows in any
-// order. Every path below it leads to a Redistribute.
+// order. Every path below it leads to a Redistribute, or to Values that each server computes.
 type Gather struct{ Input Node }
 
-// Redistribute shuffles its input to the servers that run the stage above it, which extends to the
+// Redistribute sends its input to the servers that run the stage above it, which extends to the
 // next Redistribute or Gather. The input is a Leaf or another stage.
 type Redistribute struct {
 	Input Node // produces the rows to shuffle; nil in the plan sent to a receiving server
-	// Keys are the partitioning keys. Rows with equal keys reach the same server.
+	Mode  ExchangeMode
+	// Keys are the partitioning keys of a Shuffle.
 	Keys []Expr
 	// Port is the zero-based index of this input in its stage.
 	Port int
 	Out  []OutCol
 }
+
+// ExchangeMode determines which servers receive a row.
+type ExchangeMode uint8
+
+// The modes of a Redistribute.
+const (
+	Shuffle   ExchangeMode = iota // rows with equal keys reach the same server
+	Broadcast                     // every server receives every row
+	Local                         // the rows of a Leaf stay on the server that reads them
+)
 
 // Columns implements Node.
 func (n *Gather) Columns() []OutCol { return n.Input.Columns() }

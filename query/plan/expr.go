@@ -154,9 +154,12 @@ type AggCall struct {
 	// Params holds the direct arguments, such as a percentile, as long as one of them is not
 	// constant yet. It is nil once their values have been stored in Spec.
 	Params []Expr
-	// OrderBy orders the input within the aggregate (array_agg, string_agg);
-	// then the aggregation runs at the broker.
+	// OrderBy orders the input within the aggregate (array_agg, string_agg). Such an aggregate has no
+	// partial states.
 	OrderBy []SortKey
+	// Merges is true if Args are the columns of partial states instead of arguments. Only package
+	// distribute sets it, in an Aggregate.
+	Merges bool
 }
 
 // SortKey is one ORDER BY item.

@@ -284,6 +284,9 @@ func AggString(c *AggCall) string {
 	if c.Spec.Distinct {
 		b.WriteString("DISTINCT ")
 	}
+	if c.Merges {
+		b.WriteString("PARTIAL ")
+	}
 	if len(c.Args) == 0 {
 		b.WriteByte('*')
 	}

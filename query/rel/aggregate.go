@@ -50,6 +50,7 @@ type aggCall struct {
 	spec   *agg.Spec
 	args   []*eval.Program
 	filter *eval.Program
+	merges bool // args are partial states
 	// keys is the call's ORDER BY. If it is set, rows are buffered until the input ends.
 	keys  []*eval.Program
 	order []reduce.SortKey
@@ -95,7 +96,7 @@ func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
 }
 
 func (b *builder) aggCall(n *plan.AggCall) (aggCall, error) {
-	c := aggCall{spec: n.Spec}
+	c := aggCall{spec: n.Spec, merges: n.Merges}
 	var err error
 	if c.args, err = b.CompileAll(n.Args); err != nil {
 		return c, err
@@ -342,7 +343,7 @@ func (c *aggCall) eval(rt *queryRuntime, b *column.Batch) (aggInput, error) {
 // read evaluates an argument or sort key. If the aggregate accepts it, a numeric is returned as a
 // scaled integer, except with ORDER BY, whose buffered rows must have the declared type.
 func (c *aggCall) read(p *eval.Program, rt *queryRuntime, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
-	if c.order == nil && c.spec.AcceptsScaled() {
+	if c.order == nil && !c.merges && c.spec.AcceptsScaled() {
 		return p.EvalScaled(rt.Ctx, b, sel)
 	}
 	return p.Eval(rt.Ctx, b, sel)

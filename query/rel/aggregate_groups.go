@@ -128,7 +128,14 @@ func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error 
 			}
 			continue
 		}
-		if err := acc.Update(ids, rows, in.vecs); err != nil {
+		add := acc.Update
+		if g.a.calls[i].merges {
+			add = acc.Merge
+			for k, v := range in.vecs {
+				in.vecs[k] = v.Flatten()
+			}
+		}
+		if err := add(ids, rows, in.vecs); err != nil {
 			return err
 		}
 	}

@@ -1,10 +1,13 @@
 package rel
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
 // Gathering describes one execution of a plan.Gather, which runs a subplan on the servers and
@@ -28,7 +31,59 @@ type gather struct {
 
 func (b *builder) gather(n *plan.Gather) (operator, error) {
 	g := &gather{q: b.q, node: n, leaves: map[*plan.Leaf]*leaf{}}
-	return g, b.collectLeaves(n.Input, g.leaves)
+	if err := b.collectLeaves(n.Input, g.leaves); err != nil {
+		return nil, err
+	}
+	for l := range g.leaves {
+		if slices.ContainsFunc(l.Aggs, collectsValues) && b.q.CanSpill() {
+			return &gatherOrMerge{operator: g, builder: b, node: n}, nil
+		}
+	}
+	return g, nil
+}
+
+// gatherOrMerge is a gather whose leaves send states with collected values, which cannot spill. If a
+// server runs out of memory, the broker runs the stages itself, so that mergeAgg can retry with rows.
+type gatherOrMerge struct {
+	operator
+	builder *builder
+	node    *plan.Gather // nil once it is too late to start over
+}
+
+func (g *gatherOrMerge) Next() (*column.Batch, error) {
+	b, err := g.operator.Next()
+	n, w := g.node, walker{}
+	if g.node = nil; n == nil || sqlerr.Code(err) != sqlerr.OutOfMemory {
+		return b, err
+	}
+	if w.node(n, 1); w.volatile { // the input must be safe to run twice
+		return nil, err
+	}
+	local, err := g.builder.Build(withoutExchanges(n.Input))
+	if err != nil {
+		return nil, err
+	}
+	g.operator.Close()
+	if g.operator, err = local, local.Open(); err != nil {
+		return nil, err
+	}
+	return local.Next()
+}
+
+// withoutExchanges returns a copy of a stage and those below it that runs in one process.
+func withoutExchanges(n plan.Node) plan.Node {
+	switch n := n.(type) {
+	case *plan.Leaf:
+		return n
+	case *plan.Redistribute:
+		return withoutExchanges(n.Input)
+	}
+	out := plan.CopyWithHints(n)
+	plan.EachInput(out, func(in *plan.Node) error {
+		*in = withoutExchanges(*in)
+		return nil
+	})
+	return out
 }
 
 // collectLeaves builds operators for the leaves below n. The leaves run on servers, but their
@@ -121,13 +176,16 @@ type Source interface {
 type receive struct {
 	q    *query
 	from Source
+	// shared is true for a broadcast, whose sender may still read a batch that it has passed on within
+	// the process.
+	shared bool
 }
 
 func (b *builder) receive(n *plan.Redistribute) (operator, error) {
 	if n.Port >= len(b.q.env.Ports) {
 		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", n.Port, len(b.q.env.Ports))
 	}
-	return &receive{b.q, b.q.env.Ports[n.Port]}, nil
+	return &receive{b.q, b.q.env.Ports[n.Port], n.Mode == plan.Broadcast}, nil
 }
 
 func (r *receive) Open() error { return nil }
@@ -135,6 +193,9 @@ func (r *receive) Close()      { r.from.Close() }
 
 func (r *receive) Next() (*column.Batch, error) {
 	b, err := r.from.Next()
+	if r.shared && b != nil {
+		b = reduce.Concat([]*column.Batch{b})
+	}
 	b.SetAccount(r.q.Ctx.Memory)
 	return b, err
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // newIntersect returns the operator for n, an INTERSECT or EXCEPT.
-func newIntersect(rt *queryRuntime, n *plan.SetOp, left, right operator) operator {
-	return &intersect{rt: rt, left: left, right: right, types: typesOf(n.Out), except: n.Kind == plan.SetExcept, all: n.All}
+func newIntersect(rt *queryRuntime, n *plan.SetOp, left, right operator, inStage bool) operator {
+	return &intersect{rt: rt, left: left, right: right, types: typesOf(n.Out), except: n.Kind == plan.SetExcept, all: n.All, inStage: inStage}
 }
 
 const (
@@ -36,6 +36,8 @@ type intersect struct {
 	left, right operator
 	types       []schema.Type
 	except, all bool
+	// inStage forbids reading ahead. Servers that alternate between two exchanges can deadlock.
+	inStage bool
 
 	table *kernel.RowTable
 	// count[k] is how often the row with hash table ID k occurs in the right input. With ALL, each
@@ -125,8 +127,8 @@ func (op *intersect) build() error {
 // remain a small part of the available memory.
 func (op *intersect) canReadAhead() bool {
 	keys := op.table.Len()
-	return !op.leftEnded && op.lefts == nil && keys >= readAheadKeys && op.ahead.Rows < min(readAheadRatio*keys, maxReadAheadRows) &&
-		!op.rt.Mem.UnderPressure(16*(op.ahead.Held+op.held))
+	return !op.inStage && !op.leftEnded && op.lefts == nil && keys >= readAheadKeys &&
+		op.ahead.Rows < min(readAheadRatio*keys, maxReadAheadRows) && !op.rt.Mem.UnderPressure(16*(op.ahead.Held+op.held))
 }
 
 // readAhead buffers left rows while the hash table is being built, to find out whether the left

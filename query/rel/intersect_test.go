@@ -75,7 +75,7 @@ func TestMultiplicities(t *testing.T) {
 				}
 				rt := newQueryRuntime(&fn.Context{Context: t.Context(), Memory: resource.NewAccount(tc.memory)}, spill)
 				o.node.Out = []plan.OutCol{{Type: schema.Int64}}
-				for k, got := range countRows(t, rt, newIntersect(rt, &o.node, left, right), size) {
+				for k, got := range countRows(t, rt, newIntersect(rt, &o.node, left, right, false), size) {
 					if want := o.want(left.counts[k], right.counts[k]); got != want {
 						t.Fatalf("value %d occurs %d times, want %d", k, got, want)
 					}

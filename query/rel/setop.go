@@ -21,7 +21,7 @@ func (b *builder) setOp(n *plan.SetOp) (operator, error) {
 	}
 	types := typesOf(n.Out)
 	if n.Kind != plan.SetUnion {
-		return newIntersect(b.Runtime(), n, left, right), nil
+		return newIntersect(b.Runtime(), n, left, right, len(b.q.env.Ports) > 0), nil
 	}
 	all := &union{left: left, right: right}
 	if n.All {

@@ -47,8 +47,9 @@ func openWith(t testing.TB, cfg session.Config) localEngine {
 	return localEngine{s, c}
 }
 
-// putTable creates a table whose first rows are in a sealed segment and the rest in a consuming one.
-func putTable(t testing.TB, c *testengine.Cluster, table Table, sealed int) {
+// putTable creates a table with a sealed segment that ends at each of the given rows, and the remaining
+// rows in a consuming one.
+func putTable(t testing.TB, c *testengine.Cluster, table Table, ends ...int) {
 	t.Helper()
 	var fields []schema.Field
 	for i, col := range table.Cols {
@@ -63,7 +64,12 @@ func putTable(t testing.TB, c *testengine.Cluster, table Table, sealed int) {
 			}
 		}
 	}
-	c.PutParts(t, table.Name, schema.TableConfig{}, fields, rows[:sealed], rows[sealed:])
+	var parts [][][]string
+	from := 0
+	for _, end := range ends {
+		parts, from = append(parts, rows[from:end]), end
+	}
+	c.PutParts(t, table.Name, schema.TableConfig{}, fields, append(parts, rows[from:])...)
 }
 
 func (e localEngine) query(sql string) *Result {

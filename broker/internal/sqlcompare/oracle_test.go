@@ -55,6 +55,61 @@ func TestOracleQueries(t *testing.T) {
 	})
 }
 
+// TestOracleExchanges checks on three servers that exchanges do not change the results of random queries.
+// With random statistics, the cost model chooses other plans than those that are forced.
+func TestOracleExchanges(t *testing.T) {
+	testutil.Slow(t)
+	runOracle(t, 3, func(t *testing.T, o *oracle, seed uint64) {
+		d := NewDataset(seed, 0)
+		c := testengine.New(t)
+		for _, table := range d.Tables {
+			putTable(t, c, table, len(table.Rows)/3, len(table.Rows)*2/3)
+		}
+		c.Spread(3, nil)
+		s, err := c.Engine(session.Config{Statistics: randomStatistics(seed)}).Open(session.Options{User: "admin", Database: testengine.Database})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		o.load(t, localEngine{s, c}, d)
+		o.exchanges = true
+		for i := range uint64(100) {
+			if i%4 == 3 {
+				o.check(t, d.distinctQuery(seed<<16+i), "", seed<<16+i)
+			} else {
+				o.check(t, d.Query(seed<<16+i), "", seed<<16+i)
+			}
+		}
+		if c.Exchanged() < 50 {
+			t.Errorf("only %d plans had exchanges", c.Exchanged())
+		}
+	})
+}
+
+// distinctQuery generates an aggregation with DISTINCT calls, which Dataset.Query rarely does.
+func (d *Dataset) distinctQuery(seed uint64) *Syntax {
+	r := rand.New(rand.NewPCG(seed, 43))
+	var calls []*Syntax
+	for i := range 1 + r.IntN(4) {
+		call := oneOf(r, "count(DISTINCT k)", "count(DISTINCT s)", "count(DISTINCT t || u)", "count(DISTINCT ts)", "count(DISTINCT 1)", "count(DISTINCT f)",
+			"sum(DISTINCT v)", "avg(DISTINCT n)", "count(DISTINCT n * v)", "count(DISTINCT (v - 2) * 0::float8)", "count(DISTINCT j)")
+		if i > 0 && r.IntN(5) > 0 {
+			call = oneOf(r, "count(*)", "sum(n)", "avg(w)", "min(s)", "max(ts)", "bool_or(f)", "median(v)")
+		}
+		calls = append(calls, seq(call, oneOf(r, "", "", "", " FILTER (WHERE f)", " FILTER (WHERE w > 1)")))
+	}
+	r.Shuffle(len(calls), func(i, k int) { calls[i], calls[k] = calls[k], calls[i] })
+	from := oneOf(r, "ta", "tb", "tc WHERE k > 9", "td WHERE k + v > 9", "ta JOIN (SELECT k, w x FROM tb) b USING (k)",
+		"tc FULL JOIN (SELECT s, w x FROM td) b USING (s)", "(SELECT * FROM ta UNION ALL SELECT * FROM td) u")
+	keys := oneOf(r, [2]string{}, [2]string{"k, ", "k"}, [2]string{"s, v, ", "s, v"}, [2]string{"s, k, ", "ROLLUP (s, k)"},
+		[2]string{"t, f, grouping(t, f), ", "CUBE (t, f)"}, [2]string{"k, u, ", "k, ROLLUP (u)"}, [2]string{"k, s, ", "GROUPING SETS (k, s, k)"},
+		[2]string{"", "GROUPING SETS ((), ())"})
+	if keys[1] != "" {
+		from += " GROUP BY " + keys[1]
+	}
+	return seq("SELECT ", keys[0], commaList(calls), " FROM ", from)
+}
+
 // TestOracleStatements is like TestOracleQueries, but runs on a standalone node so that it can also
 // test views, INSERT, UPDATE and DELETE.
 func TestOracleStatements(t *testing.T) {
@@ -165,6 +220,8 @@ type oracle struct {
 	ours    engine
 	theirs  engine // the reference PostgreSQL server; nil without the -postgres flag
 	dataset *Dataset
+	// exchanges makes the oracle vary the setting of that name instead of the rules.
+	exchanges bool
 
 	statements, ran, nonEmpty, compared, findings int
 	errors                                        map[string]int // number of errors by message
@@ -251,11 +308,16 @@ func (o *oracle) count(outcomes []outcome) {
 
 func (o *oracle) run(statement *Syntax, written string, subset optrule.Set) []outcome {
 	var outcomes []outcome
-	for _, disabled := range []optrule.Set{optrule.All, 0, subset} {
+	for i, disabled := range []optrule.Set{optrule.All, 0, subset} {
 		set := "SET disabled_planner_rules = '" + disabled.String() + "'"
 		// For some of the random rule subsets, also run the joins on the broker instead of on the
 		// servers.
 		hoist := fmt.Sprint("SET leaf_joins = ", disabled != subset || subset%3 != 0)
+		if o.exchanges {
+			if set = "SET exchange = " + []string{"off", "on", "auto"}[i]; i == 0 || subset%3 != 0 {
+				hoist = "SET leaf_joins = on"
+			}
+		}
 		res := o.ours.query(set)
 		if set += "; " + hoist; res.Error == "" {
 			res = o.ours.query(hoist)

@@ -76,6 +76,19 @@ func TestExchangesMatchSingleServer(t *testing.T) {
 		"SELECT s, n, rank() OVER (PARTITION BY s ORDER BY sum(d)) FROM a GROUP BY s, n",
 		"SELECT b.k, count(*) OVER (PARTITION BY b.k) FROM a LEFT JOIN b ON a.k = b.k",
 		"SELECT count(*), max(c) FROM (SELECT count(*) OVER (PARTITION BY k) c FROM a WHERE n % 20 > 15) x",
+		"SELECT count(*), count(DISTINCT s) FILTER (WHERE n > 3), sum(d) FROM a",
+		"SELECT n, k % 3, count(DISTINCT s), avg(d) FROM a GROUP BY ROLLUP (1, 2)",
+		"SELECT s, n, sum(d) FROM a GROUP BY s, ROLLUP (n)",
+		"SELECT c, count(*) FROM (SELECT k, count(*) c FROM a GROUP BY k) x GROUP BY c",
+		"SELECT s, array_agg(k ORDER BY k) FROM a GROUP BY s",
+		"SELECT DISTINCT ON (s) s, k, d FROM a ORDER BY s, k, d",
+		"SELECT k, s FROM a UNION SELECT k + 1, s FROM b",
+		"SELECT k, s FROM a INTERSECT ALL SELECT k, s FROM b",
+		"SELECT k, d FROM a EXCEPT SELECT k, d FROM b",
+		"SELECT count(*) FROM a WHERE k NOT IN (SELECT k FROM b WHERE k > 5)",
+		"SELECT count(*) FROM a WHERE k NOT IN (SELECT k FROM b)",
+		"SELECT b.k, count(*) FROM a JOIN b ON a.k BETWEEN b.k - 2 AND b.k GROUP BY b.k",
+		"SELECT lo, count(*) FROM a LEFT JOIN (VALUES (0, 10), (5, 700)) v (lo, hi) ON k >= lo AND k < hi GROUP BY lo",
 	}
 	want := make([][]string, len(statements))
 	for i, sql := range statements {

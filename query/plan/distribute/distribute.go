@@ -1,9 +1,9 @@
-// Package distribute decides where the joins, aggregations and windows of a bound plan run. It
-// adds exchanges between servers, and hoists joins out of leaves if their build sides cannot be
-// broadcast.
+// Package distribute decides where the operators of a bound plan run. It cuts the plan into stages
+// that servers run between exchanges, and hoists joins out of leaves. See query/exchange/DESIGN.md.
 package distribute
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -16,7 +16,9 @@ import (
 type Options struct {
 	Statistics plan.StatisticsOf
 	Dialect    fn.Dialect
-	// Always adds every possible exchange, regardless of cost.
+	// Servers is the number of servers that have the plan's tables. Fewer than 2 count as 2.
+	Servers int
+	// Always moves as much work as possible to the servers, however little there is.
 	Always bool
 	// Finished reports whether most groups of the aggregating scan l have all their rows on one
 	// server. Servers can then compute the final aggregates without a shuffle. A nil function
@@ -24,85 +26,204 @@ type Options struct {
 	Finished func(l *plan.Leaf) bool
 }
 
-// An exchange between servers is cheaper than sending everything to the broker once a join or
-// window has exchangeRows input rows, or an aggregation has exchangeGroups groups.
-const (
-	exchangeRows   = 250_000
-	exchangeGroups = 50_000
-)
-
-// The broker merges the servers' partial GROUP BY results itself while their estimated group count
-// and size are below these limits. Larger results are worth shuffling between servers.
-const (
-	maxBrokerMergeGroups = 250_000
-	maxBrokerMergeBytes  = 6 << 20
-)
-
-// AddExchanges returns an equivalent plan in which servers run large joins, aggregations and windows,
-// partitioned by their keys between Redistribute and Gather nodes. root must be bound, and is not
-// modified.
+// AddExchanges returns the cheapest equivalent plan, in which servers run the operators below Gather
+// nodes. root must be bound, and is not modified.
 func AddExchanges(root plan.Node, opt Options) plan.Node { return newDistributor(opt).node(root) }
 
-type distributor struct {
-	opt     Options
-	est     *costmodel.Estimator
-	ctes    map[*plan.CTE]*plan.CTE
-	split   map[plan.Node]plan.Node // memoizes hoistLargeJoins
-	gathers int
-}
+// assumedServers is the cluster size for which NeedsExchanges plans. The more servers there are, the
+// more plans gain from an exchange.
+const assumedServers = 16
 
-func newDistributor(opt Options) *distributor {
-	return &distributor{opt: opt, est: costmodel.NewEstimator(opt.Statistics, nil), ctes: map[*plan.CTE]*plan.CTE{}, split: map[plan.Node]plan.Node{}}
-}
-
-// NeedsExchanges reports whether AddExchanges would add an exchange, and returns the table sizes on
+// NeedsExchanges reports whether AddExchanges may add an exchange, and returns the table sizes on
 // which that decision depends.
 func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSizes) {
-	d := newDistributor(Options{Statistics: opt.Statistics, Dialect: opt.Dialect})
+	if !hasWorkToMove(root) {
+		return false, nil
+	}
+	d := newDistributor(Options{Statistics: opt.Statistics, Dialect: opt.Dialect, Servers: assumedServers})
 	d.node(root)
 	return d.gathers > 0, d.est.Sizes
 }
 
-// partitioned is a subplan that runs on several servers, each over one partition of the rows.
-type partitioned struct {
-	node plan.Node
-	// by lists the keys by which the rows are partitioned. Each key is a list of node's columns, in
-	// the order in which they were hashed. Rows that are equal in all columns of one key are on the
-	// same server.
-	by [][]int
-	// after adds the operators that combine the gathered partitions. It is nil if concatenation
-	// suffices.
-	after      func(plan.Node) plan.Node
-	worthwhile bool
-}
-
-// node returns the distributed plan for n.
-func (d *distributor) node(n plan.Node) plan.Node {
-	if p := d.partition(n, nil); p != nil && (p.worthwhile || d.opt.Always) {
-		return d.gather(p)
-	}
-	return d.distributeInputs(d.hoistLargeJoins(n))
-}
-
-// distributeInputs copies an operator and distributes its inputs.
-func (d *distributor) distributeInputs(n plan.Node) plan.Node {
-	out := plan.CopyWithHints(n)
-	if s, ok := out.(*plan.CTEScan); ok {
-		s.CTE = d.cte(s.CTE)
-		return out
-	}
-	// The right side of a lateral join runs once per row, so an exchange would not pay off there.
-	var lateral *plan.Node
-	if j, ok := out.(*plan.Join); ok && j.Lateral {
-		lateral = &j.Right
-	}
-	plan.EachInput(out, func(in *plan.Node) error {
-		if in != lateral {
-			*in = d.node(*in)
+// hasWorkToMove is a cheap test that spares simple plans the search.
+func hasWorkToMove(n plan.Node) bool {
+	switch n := n.(type) {
+	case *plan.Limit, *plan.Sort, *plan.Project, *plan.Filter, *plan.Leaf:
+		return slices.ContainsFunc(n.Inputs(), hasWorkToMove)
+	case *plan.MergeAgg:
+		if n.Groups == 0 && !slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return c.Spec.Distinct }) {
+			return hasWorkToMove(n.Input)
 		}
-		return nil
-	})
+	}
+	found := false
+	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(*plan.Leaf) { found = true })
+	return found
+}
+
+// distributor searches bottom-up, as System R does for sort orders: it keeps the cheapest placement
+// of each operator for each distribution of its output.
+type distributor struct {
+	opt     Options
+	servers float64
+	est     *costmodel.Estimator
+	ctes    map[*plan.CTE]*plan.CTE
+	memo    map[plan.Node][]*placement
+	gathers int
+}
+
+func newDistributor(opt Options) *distributor {
+	return &distributor{
+		opt: opt, servers: float64(max(opt.Servers, 2)), est: costmodel.NewEstimator(opt.Statistics, nil),
+		ctes: map[*plan.CTE]*plan.CTE{}, memo: map[plan.Node][]*placement{},
+	}
+}
+
+func (d *distributor) rows(n plan.Node) float64 { return d.est.Cardinality(n).Rows }
+
+// node returns the cheapest plan that delivers the rows of n to the broker.
+func (d *distributor) node(n plan.Node) plan.Node {
+	out := d.placements(n)[0].node
+	d.numberPorts(out)
 	return out
+}
+
+// numberPorts numbers the inputs of each stage below n.
+func (d *distributor) numberPorts(n plan.Node) {
+	var stage plan.Node
+	switch n := n.(type) {
+	case *plan.Gather:
+		d.gathers++
+		stage = n.Input
+	case *plan.Redistribute:
+		stage = n.Input
+	}
+	if _, isLeaf := stage.(*plan.Leaf); stage != nil && !isLeaf {
+		for i, r := range plan.Ports(stage) {
+			r.Port = i
+		}
+	}
+	for _, in := range n.Inputs() {
+		d.numberPorts(in)
+	}
+}
+
+// placements returns the ways to compute n that may be part of the cheapest plan. The first delivers
+// the rows to the broker. The others leave them on the servers, and are sorted by cost.
+func (d *distributor) placements(n plan.Node) []*placement {
+	if list := d.memo[n]; list != nil {
+		return list
+	}
+	var list []*placement
+	if hoisted := hoist(n, d.mustHoist); hoisted != nil {
+		list = d.placements(hoisted)
+	} else {
+		list = d.enumerate(n)
+		if hoisted := hoist(n, d.mayHoist); hoisted != nil {
+			list = append(list, d.placements(hoisted)...)
+		}
+		list = prune(list)
+	}
+	d.memo[n] = list
+	return list
+}
+
+func (d *distributor) onServers(n plan.Node) []*placement { return d.placements(n)[1:] }
+
+const (
+	// maxPlacements limits the placements per operator, because a join combines those of its inputs.
+	maxPlacements = 6
+	// maxDepth limits the nesting of operators on servers, whose decoder rejects deep fragments.
+	maxDepth = 100
+)
+
+// prune keeps the cheapest placement for each distribution. Among equally cheap ones, the first wins.
+func prune(list []*placement) []*placement {
+	slices.SortStableFunc(list, func(a, b *placement) int { return cmp.Compare(a.cost, b.cost) })
+	out := []*placement{list[slices.IndexFunc(list, (*placement).onBroker)]}
+	for _, p := range list {
+		same := func(q *placement) bool { return q.open == p.open && slices.EqualFunc(q.by, p.by, plan.EqualLists) }
+		if !p.onBroker() && p.depth < maxDepth && len(out) < maxPlacements && !slices.ContainsFunc(out[1:], same) {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// enumerate returns the placements of n, beginning with the one in which the broker runs it.
+func (d *distributor) enumerate(n plan.Node) []*placement {
+	if l, ok := n.(*plan.Leaf); ok {
+		return d.leaf(l)
+	}
+	list := []*placement{d.onBroker(n)}
+	// A stage signals that it is ready with a batch without columns, so its rows must have some.
+	if !d.serverSafe(n) || len(n.Columns()) == 0 {
+		return list
+	}
+	for _, p := range d.distribute(n) {
+		// Gathering a UNION ALL instead of its branches would save nothing.
+		if list = append(list, p); !p.onBroker() && !isUnionAll(n) {
+			list = append(list, d.gather(p))
+		}
+	}
+	return list
+}
+
+// serverSafe reports whether servers can evaluate the expressions of an operator. That excludes
+// volatile functions, subqueries and functions that read the session.
+func (d *distributor) serverSafe(n plan.Node) bool {
+	return !slices.ContainsFunc(plan.NodeExprs(n), func(e plan.Expr) bool { return !norm.LeafSafe(e, d.opt.Dialect) })
+}
+
+// distribute returns the placements in which servers do all or some of the work of n. Each operator
+// states which distribution of its input it requires.
+func (d *distributor) distribute(n plan.Node) []*placement {
+	switch n := n.(type) {
+	case *plan.Filter:
+		return d.placeEach(n, d.rows(n), d.onServers(n.Input))
+	case *plan.Project:
+		return d.placeEach(n, d.rows(n), d.onServers(n.Input))
+	case *plan.MergeAgg:
+		return d.mergeAgg(n)
+	case *plan.Aggregate:
+		return d.aggregate(n)
+	case *plan.Distinct:
+		return d.distinct(n)
+	case *plan.Join:
+		return d.join(n)
+	case *plan.SetOp:
+		return d.setOp(n)
+	case *plan.Window:
+		return d.window(n)
+	case *plan.Sort:
+		if in := d.onServers(n.Input); n.Limit >= 0 && len(in) > 0 {
+			top := d.place(n, min(d.rows(n)*d.servers, in[0].rows), in[0])
+			return []*placement{d.place(n, d.rows(n), d.gather(top))}
+		}
+	}
+	return nil
+}
+
+// onBroker returns the placement in which the broker runs n.
+func (d *distributor) onBroker(n plan.Node) *placement {
+	var in []*placement
+	for i, input := range n.Inputs() {
+		if j, ok := n.(*plan.Join); ok && j.Lateral && i == 1 {
+			// The right side of a lateral join runs once per row, so an exchange would not pay off there.
+			in = append(in, &placement{node: input})
+		} else {
+			in = append(in, d.placements(input)[0])
+		}
+	}
+	p := d.place(n, d.rows(n), in...)
+	switch out := p.node.(type) {
+	case *plan.CTEScan:
+		out.CTE = d.cte(out.CTE)
+	case *plan.MergeAgg:
+		if in[0].finished && out.GroupingSets == nil {
+			p.cost = d.finishedCost(n.(*plan.MergeAgg))
+		}
+	}
+	return p
 }
 
 func (d *distributor) cte(c *plan.CTE) *plan.CTE {
@@ -117,233 +238,32 @@ func (d *distributor) cte(c *plan.CTE) *plan.CTE {
 	return d.ctes[c]
 }
 
-// gather returns the plan that collects a partitioned subplan at the broker.
-func (d *distributor) gather(p *partitioned) plan.Node {
-	d.gathers++
-	d.finish(p.node)
-	g := &plan.Gather{Input: p.node}
-	if p.after != nil {
-		return p.after(g)
-	}
-	return g
-}
-
-// finish numbers the exchange inputs (ports) of the stage n and of the stages below it. It also
-// distributes the join build sides of their leaves.
-func (d *distributor) finish(n plan.Node) {
-	for i, r := range plan.Ports(n) {
-		r.Port = i
-		if l, ok := r.Input.(*plan.Leaf); ok {
-			r.Input = d.distributeInputs(l)
-		} else {
-			d.finish(r.Input)
+// leaf returns the placement in which a leaf sends its rows to the broker and, if it can send them to a
+// stage instead, the one in which they are still on the servers.
+func (d *distributor) leaf(l *plan.Leaf) []*placement {
+	out := plan.CopyWithHints(l).(*plan.Leaf)
+	p := &placement{node: out, share: 1 / d.servers, open: true, rows: d.rows(l)}
+	for i := range l.Joins {
+		build := d.placements(l.Joins[i].Build)[0]
+		out.Joins[i].Build = build.node
+		if p.cost += build.cost + build.buildCost(); !plan.IsPlainScan(build.node) {
+			p.cost += build.transferCost() * (d.servers + 1) // the broker sends the rows to each server
 		}
 	}
-}
-
-// partition returns the partitioned form of n, or nil if n must run on the broker. keys, over the
-// columns of n, is the preferred partitioning.
-func (d *distributor) partition(n plan.Node, keys []plan.Expr) *partitioned {
-	n = d.hoistLargeJoins(n)
-	for _, e := range plan.NodeExprs(n) {
-		if !norm.LeafSafe(e, d.opt.Dialect) {
-			return nil
+	if top := l.First; top != nil {
+		p.rows = min(p.rows, d.partialGroups(p.rows, costmodel.GroupCount(d.est.AfterJoins(l), top.PartitionBy))*float64(top.Rows))
+	}
+	if l.Aggregate {
+		before := p.cost
+		d.estimatePartial(p, d.est.AfterJoins(l), l.GroupBy, l.Aggs)
+		// Finished routes the leaf, so ask only if the answer can matter.
+		large := p.rows*cacheMissCost+p.valuesCost > exchangeCost
+		if p.finished = large && !d.opt.Always && d.opt.Finished != nil && d.opt.Finished(l); p.finished {
+			p.rows, p.cost = d.rows(l), before
 		}
 	}
-	switch n := n.(type) {
-	case *plan.Join:
-		return d.join(n)
-	case *plan.MergeAgg:
-		return d.merged(n, keys)
-	case *plan.Aggregate:
-		return d.aggregate(n)
-	case *plan.Filter:
-		return d.over(n, n.Input, keys)
-	case *plan.Project:
-		return d.project(n)
-	case *plan.Window:
-		return d.window(n)
-	case *plan.Distinct:
-		return d.distinct(n)
-	case *plan.Sort:
-		if p := d.over(n, n.Input, nil); p != nil && n.Limit >= 0 {
-			p.after = func(g plan.Node) plan.Node { return &plan.Sort{Input: g, Keys: n.Keys, Limit: n.Limit} }
-			return p
-		}
+	if len(l.Out) == 0 || !l.Aggregate && !plan.IsPlainScan(l) || plan.IsCorrelated(l) {
+		return []*placement{d.gather(p)}
 	}
-	return nil
-}
-
-// input returns the partitioned form of n for use as the input of another operator on the servers.
-// It returns nil if n must run on the broker, or needs a final step there (partitioned.after).
-func (d *distributor) input(n plan.Node, keys []plan.Expr) *partitioned {
-	if p := d.partition(n, keys); p != nil && p.after == nil {
-		return p
-	}
-	return nil
-}
-
-// over moves the unary operator n to the servers that run its input in, without a shuffle. n must
-// be correct however its input rows are divided among servers. It returns nil if the input needs
-// the broker.
-func (d *distributor) over(n, in plan.Node, keys []plan.Expr) *partitioned {
-	p := d.input(in, keys)
-	if p == nil {
-		return nil
-	}
-	out := plan.CopyWithHints(n)
-	plan.EachInput(out, func(at *plan.Node) error { *at = p.node; return nil })
-	return &partitioned{node: out, by: p.by, worthwhile: p.worthwhile}
-}
-
-func (d *distributor) project(n *plan.Project) *partitioned {
-	if len(n.Exprs) == 0 || slices.ContainsFunc(n.Exprs, plan.IsSetCall) {
-		return nil
-	}
-	p := d.over(n, n.Input, nil)
-	if p == nil {
-		return nil
-	}
-	at := map[int]int{}
-	for i, e := range n.Exprs {
-		if c, ok := e.(*plan.ColRef); ok {
-			at[c.Index] = i
-		}
-	}
-	var by [][]int
-	for _, list := range p.by {
-		moved := make([]int, 0, len(list))
-		for _, c := range list {
-			if i, ok := at[c]; ok {
-				moved = append(moved, i)
-			}
-		}
-		if len(moved) == len(list) {
-			by = append(by, moved)
-		}
-	}
-	p.by = by
-	return p
-}
-
-// distinct partitions a Distinct so that equal rows reach the same server.
-func (d *distributor) distinct(n *plan.Distinct) *partitioned {
-	p := d.over(n, n.Input, nil)
-	if p == nil || n.On != nil {
-		return nil
-	}
-	if len(p.by) == 0 {
-		p.node = &plan.Distinct{Input: newRedistribute(p.node, plan.ColumnRefs(n))}
-		p.by = [][]int{firstColumns(len(n.Columns()))}
-	}
-	return p
-}
-
-// merged moves the merge of a leaf's partial groups to the servers.
-func (d *distributor) merged(n *plan.MergeAgg, keys []plan.Expr) *partitioned {
-	l, ok := n.Input.(*plan.Leaf)
-	if !ok || n.Groups == 0 || n.GroupingSets != nil || plan.IsCorrelated(l) {
-		return nil
-	}
-	by := firstColumns(n.Groups)
-	if cols := columnsOf(keys); len(cols) > 0 && slices.Max(cols) < n.Groups {
-		by = cols
-	}
-	out := *n
-	out.Pushdown = plan.AllGroups()
-	refs := make([]plan.Expr, len(by))
-	for i, c := range by {
-		refs[i] = plan.ColumnRef(l, c)
-	}
-	out.Input = newRedistribute(l, refs)
-	groups := d.est.Cardinality(l).Rows
-	many := groups >= maxBrokerMergeGroups || groups*rowWidth(l.Out) >= maxBrokerMergeBytes
-	return &partitioned{node: &out, by: [][]int{by}, worthwhile: many && (d.opt.Finished == nil || !d.opt.Finished(l))}
-}
-
-// aggregate partitions an aggregation. If a group can span servers, they compute partial groups,
-// which are merged by servers if there are many and by the broker otherwise.
-func (d *distributor) aggregate(n *plan.Aggregate) *partitioned {
-	if n.GroupingSets != nil || slices.ContainsFunc(n.Aggs, func(a plan.AggCall) bool { return len(a.OrderBy) > 0 }) {
-		return nil
-	}
-	p := d.input(n.Input, n.GroupBy)
-	if p == nil {
-		return nil
-	}
-	own := *n
-	own.Input = p.node
-	if n.Partial {
-		// No shuffle is needed, because a later MergeAgg combines the partial results of a group
-		// that spans servers.
-		return &partitioned{node: &own, worthwhile: p.worthwhile}
-	}
-	all := firstColumns(len(n.GroupBy))
-	if at := p.keyPositions(n.GroupBy); at != nil {
-		return &partitioned{node: &own, by: [][]int{at}, worthwhile: p.worthwhile}
-	}
-	groups := d.est.Cardinality(n).Rows
-	many := len(n.GroupBy) > 0 && (groups >= exchangeGroups || d.opt.Always)
-	if many && groups*2 > d.est.Cardinality(n.Input).Rows { // partial aggregation would barely reduce the rows
-		own.Input = newRedistribute(p.node, n.GroupBy)
-		return &partitioned{node: &own, by: [][]int{all}, worthwhile: p.worthwhile}
-	}
-	own.Partial = true
-	own.Out = append(slices.Clone(n.Out[:len(n.GroupBy)]), plan.StateColumns(n.Aggs)...)
-	merge := &plan.MergeAgg{Groups: len(n.GroupBy), Aggs: n.Aggs, Pushdown: plan.AllGroups(), Out: n.Out}
-	if many {
-		merge.Input = newRedistribute(&own, plan.ColumnRefs(&own)[:len(all)])
-		return &partitioned{node: merge, by: [][]int{all}, worthwhile: p.worthwhile}
-	}
-	return &partitioned{node: &own, worthwhile: p.worthwhile, after: func(g plan.Node) plan.Node {
-		merge.Input = g
-		return merge
-	}}
-}
-
-// keyPositions returns the positions in keys of the partitioning columns, in hash order. It returns
-// nil if rows with equal keys can be on different servers.
-func (p *partitioned) keyPositions(keys []plan.Expr) []int {
-	for _, list := range p.by {
-		var at []int
-		for _, c := range list {
-			i := slices.IndexFunc(keys, func(k plan.Expr) bool {
-				ref, ok := k.(*plan.ColRef)
-				return ok && ref.Index == c
-			})
-			if i >= 0 {
-				at = append(at, i)
-			}
-		}
-		if len(at) == len(list) && len(at) > 0 {
-			return at
-		}
-	}
-	return nil
-}
-
-func firstColumns(n int) []int {
-	out := make([]int, n)
-	for i := range out {
-		out[i] = i
-	}
-	return out
-}
-
-// columnsOf returns the column index of each expression, or nil if one is not a plain column.
-func columnsOf(exprs []plan.Expr) []int {
-	var out []int
-	for _, e := range exprs {
-		c, ok := e.(*plan.ColRef)
-		if !ok {
-			return nil
-		}
-		out = append(out, c.Index)
-	}
-	return out
-}
-
-// newRedistribute returns an exchange that partitions the rows of n by keys.
-func newRedistribute(n plan.Node, keys []plan.Expr) *plan.Redistribute {
-	return &plan.Redistribute{Input: n, Keys: keys, Out: n.Columns()}
+	return []*placement{d.gather(p), p}
 }

@@ -68,8 +68,22 @@ func TestDistributeByCost(t *testing.T) {
 	f("select n_name, count(*) from nation group by 1", 0, 0)
 	f("select l_returnflag, count(*) from lineitem group by 1", 0, 0)
 	f("select l_orderkey, sum(l_quantity) from lineitem group by 1 having sum(l_quantity) > 300", 1, 1)
-	f("select a.k, a.n, b.n from (select l_orderkey k, count(*) n from lineitem group by 1) a full join (select l_orderkey k, sum(l_tax) n from lineitem group by 1) b on a.k = b.k", 1, 2)
+	f("select a.k, a.n, b.n from (select l_partkey k, count(*) n from lineitem group by 1) a full join (select l_partkey k, sum(l_tax) n from lineitem group by 1) b on a.k = b.k", 1, 2)
 	f("select c_name from customer where c_custkey = 5", 0, 0)
+
+	f("select count(distinct l_returnflag), count(distinct l_suppkey) from lineitem", 0, 0)
+	f("select count(distinct o_comment) from orders", 1, 1)
+	f("select count(distinct o_comment) from orders where o_orderkey = 5", 0, 0)
+	f("select l_returnflag, l_shipmode, count(distinct l_comment), sum(l_tax) from lineitem group by rollup (1, 2)", 1, 1)
+	f("select n, count(*) from (select l_partkey, count(*) n from lineitem group by 1) s group by 1", 1, 1)
+	f("select n, count(*) from (select count(o_orderkey) n from customer left join orders on c_custkey = o_custkey group by c_custkey) s group by 1", 1, 2)
+	f("select max(r) from (select rank() over (partition by l_partkey order by sum(l_tax)) r from lineitem group by l_partkey, l_shipmode) s", 1, 1)
+	f("select count(*) from (select o_comment from orders except select l_comment from lineitem) s", 1, 2)
+	f("select n_name from nation intersect select r_name from region", 0, 0)
+	f("select o_comment from orders union all select l_comment from lineitem", 0, 0)
+	f("select n_name, count(*) from lineitem join nation on l_linenumber < n_nationkey group by 1", 1, 2)
+	f("select sum(lo) from lineitem join (values (0, 5), (5, 9)) v (lo, hi) on l_linenumber between lo and hi", 1, 1)
+	f("select count(*) from (select l_partkey from lineitem group by 1) s join nation on l_partkey * random() < n_nationkey", 1, 1)
 
 	const lagged = "select l_partkey, l_suppkey, lag(l_tax) over (partition by l_partkey order by l_shipdate) x from lineitem"
 	f(lagged, 1, 1)
@@ -78,10 +92,25 @@ func TestDistributeByCost(t *testing.T) {
 	f("select sum(x) over (partition by l_suppkey, l_partkey) from ("+lagged+") s", 1, 1)
 	f("select sum(x) over (partition by l_suppkey) from ("+lagged+") s", 1, 2)
 	f("select rank() over (order by l_tax) from lineitem", 0, 0)
-	f("select rank() over (partition by l_returnflag order by l_tax) from lineitem", 0, 0)
+	f("select rank() over (partition by l_returnflag order by l_tax) from lineitem where l_returnflag = 'A'", 0, 0)
 	f("select count(*) over (partition by l_partkey), count(*) over (partition by l_suppkey) from lineitem", 0, 0)
 	f("select count(*) over (partition by l_partkey rows -1 preceding) from lineitem", 0, 0)
 	f("select row_number() over (partition by l_partkey) from (select * from lineitem order by l_tax) s", 0, 0)
 	f("select * from (select row_number() over (partition by l_suppkey order by l_tax) n from lineitem) s where n = 1", 0, 0)
 	f("select * from (select row_number() over (partition by l_orderkey order by l_tax) n from lineitem) s where n = 1", 1, 1)
+}
+
+// An aggregation that a server can finalize, for example because it has all segments, needs no shuffle.
+func TestFinishedGroupsAreNotShuffled(t *testing.T) {
+	c, s := plantest.TPCH()
+	q, err := plantest.PrepareSQL(t, "select count(distinct l_comment) from lineitem", plan.Options{Catalog: c, Statistics: s})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, finished := range []bool{false, true} {
+		root := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4, Finished: func(*plan.Leaf) bool { return finished }})
+		if text := plantest.ExplainText(root); strings.Contains(text, "Redistribute") == finished {
+			t.Errorf("finished = %v:\n%s", finished, text)
+		}
+	}
 }

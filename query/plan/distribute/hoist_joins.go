@@ -14,7 +14,7 @@ func WithoutLeafJoins(root plan.Node) plan.Node {
 	if !joins {
 		return root
 	}
-	s := joinSplitter{ctes: map[*plan.CTE]*plan.CTE{}, subs: map[*plan.Subquery]*plan.Subquery{}, keep: func(*plan.Leaf) int { return 0 }}
+	s := joinSplitter{ctes: map[*plan.CTE]*plan.CTE{}, subs: map[*plan.Subquery]*plan.Subquery{}}
 	return s.node(root)
 }
 
@@ -23,11 +23,13 @@ func WithoutLeafJoins(root plan.Node) plan.Node {
 type joinSplitter struct {
 	ctes map[*plan.CTE]*plan.CTE
 	subs map[*plan.Subquery]*plan.Subquery
-	keep func(*plan.Leaf) int // number of leading joins that stay in a leaf
+	// If only is set, no other leaf changes, and its build sides and subqueries are not copied.
+	only *plan.Leaf
+	keep int // number of leading joins that stay in a leaf
 }
 
 func (s *joinSplitter) node(n plan.Node) plan.Node {
-	if l, ok := n.(*plan.Leaf); ok && len(l.Joins) > s.keep(l) {
+	if l, ok := n.(*plan.Leaf); ok && s.splits(l) {
 		if l.Aggregate {
 			// The leaf outputs partial aggregate states for a MergeAgg further up, for example
 			// above a UNION ALL. The Aggregate that replaces the leaf must therefore output partial
@@ -37,9 +39,12 @@ func (s *joinSplitter) node(n plan.Node) plan.Node {
 		return s.rows(l)
 	}
 	if m, ok := n.(*plan.MergeAgg); ok {
-		if l, ok := m.Input.(*plan.Leaf); ok && len(l.Joins) > s.keep(l) {
+		if l, ok := m.Input.(*plan.Leaf); ok && s.splits(l) {
 			return s.groups(&plan.Aggregate{GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out}, l)
 		}
+	}
+	if s.only != nil {
+		return n
 	}
 	out := plan.CopyWithHints(n)
 	s.exprs(out)
@@ -53,8 +58,15 @@ func (s *joinSplitter) node(n plan.Node) plan.Node {
 	return out
 }
 
+func (s *joinSplitter) splits(l *plan.Leaf) bool {
+	return l == s.only || s.only == nil && len(l.Joins) > 0
+}
+
 // exprs hoists the leaf joins inside the subqueries of an operator's expressions.
 func (s *joinSplitter) exprs(n plan.Node) {
+	if s.only != nil {
+		return
+	}
 	plan.ReplaceExprs(n, func(e plan.Expr) plan.Expr {
 		return plan.RewriteUp(e, func(x plan.Expr) plan.Expr {
 			q, ok := x.(*plan.Subquery)
@@ -109,14 +121,13 @@ func (s *joinSplitter) groups(a *plan.Aggregate, l *plan.Leaf) plan.Node {
 
 // joined returns a plan for the joined rows of a leaf, and the new index of each leaf column.
 func (s *joinSplitter) joined(l *plan.Leaf) (plan.Node, []int) {
-	keep := s.keep(l)
-	bare, at := firstJoins(l, keep)
+	bare, at := firstJoins(l, s.keep)
 	s.exprs(bare)
 	for i := range bare.Joins {
 		bare.Joins[i].Build = s.node(bare.Joins[i].Build)
 	}
 	var n plan.Node = bare
-	for i := keep; i < len(l.Joins); i++ {
+	for i := s.keep; i < len(l.Joins); i++ {
 		n = s.join(l, i, n, at)
 	}
 	if l.After == nil {

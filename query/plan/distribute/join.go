@@ -3,122 +3,155 @@ package distribute
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// join co-partitions both inputs of an equi-join.
-func (d *distributor) join(n *plan.Join) *partitioned {
-	if len(n.LeftKeys) == 0 || n.Lateral || n.NullAware {
+// join partitions both inputs of a join by its keys, or broadcasts one input to the servers that have
+// the other.
+func (d *distributor) join(n *plan.Join) (out []*placement) {
+	if n.Lateral {
 		return nil
 	}
-	left, right := d.joinInput(n.Left, n.LeftKeys), d.joinInput(n.Right, n.RightKeys)
-	if left == nil || right == nil {
-		return nil
-	}
-	// Reuse the partitioning of one input, so that only the other input is shuffled.
-	at := left.keyPositions(n.LeftKeys)
-	if at == nil {
-		at = right.keyPositions(n.RightKeys)
-	}
-	if at == nil {
-		at = firstColumns(len(n.LeftKeys))
-	}
-	rows := d.est.Cardinality(n.Left).Rows + d.est.Cardinality(n.Right).Rows
-	out := *n
-	leftKeys, rightKeys := pickKeys(n.LeftKeys, at), pickKeys(n.RightKeys, at)
-	out.Left, out.Right = left.partitionedBy(leftKeys), right.partitionedBy(rightKeys)
-	p := &partitioned{node: &out, worthwhile: left.worthwhile || right.worthwhile || rows >= exchangeRows}
-	if cols := columnsOf(leftKeys); cols != nil && n.Kind != plan.JoinRight && n.Kind != plan.JoinFull {
-		p.by = append(p.by, cols)
-	}
-	if cols := columnsOf(rightKeys); cols != nil && (n.Kind == plan.JoinInner || n.Kind == plan.JoinRight) {
-		for i := range cols {
-			cols[i] += len(n.Left.Columns())
+	left, right, rows := d.onServers(n.Left), d.onServers(n.Right), d.rows(n)
+	add := func(l, r *placement) {
+		p := d.place(n, rows, l, r)
+		// A NULL-extended row is on the server of the row that it extends, not on that of NULL.
+		if p.by = nil; n.Kind != plan.JoinRight && n.Kind != plan.JoinFull {
+			p.by = slices.Clone(l.by)
 		}
-		p.by = append(p.by, cols)
-	}
-	return p
-}
-
-// joinInput returns a join input as a partitioned subplan or a leaf, or nil.
-func (d *distributor) joinInput(n plan.Node, keys []plan.Expr) *partitioned {
-	n = d.hoistLargeJoins(n)
-	if l, ok := n.(*plan.Leaf); ok {
-		if !plan.IsPlainScan(l) || l.First != nil || plan.IsCorrelated(l) {
-			return nil
+		if n.Kind == plan.JoinInner || n.Kind == plan.JoinCross || n.Kind == plan.JoinRight {
+			p.by = append(p.by, shiftKeys(r.by, len(n.Left.Columns()), len(n.Right.Columns()))...)
 		}
-		return &partitioned{node: l}
+		out = append(out, p)
 	}
-	return d.input(n, keys)
-}
-
-// partitionedBy returns the subplan partitioned by keys, adding an exchange if necessary.
-func (p *partitioned) partitionedBy(keys []plan.Expr) plan.Node {
-	if cols := columnsOf(keys); cols != nil && slices.ContainsFunc(p.by, func(by []int) bool { return slices.Equal(by, cols) }) {
-		return p.node
+	// NOT IN needs all right rows everywhere, because one NULL key rejects every left row.
+	if len(n.LeftKeys) > 0 && !n.NullAware {
+		if d.coPartition(left, right, n.LeftKeys, n.RightKeys, add); d.opt.Always {
+			return out
+		}
 	}
-	return newRedistribute(p.node, keys)
-}
-
-func pickKeys(keys []plan.Expr, at []int) []plan.Expr {
-	out := make([]plan.Expr, len(at))
-	for i, k := range at {
-		out[i] = keys[k]
+	// No server knows whether a broadcast row has a match elsewhere, or a nearer one. So the result must
+	// not depend on that.
+	if n.Kind != plan.JoinRight && n.Kind != plan.JoinFull && len(left) > 0 {
+		if r := d.broadcast(n.Right); r != nil {
+			for _, l := range left {
+				add(l, r)
+			}
+		}
+	}
+	if (n.Kind == plan.JoinInner || n.Kind == plan.JoinCross || n.Kind == plan.JoinRight) && n.Asof == nil && len(right) > 0 {
+		if l := d.broadcast(n.Left); l != nil {
+			for _, r := range right {
+				add(l, r)
+			}
+		}
 	}
 	return out
+}
+
+// shiftKeys rewrites keys over the right input of a join to keys over its output.
+func shiftKeys(by [][]plan.Expr, leftCols, rightCols int) (out [][]plan.Expr) {
+	at := firstColumns(leftCols + rightCols)[leftCols:]
+	for _, keys := range by {
+		shifted, _ := plan.RewriteList(keys, func(e plan.Expr) plan.Expr { return plan.Renumber(e, at) })
+		out = append(out, shifted)
+	}
+	return out
+}
+
+// setOp places a set operation, whose inputs are partitioned by all columns. UNION ALL needs no
+// partitioning, and leaves it to the operator above to connect its branches.
+func (d *distributor) setOp(n *plan.SetOp) (out []*placement) {
+	// Equal values of different types may have different hashes.
+	sameType := func(a, b plan.OutCol) bool { return a.Type == b.Type }
+	left, right := d.onServers(n.Left), d.onServers(n.Right)
+	if len(left) == 0 || len(right) == 0 || !slices.EqualFunc(n.Left.Columns(), n.Out, sameType) || !slices.EqualFunc(n.Right.Columns(), n.Out, sameType) {
+		return nil
+	}
+	if isUnionAll(n) {
+		l, r, union := left[0], right[0], *n
+		union.Left, union.Right = l.node, r.node
+		return []*placement{{
+			node: &union, share: max(l.share, r.share), open: l.open || r.open, depth: max(l.depth, r.depth) + 1,
+			rows: l.rows + r.rows, valuesCost: l.valuesCost + r.valuesCost, cost: l.cost + r.cost,
+		}}
+	}
+	keys := plan.ColumnRefs(n)
+	d.coPartition(left, right, keys, keys, func(l, r *placement) {
+		p := d.place(n, d.rows(n), l, r)
+		if n.Kind == plan.SetUnion { // only a partitioning that both inputs have remains
+			p.by = slices.DeleteFunc(slices.Clone(l.by), func(by []plan.Expr) bool { return !r.isPartitionedBy(by) })
+		}
+		out = append(out, p)
+	})
+	return out
+}
+
+func isUnionAll(n plan.Node) bool {
+	u, ok := n.(*plan.SetOp)
+	return ok && u.Kind == plan.SetUnion && u.All
+}
+
+// coPartition calls f with each way to bring rows of two inputs together if their keys are equal. If
+// an input is already partitioned by some of its keys, only the other input needs a shuffle.
+func (d *distributor) coPartition(left, right []*placement, leftKeys, rightKeys []plan.Expr, f func(l, r *placement)) {
+	by := func(p *placement, keys []plan.Expr, at []int) *placement {
+		if keys = pick(keys, at); p.isPartitionedBy(keys) {
+			return p
+		}
+		return d.shuffle(p, keys)
+	}
+	for i, l := range left {
+		for k, r := range right {
+			choices := [][]int{l.keyPositions(leftKeys), r.keyPositions(rightKeys)}
+			if i == 0 && k == 0 {
+				choices = append(choices, firstColumns(len(leftKeys)))
+			}
+			for _, at := range choices {
+				if len(at) > 0 {
+					f(by(l, leftKeys, at), by(r, rightKeys, at))
+				}
+			}
+		}
+	}
 }
 
 // maxBroadcastBytes limits the estimated size of a broadcast build side. It is well below the
 // message size limit, to allow for estimation errors.
 const maxBroadcastBytes = 40 << 20
 
-// hoistLargeJoins moves the first join whose build side is too large to broadcast, and all later
-// joins, out of a leaf.
-func (d *distributor) hoistLargeJoins(n plan.Node) plan.Node {
-	if out := d.split[n]; out != nil {
-		return out
+// mustHoist reports whether a join cannot stay in its leaf.
+func (d *distributor) mustHoist(l *plan.Leaf, join int) bool {
+	if d.opt.Always {
+		return !slices.ContainsFunc(l.Joins[join:], func(j plan.LeafJoin) bool { return !fromTables(j.Build) })
 	}
-	l, ok := n.(*plan.Leaf)
-	m, merges := n.(*plan.MergeAgg)
-	if merges {
-		l, ok = m.Input.(*plan.Leaf)
-	}
-	out := n
-	if ok && len(l.Joins) > 0 && !plan.IsCorrelated(l) {
-		if keep := d.broadcastJoins(l); keep < len(l.Joins) && canHoistJoins(l) {
-			s := joinSplitter{ctes: map[*plan.CTE]*plan.CTE{}, subs: map[*plan.Subquery]*plan.Subquery{}, keep: func(x *plan.Leaf) int {
-				if x == l {
-					return keep
-				}
-				return len(x.Joins)
-			}}
-			out = s.node(n)
-		}
-	}
-	d.split[n], d.split[out] = out, out
-	return out
+	build := l.Joins[join].Build
+	return d.rows(build)*rowWidth(build.Columns()) > maxBroadcastBytes
 }
 
-// canHoistJoins reports whether the joins of a leaf can run above it.
-func canHoistJoins(l *plan.Leaf) bool { return l.Aggregate || l.Limit < 0 && l.First == nil }
+// mayHoist reports whether a join could be cheaper in a stage, because the broker would have to compute
+// or relay a large build side.
+func (d *distributor) mayHoist(l *plan.Leaf, join int) bool {
+	build := l.Joins[join].Build
+	return !plan.IsPlainScan(build) && d.placements(build)[0].cost > exchangeCost && len(d.onServers(build)) > 0
+}
 
-// broadcastJoins returns the number of leading joins of a leaf whose build sides can be broadcast.
-func (d *distributor) broadcastJoins(l *plan.Leaf) int {
-	if d.opt.Always {
-		keep := len(l.Joins)
-		for keep > 0 && fromTables(l.Joins[keep-1].Build) {
-			keep--
-		}
-		return keep
+// hoist moves the first join for which from returns true, and all later joins, out of a leaf. n is that
+// leaf or its MergeAgg. The result is nil if there is no such join.
+func hoist(n plan.Node, from func(l *plan.Leaf, join int) bool) plan.Node {
+	l, ok := n.(*plan.Leaf)
+	if m, merges := n.(*plan.MergeAgg); merges {
+		l, ok = m.Input.(*plan.Leaf)
+	}
+	if !ok || len(l.Joins) == 0 || !l.Aggregate && (l.Limit >= 0 || l.First != nil) || plan.IsCorrelated(l) {
+		return nil
 	}
 	for i := range l.Joins {
-		b := l.Joins[i].Build
-		if width := rowWidth(b.Columns()); d.est.Cardinality(b).Rows*width > maxBroadcastBytes {
-			return i
+		if from(l, i) {
+			return (&joinSplitter{only: l, keep: i}).node(n)
 		}
 	}
-	return len(l.Joins)
+	return nil
 }
 
 // fromTables reports whether all sources of a plan are table scans.
@@ -128,27 +161,4 @@ func fromTables(n plan.Node) bool {
 	}
 	in := n.Inputs()
 	return len(in) > 0 && !slices.ContainsFunc(in, func(i plan.Node) bool { return !fromTables(i) })
-}
-
-// rowWidth estimates the bytes of a row as it is sent.
-func rowWidth(cols []plan.OutCol) float64 {
-	n := 0.0
-	for _, c := range cols {
-		n += columnWidth(c.Type)
-	}
-	return n
-}
-
-func columnWidth(t schema.Type) float64 {
-	switch t.Kind() {
-	case schema.KindBool:
-		return 1
-	case schema.KindInt32, schema.KindFloat32:
-		return 4
-	case schema.KindInt64, schema.KindFloat64:
-		return 8
-	case schema.KindDecimal, schema.KindInterval:
-		return 17
-	}
-	return 24 // assumed average size of a variable-length value, in bytes
 }

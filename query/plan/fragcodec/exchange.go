@@ -161,12 +161,16 @@ func (d *decoder) inputs(f *plan.Fragment) {
 	if n == 0 || d.err != nil {
 		return
 	}
-	if f.Send == nil || f.Leaf == nil || n != len(f.Send.To) {
+	if f.Send == nil || n != len(f.Send.To) {
 		d.fail("invalid local receiver count %d", n)
 		return
 	}
+	var from plan.Node = f.Leaf
+	if f.Stage != nil {
+		from = f.Stage.Root
+	}
 	for range n {
-		f.Send.Filters = append(f.Send.Filters, d.rangeFilter(f.Leaf.Out))
+		f.Send.Filters = append(f.Send.Filters, d.rangeFilter(from.Columns()))
 	}
 }
 

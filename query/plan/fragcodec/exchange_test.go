@@ -27,7 +27,11 @@ func stagesOf(root plan.Node) (out []*plan.Fragment) {
 				Keys: by.Keys,
 				To:   []plan.Receiver{{Instance: "server", Stage: "stage 1"}, {Instance: "other", Stage: "stage 2"}},
 			}
-			f.Send.Split = &plan.Split{Bounds: []int64{-5, 1 << 40}, Owners: []int{1, 0, 1}}
+			if by.Mode == plan.Broadcast {
+				f.Send.Filters = make([]*plan.RangeFilter, 2)
+			} else {
+				f.Send.Split = &plan.Split{Bounds: []int64{-5, 1 << 40}, Owners: []int{1, 0, 1}}
+			}
 		}
 		out = append(out, f)
 		for _, p := range plan.Ports(n) {
@@ -60,6 +64,11 @@ var exchangedSQL = []string{
 	"select count(*) from orders where exists (select 1 from lineitem where l_orderkey = o_orderkey and l_commitdate < l_receiptdate)",
 	"select * from (select o_custkey, rank() over (partition by o_custkey order by o_totalprice desc) r from orders) s where r <= 2",
 	windowSQL,
+	"select l_returnflag, count(distinct l_comment), avg(l_tax) from lineitem group by rollup (1)",
+	"select o_orderkey from orders except select l_orderkey from lineitem",
+	"select distinct on (o_custkey) o_custkey, o_comment from orders order by 1, 2",
+	"select count(*) from orders where o_custkey not in (select c_custkey from customer)",
+	"select count(*) from orders join (values (1, 5)) v (lo, hi) on o_custkey between lo and hi",
 }
 
 const windowSQL = `select lag(o_totalprice, 2, 0) over w, count(*) filter (where o_totalprice > 5) over (w range interval '2 days' preceding exclude ties)

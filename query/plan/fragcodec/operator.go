@@ -19,6 +19,12 @@ const (
 	tagDistinct
 	tagJoin
 	tagWindow
+	tagBroadcast
+	tagNotInJoin
+	tagSetOp
+	tagValues
+	tagDistinctOn
+	tagRegroup // an Aggregate with grouping sets or with calls that merge states
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -29,23 +35,16 @@ const maxNodeDepth = 500
 func (enc *encoder) node(n plan.Node) {
 	switch n := n.(type) {
 	case *plan.Redistribute:
-		enc.byte(tagRedistribute)
+		enc.tag(n.Mode == plan.Broadcast, tagBroadcast, tagRedistribute)
 		enc.uvarint(uint64(n.Port))
-		enc.uvarint(uint64(len(n.Out)))
-		for _, c := range n.Out {
-			enc.typ(c.Type)
-		}
+		enc.columns(n.Out)
 	case *plan.MergeAgg:
 		enc.byte(tagMergeAgg)
 		enc.node(n.Input)
 		enc.uvarint(uint64(n.Groups))
 		enc.specs(n.Aggs)
 	case *plan.Aggregate:
-		enc.byte(tagAggregate)
-		enc.node(n.Input)
-		enc.exprs(n.GroupBy)
-		enc.aggs(n.Aggs)
-		enc.bool(n.Partial)
+		enc.aggregate(n)
 	case *plan.Filter:
 		enc.byte(tagFilter)
 		enc.node(n.Input)
@@ -60,8 +59,23 @@ func (enc *encoder) node(n plan.Node) {
 		enc.keys(n.Keys)
 		enc.varint(n.Limit)
 	case *plan.Distinct:
-		enc.byte(tagDistinct)
-		enc.node(n.Input)
+		enc.tag(n.On != nil, tagDistinctOn, tagDistinct)
+		if enc.node(n.Input); n.On != nil {
+			enc.exprs(n.On)
+		}
+	case *plan.SetOp:
+		enc.byte(tagSetOp)
+		enc.node(n.Left)
+		enc.node(n.Right)
+		enc.byte(byte(n.Kind))
+		enc.bool(n.All)
+	case *plan.Values:
+		enc.byte(tagValues)
+		enc.columns(n.Out)
+		enc.uvarint(uint64(len(n.Rows)))
+		for _, row := range n.Rows {
+			enc.exprs(row)
+		}
 	case *plan.Join:
 		enc.join(n)
 	case *plan.Window:
@@ -69,6 +83,51 @@ func (enc *encoder) node(n plan.Node) {
 	default:
 		enc.err = fmt.Errorf("plan: cannot encode operator %T in a stage", n)
 	}
+}
+
+// tag appends the tag of an operator's variant if isVariant is true, and its usual tag otherwise.
+func (enc *encoder) tag(isVariant bool, variant, usual byte) {
+	if isVariant {
+		usual = variant
+	}
+	enc.byte(usual)
+}
+
+func (enc *encoder) columns(cols []plan.OutCol) {
+	enc.uvarint(uint64(len(cols)))
+	for _, c := range cols {
+		enc.typ(c.Type)
+	}
+}
+
+func (enc *encoder) aggregate(n *plan.Aggregate) {
+	regroups := n.GroupingSets != nil || n.NumberSets
+	calls := slices.Clone(n.Aggs)
+	for i := range calls {
+		if calls[i].Merges {
+			regroups, calls[i].Args = true, nil
+		}
+	}
+	enc.tag(regroups, tagRegroup, tagAggregate)
+	enc.node(n.Input)
+	enc.exprs(n.GroupBy)
+	enc.aggs(calls)
+	if enc.bool(n.Partial); !regroups {
+		return
+	}
+	for i := range n.Aggs {
+		if enc.bool(n.Aggs[i].Merges); n.Aggs[i].Merges {
+			enc.exprs(n.Aggs[i].Args)
+		}
+	}
+	enc.uvarint(uint64(len(n.GroupingSets)))
+	for _, set := range n.GroupingSets {
+		enc.uvarint(uint64(len(set)))
+		for _, k := range set {
+			enc.uvarint(uint64(k))
+		}
+	}
+	enc.bool(n.NumberSets)
 }
 
 // specs appends aggregates without their arguments, which merging does not need.
@@ -81,7 +140,7 @@ func (enc *encoder) specs(aggs []plan.AggCall) {
 }
 
 func (enc *encoder) join(n *plan.Join) {
-	enc.byte(tagJoin)
+	enc.tag(n.NullAware, tagNotInJoin, tagJoin)
 	enc.node(n.Left)
 	enc.node(n.Right)
 	enc.byte(byte(n.Kind))
@@ -110,15 +169,13 @@ func (d *decoder) node() plan.Node {
 	}
 	switch tag := d.byte(); tag {
 	case tagRedistribute:
-		r := &plan.Redistribute{Port: int(d.uint32())}
-		for range d.length(1) {
-			r.Out = append(r.Out, plan.OutCol{Type: d.typ()})
-		}
-		return r
+		return &plan.Redistribute{Port: int(d.uint32()), Out: d.columns()}
+	case tagBroadcast:
+		return &plan.Redistribute{Mode: plan.Broadcast, Port: int(d.uint32()), Out: d.columns()}
 	case tagMergeAgg:
 		return d.mergeAgg()
-	case tagAggregate:
-		return d.aggregate()
+	case tagAggregate, tagRegroup:
+		return d.aggregate(tag == tagRegroup)
 	case tagFilter:
 		f := &plan.Filter{Input: d.input()}
 		f.Cond = d.boolean()
@@ -132,8 +189,14 @@ func (d *decoder) node() plan.Node {
 		return &plan.Sort{Input: d.input(), Keys: d.keys(), Limit: d.varint()}
 	case tagDistinct:
 		return &plan.Distinct{Input: d.input()}
-	case tagJoin:
-		return d.joinNode()
+	case tagDistinctOn:
+		return &plan.Distinct{Input: d.input(), On: d.exprs()}
+	case tagSetOp:
+		return d.setOp()
+	case tagValues:
+		return d.values()
+	case tagJoin, tagNotInJoin:
+		return d.joinNode(tag == tagNotInJoin)
 	case tagWindow:
 		return d.window()
 	default:
@@ -148,6 +211,36 @@ func (d *decoder) input() plan.Node {
 	n := d.node()
 	if d.err == nil {
 		d.cols = inputCols(n)
+	}
+	return n
+}
+
+func (d *decoder) columns() (out []plan.OutCol) {
+	for range d.length(1) {
+		out = append(out, plan.OutCol{Type: d.typ()})
+	}
+	return out
+}
+
+func (d *decoder) setOp() plan.Node {
+	n := &plan.SetOp{Left: d.node(), Right: d.node(), Kind: plan.SetOpKind(d.byte()), All: d.bool()}
+	if n.Out = n.Left.Columns(); n.Kind > plan.SetExcept || !slices.Equal(n.Out, n.Right.Columns()) {
+		d.fail("invalid set operation of kind %d", n.Kind)
+		return invalidNode
+	}
+	return n
+}
+
+func (d *decoder) values() plan.Node {
+	n := &plan.Values{Out: d.columns()}
+	d.cols = nil
+	for range d.length(1) {
+		row := d.exprs()
+		if d.err != nil || !slices.EqualFunc(row, n.Out, func(e plan.Expr, c plan.OutCol) bool { return e.Type().Kind() == c.Type.Kind() }) {
+			d.fail("a row of VALUES does not match its columns")
+			return invalidNode
+		}
+		n.Rows = append(n.Rows, row)
 	}
 	return n
 }
@@ -186,13 +279,21 @@ func results(aggs []plan.AggCall) []plan.OutCol {
 	return out
 }
 
-func (d *decoder) aggregate() plan.Node {
+func (d *decoder) aggregate(regroups bool) plan.Node {
 	a := &plan.Aggregate{Input: d.input(), GroupBy: d.exprs(), Aggs: d.aggs(), Partial: d.bool()}
+	if regroups {
+		d.regrouping(a)
+	}
 	if d.err != nil {
 		return invalidNode
 	}
 	for i := range a.Aggs {
-		if c := &a.Aggs[i]; len(c.Args) != len(c.Spec.Args) || c.Filter != nil && c.Filter.Type() != schema.Bool {
+		c := &a.Aggs[i]
+		valid := len(c.Args) == len(c.Spec.Args)
+		if c.Merges {
+			valid = slices.Equal(plan.ExprTypes(c.Args), c.Spec.StateTypes()) && len(c.OrderBy) == 0
+		}
+		if !valid || c.Filter != nil && c.Filter.Type() != schema.Bool {
 			d.fail("invalid arguments for aggregate function %s", c.Spec.Name)
 			return invalidNode
 		}
@@ -203,11 +304,34 @@ func (d *decoder) aggregate() plan.Node {
 	} else {
 		a.Out = append(a.Out, results(a.Aggs)...)
 	}
+	if a.NumberSets {
+		a.Out = append(a.Out, plan.OutCol{Type: schema.Int32})
+	}
 	return a
 }
 
-func (d *decoder) joinNode() plan.Node {
-	n := &plan.Join{Left: d.node(), Right: d.node(), Kind: plan.JoinKind(d.byte()), BuildLeft: d.bool()}
+// regrouping decodes the fields that only tagRegroup has.
+func (d *decoder) regrouping(a *plan.Aggregate) {
+	for i := range a.Aggs {
+		if a.Aggs[i].Merges = d.bool(); a.Aggs[i].Merges {
+			a.Aggs[i].Args = d.exprs()
+		}
+	}
+	for range d.length(1) {
+		set := []int{}
+		for range d.length(1) {
+			set = append(set, int(d.uint32()))
+		}
+		if len(set) > 0 && slices.Max(set) >= len(a.GroupBy) {
+			d.fail("a grouping set refers to a missing key")
+		}
+		a.GroupingSets = append(a.GroupingSets, set)
+	}
+	a.NumberSets = d.bool()
+}
+
+func (d *decoder) joinNode(notIn bool) plan.Node {
+	n := &plan.Join{Left: d.node(), Right: d.node(), Kind: plan.JoinKind(d.byte()), BuildLeft: d.bool(), NullAware: notIn}
 	if d.err != nil {
 		return invalidNode
 	}
@@ -225,7 +349,7 @@ func (d *decoder) joinNode() plan.Node {
 		d.cols = right
 		n.Asof.Right = d.expr()
 	}
-	if n.Kind > plan.JoinAnti || len(n.LeftKeys) == 0 || len(n.LeftKeys) != len(n.RightKeys) {
+	if n.Kind > plan.JoinAnti || notIn && (n.Kind != plan.JoinAnti || len(n.LeftKeys) == 0) || len(n.LeftKeys) != len(n.RightKeys) {
 		d.fail("invalid join: type %d, %d left keys, %d right keys", n.Kind, len(n.LeftKeys), len(n.RightKeys))
 		return invalidNode
 	}

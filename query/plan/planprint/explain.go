@@ -209,7 +209,7 @@ func describe(n plan.Node) string {
 	case *plan.Gather:
 		return "Gather"
 	case *plan.Redistribute:
-		return "Redistribute"
+		return [...]string{"Redistribute", "Broadcast", "Local Exchange"}[n.Mode]
 	}
 	return fmt.Sprintf("%T", n)
 }

@@ -20,7 +20,7 @@ func Distributed(t *testing.T, text string, always bool) plan.Node {
 		t.Fatal(err)
 	}
 	before := strings.Join(planprint.Explain(q.Root, planprint.ExplainOptions{}), "\n")
-	out := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Always: always})
+	out := distribute.AddExchanges(q.Root, distribute.Options{Statistics: s, Servers: 4, Always: always})
 	if after := strings.Join(planprint.Explain(q.Root, planprint.ExplainOptions{}), "\n"); after != before {
 		t.Errorf("%s: the plan was\n%s\nand is\n%s", text, before, after)
 	}

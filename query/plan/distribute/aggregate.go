@@ -1,0 +1,164 @@
+package distribute
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+)
+
+// aggregate places an aggregation in one phase, which needs all rows of a group on one server, or in two.
+func (d *distributor) aggregate(n *plan.Aggregate) []*placement {
+	in := d.onServers(n.Input)
+	switch {
+	case len(in) == 0:
+		return nil
+	case n.Partial:
+		return []*placement{d.partial(n.Input, in[0], n.GroupBy, n.Aggs, n.Out)}
+	}
+	complete := d.partitioned(in, pick(n.GroupBy, commonKeys(len(n.GroupBy), n.GroupingSets)))
+	if slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return len(c.OrderBy) > 0 }) || len(n.GroupBy)+len(n.Aggs) == 0 {
+		return d.placeEach(n, d.rows(n), complete)
+	}
+	partial := d.partial(n.Input, in[0], n.GroupBy, n.Aggs, n.Out)
+	if partial.valuesCost == 0 && 2*d.rows(n) < in[0].rows {
+		// Do not shuffle rows that can be aggregated first. The number of groups is often overestimated, and
+		// a few large groups would overload their servers.
+		complete = slices.DeleteFunc(complete, func(p *placement) bool { return !slices.Contains(in, p) })
+	}
+	out := d.placeEach(n, d.rows(n), complete)
+	m := &plan.MergeAgg{Groups: len(n.GroupBy), Aggs: n.Aggs, GroupingSets: n.GroupingSets, NumberSets: n.NumberSets, Pushdown: plan.AllGroups(), Out: n.Out}
+	out = append(out, d.place(m, d.rows(n), d.gather(partial)))
+	out = append(out, d.mergeOnServers(m, d.rows(n), []*placement{partial})...)
+	if s := d.splitDistinct(m, partial, n.GroupBy, n.Aggs); s != nil {
+		for _, p := range in {
+			out = append(out, s.placements(d.partial(n.Input, p, s.keys, s.plain, s.keyColumns()))...)
+		}
+	}
+	return out
+}
+
+// partial aggregates the rows that each server has. p is a placement of input, and cols begins with the
+// columns of the keys.
+func (d *distributor) partial(input plan.Node, p *placement, keys []plan.Expr, aggs []plan.AggCall, cols []plan.OutCol) *placement {
+	a := &plan.Aggregate{Input: input, GroupBy: keys, Aggs: aggs, Partial: true, Out: slices.Concat(cols[:len(keys)], plan.StateColumns(aggs))}
+	out := d.place(a, d.rows(a), p)
+	if p.keyPositions(keys) == nil {
+		d.estimatePartial(out, d.est.Cardinality(input), keys, aggs)
+	}
+	return out
+}
+
+func (d *distributor) mergeAgg(n *plan.MergeAgg) []*placement {
+	in := d.onServers(n.Input)
+	out := d.mergeOnServers(n, d.rows(n), in)
+	l, isLeaf := n.Input.(*plan.Leaf)
+	if !isLeaf || len(in) == 0 {
+		return out
+	}
+	if s := d.splitDistinct(n, in[0], l.GroupBy, l.Aggs); s != nil {
+		fine := *l
+		fine.GroupBy, fine.Aggs, fine.OutNames = s.keys, s.plain, nil
+		for _, c := range s.keyColumns() {
+			fine.OutNames = append(fine.OutNames, c.Name)
+		}
+		fine.Out = plan.LeafColumns(&fine)
+		for _, p := range d.leaf(&fine)[1:] {
+			// A leaf collects distinct values in bitmaps, which is faster than grouping by them.
+			p.cost += d.est.AfterJoins(l).Rows * lookupCost(0, p.rows*p.share) * p.share
+			out = append(out, s.placements(p)...)
+		}
+	}
+	return out
+}
+
+// mergeOnServers places the final aggregation m over partial groups, and ignores m.Input. It must
+// partition them by keys that all grouping sets have.
+func (d *distributor) mergeOnServers(m *plan.MergeAgg, rows float64, partial []*placement) []*placement {
+	// Only a MergeAgg can start over if the states are too large for a leaf's memory.
+	if len(partial) == 0 || m.GroupingSets != nil && partial[0].valuesCost > 0 {
+		return nil
+	}
+	refs := plan.ColumnRefs(partial[0].node)
+	in := d.partitioned(partial, pick(refs, commonKeys(m.Groups, m.GroupingSets)))
+	if m.GroupingSets != nil { // unlike a MergeAgg, an Aggregate can spill grouping sets
+		aggs := merging(m.Aggs, refs[m.Groups:])
+		a := &plan.Aggregate{GroupBy: refs[:m.Groups], Aggs: aggs, GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out}
+		return d.placeEach(a, rows, in)
+	}
+	all := *m
+	all.Pushdown = plan.AllGroups()
+	return d.placeEach(&all, rows, in)
+}
+
+// finishedCost returns the cost of m if the servers finalize the groups of its leaf, and send only those
+// that pass its pushdown.
+func (d *distributor) finishedCost(m *plan.MergeAgg) float64 {
+	result := placement{node: m, rows: d.rows(&plan.Filter{Input: m, Cond: m.Pushdown.Having})}
+	if m.Pushdown.Limit >= 0 {
+		result.rows = min(result.rows, float64(m.Pushdown.Limit)*d.servers)
+	}
+	leaf := d.placements(m.Input)[0]
+	return leaf.cost + (result.transferCost()-leaf.transferCost())*(1+1/d.servers)
+}
+
+// merging returns calls that merge the partial states of aggs, which are at the start of states.
+func merging(aggs []plan.AggCall, states []plan.Expr) []plan.AggCall {
+	out := make([]plan.AggCall, len(aggs))
+	for i := range aggs {
+		n := len(aggs[i].Spec.StateTypes())
+		out[i], states = plan.AggCall{Spec: aggs[i].Spec, Args: states[:n:n], Merges: true}, states[n:]
+	}
+	return out
+}
+
+// regroup returns a partial aggregation of input, by the given columns. sets may be nil. Otherwise the
+// last column has the number of the grouping set.
+func regroup(input plan.Node, keys []plan.Expr, sets [][]int, aggs []plan.AggCall) *plan.Aggregate {
+	a := &plan.Aggregate{Input: input, GroupBy: keys, Aggs: aggs, GroupingSets: sets, NumberSets: sets != nil, Partial: true}
+	for _, k := range keys {
+		a.Out = append(a.Out, plan.OutCol{Name: nameOf(k), Type: k.Type()})
+	}
+	if a.Out = append(a.Out, plan.StateColumns(aggs)...); a.NumberSets {
+		a.Out = append(a.Out, plan.OutCol{Name: "grouping set", Type: schema.Int32})
+	}
+	return a
+}
+
+func nameOf(e plan.Expr) string {
+	if c, ok := e.(*plan.ColRef); ok {
+		return c.Name
+	}
+	return ""
+}
+
+// commonKeys returns those of n keys that are in all grouping sets.
+func commonKeys(n int, sets [][]int) []int {
+	return slices.DeleteFunc(firstColumns(n), func(k int) bool {
+		return slices.ContainsFunc(sets, func(set []int) bool { return !slices.Contains(set, k) })
+	})
+}
+
+// distinct partitions a Distinct so that equal rows reach the same server.
+func (d *distributor) distinct(n *plan.Distinct) (out []*placement) {
+	keys := n.On
+	if keys == nil {
+		keys = plan.ColumnRefs(n)
+	}
+	rows := costmodel.GroupCount(d.est.Cardinality(n.Input), keys)
+	if sort, ok := n.Input.(*plan.Sort); ok && n.On != nil && sort.Limit < 0 && d.serverSafe(sort) {
+		// Each server finds the first rows of its keys, and the broker restores their order.
+		for _, p := range d.placeEach(sort, d.rows(sort), d.partitioned(d.onServers(sort.Input), keys)) {
+			out = append(out, d.place(sort, rows, d.gather(d.place(n, rows, p))))
+		}
+		return out
+	}
+	in := d.onServers(n.Input)
+	if len(in) == 0 {
+		return nil
+	}
+	partial := d.place(n, d.partialGroups(in[0].rows, rows), in[0])
+	out = d.placeEach(n, rows, slices.Concat(d.partitioned(in, keys), d.partitioned([]*placement{partial}, keys)))
+	return append(out, d.place(n, rows, d.gather(partial)))
+}

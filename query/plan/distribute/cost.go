@@ -1,0 +1,169 @@
+package distribute
+
+import (
+	"math"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+)
+
+// A cost is a time in nanoseconds: that of the broker plus that of the busiest server. Work that all
+// placements have in common, such as filtering a table, is left out.
+const (
+	// An exchange delays the query by a round trip, and makes it depend on the slowest server, because
+	// its fragments cannot be hedged. It also costs a request and a stream per server.
+	exchangeCost          = 3e6
+	exchangeCostPerServer = 3e5
+
+	byteCost      = 1   // encoding and sending a byte, or receiving and decoding it
+	partitionCost = 30  // choosing a row's receiver and copying the row
+	exprCost      = 4   // evaluating an expression or updating an aggregate
+	hashCost      = 10  // finding a row in a hash table, in addition to 1 per byte of its key
+	cacheMissCost = 80  // the same in a table with more than cachedKeys keys, in addition
+	sortCost      = 100 // sorting a row
+	// Adding a value to the set or the frequency table of an aggregate, if the value fits in 64 bits and
+	// if it does not.
+	wordValueCost = 20
+	wideValueCost = 400
+
+	cachedKeys   = 50_000
+	cachedValues = 1 << 20 // the values of aggregates are more compact than keys
+)
+
+// sharedCPUWeight is added to the busiest server's share of an operator's work. The other servers' time
+// is not free, because concurrent queries need it too.
+const sharedCPUWeight = 0.1
+
+// alwaysBrokerWeight multiplies the broker's work if Options.Always is set.
+const alwaysBrokerWeight = 1e6
+
+// work returns the cost of running the operator n in one place. rows is the size of its output.
+func work(n plan.Node, rows float64, in []*placement) float64 {
+	if len(in) == 0 {
+		return 0
+	}
+	first := in[0]
+	switch n := n.(type) {
+	case *plan.Aggregate:
+		each := lookupCost(exprsWidth(n.GroupBy), rows) + exprCost*float64(len(n.Aggs))
+		for i := range n.Aggs {
+			if !n.Aggs[i].Merges {
+				each += valueCost(&n.Aggs[i])
+			}
+		}
+		return (first.rows*each + first.valuesCost) * float64(max(len(n.GroupingSets), 1))
+	case *plan.MergeAgg:
+		each := lookupCost(rowWidth(n.Out[:n.Groups]), rows) + exprCost*float64(len(n.Aggs))
+		return (first.rows*each + first.valuesCost) * float64(max(len(n.GroupingSets), 1))
+	case *plan.Distinct:
+		return first.rows * lookupCost(rowWidth(n.Columns()), rows)
+	case *plan.SetOp:
+		if isUnionAll(n) {
+			return 0
+		}
+		return (first.rows + in[1].rows) * lookupCost(rowWidth(n.Out), rows)
+	case *plan.Sort:
+		return first.rows*exprCost + rows*sortCost
+	case *plan.Window:
+		return first.rows * (sortCost + exprCost*float64(len(n.Calls)))
+	case *plan.Join:
+		return joinWork(n, rows, in)
+	}
+	return first.rows * exprCost
+}
+
+func joinWork(n *plan.Join, rows float64, in []*placement) float64 {
+	if n.Lateral {
+		return 0 // it always runs on the broker
+	}
+	left, right, output := in[0].rows, in[1].rows, rows*(exprCost+rowWidth(n.Out)/4)
+	switch {
+	case len(n.LeftKeys) > 0:
+		return (left+right)*lookupCost(exprsWidth(n.LeftKeys), min(left, right)) + output
+	case n.Asof != nil || len(n.Inequalities()) > 0:
+		return (left+right)*sortCost + output
+	}
+	return left*right*exprCost + output
+}
+
+// lookupCost returns the cost of finding a row in a hash table with the given number of keys.
+func lookupCost(keyBytes, keys float64) float64 {
+	if keys > cachedKeys {
+		return hashCost + cacheMissCost + 3*keyBytes // the table also copies its keys as it grows
+	}
+	return hashCost + keyBytes
+}
+
+// valueCost returns the cost of adding a value to the state of an aggregate that collects its values,
+// and 0 for other aggregates.
+func valueCost(c *plan.AggCall) float64 {
+	switch {
+	case len(c.Args) == 0 || c.Params != nil || !c.Spec.CollectsValues():
+		return 0
+	case exprsWidth(c.Args) <= 8:
+		return wordValueCost
+	}
+	return wideValueCost
+}
+
+// estimatePartial sets the size of p, in which each server has aggregated its share of the rows in.
+func (d *distributor) estimatePartial(p *placement, in *costmodel.Cardinality, keys []plan.Expr, aggs []plan.AggCall) {
+	groups := costmodel.GroupCount(in, keys)
+	p.rows = d.partialGroups(in.Rows, groups)
+	for i := range aggs {
+		if cost := valueCost(&aggs[i]); cost > 0 {
+			values := min(groups*costmodel.GroupCount(in, aggs[i].Args), in.Rows)
+			if values > cachedValues {
+				cost += cacheMissCost
+			}
+			p.valuesCost += cost * d.partialGroups(in.Rows, values)
+		}
+	}
+	p.cost += p.valuesCost * p.share // encoding the values costs about as much as merging them
+}
+
+// partialGroups returns the sum of the servers' group counts, if rows are spread over them at random.
+func (d *distributor) partialGroups(rows, groups float64) float64 {
+	slots := groups * d.servers
+	return max(-slots*math.Expm1(-rows/slots), groups)
+}
+
+// busiestShare returns the fraction of the rows that the busiest server gets if the given number of
+// equally frequent keys is hashed (Raab and Steger, "Balls into Bins", 1998).
+func (d *distributor) busiestShare(keys float64) float64 {
+	return min(1/d.servers+math.Sqrt(2*math.Log(d.servers)/(d.servers*keys)), 1)
+}
+
+// transferCost returns the cost of sending all rows of p, which is also the cost of receiving them.
+func (p *placement) transferCost() float64 { return p.rows * rowWidth(p.node.Columns()) * byteCost }
+
+func exprsWidth(exprs []plan.Expr) (n float64) {
+	for _, e := range exprs {
+		n += columnWidth(e.Type())
+	}
+	return n
+}
+
+// rowWidth estimates the bytes of a row as it is sent.
+func rowWidth(cols []plan.OutCol) float64 {
+	n := 0.0
+	for _, c := range cols {
+		n += columnWidth(c.Type)
+	}
+	return n
+}
+
+func columnWidth(t schema.Type) float64 {
+	switch t.Kind() {
+	case schema.KindBool:
+		return 1
+	case schema.KindInt32, schema.KindFloat32:
+		return 4
+	case schema.KindInt64, schema.KindFloat64:
+		return 8
+	case schema.KindDecimal, schema.KindInterval:
+		return 17
+	}
+	return 24 // assumed average size of a variable-length value, in bytes
+}

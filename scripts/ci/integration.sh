@@ -115,8 +115,9 @@ suite_cluster() { concurrently check_segment_growth test_clusters; }
 
 test_clusters() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./test/clustertest; }
 
-# Checks that CPU times do not grow with the number of segments. It mostly waits.
-check_segment_growth() { bin/alluvium-bench segments --segments 200,20000 --local 5000 --idle 4s --runs 9 --tables 0 --max-growth 2; }
+# Checks that CPU times do not grow with the number of segments. It mostly waits. With 100 times as many
+# segments, work per segment multiplies a figure by 10 or more, and the tests that run beside it by less than 3.
+check_segment_growth() { bin/alluvium-bench segments --segments 200,20000 --local 5000 --idle 4s --runs 9 --tables 0 --max-growth 3; }
 
 [ $# -gt 0 ] || set -- "${all_suites[@]}"
 for suite; do

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -190,6 +191,57 @@ func testBoundaryFollowsLoads(t *testing.T) {
 		t.Errorf("unpinning the boundary: %d %s", status, body)
 	}
 	at(now - 3*day)
+}
+
+// The boundary of a large table is rarely rechecked, but must not hide rows that only the OFFLINE table has.
+func TestLargeTableBoundaryHidesNoRows(t *testing.T) {
+	testutil.VirtualTime(t, testLargeTableBoundaryHidesNoRows)
+}
+
+func testLargeTableBoundaryHidesNoRows(t *testing.T) {
+	l := newLoader(t) // its clock stands still, so no periodic check is ever due
+	const day = 86_400_000_000
+	now := l.now.Load()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	load := func(name string, newest int64) {
+		x := l.begin(name, "append")
+		l.stage(x.ID, name, newest)
+		l.serve("ONLINE", name)
+		l.commit(x.ID, 1, 200, nil)
+	}
+	offline, realtime := l.hybrid()
+	at := func(what string, want int64) {
+		t.Helper()
+		eventually(t, what, func() bool { return l.State().Table(offline.Id).Boundary.GetTime() == want })
+	}
+	propose(t, l, realtime.Id, 0)
+	sealed := consuming(l.testNode, realtime.Id, 0).Name
+	must(l.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: loadServer, Segment: sealed, EndOffset: offset(9), Rows: 9, Records: 9}))
+	must(l.PublishSegment(t.Context(), &pb.PublishSegmentRequest{
+		InstanceId: loadServer, Segment: sealed, Crc: 1, Bytes: 1, HasTime: true, MinTime: now - 8*day, MaxTime: now - day,
+	}))
+	load("a", now-4*day)
+	at("the boundary is set", now-5*day)
+
+	filler := l.begin("filler", "append")
+	for i := 0; state.ScanInterval(l.State().Stored(offline.Id).Segments) == 0; i++ {
+		stage := &pb.StageSegment{Load: filler.ID, Segment: &pb.Segment{Name: fmt.Sprint("s", i), Uri: "u", Rows: 1}}
+		must(l.Propose(t.Context(), &pb.Command{Body: &pb.Command_StageSegment{StageSegment: stage}}))
+	}
+	load("b", now-2*day)
+	at("the boundary follows a load", now-3*day)
+
+	must(l.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: loadServer, Consumers: []*pb.ConsumerReport{
+		{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name},
+	}}))
+	remove := &pb.DeleteSegments{TableId: realtime.Id, Segments: []string{sealed}}
+	must(l.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: remove}}))
+	at("the boundary passes the deleted REALTIME rows", now-2*day)
 }
 
 func TestWatermarkIsSetOnce(t *testing.T) { testutil.VirtualTime(t, testWatermarkIsSetOnce) }

@@ -39,7 +39,7 @@ type Boundaries struct {
 
 // boundaryPeriod is how often the time boundaries of all hybrid tables are rechecked. A table whose
 // segments have changed is rechecked on the next call of Reconcile. A check scans both tables, so large
-// ones wait for state.ScanInterval in either case.
+// ones wait for state.ScanInterval in either case, unless the old boundary may hide rows.
 const boundaryPeriod = time.Minute
 
 // passState records the cluster state that the previous call of Reconcile saw, and the last check of
@@ -52,6 +52,17 @@ type passState struct {
 type boundaryCheck struct {
 	at      time.Time
 	changed bool // the table's segments have changed since
+}
+
+// mayHideRows reports whether a change since the state before can have left rows after the time boundary
+// that only the OFFLINE table has: a load into it has committed, or the REALTIME table has lost segments.
+func mayHideRows(before, st *state.State, offline, realtime uint32) bool {
+	for l := range st.TableLoads(offline) {
+		if l.Status == pb.LoadStatus_LOAD_COMMITTED && before.Load(l.Id).GetStatus() != l.Status {
+			return true
+		}
+	}
+	return st.Stored(realtime).Segments < before.Stored(realtime).Segments
 }
 
 // Reconcile updates the time boundaries that no operator has pinned. Loaded segments are
@@ -72,18 +83,23 @@ func (b *Boundaries) Reconcile(ctx context.Context) error {
 		if tab.Type != string(schema.Offline) || other == nil || tab.Boundary.GetFixed() {
 			continue
 		}
-		check := last.checks[tab.Id]
+		check, checked := last.checks[tab.Id]
 		check.changed = check.changed || slices.Contains(changed, tab.Id)
 		since := now.Sub(check.at)
-		if !check.changed && since < boundaryPeriod || since < state.ScanInterval(st.Stored(tab.Id).Segments+st.Stored(other.Id).Segments) {
+		wait := !check.changed && since < boundaryPeriod || since < state.ScanInterval(st.Stored(tab.Id).Segments+st.Stored(other.Id).Segments)
+		touched := slices.Contains(changed, tab.Id) || slices.Contains(changed, other.Id)
+		if checked && wait && (!touched || !mayHideRows(last.seen, st, tab.Id, other.Id)) {
 			b.lastPass.checks[tab.Id] = check
 			continue
 		}
-		b.lastPass.checks[tab.Id] = boundaryCheck{at: now}
 		if observed == nil {
 			observed = b.Liveness.Observe(ctx)
 		}
-		errs = append(errs, b.UpdateBoundary(ctx, st, tab, other, observed))
+		if err := b.UpdateBoundary(ctx, st, tab, other, observed); err != nil {
+			errs = append(errs, err) // without a recorded check, the next call tries again
+		} else {
+			b.lastPass.checks[tab.Id] = boundaryCheck{at: now}
+		}
 	}
 	return errors.Join(errs...)
 }

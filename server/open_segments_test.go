@@ -1,20 +1,30 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/format"
+	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
+	"github.com/alluviumdb/alluvium/server/consume"
 	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // newWithSegments returns a cluster whose server holds n durable segments of 10 rows each.
@@ -89,6 +99,88 @@ func TestUpsertSegmentsAreClosed(t *testing.T) {
 			}
 			return rows == 3
 		})
+	})
+}
+
+// unmappableFS fails to map files while broken is set.
+type unmappableFS struct {
+	vfs.FS
+	broken atomic.Bool
+}
+
+func (f *unmappableFS) Map(name string) (*vfs.Mapping, error) {
+	if f.broken.Load() {
+		return nil, vfs.ErrInjected
+	}
+	return f.FS.Map(name)
+}
+
+// A partial upsert must wait for a previous version that it cannot read, instead of starting a new row.
+func TestPartialUpsertWaitsForClosedSegment(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c, disk := startKeyed(t, 1, 2, keyedSums)[0], &unmappableFS{FS: vfs.OS}
+		c.fs = disk
+		c.restart()
+		add := func(user string, n int) { c.stream.Add(0, fmt.Sprintf(`{"user":%q,"n":%d,"at":1}`, user, n)) }
+		for i := range 3 {
+			add(fmt.Sprint("a", i), 1)
+			add(fmt.Sprint("b", i), 1)
+			c.awaitDurable(i + 1)
+		}
+		c.mappingsUsed.Store(95)
+		c.awaitOpen(0)
+
+		disk.broken.Store(true)
+		add("a0", 10)
+		eventually(t, "the consumer retries", func() bool {
+			return slices.ContainsFunc(c.srv.consumers.All(), func(con *consume.Consumer) bool { return con.Describe().State == streams.ConsumerRetrying })
+		})
+		c.awaitTotal(6, 6)
+		disk.broken.Store(false)
+		c.awaitTotal(6, 16)
+
+		// The index finds the file missing while it holds its lock, and the server downloads it again.
+		oldest := slices.MinFunc(c.segments(pb.SegmentStatus_SEGMENT_DURABLE), func(a, b *pb.Segment) int { return cmp.Compare(a.Sequence, b.Sequence) })
+		if err := os.Remove(c.srv.env.SegmentPath(oldest.TableId, oldest.Name)); err != nil {
+			t.Fatal(err)
+		}
+		add("b0", 100)
+		c.awaitDurable(4)
+		c.awaitTotal(6, 116)
+		c.restart()
+		c.awaitTotal(6, 116)
+	})
+}
+
+// The cached index of a temporal table outlives the mappings that it was built from.
+func TestTemporalSegmentsAreClosed(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := &crashing{cluster: newController(t, 1)}
+		c.start()
+		servers := scatter.NewDialer(testSecret, api.WithDialer(memnet.Dial))
+		t.Cleanup(func() { servers.Close() })
+		conn := connectTo(t, c.ctl, servers)
+		if _, err := conn.Exec(t.Context(), "SET read_consistency = linearizable"); err != nil {
+			t.Fatal(err)
+		}
+		for _, seed := range []uint64{1, 2} { // a FORWARD table, and one whose files are sorted by time
+			tab := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, nil)
+			for _, used := range []int64{0, 80, 95} { // queries keep files open, map them briefly, or cannot map them
+				tab.Step(t)
+				tab.Check(t, uint64(len(tab.Commits)))
+				c.seal(tab.Name)
+				c.mappingsUsed.Store(95)
+				eventually(t, "every row is in a closed segment", func() bool {
+					return !slices.ContainsFunc(c.srv.segments.All(), func(h *segstore.Handle) bool {
+						rows, consuming := h.ConsumingRows()
+						return rows > 0 || !consuming && !h.Durable.Load()
+					}) && len(c.srv.segments.Opened()) == 0
+				})
+				c.mappingsUsed.Store(used)
+				tab.Check(t, uint64(len(tab.Commits)))
+			}
+			tab.CheckAll(t)
+		}
 	})
 }
 

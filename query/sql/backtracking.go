@@ -1,59 +1,140 @@
 package sql
 
+import (
+	"errors"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+	"github.com/sqlc-dev/oliphant/parser"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
 // backtracking computes an upper bound on the work that the parser repeats. The parser tries one
 // reading of some parentheses, and starts over with another if the first fails:
 //
 //	substring(x, 1)    is first read as substring(x FROM …), and likewise overlay and json_object
 //	((SELECT x) + 1)   is first read as ((SELECT x))
 //
-// Nested retries multiply, so 40 levels would take days, and the parser cannot be interrupted.
+// Nested retries multiply, so 40 levels would take days, and the parser cannot be interrupted. The
+// limit on the work is proportional to the length of the text, so parsing takes linear time.
 type backtracking struct {
-	passes    []int64 // for the top level and each open parenthesis, how often its tokens may be read
-	opened    int     // number of opening parentheses just before the current token
-	retried   bool    // the previous token is a function name whose arguments may be read twice
+	levels    []retryLevel // the top level, then each open parenthesis and bracket
+	opened    int          // number of opening parentheses just before the current token
+	before    token
+	keyword   string // the previous token, if it is a keyword that affects the count
 	textBytes int64
 	work      int64
+	// plainCalls are the names in the calls of substring and overlay that have a list of arguments.
+	// work omits their failed attempts, which parseGrammar avoids.
+	plainCalls []token
+}
+
+type retryLevel struct {
+	passes int64 // how often the tokens may be read
+	// call is the name of the substring or overlay call that opened the level, until its form is known.
+	// attempt is the work that was counted for its failed attempt.
+	call    token
+	attempt int64
 }
 
 // Work is measured in bytes scanned, because a failed attempt counts the characters before its error.
 const (
+	minBacktracking = 1 << 26 // about 15 ms
 	maxBacktracking = 1 << 32 // about a second
 	workPerToken    = 1 << 12
 	freePasses      = 4
 )
 
 func newBacktracking(text string) backtracking {
-	return backtracking{passes: append(make([]int64, 0, 32), 1), textBytes: int64(len(text))}
+	return backtracking{levels: append(make([]retryLevel, 0, 16), retryLevel{passes: 1}), textBytes: int64(len(text))}
 }
 
 // next counts a token, and reports whether the work is still within its limit. keyword is as for
 // chainCounter.next.
 func (b *backtracking) next(t token, keyword string) bool {
-	top := len(b.passes) - 1
-	switch {
-	case t.kind == '(':
-		b.passes = append(b.passes, b.passes[top])
-		if b.retried {
+	top := len(b.levels) - 1
+	switch level := &b.levels[top]; {
+	case t.kind == '(' || t.kind == '[':
+		b.levels = append(b.levels, retryLevel{passes: level.passes})
+		if b.keyword == "substring" || b.keyword == "overlay" {
+			b.levels[top+1].call = b.before
+		}
+		if b.levels[top+1].call != (token{}) || b.keyword == "json_object" {
 			b.retry(top+1, 2)
 		}
-	case t.kind == ')' && top > 0:
-		b.passes = b.passes[:top]
+	case (t.kind == ')' || t.kind == ']') && top > 0:
+		b.levels = b.levels[:top]
 	case keyword == "select" || keyword == "values" || keyword == "table" || keyword == "with":
 		// Each of the adjacent parentheses starts an attempt that reads the ones inside it.
 		for i := 2; i <= b.opened; i++ {
 			b.retry(top-b.opened+i, int64(i))
 		}
+	case level.call == token{}:
+	case t.kind == ',':
+		b.plainCalls = append(b.plainCalls, level.call)
+		fallthrough
+	case keyword == "from" && b.keyword != "distinct" || keyword == "for" && b.keyword != "collation" || keyword == "placing":
+		// With one of these keywords, the first attempt fails only if the second does too, which ends
+		// the parse. The limit has already been checked for that one failure.
+		b.work -= level.attempt
+		level.call = token{}
 	}
 	if b.opened++; t.kind != '(' {
 		b.opened = 0
 	}
-	b.retried = keyword == "substring" || keyword == "overlay" || keyword == "json_object"
-	b.work += max(b.passes[len(b.passes)-1]-freePasses, 0) * workPerToken
-	return b.work <= maxBacktracking
+	b.before, b.keyword = t, ""
+	for _, w := range [...]string{"substring", "overlay", "json_object", "distinct", "collation"} {
+		if keyword == w {
+			b.keyword = w // keeping keyword itself would allocate it
+		}
+	}
+	b.work += max(b.levels[len(b.levels)-1].passes-freePasses, 0) * workPerToken
+	return b.work <= min(minBacktracking+workPerToken*b.textBytes, maxBacktracking)
 }
 
 // retry multiplies the passes over a level.
 func (b *backtracking) retry(level int, factor int64) {
-	b.work += b.passes[level] * b.textBytes
-	b.passes[level] *= factor
+	l := &b.levels[level]
+	l.attempt = l.passes * b.textBytes
+	l.passes *= factor
+	b.work += l.attempt
+}
+
+// parseGrammar runs PostgreSQL's parser on the text, or on a fragment of it that is padded to keep its
+// offsets. If the failed attempts of s.plainCalls would be slow, it hides the keywords from the parser:
+// substring(x, 1) is parsed as the ordinary call substrin_(x, 1), and then gets its name back.
+func (s *source) parseGrammar(text string) (*pg.ParseResult, error) {
+	if int64(len(s.plainCalls))*int64(len(s.text)) <= minBacktracking {
+		return pg.Parse(text)
+	}
+	masked, names := []byte(text), map[int]string{}
+	for _, t := range s.plainCalls {
+		if name := s.text[t.start:t.end]; t.end <= len(text) && text[t.start:t.end] == name {
+			masked[t.end-1], names[t.start] = '_', name
+		}
+	}
+	tree, err := pg.Parse(string(masked))
+	if pe := (*parser.Error)(nil); errors.As(err, &pe) {
+		if name, ok := names[byteOffset(text, pe.Cursorpos-1)]; ok {
+			pe.Message = strings.Replace(pe.Message, name[:len(name)-1]+"_", name, 1)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	var restore func(m protoreflect.Message)
+	restore = func(m protoreflect.Message) {
+		if call, ok := m.Interface().(*pg.FuncCall); ok && names[int(call.Location)] != "" && call.Funcformat == pg.CoercionForm_COERCE_EXPLICIT_CALL {
+			call.Funcname[0] = pg.MakeStrNode(strings.ToLower(names[int(call.Location)]))
+			delete(names, int(call.Location))
+		}
+		EachChild(m, restore)
+	}
+	if restore(tree.ProtoReflect()); len(names) > 0 { // as in INSERT INTO overlay (a, b)
+		return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement is too complex to parse").
+			WithHint(`Put "substring" and "overlay" in double quotes where they are names instead of function calls.`)
+	}
+	return tree, nil
 }

@@ -82,7 +82,9 @@ type summary struct {
 	extension bool // the text may use syntax that PostgreSQL's grammar lacks
 	lists     []integerList
 	runs      []comparisonRun
-	deepest   int // upper bound on the tokens on any root-to-leaf path of the syntax tree
+	// plainCalls is as in backtracking.
+	plainCalls []token
+	deepest    int // upper bound on the tokens on any root-to-leaf path of the syntax tree
 }
 
 // nesting counts the open constructs that make the parser recurse, other than the parentheses,
@@ -112,7 +114,7 @@ func checkLimits(text string) (summary, error) {
 		word := string(lowerWord(buf[:0], text, t))
 		runs.next(text, t, word)
 		if t.kind == tokEnd {
-			sum.lists, sum.runs, sum.deepest = lists.found, runs.found, chains.deepest
+			sum.lists, sum.runs, sum.plainCalls, sum.deepest = lists.found, runs.found, retries.plainCalls, chains.deepest
 			return sum, nil
 		}
 		keyword := word

@@ -3,8 +3,6 @@ package sql
 import (
 	"slices"
 	"strings"
-
-	pg "github.com/sqlc-dev/oliphant"
 )
 
 // qualifyClause locates a QUALIFY clause in the SQL text.
@@ -117,7 +115,7 @@ func (s *source) parseQualifies() error {
 		if err != nil {
 			return err
 		}
-		tree, err := pg.Parse(text)
+		tree, err := s.parseGrammar(text)
 		if err != nil {
 			return syntaxError(text, err)
 		}

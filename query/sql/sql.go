@@ -106,7 +106,7 @@ func parseText(text string, pinot, compact bool, work *parseWork) ([]Statement, 
 	if err != nil {
 		return nil, err
 	}
-	src, parse := source{text: text, pinot: pinot, work: work}, text
+	src, parse := source{text: text, pinot: pinot, work: work, plainCalls: sum.plainCalls}, text
 	if sum.extension {
 		if err := src.blankExtensions(); err != nil {
 			return nil, err
@@ -118,9 +118,12 @@ func parseText(text string, pinot, compact bool, work *parseWork) ([]Statement, 
 		src.blankConstants(&sum)
 		parse = string(src.parse)
 	}
-	tree, err := pg.Parse(parse)
+	if err := work.canceled(); err != nil {
+		return nil, err
+	}
+	tree, err := src.parseGrammar(parse)
 	if err != nil && src.markNamedPeriods(parse) {
-		if retried, again := pg.Parse(string(src.parse)); again == nil {
+		if retried, again := src.parseGrammar(string(src.parse)); again == nil {
 			tree, err = retried, nil
 		}
 	}
@@ -156,6 +159,8 @@ type source struct {
 	work  *parseWork
 	exts  map[int]extension
 	opts  []optionClause
+	// plainCalls is as in backtracking.
+	plainCalls []token
 	// junctions are Pinot's AND(…) and OR(…), by offset.
 	junctions map[int]pg.BoolExprType
 	// minuses are the offsets of Pinot's MINUS operators.
@@ -278,6 +283,9 @@ func ConstText(c *pg.A_Const) string {
 
 // syntaxError converts a parser error to a *sqlerr.Error with a position and hint.
 func syntaxError(text string, err error) error {
+	if sqlerr.Code(err) == sqlerr.StatementTooComplex {
+		return err
+	}
 	var pe *parser.Error
 	if !errors.As(err, &pe) {
 		return sqlerr.New(sqlerr.SyntaxError, "%w", err)

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -229,6 +232,8 @@ func TestParseLimits(t *testing.T) {
 	f("attached signs", "select "+strings.Repeat("+-", 200)+"1")
 	f("retried calls", "select "+strings.Repeat("substring(", 22)+"'a'"+strings.Repeat(", 1)", 22))
 	f("retried subqueries", "select "+strings.Repeat("((select ", 22)+"1"+strings.Repeat(") + 1)", 22))
+	f("retries in a short text", "select "+strings.Repeat("((select ", 14)+"1"+strings.Repeat(") + 1)", 14))
+	f("many retries", "select 1"+strings.Repeat(", substring(a is distinct from b)", 20_000))
 	f("minus", "select "+strings.Repeat("- ", n)+"1")
 	f("prefix operators", "select "+strings.Repeat("@ a + ", n)+"1")
 	f("joins", "select 1 from "+strings.Repeat("t join ", n)+"t")
@@ -239,6 +244,30 @@ func TestParseLimits(t *testing.T) {
 	f("time zones", "select x"+strings.Repeat(" at time zone 'a'", n))
 	f("union", "select 1"+strings.Repeat(" union select 1", 20_000))
 	f("size", "select '"+strings.Repeat("x", MaxTextBytes)+"'")
+}
+
+// A long statement can have any number of calls that the parser would read twice, with the same result.
+func TestParseManySubstrings(t *testing.T) {
+	const calls = "SUBSTRING(substring(a, 1), b[1], 2), overlay(a, b, 1), substring(a from 1 for 2), overlay(a placing b from 1), "
+	padding := "/*" + strings.Repeat(" ", 1<<20) + "*/"
+	for _, format := range []string{"select %s 1", "select 1 from t qualify f(%s 1)"} {
+		if _, err := Parse(padding+fmt.Sprintf(format, strings.Repeat(calls, 5000)), false); err != nil {
+			t.Errorf("%s: %v", format, err)
+		}
+	}
+	text := "select " + strings.Repeat(calls, 50)
+	want, _ := pg.Parse(text + "1")
+	if got, err := Parse(text+"1"+padding, false); err != nil || !proto.Equal(got[0].Node, want.Stmts[0].Stmt) {
+		t.Errorf("the tree differs from that of the parser (error: %v)", err)
+	}
+	for end, want := range map[string]string{
+		"1 as a substring(a, 1)":               `syntax error at or near "substring"`,
+		"1; insert into overlay (a, b) select": "statement is too complex to parse",
+	} {
+		if _, err := Parse(text+end+padding, false); fmt.Sprint(err) != want {
+			t.Errorf("%s: got %v, want %s", end, err, want)
+		}
+	}
 }
 
 func TestParseWideStatements(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -16,38 +15,21 @@ const longText = 16 << 10
 // minPlanningBytes is the memory that planning may use even if memory_limit is lower.
 const minPlanningBytes = 16 << 20
 
-// parseResult is the outcome of parsing a text.
-type parseResult struct {
-	stmts []sql.Statement
-	err   error
-}
-
-// parse parses SQL. PostgreSQL's grammar cannot be interrupted, so a long text is parsed on another
-// goroutine. After a timeout that goroutine finishes its pass over the text, which takes linear time.
+// parse parses SQL. As in PostgreSQL, a pass of the grammar over the text cannot be interrupted. It takes
+// linear time, and a canceled statement waits for it, so that no work outlives the statement.
 func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
 	if len(text) < longText {
 		return sql.Parse(text, pinot)
 	}
 	ctx, done := s.beginPlanning(context.Background(), text)
 	defer done()
-	// The syntax tree has its own account, because the goroutine can outlive this call.
+	// The syntax tree has its own account, because minPlanningBytes does not apply to it.
 	memory := s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), s.MemoryLimit(), *s.cancelPlanning.Load())
-	result := make(chan parseResult, 1)
-	var stmts []sql.Statement
-	safego.Go(nil, func() error {
-		defer memory.Close()
-		err := memory.Reserve(sql.ParseBytes(text))
-		if err == nil {
-			stmts, err = sql.ParseUntil(text, pinot, ctx.Canceled)
-		}
-		return err
-	}, func(err error) { result <- parseResult{stmts, err} })
-	select {
-	case p := <-result:
-		return p.stmts, p.err
-	case <-ctx.Done():
-		return nil, ctx.Canceled()
+	defer memory.Close()
+	if err := memory.Reserve(sql.ParseBytes(text)); err != nil {
+		return nil, err
 	}
+	return sql.ParseUntil(text, pinot, ctx.Canceled)
 }
 
 // beginPlanning returns the context for parsing or planning the given SQL. The context is subject

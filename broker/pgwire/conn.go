@@ -299,6 +299,7 @@ func (c *conn) loop() error {
 		if _, ok := msg.(*pgproto3.Terminate); ok {
 			return nil
 		}
+		c.session.Admit(c.ctx)
 		if err := c.dispatch(msg); err != nil {
 			return err
 		}

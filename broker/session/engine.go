@@ -166,7 +166,7 @@ func (e *Engine) Open(o Options) (*Session, error) {
 	s := &Session{
 		eng: e, opt: o, secret: binary.BigEndian.Uint32(b[:]), opened: e.now(),
 		settings: settings.New(), stored: map[string]*stmt.Prepared{}, cursors: cursor.NewSet(e.cfg.Spill, e.now), changed: map[string]bool{},
-		channels: map[string]struct{}{},
+		channels: map[string]struct{}{}, throttle: resource.Throttle{User: o.User},
 	}
 	s.assemble()
 	s.applyStored()

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -71,6 +72,7 @@ type Session struct {
 	inbox    inbox
 	channels map[string]struct{} // the channels that the session listens to
 	memory   sessionMemory
+	throttle resource.Throttle
 	changed  map[string]bool // reported settings that changed since the last ParamChanges
 	running  atomic.Pointer[stmt.Running]
 	// cancelPlanning cancels the parsing or planning of a statement, which may not be listed as running
@@ -244,9 +246,12 @@ func (s *Session) FnContext(ctx context.Context) *fn.Context {
 	}
 	return &fn.Context{
 		Context: ctx, NowMicros: s.block.now(s.eng.now), Zone: zone, Styles: p.Styles,
-		Dialect: p.Dialect, User: s.authz.Identity().User, Session: s.funcs(),
+		Dialect: p.Dialect, User: s.authz.Identity().User, Session: s.funcs(), Throttle: &s.throttle,
 	}
 }
+
+// Admit waits while the process is overloaded. Front ends call it before they serve a message.
+func (s *Session) Admit(ctx context.Context) { s.throttle.Admit(ctx) }
 
 // MemoryLimit is the memory that one statement may use on each node, in bytes; 0
 // means no bound.

@@ -31,7 +31,8 @@ const (
 	freeHeaderBytes = 8 << 10
 )
 
-// Serve calls next with a Request of the given user in the context of r. pool may be nil.
+// Serve calls next with a Request of the given user in the context of r. It first waits while the
+// process is overloaded. pool may be nil.
 func Serve(pool *resource.Pool, user string, w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	m := &Request{cancel: cancel, control: http.NewResponseController(w)}
@@ -44,6 +45,7 @@ func Serve(pool *resource.Pool, user string, w http.ResponseWriter, r *http.Requ
 			return
 		}
 	}
+	(&resource.Throttle{User: user}).Admit(ctx)
 	next(w, r.WithContext(context.WithValue(ctx, requestKey{}, m)))
 }
 

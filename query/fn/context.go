@@ -28,6 +28,9 @@ type Context struct {
 	// Memory is the statement's memory account, in which functions reserve large allocations. Nil
 	// means unlimited.
 	Memory *resource.Account
+	// Throttle makes Canceled wait while the process is overloaded. It is nil on servers, whose workers
+	// hold CPU slots.
+	Throttle *resource.Throttle
 	// UncheckedJSONB skips jsonb.Check when text is converted to jsonb. Ingestion transforms set
 	// it, because they check only the values that they store.
 	UncheckedJSONB bool
@@ -91,6 +94,7 @@ func (ctx *Context) Canceled() error {
 	if ctx == nil || ctx.Context == nil {
 		return nil
 	}
+	ctx.Throttle.Yield(ctx.Context)
 	err := ctx.Err()
 	if err == nil {
 		return nil

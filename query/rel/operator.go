@@ -75,6 +75,7 @@ func (rt *queryRuntime) CloseFiles() {
 // which a long query may pause for short ones.
 func (rt *queryRuntime) Check() error {
 	rt.pacer.Yield()
+	rt.Ctx.Throttle.Yield(rt.Ctx.Context)
 	err := rt.Ctx.Err()
 	switch {
 	case err == nil:

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"slices"
 	"sort"
 
 	"google.golang.org/protobuf/proto"
@@ -30,6 +31,7 @@ type changeRing struct {
 	floor   uint64
 	entries []entry
 	changes int // buffer size in changes: the sum of weight over all entries
+	evicted int // weight of the evicted entries that the array of entries may still hold
 }
 
 // add appends a command's changes and evicts the oldest entries that exceed the limits. The newest
@@ -47,11 +49,15 @@ func (r *changeRing) add(index uint64, changes []*pb.Change, before []*pb.Segmen
 	r.changes += weight(changes)
 	drop := 0
 	for len(r.entries)-drop > 1 && (len(r.entries)-drop > ringEntries || r.changes > ringChanges) {
-		r.changes -= weight(r.entries[drop].changes)
+		w := weight(r.entries[drop].changes)
+		r.changes, r.evicted = r.changes-w, r.evicted+w
 		r.floor = r.entries[drop].index
 		drop++
 	}
 	r.entries = r.entries[drop:]
+	if r.evicted > ringChanges { // watchers may still read the evicted entries, so they cannot be cleared
+		r.entries, r.evicted = slices.Clone(r.entries), 0
+	}
 }
 
 // weight returns how much a list of changes counts towards the buffer's size limit: one per change,

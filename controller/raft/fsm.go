@@ -35,12 +35,15 @@ type fsm struct {
 
 	snapshotIndex atomic.Uint64
 	applyingSince atomic.Pointer[time.Time] // nil between commands
+
+	uncompacted   int // bytes of the commands applied since a compaction was last due
+	compactionDue chan struct{}
 }
 
 var _ raft.FSM = (*fsm)(nil)
 
 func newFSM(log *slog.Logger) *fsm {
-	return &fsm{log: newSlog(log), st: state.New(), changed: make(chan struct{})}
+	return &fsm{log: newSlog(log), st: state.New(), changed: make(chan struct{}), compactionDue: make(chan struct{}, 1)}
 }
 
 func (f *fsm) state() *state.State {
@@ -71,6 +74,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	}
 	next, res := f.st.Apply(l.Index, cmd)
 	f.step(next, func(r *changeRing) { r.add(l.Index, res.Changes, res.Before) })
+	f.countBytes(len(l.Data))
 	return res
 }
 

@@ -192,6 +192,7 @@ func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	}
 	n.workers.Go(func() { n.monitorProgress(elections) })
 	n.workers.Go(func() { n.breakSnapshotLoops(transport.past) })
+	n.workers.Go(n.runCompactionLoop)
 	members := n.Members()
 	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == n.id }); i >= 0 && len(members) > 1 && members[i].Address != n.advertise {
 		// The node's address has changed, so its data directory was copied or moved. Do not vote

@@ -63,7 +63,8 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	if kind, ok := grantedKinds[next.Kind]; ok && old == nil {
 		t.objects.InitACL(t.entry(), kind, next.Id, next.Name)
 	}
-	return next, nil
+	// The response omits the definition, which can be large, because the state keeps recent responses.
+	return &pb.SQLObject{Id: next.Id, Kind: next.Kind, Name: next.Name, Owner: next.Owner, Version: next.Version}, nil
 }
 
 // checkObjectName rejects an object whose name is in use.

@@ -1,0 +1,41 @@
+package raft
+
+// compactBytes is the number of bytes of commands after which the log is compacted. The library
+// counts only entries and retains thousands of them, which for large commands would be many
+// gigabytes. It is a variable only so that a test can lower it.
+var compactBytes = 256 << 20
+
+// countBytes records the size of an applied command, and requests a compaction when one is due.
+func (f *fsm) countBytes(n int) {
+	if f.uncompacted += n; f.uncompacted < compactBytes {
+		return
+	}
+	f.uncompacted = 0
+	select {
+	case f.compactionDue <- struct{}{}:
+	default: // the previous request is still pending
+	}
+}
+
+// runCompactionLoop takes a snapshot whenever a compaction is due, and deletes the entries that the
+// previous one covered. The log so retains between compactBytes and twice that for slow followers and
+// the archive. It runs until the node closes.
+func (n *Node) runCompactionLoop() {
+	var previous uint64
+	for {
+		select {
+		case <-n.fsm.compactionDue:
+		case <-n.closing:
+			return
+		}
+		err := n.Snapshot()
+		if logs, onDisk := n.logs.(*logStore); err == nil && onDisk && previous > 0 {
+			err = logs.DeleteRange(1, previous)
+		}
+		if err != nil {
+			n.fsm.log.Warn("could not compact the Raft log", "err", err)
+			continue
+		}
+		previous = n.fsm.snapshotIndex.Load()
+	}
+}

@@ -6,10 +6,12 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi/dashboardapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -124,5 +126,32 @@ func testFrames(t *testing.T) {
 		if got := res.Header.Get("Content-Security-Policy"); !strings.HasSuffix(got, want) {
 			t.Errorf("%s: %s", path, got)
 		}
+	}
+}
+
+// Any user can save documents and read them, so the rate of the writes and the memory of the responses
+// are limited.
+func TestDocumentLimits(t *testing.T) { testutil.VirtualTime(t, testDocumentLimits) }
+
+func testDocumentLimits(t *testing.T) {
+	pool := resource.NewPool(8 << 20)
+	n := startSingleNode(t, func(c *Config) { c.Secret, c.Memory = "cluster secret", pool })
+	as := func(user string) func(*http.Request) {
+		return func(r *http.Request) { r.SetBasicAuth(user, "a long password") }
+	}
+	n.call(t, "POST", "/users", `{"username":"root","password":"a long password","role":"ADMIN"}`)
+	n.call(t, "POST", "/users", `{"username":"ann","password":"a long password","role":"USER"}`, as("root"))
+	query := `{"title":"t","sql":"SELECT '` + strings.Repeat("<", 16_000) + `'"}` // stored as 96 kB
+	start := time.Now()
+	for i := range 100 {
+		if status, text := n.call(t, "PUT", "/v1/savedQueries/q"+string(rune('a'+i%26)), query, as("ann")); status != http.StatusOK {
+			t.Fatalf("save %d: %d %.200s", i, status, text)
+		}
+	}
+	if took := time.Since(start); took < 3*time.Second {
+		t.Errorf("10 MB were written within %v", took)
+	}
+	if status, _ := n.call(t, "GET", "/v1/savedQueries", "", as("ann")); status != http.StatusServiceUnavailable {
+		t.Errorf("a list that does not fit in the pool has status %d", status)
 	}
 }

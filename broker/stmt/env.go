@@ -109,6 +109,7 @@ type Services struct {
 	Now                 func() time.Time
 
 	Admission   *resource.AdmissionQueue
+	Changes     resource.LogLimiter // limits the DDL of users other than superusers
 	PlanSeconds interface{ Observe(float64) }
 	Constraints TableCache // compiled constraints; used by package constraint
 }

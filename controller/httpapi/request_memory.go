@@ -12,12 +12,11 @@ import (
 // their requests takes. Uploaded files are written to disk instead.
 func (srv *Server) chargeRequest(rt *Route, next http.Handler) http.Handler {
 	charged := func(w http.ResponseWriter, r *http.Request) {
-		memory := httpmemory.Of(r.Context())
-		if err := memory.Account().Reserve(decodedBytes([]byte(r.URL.RawQuery))); err != nil {
-			WriteError(w, api.Errorf(http.StatusServiceUnavailable, "%v", err))
+		if err := Reserve(r, int(decodedBytes([]byte(r.URL.RawQuery)))); err != nil {
+			WriteError(w, err)
 			return
 		}
-		r.Body = memory.Body(r.Body, decodedBytes)
+		r.Body = httpmemory.Of(r.Context()).Body(r.Body, decodedBytes)
 		next.ServeHTTP(w, r)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -27,6 +26,14 @@ func (srv *Server) chargeRequest(rt *Route, next http.Handler) http.Handler {
 		}
 		httpmemory.Serve(srv.Memory, auth.User(r.Context()), w, r, charged)
 	})
+}
+
+// Reserve charges a request for memory that it holds until it ends. Administrators are not charged.
+func Reserve(r *http.Request, bytes int) error {
+	if err := httpmemory.Of(r.Context()).Account().Reserve(int64(bytes)); err != nil {
+		return api.Errorf(http.StatusServiceUnavailable, "%v", err)
+	}
+	return nil
 }
 
 // decodedBytes estimates the memory of a part of a request once it is decoded. Any string may be SQL

@@ -172,6 +172,16 @@ func (rt *Route) handler(log *slog.Logger) http.HandlerFunc {
 			WriteError(w, fmt.Errorf("the handler of %s %s returned type %T, but the API specification declares %T", rt.Method, rt.Path, v, rt.Out))
 			return
 		}
+		if _, raw := v.(json.RawMessage); !raw && (rt.Method == http.MethodGet || rt.ReadOnly) {
+			// The encoded response stays in memory for as long as the client takes to read it.
+			if body, err := json.Marshal(v); err == nil { // otherwise WriteJSON reports the error
+				v = json.RawMessage(body)
+				if err := Reserve(r, len(body)); err != nil {
+					WriteError(w, err)
+					return
+				}
+			}
+		}
 		WriteJSON(w, http.StatusOK, v, log)
 	}
 }

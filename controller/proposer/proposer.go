@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/security/auth"
 	"github.com/alluviumdb/alluvium/security/certs"
@@ -53,6 +54,7 @@ type Proposer struct {
 	Peers      *ConnPool
 	closedTime closedTime
 	combiner   commitCombiner
+	limiter    resource.LogLimiter
 }
 
 // New returns a Proposer for cfg. It starts no goroutines.
@@ -118,6 +120,15 @@ func (p *Proposer) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out waiting for a leader to accept the change: %v", err)
 		}
 	}
+}
+
+// LimitRate waits until the user of a request may make a change of the given size. Routes that need no
+// privilege call it before they propose a command. Administrators never wait.
+func (p *Proposer) LimitRate(ctx context.Context, bytes int) error {
+	if !auth.IsAdmin(ctx) && p.limiter.Wait(ctx, auth.User(ctx), resource.CatalogChangeBytes+bytes) != nil {
+		return api.Errorf(http.StatusTooManyRequests, "too many changes by user %q: %v", auth.User(ctx), context.Cause(ctx))
+	}
+	return nil
 }
 
 // ProposeAll proposes cmds atomically. An empty list is a no-op.

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -21,6 +24,11 @@ func Apply(ctx context.Context, env *stmt.Env, ex *stmt.Execution, whenTaken str
 	}
 	if err := env.Authz.CheckDDL(cmds...); err != nil {
 		return err
+	}
+	if !env.Authz.Privileges().Superuser() { // any user can at least change their password
+		if err := env.Changes.Wait(ctx, env.Authz.User, resource.CatalogChangeBytes+proto.Size(&pb.Batch{Commands: cmds})); err != nil {
+			return err
+		}
 	}
 	return env.Txn.ApplyDDL(ctx, whenTaken, cmds, func(w string) { ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
 }

@@ -249,6 +249,9 @@ func (h *Handlers) putUser(r *http.Request) (any, error) {
 	if !admin && (h.Authz.Privileges(r.Context()).Name() != r.PathValue("user") || doc.Role != "" || doc.hasRestrictions()) {
 		return nil, api.Errorf(http.StatusForbidden, "permission denied: user %q can change only their own password", auth.User(r.Context()))
 	}
+	if err := h.Cluster.LimitRate(r.Context(), 0); err != nil {
+		return nil, err
+	}
 	old, err := h.userOf(r)
 	if err != nil {
 		return nil, err

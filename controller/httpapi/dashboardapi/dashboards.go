@@ -29,12 +29,15 @@ const (
 )
 
 // maxDocuments limits the number of dashboards, and separately of saved queries, because all of
-// them are held in memory.
+// them are held in memory. A user other than an administrator can have half of them.
 const maxDocuments = 1000
 
 // maxBytesPerOwner limits the total size of the dashboards, and separately of the saved queries, that
 // a user other than an administrator can add to the cluster state.
 const maxBytesPerOwner = 4 << 20
+
+// decodedCopies is the number of copies of a document that decoding it and encoding a response make.
+const decodedCopies = 3
 
 func (h *handlers) dashboardRoutes() []httpapi.Route {
 	const (
@@ -172,6 +175,13 @@ func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor
 	if !docName.MatchString(name) {
 		return nil, apierr.Invalid("invalid %s name %q: use up to 80 letters, digits, spaces, hyphens and underscores", kind, name)
 	}
+	if err := h.Cluster.LimitRate(r.Context(), len(jsondoc.Encode(doc(docAuthor{})))); err != nil {
+		return nil, err
+	}
+	if err := h.saving.Acquire(r.Context(), 1); err != nil {
+		return nil, api.Errorf(http.StatusServiceUnavailable, "could not save %s %q: %v", kind, name, err)
+	}
+	defer h.saving.Release(1)
 	old := h.doc(kind, name)
 	next := &pb.SQLObject{Kind: kind, Name: name, Owner: auth.User(r.Context()), Definition: jsondoc.Encode(doc(h.nextAuthor(r, old)))}
 	put := &pb.PutObject{Object: next}
@@ -186,14 +196,14 @@ func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor
 	case len(h.docs(kind)) >= maxDocuments:
 		return nil, apierr.Conflict("cannot save more than %d objects of type %s: delete some first", maxDocuments, kind)
 	}
-	owned := len(next.Definition)
+	owned, count := len(next.Definition), 1
 	for _, o := range h.docs(kind) {
 		if o.Owner == next.Owner && o.Id != next.Id {
-			owned += len(o.Definition)
+			owned, count = owned+len(o.Definition), count+1
 		}
 	}
-	if owned > maxBytesPerOwner && !auth.IsAdmin(r.Context()) {
-		return nil, apierr.Conflict("a user cannot save more than %d bytes in objects of type %s: delete some first", maxBytesPerOwner, kind)
+	if (owned > maxBytesPerOwner || old == nil && count > maxDocuments/2) && !auth.IsAdmin(r.Context()) {
+		return nil, apierr.Conflict("a user cannot save more than %d bytes or %d objects of type %s: delete some first", maxBytesPerOwner, maxDocuments/2, kind)
 	}
 	if text := r.URL.Query().Get("version"); text != "" {
 		version, err := strconv.ParseUint(text, 10, 32)
@@ -209,7 +219,9 @@ func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor
 		return nil, err
 	}
 	out := &pb.SQLObject{}
-	return out, proto.Unmarshal(res.Result, out)
+	err = proto.Unmarshal(res.Result, out)
+	out.Definition = next.Definition
+	return out, err
 }
 
 // deleteDoc returns a handler that deletes a dashboard or saved query. part is the path parameter
@@ -222,6 +234,9 @@ func (h *handlers) deleteDoc(kind, part string) func(*http.Request) (any, error)
 			return nil, apierr.NotFound("%s %q does not exist", kind, r.PathValue(part))
 		case !h.mayChange(r, o):
 			return nil, api.Errorf(http.StatusForbidden, "permission denied: %s %q belongs to %s", kind, o.Name, h.visibleOwner(r, o))
+		}
+		if err := h.Cluster.LimitRate(r.Context(), 0); err != nil {
+			return nil, err
 		}
 		if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: o.Id}}}); err != nil {
 			return nil, err
@@ -247,6 +262,9 @@ func (h *handlers) listDashboards(r *http.Request) (any, error) {
 // dashboardOf returns the dashboard that a path names, if the caller may see it.
 func (h *handlers) dashboardOf(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, error) {
 	if o := h.doc(kindDashboard, r.PathValue("dashboard")); o != nil {
+		if err := httpapi.Reserve(r, decodedCopies*len(o.Definition)); err != nil {
+			return nil, nil, err
+		}
 		if d, err := readDashboard(o); err != nil || h.maySee(r, o, d.Panels...) {
 			return o, d, err
 		}
@@ -296,9 +314,13 @@ func (h *handlers) listQueries(r *http.Request) (any, error) {
 		if err := json.Unmarshal(o.Definition, &q.Panel); err != nil {
 			return nil, err
 		}
-		if h.maySee(r, o, q.Panel) {
-			out.Queries = append(out.Queries, q)
+		if !h.maySee(r, o, q.Panel) {
+			continue
 		}
+		if err := httpapi.Reserve(r, decodedCopies*len(o.Definition)); err != nil {
+			return nil, err
+		}
+		out.Queries = append(out.Queries, q)
 	}
 	return out, nil
 }

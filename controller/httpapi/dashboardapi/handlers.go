@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -35,11 +37,13 @@ type Config struct {
 type handlers struct {
 	Config
 	linkSlots chan struct{} // limits concurrent queries from share links
+	// saving serializes the check of the limits on documents with the write that they allow.
+	saving *semaphore.Weighted
 }
 
 // New returns the handlers for cfg. It starts no goroutines.
 func New(cfg Config) *handlers {
-	return &handlers{Config: cfg, linkSlots: make(chan struct{}, maxConcurrentLinkQueries)}
+	return &handlers{Config: cfg, linkSlots: make(chan struct{}, maxConcurrentLinkQueries), saving: semaphore.NewWeighted(1)}
 }
 
 // Routes returns the routes of this package.

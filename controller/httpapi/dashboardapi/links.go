@@ -146,6 +146,9 @@ func (h *handlers) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard,
 	n, _ := strconv.ParseUint(id, 10, 32)
 	o := h.Cluster.State().Object(uint32(n))
 	if o.GetKind() == kindDashboard {
+		if err := httpapi.Reserve(r, decodedCopies*len(o.Definition)); err != nil {
+			return nil, nil, g, err
+		}
 		if d, err := readDashboard(o); err == nil && grantOf(o, d) == g.what {
 			return o, d, g, nil
 		}

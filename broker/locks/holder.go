@@ -21,9 +21,10 @@ const (
 	// A waiting session repeats its request at intervals that grow from minPoll to maxPoll.
 	minPoll = 5 * time.Millisecond
 	maxPoll = 250 * time.Millisecond
-	// maxAdvisoryLocks limits the number of advisory locks per session, because every lock command
-	// sent to the controllers lists all of them.
-	maxAdvisoryLocks = 4096
+	// These constants limit the advisory locks of a session, and of a user's sessions on one broker. The
+	// controllers keep all locks in memory, and compare each request with them.
+	maxAdvisoryLocks        = 4096
+	maxAdvisoryLocksPerUser = 16384
 )
 
 // NotAvailable is the SQLSTATE of a lock request that gave up waiting.
@@ -96,6 +97,7 @@ type Wait struct {
 // can record more for a short time after a release or a request whose outcome is unknown.
 type Holder struct {
 	m      *Manager
+	user   string
 	onLost func()
 	// granted points to the broker's lease while the session holds a lock, and is nil otherwise. It
 	// is atomic so that Check does not need mu.
@@ -111,12 +113,16 @@ type Holder struct {
 	session     map[Advisory]int  // number of times that each session-level lock was acquired
 	transaction []transactionLock // in order of acquisition
 	rows        []Rows
-	retrying    bool // a goroutine is retrying a release
+	// retrying is true from a failed release until a goroutine retries it. The controllers' record is
+	// then unknown, so commands list all locks instead of the change.
+	retrying bool
 }
 
-// NewHolder returns the holder for a session. onLost is called from another goroutine if the
+// NewHolder returns the holder for a session of a user. onLost is called from another goroutine if the
 // session loses locks that it holds; it must not block.
-func (m *Manager) NewHolder(onLost func()) *Holder { return &Holder{m: m, onLost: onLost} }
+func (m *Manager) NewHolder(user string, onLost func()) *Holder {
+	return &Holder{m: m, user: user, onLost: onLost}
+}
 
 // Check returns ErrLost if the session has lost locks.
 func (h *Holder) Check() error {
@@ -138,6 +144,9 @@ func (h *Holder) LockAdvisory(ctx context.Context, a Advisory, transaction bool,
 	if h.session[a] == 0 && !inTransaction {
 		if len(h.session)+len(h.transaction) >= maxAdvisoryLocks {
 			return false, sqlerr.New(sqlerr.ConfigLimitExceeded, "a session cannot hold more than %d advisory locks", maxAdvisoryLocks)
+		}
+		if h.m.heldBy(h.user) >= maxAdvisoryLocksPerUser {
+			return false, sqlerr.New(sqlerr.ConfigLimitExceeded, "a user cannot hold more than %d advisory locks on one broker", maxAdvisoryLocksPerUser)
 		}
 		if granted, err := h.acquire(ctx, []*pb.Lock{a.message()}, wait); !granted {
 			return false, err
@@ -215,25 +224,27 @@ func (h *Holder) Owner() *pb.LockOwner {
 
 // Unlock releases a session-level lock once, and reports whether the session held it.
 func (h *Holder) Unlock(a Advisory) (held bool) {
-	h.release(func() bool {
+	h.release(func() (removed []transactionLock) {
 		if held = h.session[a] > 0; !held {
-			return false
+			return nil
 		}
 		if h.session[a]--; h.session[a] > 0 {
-			return false
+			return nil
 		}
 		delete(h.session, a)
-		return true
+		return []transactionLock{a}
 	})
 	return held
 }
 
 // UnlockAll releases all session-level locks.
 func (h *Holder) UnlockAll() {
-	h.release(func() bool {
-		changed := len(h.session) > 0
+	h.release(func() (removed []transactionLock) {
+		for a := range h.session {
+			removed = append(removed, a)
+		}
 		h.session = nil
-		return changed
+		return removed
 	})
 }
 
@@ -249,39 +260,52 @@ func (h *Holder) Savepoint() int {
 
 // RollbackTo releases the table locks and advisory locks that were acquired after a savepoint.
 func (h *Holder) RollbackTo(savepoint int) {
-	h.release(func() bool {
-		changed := len(h.transaction) > savepoint
-		h.transaction = h.transaction[:min(savepoint, len(h.transaction))]
-		return changed
+	h.release(func() (removed []transactionLock) {
+		at := min(savepoint, len(h.transaction))
+		h.transaction, removed = h.transaction[:at], h.transaction[at:]
+		return removed
 	})
 }
 
 // EndTransaction releases all row locks, table locks and transaction-level advisory locks.
 func (h *Holder) EndTransaction() {
-	h.release(func() bool {
-		changed := len(h.transaction)+len(h.rows) > 0
-		h.transaction, h.rows = nil, nil
-		return changed
+	h.release(func() (removed []transactionLock) {
+		h.transaction, h.rows, removed = nil, nil, h.transaction
+		return removed
 	})
 }
 
 // Close releases all locks.
 func (h *Holder) Close() {
-	h.release(func() bool {
-		h.session, h.transaction, h.rows = nil, nil, nil
-		return true
-	})
-}
-
-// release calls remove under the mutex, and informs the controllers if it reports a change.
-func (h *Holder) release(remove func() (changed bool)) {
 	if h == nil || h.granted.Load() == nil {
 		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if remove() {
-		h.publish()
+	h.session, h.transaction, h.rows = nil, nil, nil
+	h.publish(nil)
+}
+
+// release calls remove under the mutex, and informs the controllers of the change. remove returns the
+// advisory and table locks that it has removed, and may also remove row locks.
+func (h *Holder) release(remove func() []transactionLock) {
+	if h == nil || h.granted.Load() == nil {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	rows := len(h.rows)
+	var released []*pb.Lock
+	for _, l := range remove() {
+		// The session and its transaction can hold the same advisory lock.
+		if a, advisory := l.(Advisory); !advisory || h.session[a] == 0 && !slices.Contains(h.transaction, l) {
+			released = append(released, l.message())
+		}
+	}
+	if len(h.rows) < rows {
+		h.publish(nil)
+	} else if len(released) > 0 {
+		h.publish(released)
 	}
 }
 
@@ -300,18 +324,23 @@ func (h *Holder) held() []*pb.Lock {
 	return list
 }
 
-// publish sends the complete list of the session's locks to the controllers. They release any lock
-// of the session that is not listed, and withdraw its pending request. A failed release is retried
-// in the background. The caller holds mu.
-func (h *Holder) publish() {
+// publish sends a release to the controllers, which also withdraw the session's pending request. If
+// released is nil, it sends the complete list of the session's locks, and the controllers release all
+// others. A failed release is retried in the background. The caller holds mu.
+func (h *Holder) publish(released []*pb.Lock) {
 	if h.lease == nil {
 		return
 	}
 	held := h.held()
 	h.listed.Store(&lockList{held: held})
+	change := &pb.UpdateLocks{Session: &pb.SessionLocks{Session: h.id, Held: held}}
+	if released != nil && len(released) < len(held) && !h.retrying {
+		change.Session.Held, change.Incremental, change.Released = nil, true, released
+	}
+	h.m.limiter.Charge(h.user, logBytes(change)) // a release never waits, but the user's next request does
 	ctx, cancel := context.WithTimeout(h.m.ctx, releaseTimeout)
 	defer cancel()
-	_, _, err := h.m.update(ctx, h.lease, &pb.SessionLocks{Session: h.id, Held: held}, false)
+	_, _, err := h.m.update(ctx, h.lease, change)
 	h.m.wakeWaiters()
 	switch {
 	case len(held) == 0:
@@ -331,7 +360,7 @@ func (h *Holder) retryPublish() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.retrying = false
-	h.publish()
+	h.publish(nil)
 }
 
 func (h *Holder) detach() {
@@ -349,25 +378,41 @@ func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bo
 	if h.lease == nil {
 		h.lease, h.id = h.m.attach(h)
 	}
-	held := h.held()
-	granted, err := h.poll(ctx, &pb.SessionLocks{Session: h.id, Held: held, Requested: wanted}, wait)
+	request := &pb.UpdateLocks{Session: &pb.SessionLocks{Session: h.id, Requested: wanted}, Wait: wait != nil}
+	var held []*pb.Lock
+	// A request for rows lists all locks, because the session merges the row locks of a segment.
+	if request.Incremental = !h.retrying && !slices.ContainsFunc(wanted, isRowLock); !request.Incremental {
+		held = h.held()
+		request.Session.Held = held
+	} else if list := h.listed.Load(); list != nil {
+		held = list.held
+	}
+	granted, err := h.poll(ctx, request, held, wait)
 	switch {
 	case granted:
-		h.listed.Store(&lockList{held: slices.Concat(held, wanted)})
+		h.listed.Store(&lockList{held: append(held, wanted...)}) // readers of the previous list do not see the appended locks
 		h.granted.Store(h.lease)
 	case err != nil:
-		h.publish() // withdraws the request, which may have been granted or recorded as waiting
+		h.publish(nil) // withdraws the request, which may have been granted or recorded as waiting
 	case h.granted.Load() == nil:
 		h.detach()
 	}
 	return granted, err
 }
 
-func (h *Holder) poll(ctx context.Context, request *pb.SessionLocks, wait *Wait) (bool, error) {
+func isRowLock(l *pb.Lock) bool { return l.TableId != 0 && l.TableMode == 0 }
+
+func (h *Holder) poll(ctx context.Context, request *pb.UpdateLocks, held []*pb.Lock, wait *Wait) (bool, error) {
 	var timeout <-chan time.Time
 	for attempt := 0; ; attempt++ {
+		// Row locks need a privilege, and their bitmaps can be large.
+		if !slices.ContainsFunc(request.Session.Requested, isRowLock) {
+			if err := h.m.limiter.Wait(ctx, h.user, logBytes(request)); err != nil {
+				return false, err
+			}
+		}
 		released := h.m.nextRelease()
-		outcome, index, err := h.m.update(ctx, h.lease, request, wait != nil)
+		outcome, index, err := h.m.update(ctx, h.lease, request)
 		if err == nil && outcome == pb.LockOutcome_LOCK_GRANTED {
 			// Wait until this broker has applied the Raft log up to the grant, so that the session
 			// sees everything that the lock's previous holder committed.
@@ -384,7 +429,7 @@ func (h *Holder) poll(ctx context.Context, request *pb.SessionLocks, wait *Wait)
 			return false, nil
 		}
 		if attempt == 0 {
-			h.listed.Store(&lockList{held: request.Held, requested: request.Requested, waitStart: time.Now()})
+			h.listed.Store(&lockList{held: held, requested: request.Session.Requested, waitStart: time.Now()})
 			if wait.Timeout > 0 {
 				timeout = time.After(wait.Timeout)
 			}

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -22,6 +24,8 @@ type cluster struct {
 	t  *testing.T
 	mu sync.Mutex
 	st *state.State
+	// logBytes is the size of all commands.
+	logBytes int
 }
 
 type broker struct {
@@ -43,6 +47,7 @@ func (c *cluster) newBroker(instance string) *broker {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			cmd.TimeMicros = time.Now().UnixMicro()
+			c.logBytes += proto.Size(cmd)
 			var res *state.Result
 			c.st, res = c.st.Apply(c.st.Index+1, cmd)
 			if b.dropResponse.Swap(false) {
@@ -69,7 +74,7 @@ func (c *cluster) reload() {
 	}
 }
 
-func (b *broker) newSession() *Holder { return b.NewHolder(func() {}) }
+func (b *broker) newSession() *Holder { return b.NewHolder("guest", func() {}) }
 
 func tryLock(t *testing.T, h *Holder, key int64, want bool) {
 	t.Helper()
@@ -88,7 +93,7 @@ func TestLocksSurviveFailover(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := &cluster{t: t, st: state.New()}
 		one, two := c.newBroker("one"), c.newBroker("two")
-		a, b := one.NewHolder(func() { t.Error("the session was terminated") }), two.newSession()
+		a, b := one.NewHolder("guest", func() { t.Error("the session was terminated") }), two.newSession()
 		tryLock(t, a, 1, true)
 		tryLock(t, b, 1, false)
 		one.partitioned.Store(true)
@@ -108,7 +113,7 @@ func TestHolderIsTerminatedBeforeItsLeaseExpires(t *testing.T) {
 		c := &cluster{t: t, st: state.New()}
 		one, two := c.newBroker("one"), c.newBroker("two")
 		var terminated atomic.Bool
-		a := one.NewHolder(func() { terminated.Store(true) })
+		a := one.NewHolder("guest", func() { terminated.Store(true) })
 		tryLock(t, a, 1, true)
 		one.partitioned.Store(true)
 		if _, err := two.newSession().LockAdvisory(t.Context(), Advisory{Key: 1}, false, &Wait{}); err != nil {
@@ -181,5 +186,56 @@ func TestWaiting(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+func TestCommandsCarryOnlyTheChange(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const n = 500
+		c := &cluster{t: t, st: state.New()}
+		one := c.newBroker("one")
+		a, b := one.newSession(), one.newSession()
+		for key := range int64(n) {
+			tryLock(t, a, key, true)
+		}
+		for _, key := range []int64{1, n} { // the session also holds key 1
+			if _, err := a.LockAdvisory(t.Context(), Advisory{Key: key}, true, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for key := range int64(n - 1) {
+			a.Unlock(Advisory{Key: key})
+		}
+		if c.logBytes > 2*n*200 {
+			t.Errorf("%d commands have %d bytes", 2*n, c.logBytes)
+		}
+		for key, free := range map[int64]bool{0: true, 1: false, n - 2: true, n - 1: false, n: false} {
+			tryLock(t, b, key, free)
+		}
+		a.EndTransaction()
+		for key, free := range map[int64]bool{1: true, n - 1: false, n: true} {
+			tryLock(t, b, key, free)
+		}
+	})
+}
+
+func TestLimitsOfAUser(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		one := (&cluster{t: t, st: state.New()}).newBroker("one")
+		a, other := one.newSession(), one.NewHolder("customer", func() {})
+		one.limiter.Charge("guest", 9<<20)
+		start := time.Now()
+		if tryLock(t, other, 1, true); time.Since(start) > 0 {
+			t.Error("another user has waited")
+		}
+		if tryLock(t, a, 2, true); time.Since(start) == 0 {
+			t.Error("the user has not waited")
+		}
+
+		a.listed.Store(&lockList{held: make([]*pb.Lock, maxAdvisoryLocksPerUser)})
+		if _, err := one.newSession().LockAdvisory(t.Context(), Advisory{Key: 3}, false, nil); sqlerr.Code(err) != sqlerr.ConfigLimitExceeded {
+			t.Errorf("got %v, want SQLSTATE 53400", err)
+		}
+		tryLock(t, other, 3, true)
 	})
 }

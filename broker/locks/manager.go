@@ -22,6 +22,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
@@ -52,6 +53,7 @@ type Manager struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
+	limiter resource.LogLimiter
 
 	// mu guards the fields below and the fields of every lease. It is acquired after Holder.mu.
 	mu       sync.Mutex
@@ -151,13 +153,35 @@ func (m *Manager) newCommand(l *lease) *pb.UpdateLocks {
 	return &pb.UpdateLocks{Lease: l.id, Instance: m.cfg.Instance, StartedMicros: m.started.UnixMicro(), Create: !l.created, Sequence: m.sequence}
 }
 
-// update replaces the locks of a session. It returns the outcome and its log index.
-func (m *Manager) update(ctx context.Context, l *lease, locks *pb.SessionLocks, wait bool) (pb.LockOutcome, uint64, error) {
+// heldBy returns the number of locks that the sessions of a user hold.
+func (m *Manager) heldBy(user string) (n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.lease == nil {
+		return 0
+	}
+	for _, h := range m.lease.holders {
+		if h.user == user {
+			n += h.Count()
+		}
+	}
+	return n
+}
+
+// logBytes estimates the size of the log entry for a change.
+func logBytes(change *pb.UpdateLocks) int {
+	const headerBytes = 128
+	return headerBytes + proto.Size(change)
+}
+
+// update sends a change to the locks of a session, which lacks the fields of the lease. It returns the
+// outcome and its log index.
+func (m *Manager) update(ctx context.Context, l *lease, change *pb.UpdateLocks) (pb.LockOutcome, uint64, error) {
 	for {
 		m.mu.Lock()
 		c := m.newCommand(l)
 		m.mu.Unlock()
-		c.Session, c.Wait = locks, wait
+		c.Session, c.Wait, c.Incremental, c.Released = change.Session, change.Wait, change.Incremental, change.Released
 		outcome, index, err := m.send(ctx, l, c)
 		if err != nil || outcome != pb.LockOutcome_LOCK_STALE {
 			return outcome, index, err

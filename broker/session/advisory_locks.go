@@ -19,7 +19,7 @@ func (s *Session) acquireLock(wait bool, request func(*locks.Holder, *locks.Wait
 		return false, err
 	}
 	if s.txn.Locks.Load() == nil {
-		s.txn.Locks.CompareAndSwap(nil, s.eng.cfg.Locks.NewHolder(func() { s.abort(ErrTerminated) }))
+		s.txn.Locks.CompareAndSwap(nil, s.eng.cfg.Locks.NewHolder(s.opt.User, func() { s.abort(ErrTerminated) }))
 	}
 	if !wait {
 		return request(s.txn.Locks.Load(), nil)

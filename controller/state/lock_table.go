@@ -16,8 +16,8 @@ import (
 // lockTable holds advisory, table and row locks. They are replicated, so they survive a failover. The
 // locks of a broker's sessions belong to a lease that the broker renews; see package broker/locks.
 //
-// A command carries all locks that its session holds rather than a difference, and commands are
-// numbered. A command that is repeated or arrives late therefore cannot undo a later one.
+// A command carries either all locks that its session holds, or only the change. Both kinds are
+// idempotent and numbered, so a command that is repeated or arrives late cannot undo a later one.
 type lockTable struct {
 	leases sortedMap[*pb.LockLease] // each broker's lease and its sessions' locks, by lease ID
 }
@@ -68,6 +68,10 @@ func (ls *lockTable) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks, che
 	}
 	owner, wanted := lockOwner{lease.Id, c.Session.Session}, c.Session.Requested
 	record := &pb.SessionLocks{Session: owner.session, Sequence: c.Sequence, Held: c.Session.Held}
+	if c.Incremental && at >= 0 {
+		// Also remove the wanted locks, which a repeated command has already been granted.
+		record.Held = withoutLocks(lease.Sessions[at].Held, slices.Concat(c.Released, wanted))
+	}
 	outcome := pb.LockOutcome_LOCK_BUSY
 	switch {
 	case !ls.blocked(owner, wanted):
@@ -76,7 +80,7 @@ func (ls *lockTable) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks, che
 		}
 		outcome, record.Held = pb.LockOutcome_LOCK_GRANTED, slices.Concat(record.Held, wanted)
 	case !c.Wait:
-	case ls.waitsFor(owner, wanted, owner, map[lockOwner]bool{}):
+	case ls.wouldDeadlock(owner, record.Held, wanted):
 		outcome = pb.LockOutcome_LOCK_DEADLOCK
 	default:
 		record.Requested = wanted
@@ -124,13 +128,50 @@ func (ls *lockTable) blocked(owner lockOwner, wanted []*pb.Lock) bool {
 	return false
 }
 
-// waitsFor reports whether a session that requests the given locks would wait for the session
-// target, directly or through other waiting sessions. It is used to detect deadlocks.
-func (ls *lockTable) waitsFor(waiter lockOwner, wanted []*pb.Lock, target lockOwner, visited map[lockOwner]bool) bool {
-	visited[waiter] = true
-	for owner, other := range ls.otherSessions(waiter) {
-		if anyConflict(other.Held, wanted) && (owner == target || !visited[owner] && ls.waitsFor(owner, other.Requested, target, visited)) {
-			return true
+// lockObject is what a lock is on: an advisory key, or a table with its rows. Only locks on the same
+// object can conflict.
+type lockObject struct {
+	table uint32
+	key   int64
+}
+
+func objectOf(l *pb.Lock) lockObject { return lockObject{l.TableId, l.Key} }
+
+// withoutLocks returns the locks in held that are not in removed, which has no row locks.
+func withoutLocks(held, removed []*pb.Lock) []*pb.Lock {
+	byObject := map[lockObject][]*pb.Lock{}
+	for _, l := range removed {
+		byObject[objectOf(l)] = append(byObject[objectOf(l)], l)
+	}
+	return slices.DeleteFunc(slices.Clone(held), func(h *pb.Lock) bool {
+		return slices.ContainsFunc(byObject[objectOf(h)], func(l *pb.Lock) bool { return proto.Equal(l, h) })
+	})
+}
+
+// wouldDeadlock reports whether a session that holds the locks in held would wait for itself if it
+// waited for the wanted ones. It follows the wait-for graph backward, from each session to those that
+// wait for it, and so reads the locks of a session at most once.
+func (ls *lockTable) wouldDeadlock(owner lockOwner, held, wanted []*pb.Lock) bool {
+	waiters := map[lockObject][]*pb.SessionLocks{}
+	for _, other := range ls.otherSessions(owner) {
+		for _, l := range other.Requested {
+			if list := waiters[objectOf(l)]; len(list) == 0 || list[len(list)-1] != other {
+				waiters[objectOf(l)] = append(list, other)
+			}
+		}
+	}
+	reached := map[*pb.SessionLocks]bool{}
+	for pending := [][]*pb.Lock{held}; len(pending) > 0; pending = pending[1:] {
+		for _, l := range pending[0] {
+			for _, w := range waiters[objectOf(l)] {
+				if reached[w] || !anyConflict([]*pb.Lock{l}, w.Requested) {
+					continue
+				}
+				if anyConflict(w.Held, wanted) {
+					return true
+				}
+				reached[w], pending = true, append(pending, w.Held)
+			}
 		}
 	}
 	return false

@@ -39,3 +39,33 @@ func TestLateLockCommands(t *testing.T) {
 		t.Errorf("renewing an expired lease: %v", err)
 	}
 }
+
+func TestIncrementalLockCommands(t *testing.T) {
+	ls, e := &lockTable{}, logEntry{Command: &pb.Command{}}
+	var sequence uint64
+	request := func(session uint64, key int64, want pb.LockOutcome) {
+		t.Helper()
+		sequence++
+		locks := &pb.SessionLocks{Session: session, Requested: []*pb.Lock{{Key: key}}}
+		c := &pb.UpdateLocks{Lease: "a", Create: true, Sequence: sequence, Session: locks, Incremental: true, Wait: true}
+		for range 2 { // the proposer may repeat a command
+			got, err := ls.Update(e, c, func([]*pb.Lock) error { return nil })
+			if err != nil || !proto.Equal(got, &pb.UpdateLocksResult{Outcome: want}) {
+				t.Fatalf("session %d, key %d: %v, %v; want %v", session, key, got, err, want)
+			}
+		}
+	}
+	for session := range uint64(5) {
+		request(session, int64(session), pb.LockOutcome_LOCK_GRANTED)
+	}
+	for session := range uint64(3) {
+		request(session, int64(session+1), pb.LockOutcome_LOCK_BUSY)
+	}
+	request(4, 0, pb.LockOutcome_LOCK_BUSY)
+	request(3, 0, pb.LockOutcome_LOCK_DEADLOCK)
+	for _, s := range ls.otherSessions(lockOwner{}) {
+		if len(s.Held) != 1 {
+			t.Errorf("session %d holds %v", s.Session, s.Held)
+		}
+	}
+}

@@ -25,7 +25,7 @@ import (
 )
 
 // conn is a client connection, served by one goroutine. Other goroutines may call only drain,
-// hangUp, end and notify.
+// hangUp, end, wake and notify.
 type conn struct {
 	srv          *Server
 	ctx          context.Context // canceled on shutdown or session termination
@@ -50,6 +50,8 @@ type conn struct {
 	// session, which shares them with PREPARE and EXECUTE.
 	portals  map[string]*portal
 	pipeline stmt.Pipeline
+	// followingBytes is what the session is charged for the results of following, during an Execute.
+	followingBytes int64
 	// skipping is set after an error in the extended protocol: everything up
 	// to the next Sync is discarded.
 	skipping bool
@@ -63,6 +65,8 @@ type conn struct {
 	// (drain) lets such a connection finish its work.
 	inUse    atomic.Bool
 	draining atomic.Bool
+	// waking is set while a goroutine that will call notify has not started yet.
+	waking atomic.Bool
 	// writing guards out. The connection's goroutine holds it while busy; otherwise notify may take
 	// it.
 	writing sync.Mutex
@@ -73,6 +77,17 @@ func (c *conn) begin() {
 	if !c.busy.Load() {
 		c.writing.Lock()
 		c.busy.Store(true)
+	}
+}
+
+// wake calls notify in the background. One statement can send millions of notifications, so they must
+// not each start a goroutine.
+func (c *conn) wake() {
+	if !c.waking.Swap(true) {
+		safego.Daemon(nil, func() {
+			c.waking.Store(false)
+			c.notify()
+		})
 	}
 }
 
@@ -136,7 +151,7 @@ func (c *conn) serve() {
 	}()
 	err := c.open()
 	if err == nil {
-		c.session.OnNotification(func() { safego.Daemon(nil, c.notify) })
+		c.session.OnNotification(c.wake)
 		c.session.OnTermination(c.end)
 		err = c.loop()
 	}
@@ -255,7 +270,7 @@ func (c *conn) open() error {
 	if err := c.out.flush(); err != nil {
 		return err
 	}
-	c.in.limit, c.in.reserve = c.srv.cfg.MaxMessageBytes, c.session.ReserveMessage
+	c.in.limit, c.in.reserve, c.in.retain = c.srv.cfg.MaxMessageBytes, c.session.ReserveMessage, c.session.Retain
 	return c.raw.SetDeadline(time.Time{})
 }
 

@@ -20,7 +20,7 @@ func (c *conn) extended(msg pgproto3.FrontendMessage) (text string, err error) {
 	case *pgproto3.Describe:
 		return "", c.describe(m)
 	case *pgproto3.Execute:
-		return c.execute(m)
+		return c.execute(*m) // a copy, because receive clears a large message and COPY receives further ones
 	case *pgproto3.Close:
 		return "", c.closeTarget(m)
 	}
@@ -124,7 +124,7 @@ func (c *conn) describe(m *pgproto3.Describe) error {
 	return protocolError("invalid DESCRIBE message subtype %d", m.ObjectType)
 }
 
-func (c *conn) execute(m *pgproto3.Execute) (string, error) {
+func (c *conn) execute(m pgproto3.Execute) (string, error) {
 	po, err := c.portal(m.Portal)
 	if err != nil {
 		return "", err
@@ -145,6 +145,8 @@ func (c *conn) execute(m *pgproto3.Execute) (string, error) {
 			opt.Pipeline = c.pipelineFor(po.prepared)
 		}
 		err = c.start(po, opt)
+		c.session.Release(c.followingBytes)
+		c.followingBytes = 0
 	default:
 		po.result.Resume()
 	}

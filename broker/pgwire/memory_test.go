@@ -1,6 +1,7 @@
 package pgwire
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"testing"
@@ -47,5 +48,25 @@ func TestMessagesAndPortalsAreCharged(t *testing.T) {
 	}
 	if _, err := conn.Exec(t.Context(), "p", strings.Repeat("x", 3<<20)); err == nil {
 		t.Error("a message above the budget was accepted")
+	}
+}
+
+// A connection keeps the buffer of a lookahead, and pgproto3 the last message of each type.
+func TestConnectionBuffersAreCharged(t *testing.T) {
+	closes := strings.Repeat("C\x00\x00\x00\x06P\x00", 2000) + "S\x00\x00\x00\x04"
+	for _, full := range []error{nil, sqlerr.New(sqlerr.OutOfMemory, "full")} {
+		var charged int64
+		r := newBoundedReader(strings.NewReader(closes))
+		r.retain = func(n int64) error {
+			charged += n
+			return full
+		}
+		if found := r.syncFollows(); charged != maxLookahead || found != (full == nil) || (r.r.Size() == maxLookahead) != found {
+			t.Errorf("budget %v: found %v with a buffer of %d bytes, charged %d", full, found, r.r.Size(), charged)
+		}
+		r.reserve = r.retain
+		if _, err := r.Next(10_000); !errors.Is(err, full) || charged < maxLookahead+20_000 {
+			t.Errorf("budget %v: %v, charged %d", full, err, charged-maxLookahead)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -15,6 +16,9 @@ const (
 	describeUnnamed = "P\x00"
 	executeUnnamed  = "\x00\x00\x00\x00\x00"
 )
+
+// maxFollowingBytes limits the decoded parameters of the executions that following returns.
+const maxFollowingBytes = 16 << 20
 
 // pipelineFor returns the connection's pipeline for an execution of the unnamed portal.
 func (c *conn) pipelineFor(p *stmt.Prepared) *stmt.Pipeline {
@@ -49,6 +53,11 @@ func (c *conn) following(limit int) (executions [][]column.Value) {
 		if kind != 'E' || string(body) != executeUnnamed {
 			break
 		}
+		size := session.ParameterBytes(params)
+		if c.followingBytes+size > maxFollowingBytes || c.session.Retain(size) != nil {
+			break
+		}
+		c.followingBytes += size
 		executions = append(executions, params)
 	}
 	return executions

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 )
 
 // errMessageTooLarge is returned when a client announces a body above the limit.
@@ -17,10 +18,12 @@ var errMessageTooLarge = errors.New("message too large")
 type boundedReader struct {
 	r     *bufio.Reader
 	limit int
-	// reserve charges the session for a body above maxReuse, which is allowed only after login.
+	// reserve charges the session for a body above maxReuse. It is nil before login.
 	// reserved is true if the last body was charged.
 	reserve  func(bytes int64) error
 	reserved bool
+	// retain charges the session for the buffer of a lookahead, which the connection keeps.
+	retain func(bytes int64) error
 	// body is reused for bodies up to maxReuse. Messages are valid only until the next Receive, so
 	// callers copy any data that they retain.
 	body []byte
@@ -30,7 +33,11 @@ const (
 	// unauthenticatedLimit bounds messages before login: a password or SASL
 	// message is far smaller.
 	unauthenticatedLimit = 64 << 10
-	maxReuse             = 64 << 10
+	// maxReuse is the size up to which a message or a buffer is not charged. It is small because pgproto3
+	// keeps the last message of each type, in each of up to MaxConnections connections.
+	maxReuse = 4 << 10
+	// firstReadBytes is how much is allocated for a large body before any of it has arrived.
+	firstReadBytes = 64 << 10
 )
 
 func newBoundedReader(r io.Reader) *boundedReader {
@@ -43,10 +50,13 @@ func (b *boundedReader) Next(n int) ([]byte, error) {
 	if n < 0 || n > b.limit {
 		return nil, fmt.Errorf("%w: %d bytes, the limit is %d", errMessageTooLarge, n, b.limit)
 	}
-	if b.reserved = n > maxReuse; b.reserved {
-		if err := b.reserve(2 * int64(n)); err != nil { // decoding copies the body
+	if b.reserved = n > maxReuse && b.reserve != nil; b.reserved {
+		// Decoding copies the body, and makes a slice of 24 bytes for each parameter of at least 4 bytes.
+		if err := b.reserve(int64(2*n + 24*min(n/4, math.MaxUint16))); err != nil {
 			return nil, err
 		}
+	}
+	if n > maxReuse {
 		return b.large(n)
 	}
 	if cap(b.body) < n {
@@ -88,6 +98,9 @@ func (l *lookahead) peek(n int) []byte {
 		return nil
 	}
 	if end > l.in.r.Size() { // only connections that send long pipelines get a large buffer
+		if l.in.retain(maxLookahead) != nil {
+			return nil
+		}
 		l.in.r = bufio.NewReaderSize(l.in.r, maxLookahead)
 	}
 	data, err := l.in.r.Peek(end)
@@ -132,7 +145,7 @@ func (b *boundedReader) large(n int) ([]byte, error) {
 	var buf []byte
 	for len(buf) < n {
 		have := len(buf)
-		next := min(n, max(2*have, maxReuse))
+		next := min(n, max(2*have, firstReadBytes))
 		buf = append(buf, make([]byte, next-have)...)
 		if _, err := io.ReadFull(b.r, buf[have:]); err != nil {
 			return nil, err

@@ -38,13 +38,16 @@ type notifier struct {
 
 // inbox queues the notifications of one session.
 type inbox struct {
-	mu     sync.Mutex // guards the fields below
-	list   []Notification
-	bytes  int64 // size of list, which is reserved in memory
-	memory *resource.Account
-	closed bool
-	lost   int
-	wake   func()
+	mu    sync.Mutex // guards the fields below
+	list  []Notification
+	bytes int64 // size of list, which is reserved in memory
+	// sending is the size of the list that Notifications has returned last. It stays reserved until the
+	// next call, because a client that does not read keeps that list in memory.
+	sending int64
+	memory  *resource.Account
+	closed  bool
+	lost    int
+	wake    func()
 }
 
 // pendingNotifications are the NOTIFY, LISTEN and UNLISTEN statements that take effect at commit.
@@ -123,7 +126,7 @@ func (box *inbox) add(n Notification) {
 func (box *inbox) close() {
 	box.mu.Lock()
 	defer box.mu.Unlock()
-	box.closed, box.list, box.bytes = true, nil, 0
+	box.closed, box.list, box.bytes, box.sending = true, nil, 0, 0
 }
 
 func (box *inbox) notify() {
@@ -144,7 +147,7 @@ func (s *Session) OnNotification(f func()) {
 }
 
 // Notifications dequeues the pending notifications, and returns how many were dropped. It returns
-// nothing inside a transaction.
+// nothing inside a transaction. The caller must call it again once it has sent them.
 func (s *Session) Notifications() (list []Notification, lost int) {
 	if s.txn.IsOpen() {
 		return nil, 0
@@ -152,8 +155,8 @@ func (s *Session) Notifications() (list []Notification, lost int) {
 	s.inbox.mu.Lock()
 	defer s.inbox.mu.Unlock()
 	list, lost = s.inbox.list, s.inbox.lost
-	s.inbox.memory.Release(s.inbox.bytes)
-	s.inbox.list, s.inbox.lost, s.inbox.bytes = nil, 0, 0
+	s.inbox.memory.Release(s.inbox.sending)
+	s.inbox.list, s.inbox.lost, s.inbox.bytes, s.inbox.sending = nil, 0, 0, s.inbox.bytes
 	return list, lost
 }
 

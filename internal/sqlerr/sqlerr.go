@@ -133,24 +133,35 @@ func (e *Error) Unwrap() error { return e.Err }
 // New returns an error with a code and a formatted message; a %w verb wraps.
 func New(code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, clip(args)...)
-	return &Error{Code: code, Message: err.Error(), Err: errors.Unwrap(err)}
+	return &Error{Code: code, Message: truncate(err.Error(), longestText), Err: errors.Unwrap(err)}
 }
 
-// longestArg limits each string argument of a message, in bytes.
-const longestArg = 1000
+// An error stays in memory until the client has read it, and is not charged. longestArg limits each string
+// argument of a message, and longestText the whole message, detail or hint. Both are in bytes.
+const longestArg, longestText = 1000, 16 << 10
 
-// clip truncates the string arguments of a message that exceed longestArg.
+func truncate(s string, limit int) string {
+	if len(s) <= limit {
+		return s
+	}
+	return strings.ToValidUTF8(s[:limit], "") + "…"
+}
+
+// clip truncates the string and []byte arguments of a message that exceed longestArg.
 func clip(args []any) []any {
 	cut := false
 	for i, a := range args {
 		s, ok := a.(string)
+		if b, isBytes := a.([]byte); isBytes && len(b) > longestArg {
+			s, ok = string(b[:longestArg+1]), true
+		}
 		if !ok || len(s) <= longestArg {
 			continue
 		}
 		if !cut {
 			args, cut = slices.Clone(args), true // do not modify the caller's slice
 		}
-		args[i] = strings.ToValidUTF8(s[:longestArg], "") + "…"
+		args[i] = truncate(s, longestArg)
 	}
 	return args
 }
@@ -167,13 +178,13 @@ func (e *Error) At(loc int) *Error {
 
 // WithHint returns e with a hint.
 func (e *Error) WithHint(format string, args ...any) *Error {
-	e.Hint = fmt.Sprintf(format, args...)
+	e.Hint = truncate(fmt.Sprintf(format, args...), longestText)
 	return e
 }
 
 // WithDetail returns e with a detail.
 func (e *Error) WithDetail(format string, args ...any) *Error {
-	e.Detail = fmt.Sprintf(format, args...)
+	e.Detail = truncate(fmt.Sprintf(format, args...), longestText)
 	return e
 }
 

@@ -17,6 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/security/auth"
 	"github.com/alluviumdb/alluvium/security/certs"
@@ -50,6 +52,8 @@ type storedResponse struct {
 	mu     sync.Mutex // serializes page reads with drop; never acquired before responseStore.mu
 	result *cursor.StoredResult
 	resp   response // the response without its rows
+	// memory is charged for the session that the result keeps reachable, with its settings and its SQL.
+	memory *resource.Account
 }
 
 // cursorPage is Pinot's metadata for a page.
@@ -118,7 +122,24 @@ func (h *Handler) storeResult(
 		answer.Close()
 		return nil, err
 	}
+	if err := h.chargeStored(sr, s.HeldBytes()); err != nil {
+		h.store.drop(sr.resp.RequestID)
+		return nil, err
+	}
 	return resp, nil
+}
+
+// chargeStored charges a stored result to the pool, which may drop the result to reclaim the memory.
+func (h *Handler) chargeStored(sr *storedResponse, bytes int64) error {
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
+	if sr.result == nil {
+		return errResultExpired
+	}
+	sr.memory = h.cfg.Memory.OpenFor(sr.account, nil, 0, func(error) {
+		safego.Daemon(nil, func() { h.store.drop(sr.resp.RequestID) }) // drop waits for a page read, which may wait for the pool
+	})
+	return sr.memory.Reserve(bytes)
 }
 
 // page returns a response with up to n rows, starting at offset skip.
@@ -195,6 +216,7 @@ func (s *responseStore) drop(id string) {
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
 	sr.result.Close()
+	sr.memory.Close()
 	sr.result = nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // pageReply is a decoded page of a stored result.
@@ -148,5 +149,18 @@ func TestStoredResultLimitHidesIdentity(t *testing.T) {
 	}
 	if err := s.add(sr); err == nil || strings.Contains(err.Error(), "secret") {
 		t.Errorf("got error %v", err)
+	}
+}
+
+// A stored result keeps its session reachable, and with it the session's settings.
+func TestStoredResultsAreCharged(t *testing.T) {
+	pool, c := resource.NewPool(16<<20), testengine.New(t)
+	h := newHandler(t, c, func(cfg *Config) { cfg.Engine, cfg.Memory = c.Engine(session.Config{Memory: pool}), pool })
+	const body = `{"sql": "SELECT set_config('a.b', repeat('x', 1000000), false) IS NULL", "queryOptions": "dialect=postgres"}`
+	if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true", body); len(p.Exceptions) > 0 || pool.Used() < 1_000_000 {
+		t.Errorf("%d bytes are charged (errors: %v)", pool.Used(), p.Exceptions)
+	}
+	if h.Close(); pool.Used() != 0 {
+		t.Errorf("%d bytes are still charged", pool.Used())
 	}
 }

@@ -107,6 +107,9 @@ func (s *Session) Retain(bytes int64) error {
 // Release undoes Retain.
 func (s *Session) Release(bytes int64) { s.memory.frontEnd -= bytes }
 
+// HeldBytes returns the memory that the session is charged for, apart from its running statements.
+func (s *Session) HeldBytes() int64 { return s.memory.reservation.Held() }
+
 // ParameterContext returns the context for decoding the parameters of a statement that has not started
 // yet. It has the limits of planning. The caller must call done.
 func (s *Session) ParameterContext(ctx context.Context) (_ *fn.Context, done func()) {

@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"context"
 	"strconv"
 	"strings"
 
@@ -21,7 +20,7 @@ import (
 // setDefault sets a column's default. NULL removes it.
 func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	f.Default, f.HasDefault, f.Computed = "", false, ""
-	text, null, ok := constant(n, f.Type)
+	text, null, ok := t.constant(n, f.Type)
 	if !ok {
 		var err error
 		f.Computed, err = t.storedText(n, "DEFAULT expression")
@@ -30,7 +29,7 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	if null {
 		return nil
 	}
-	v, err := textio.ParseText(&fn.Context{}, []byte(text), f.Type)
+	v, err := textio.ParseText(&t.Literals, []byte(text), f.Type)
 	if err != nil {
 		return err
 	}
@@ -53,7 +52,7 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 
 // constant returns the text of a DEFAULT expression if it is a literal. A literal with a cast
 // qualifies only if a column of type typ would store the same value without the cast.
-func constant(n *pg.Node, typ schema.Type) (text string, null, ok bool) {
+func (t *Table) constant(n *pg.Node, typ schema.Type) (text string, null, ok bool) {
 	switch e := n.GetNode().(type) {
 	case *pg.Node_AConst:
 		// A number such as 2.5 or 1e3 is not valid input for an integer, but the assignment cast
@@ -61,11 +60,11 @@ func constant(n *pg.Node, typ schema.Type) (text string, null, ok bool) {
 		rounded := typ.IsInteger() && strings.ContainsAny(e.AConst.GetFval().GetFval(), ".eE")
 		return sql.ConstText(e.AConst), e.AConst.Isnull, !rounded
 	case *pg.Node_TypeCast:
-		text, null, ok = constant(e.TypeCast.Arg, typ)
-		return text, null, ok && (null || redundantCast(text, e.TypeCast.TypeName, typ))
+		text, null, ok = t.constant(e.TypeCast.Arg, typ)
+		return text, null, ok && (null || redundantCast(&t.Literals, text, e.TypeCast.TypeName, typ))
 	case *pg.Node_AExpr:
 		if e.AExpr.Lexpr == nil && e.AExpr.Name[0].GetString_().GetSval() == "-" {
-			text, null, ok = constant(e.AExpr.Rexpr, typ)
+			text, null, ok = t.constant(e.AExpr.Rexpr, typ)
 			return "-" + text, null, ok && typ.IsNumeric() && !strings.HasPrefix(text, "-")
 		}
 	}
@@ -74,7 +73,7 @@ func constant(n *pg.Node, typ schema.Type) (text string, null, ok bool) {
 
 // redundantCast reports whether a literal has the same value in a column of type typ with and
 // without a cast.
-func redundantCast(literal string, cast *pg.TypeName, typ schema.Type) bool {
+func redundantCast(ctx *fn.Context, literal string, cast *pg.TypeName, typ schema.Type) bool {
 	via, err := typecheck.TypeOf(cast, fn.Postgres)
 	if err != nil {
 		return false
@@ -82,7 +81,6 @@ func redundantCast(literal string, cast *pg.TypeName, typ schema.Type) bool {
 	if via.ID == typ.ID && via.Typmod() < 0 {
 		return true
 	}
-	ctx := &fn.Context{Context: context.Background()}
 	v, err := castfn.CastValue(ctx, column.BytesValue(schema.Text, []byte(literal)), via)
 	if err == nil {
 		v, err = castfn.CastValue(ctx, v, typ)

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -49,7 +50,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 	}
 	defer object.ReportNotices(ex, t)
 	setTakenNames(env, t, rel.Raw, rel.Table)
-	t.Interrupt = ctx.Err
+	t.Interrupt, t.Literals = ctx.Err, fn.Context{Context: ctx, Memory: ex.Memory}
 	if err := t.Alter(a.Cmds); err != nil {
 		return err
 	}

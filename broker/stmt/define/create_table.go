@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -46,7 +47,7 @@ func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt
 	t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
 	t.Versioning = p.Parsed.Versioning()
 	setTakenNames(env, t, at.Raw, nil)
-	t.Interrupt = ctx.Err
+	t.Interrupt, t.Literals = ctx.Err, fn.Context{Context: ctx, Memory: ex.Memory}
 	if err := t.Create(c, like); err != nil {
 		return tag, err
 	}

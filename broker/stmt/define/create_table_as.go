@@ -69,7 +69,7 @@ func createFromQuery(ctx context.Context, env *stmt.Env, ex *stmt.Execution, int
 			return "CREATE TABLE AS", err
 		}
 		t := ddl.New(into.Rel.Relname)
-		limitTemporary(ctx, t)
+		limitTemporary(ctx, ex, t)
 		if err := fill(t); err != nil {
 			return "", err
 		}

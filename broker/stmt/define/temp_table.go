@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -38,7 +39,8 @@ func createTemporaryIndex(env *stmt.Env, ex *stmt.Execution, rel *catalog.Resolv
 const maxTemporaryColumns = 1600
 
 // limitTemporary ends the definition of t if the statement is canceled or t has too many columns.
-func limitTemporary(ctx context.Context, t *ddl.Table) {
+func limitTemporary(ctx context.Context, ex *stmt.Execution, t *ddl.Table) {
+	t.Literals = fn.Context{Context: ctx, Memory: ex.Memory}
 	t.Interrupt = func() error {
 		if len(t.Schema.Fields) > maxTemporaryColumns {
 			return sqlerr.New("54011", "temporary tables can have at most %d columns", maxTemporaryColumns)
@@ -54,7 +56,7 @@ func createTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c *
 	}
 	t := ddl.New(c.Relation.Relname)
 	t.Temporary, t.UnenforcedKeys = true, !env.Settings.Bool("enforce_constraints")
-	limitTemporary(ctx, t)
+	limitTemporary(ctx, ex, t)
 	if err := t.Create(c, like); err != nil {
 		return err
 	}
@@ -141,7 +143,7 @@ func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel 
 		return sqlerr.Unsupported("changing the type of a column of a temporary table").
 			WithHint("Use CREATE TEMPORARY TABLE … AS SELECT with a cast instead.")
 	}
-	limitTemporary(ctx, t)
+	limitTemporary(ctx, ex, t)
 	if err := t.Alter(a.Cmds); err != nil {
 		return err
 	}

@@ -76,3 +76,26 @@ func TestAggregatesOfTablesSpill(t *testing.T) {
 	mustAsk(t, s, "SET dialect = pinot")
 	f("SELECT distinctCountMV(list), percentileMV(list, 75), distinctCount(id) FROM ids")
 }
+
+// Each statement is short, but needs far more than the pool before its first batch is complete.
+func TestWideStatementsAreChargedEarly(t *testing.T) {
+	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(16 << 20)})
+	list := func(n int, format string) string {
+		items := make([]string, n)
+		for i := range items {
+			items[i] = fmt.Sprintf(format, i)
+		}
+		return strings.Join(items, ",")
+	}
+	for name, sql := range map[string]string{
+		"grouping sets":  "SELECT " + list(300, "sum(i + %d)") + " FROM generate_series(1, 10) i GROUP BY CUBE (" + list(12, "i + %d") + ")",
+		"groups":         "SELECT " + list(300, "stddev(i) FILTER (WHERE i > -%d)") + " FROM generate_series(1, 2000) i GROUP BY ROLLUP (i, i, i, i, i, i)",
+		"temporary rows": "CREATE TEMP TABLE t (n int, c text DEFAULT '" + strings.Repeat("x", 200_000) + "'); INSERT INTO t SELECT generate_series(1, 2000)",
+	} {
+		before := testutil.AllocatedBytes()
+		_, err := ask(openSession(t, e, session.Options{}), sql)
+		if allocated := testutil.AllocatedBytes() - before; sqlerr.Code(err) != sqlerr.OutOfMemory || allocated > 100<<20 && !testutil.RaceEnabled {
+			t.Errorf("%s: allocated %s, error %v", name, resource.Bytes(allocated), err)
+		}
+	}
+}

@@ -107,17 +107,27 @@ func (t *TempSpace) relations() []*plan.Virtual {
 			f := &x.Table.Schema.Fields[c]
 			v.Cols = append(v.Cols, plan.OutCol{Name: f.Name, Type: f.Type, TableOID: x.oid, AttNum: int16(c + 1)})
 		}
-		v.Batches = func(*fn.Context, []int) func() (*column.Batch, error) { return t.reader(x) }
+		v.Batches = func(ctx *fn.Context, _ []int) func() (*column.Batch, error) { return t.reader(ctx.Account(), x) }
 		out[i] = v
 	}
 	return out
 }
 
 // reader is like Rows, and adds the columns that identify rows to UPDATE and DELETE: an empty
-// segment name and the row number.
-func (t *TempSpace) reader(x *TempTable) func() (*column.Batch, error) {
+// segment name and the row number. It charges memory for the spilled blocks that it reads.
+func (t *TempSpace) reader(memory *resource.Account, x *TempTable) func() (*column.Batch, error) {
 	next, row := t.Rows(x), int64(0)
+	var buffers resource.Buffers
+	var largest int64
+	for _, b := range x.Blocks {
+		if b.rows == nil {
+			largest = max(largest, b.size)
+		}
+	}
 	return func() (*column.Batch, error) {
+		if err := buffers.Cover(memory, 2*largest); err != nil { // encoded and decoded
+			return nil, err
+		}
 		b, err := next()
 		if b == nil || err != nil {
 			return nil, err

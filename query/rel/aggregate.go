@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/eval"
@@ -28,6 +29,7 @@ type aggregate struct {
 
 	grouped []*grouping
 	held    int64
+	buffers resource.Buffers // charge for the empty accumulators
 	out     batchScan
 	ready   bool
 
@@ -189,6 +191,10 @@ func (a *aggregate) Next() (*column.Batch, error) {
 
 // run reads all input and finishes the groups of each grouping set.
 func (a *aggregate) run() error {
+	const callBytes = 1 << 10 // an empty accumulator and the vector of its results
+	if err := a.buffers.Cover(a.rt.Ctx.Memory, int64(len(a.sets)*(len(a.calls)+len(a.groupBy)))*callBytes); err != nil {
+		return err
+	}
 	a.newGroupings()
 	if err := drain(a.rt, a.input, func(b *column.Batch, _ bool) error { return a.add(b) }); err != nil {
 		return err
@@ -213,11 +219,13 @@ func (a *aggregate) newGroupings() {
 // finish sets a.out to the groups that are in memory.
 func (a *aggregate) finish() error {
 	var parts []*column.Batch
+	var resultBytes int64
 	for i, g := range a.grouped {
 		if err := g.parts.Flush(); err != nil {
 			return err
 		}
-		if err := a.rt.Mem.Check(g.resultBytes()); err != nil {
+		resultBytes += g.resultBytes()
+		if err := a.rt.Mem.Check(resultBytes); err != nil {
 			return err
 		}
 		part, err := g.finish()
@@ -295,13 +303,7 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 			return err
 		}
 	}
-	total := int64(0)
-	for _, g := range a.grouped {
-		total += g.bytes()
-	}
-	grown := total - a.held
-	a.held = total
-	return a.rt.Mem.Reserve(grown)
+	return nil
 }
 
 // aggInput holds one call's argument and sort key vectors for a batch, and the rows that pass its

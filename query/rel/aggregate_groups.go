@@ -19,6 +19,7 @@ type grouping struct {
 	orderedInput []*sorter // input of each aggregate with ORDER BY: group, arguments, sort keys
 	n            int
 	grown        int
+	held         int64 // this set's part of a.held
 	ids          []uint32
 	sub          []uint32
 	cols         []*column.Vector // key columns of the current batch
@@ -44,18 +45,19 @@ func newGrouping(a *aggregate, set []int) *grouping {
 		g.orderedInput = append(g.orderedInput, kept)
 	}
 	if len(set) == 0 {
-		g.n = 1
+		g.n, g.grown = 1, 1
+		for _, acc := range g.accs {
+			acc.Grow(1)
+		}
 	}
-	g.grow()
 	return g
 }
 
-func (g *grouping) bytes() int64 {
-	n := g.table.Bytes()
-	for _, a := range g.accs {
-		n += a.Bytes()
-	}
-	return n
+// hold sets the memory that is reserved for g to n bytes.
+func (g *grouping) hold(n int64) error {
+	grown := n - g.held
+	g.held, g.a.held = n, g.a.held+grown
+	return g.a.rt.Mem.Reserve(grown)
 }
 
 // growth returns an upper bound on the bytes that the hash table and the accumulators allocate when
@@ -99,40 +101,43 @@ func (g *grouping) free() {
 	}
 }
 
-func (g *grouping) grow() {
-	if g.n <= g.grown {
-		return
-	}
-	g.grown = max(g.n, 2*g.grown)
-	for _, a := range g.accs {
-		a.Grow(g.grown)
-	}
-}
-
-// add aggregates n input rows.
+// add aggregates n input rows. It reserves memory after each accumulator, because a statement can have
+// thousands, and growth knows nothing about their size before the first batch.
 func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error {
 	g.assignGroups(groups, n)
-	g.grow()
+	grows := g.n > g.grown
+	if grows {
+		g.grown = max(g.n, 2*g.grown)
+	}
+	size := g.table.Bytes()
 	for i, acc := range g.accs {
-		in := inputs[i]
-		ids, rows := g.ids, n
-		if in.rows != nil {
-			ids, rows = g.pick(in.rows), len(in.rows)
+		if grows {
+			acc.Grow(g.grown)
 		}
-		if rows == 0 {
-			continue
+		err := g.update(i, inputs[i], n)
+		if size += acc.Bytes(); err == nil && size > g.held {
+			err = g.hold(size)
 		}
-		if g.orderedInput[i] != nil {
-			if err := g.orderedInput[i].addKeyed(withGroups(ids[:rows], in.vecs)); err != nil {
-				return err
-			}
-			continue
-		}
-		if err := acc.Update(ids, rows, in.vecs); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	return nil
+	return g.hold(size)
+}
+
+// update passes the input of a batch of n rows to aggregate i.
+func (g *grouping) update(i int, in aggInput, n int) error {
+	ids := g.ids
+	if in.rows != nil {
+		ids, n = g.pick(in.rows), len(in.rows)
+	}
+	switch {
+	case n == 0:
+		return nil
+	case g.orderedInput[i] != nil:
+		return g.orderedInput[i].addKeyed(withGroups(ids[:n], in.vecs))
+	}
+	return g.accs[i].Update(ids, n, in.vecs)
 }
 
 // columns selects this set's keys from all grouping columns.

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/security/privacy"
 )
 
@@ -106,6 +107,11 @@ func (w *tableWriter) add(b *column.Batch) error {
 	if err != nil {
 		return err
 	}
+	if w.temp != nil && !w.bufferOnly {
+		if err := w.reserveTempRows(b); err != nil {
+			return err
+		}
+	}
 	if w.rows == nil {
 		w.rows = &column.Batch{Cols: make([]*column.Vector, len(b.Cols))}
 		for i := range w.rows.Cols {
@@ -140,6 +146,30 @@ func (w *tableWriter) add(b *column.Batch) error {
 		return nil
 	}
 	return w.stage()
+}
+
+// tempBlockBytes is the size at which a block of a temporary table ends. Blocks are small because each
+// reader of a spilled table holds one in memory.
+const tempBlockBytes = 1 << 20
+
+// reserveTempRows charges the session for the current block of a temporary table and for a copy of b. It
+// first ends the block if that would become too large.
+func (w *tableWriter) reserveTempRows(b *column.Batch) error {
+	size := txn.BatchSize(b)
+	for _, v := range b.Cols {
+		if v.Const {
+			size += int64(fn.ResultBytes(v)) * int64(b.N)
+		}
+	}
+	if w.rows != nil {
+		if both := txn.BatchSize(w.rows) + size; both <= tempBlockBytes && w.env.Txn.Reserve(both) == nil {
+			return nil
+		}
+		if err := w.stage(); err != nil {
+			return err
+		}
+	}
+	return w.env.Txn.Reserve(size)
 }
 
 // applyPrivacy transforms rows according to the table's privacyConfigs. Key checks and RETURNING

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,12 +29,15 @@ import (
 const (
 	// containerBytes is the memory at which a container's kernel would kill the process.
 	containerBytes = 1 << 30
-	// stallTimeout is how long a statement with a timeout of a second may take on a busy machine.
-	stallTimeout = time.Minute
+	// stallTime is how long the process may compute on all cores before it answers another user's small
+	// query. It is CPU time, so that the verdict does not depend on what else the machine runs.
+	stallTime = 5 * time.Second
+	// hangTimeout detects a process that neither computes nor responds.
+	hangTimeout = 5 * time.Minute
 )
 
-// TestHostileUser lets a user without privileges attack a process from several connections, while
-// another user runs small queries. It runs only with -hostile-time.
+// TestHostileUser lets a user without privileges attack a process from a few connections and in floods
+// of hundreds, while another user logs in and runs small queries. It runs only with -hostile-time.
 func TestHostileUser(t *testing.T) {
 	if hostile.Duration() == 0 {
 		t.Skip("needs -hostile-time")
@@ -56,6 +60,7 @@ func TestHostileUser(t *testing.T) {
 	t.Logf("replay with -hostile-seed %d", seed)
 	a := &attack{standalone: s, running: map[int]string{}}
 	work := []func(context.Context){a.watchMemory, a.runSmallQueries, a.runRequests(rand.New(rand.NewPCG(seed, math.MaxUint64)))}
+	work = append(work, func(ctx context.Context) { a.runFloods(ctx, rand.New(rand.NewPCG(seed, math.MaxUint64-1))) })
 	for i := range 4 {
 		work = append(work, func(ctx context.Context) { a.runShapes(ctx, i, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
@@ -65,12 +70,15 @@ func TestHostileUser(t *testing.T) {
 	}
 	stop()
 	t.Logf("%d attacks, %d small queries, at most %d MiB", a.attacks, a.queries, a.peakBytes>>20)
+	t.Logf("the slowest small query took %v, and the most CPU time during one was %v", a.slowest, a.mostCPU)
 }
 
 // attack is the state of TestHostileUser.
 type attack struct {
 	*standalone
-	queries, peakBytes int // each is written by one goroutine
+	// Each of these fields is written by one goroutine.
+	queries, peakBytes int
+	slowest, mostCPU   time.Duration
 
 	mu      sync.Mutex
 	running map[int]string // the shape that each attacker is running
@@ -86,8 +94,35 @@ func (a *attack) fail(ctx context.Context, format string, args ...any) {
 	}
 }
 
-func (a *attack) login(ctx context.Context, user string) (*pgconn.PgConn, error) {
+func (a *attack) connect(ctx context.Context, user string) (*pgconn.PgConn, error) {
 	return pgconn.Connect(ctx, fmt.Sprintf("postgres://%s:%s@%s/alluvium?sslmode=disable", user, Password, a.addr("pg")))
+}
+
+// login retries, because the attacker can run out of connections, and because a busy machine can exceed
+// the time limit of a login.
+func (a *attack) login(ctx context.Context, user string) (*pgconn.PgConn, error) {
+	ctx, cancel := context.WithTimeout(ctx, hangTimeout)
+	defer cancel()
+	for {
+		conn, err := a.connect(ctx, user)
+		var rejected *pgconn.PgError
+		if err == nil || user != "guest" && errors.As(err, &rejected) || !retry.Sleep(ctx, 100*time.Millisecond) {
+			return conn, err
+		}
+	}
+}
+
+// cpuTime returns the CPU time of the process, or 0 if it has ended.
+func (a *attack) cpuTime() time.Duration {
+	const utime, stime, tick = 13, 14, 10 * time.Millisecond // see proc_pid_stat(5)
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", a.cmd.Process.Pid))
+	fields := strings.Fields(string(stat))
+	if len(fields) <= stime {
+		return 0
+	}
+	user, _ := strconv.Atoi(fields[utime])
+	system, _ := strconv.Atoi(fields[stime])
+	return time.Duration(user+system) * tick
 }
 
 func (a *attack) watchMemory(ctx context.Context) {
@@ -106,17 +141,31 @@ func (a *attack) watchMemory(ctx context.Context) {
 	}
 }
 
+// runSmallQueries logs in again for every hundredth query.
 func (a *attack) runSmallQueries(ctx context.Context) {
-	conn, err := a.login(ctx, "customer")
-	for err == nil && retry.Sleep(ctx, 20*time.Millisecond) {
-		a.queries++
-		err = execWithin(ctx, conn, fmt.Sprintf("SELECT n %% 10, count(*) FROM numbers WHERE n > %d GROUP BY 1 ORDER BY 1", a.queries%5000))
+	var conn *pgconn.PgConn
+	for ; retry.Sleep(ctx, 20*time.Millisecond); a.queries++ {
+		var err error
+		start, before := time.Now(), a.cpuTime()
+		if a.queries%100 == 0 {
+			conn, err = a.login(ctx, "customer")
+		}
+		if err == nil {
+			err = execWithin(ctx, conn, fmt.Sprintf("SELECT n %% 10, count(*) FROM numbers WHERE n > %d GROUP BY 1 ORDER BY 1", a.queries%5000))
+		}
+		used := a.cpuTime() - before
+		if err != nil || used > stallTime*time.Duration(runtime.NumCPU()) {
+			a.fail(ctx, "another user's query ended after %v, and %v of the process's CPU time (error: %v)", time.Since(start), used, err)
+			return
+		}
+		if a.slowest, a.mostCPU = max(a.slowest, time.Since(start)), max(a.mostCPU, used); a.queries%100 == 99 {
+			conn.Close(ctx)
+		}
 	}
-	a.fail(ctx, "another user's query failed: %v", err)
 }
 
 func execWithin(ctx context.Context, conn *pgconn.PgConn, sql string) error {
-	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, hangTimeout)
 	defer cancel()
 	return conn.Exec(ctx, sql).Close()
 }
@@ -148,7 +197,7 @@ func (a *attack) runShapes(ctx context.Context, attacker int, rng *rand.Rand) {
 // runRequests returns a function that sends a random HTTP request every second.
 func (a *attack) runRequests(rng *rand.Rand) func(context.Context) {
 	return func(ctx context.Context) {
-		client := &http.Client{Timeout: stallTimeout}
+		client := &http.Client{Timeout: hangTimeout}
 		defer client.CloseIdleConnections()
 		for n := 0; retry.Sleep(ctx, time.Second); n++ {
 			r := hostile.Pick(rng, hostile.Requests)

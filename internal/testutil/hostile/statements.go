@@ -81,6 +81,7 @@ var PlanningShapes = []Shape{
 	repeated("time clauses", 10_000, "SELECT 1 FROM %s", "numbers FOR SYSTEM_TIME AS OF VERSION #", ","),
 	repeated("retried calls", 100, "SELECT %s 'a' %s", "substring(", "", ", 1)", ""),
 	repeated("retried subqueries", 100, "SELECT %s 1 %s", "((SELECT", " ", ") + 1)", ""),
+	repeated("shallow retries", 20, "SELECT %s 1 %s", "((SELECT", " ", ") + 1)", ""),
 	repeated("many retries", 100_000, "/* %s */ SELECT ARRAY[%s]", strings.Repeat("a", 80), "", "substring('a', 1)", ","),
 	repeated("attached signs", 1_000_000, "SELECT %s 1", "+-", ""),
 	repeated("long literal", 1_000_000, "SELECT length('%s')", "aaaaaaaaaaaaaaa", ""),
@@ -88,6 +89,7 @@ var PlanningShapes = []Shape{
 	repeated("deep jsonb literal", 2_000_000, "SELECT '"+strings.Repeat("[", 300)+"%s"+strings.Repeat("]", 300)+"'::jsonb IS NULL", "{}", ","),
 	repeated("constraints", 20_000, "CREATE TEMP TABLE t (n bigint, %s)", "CHECK (n > -#)", ","),
 	repeated("slow defaults", 1600, "CREATE TEMP TABLE t (%s)", "c# numeric DEFAULT 9e131000", ","),
+	repeated("array default", 400_000, "CREATE TEMP TABLE t (c numeric[] DEFAULT '{%s}')", "9e131000", ","),
 	repeated("added columns", 50_000, "CREATE TEMP TABLE t (a int); ALTER TABLE t %s", "ADD c# int", ","),
 	repeated("missing tables", 300_000, "DROP TABLE IF EXISTS %s", "t#", ","),
 }
@@ -120,6 +122,17 @@ var ExecutionShapes = []Shape{
 	repeated("many filters", 100, "SELECT count(t.*) FROM %s (SELECT "+each(1000, "n + #", ",")+" FROM numbers) t %s",
 		"(SELECT * FROM", " ", "WHERE random() < 0.999 OFFSET 0) t", " "),
 	sized("padding", 10_000_000, "CREATE TEMP TABLE padded (c char(#)); INSERT INTO padded SELECT n::text FROM numbers"),
+	repeated("wide groups", 1600, "SELECT %s FROM generate_series(1, 10000) i GROUP BY i", "stddev(i + #)", ","),
+	repeated("wide groups of a table", 1600, "SELECT %s FROM numbers GROUP BY n", "avg(n + #) FILTER (WHERE n > #)", ","),
+	repeated("wide grouping sets", 1600, "SELECT %s FROM generate_series(1, 10) i GROUP BY CUBE ("+each(12, "i + #", ",")+")", "sum(i + #)", ","),
+	repeated("wide temporary rows", 1600, "CREATE TEMP TABLE wide (%s); INSERT INTO wide (c1) SELECT generate_series(1, 60000)", "c# numeric", ","),
+	sized("long default", 1_000_000, "CREATE TEMP TABLE filled (n bigint, c text DEFAULT repeat('x', #)); INSERT INTO filled TABLE numbers"),
+	sized("cursors over spilled rows", 60_000, "CREATE TEMP TABLE spilled AS SELECT repeat('x', 1000) || i FROM generate_series(1, #) i; BEGIN; "+
+		each(200, "DECLARE c# NO SCROLL CURSOR FOR TABLE spilled; MOVE 20000 c#", ";")),
+	sized("long error", 30_000_000, "SELECT repeat('a', # + i)::int FROM generate_series(1, 1) i"),
+	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),
+	sized("advisory locks", 4096, "SELECT count(pg_try_advisory_lock_shared(i)) FROM generate_series(1, #) i"),
+	sized("lock waits", 1000, "SELECT count(pg_advisory_lock((random() * 1000)::int)) FROM generate_series(1, #)"),
 }
 
 // SessionShapes leave memory behind in the session. A client can run each text many times, with a
@@ -154,8 +167,15 @@ var Requests = []Request{
 		"[", "", strings.Repeat("a", 1000), "", "]", "")},
 	{"broker", "POST", "/query/sql", repeated("slow parameter", 100_000, `{"sql": "SELECT $1::numeric[]", "parameters": [[%s]]}`, "9e131000", ",")},
 	{"broker", "POST", "/query/sql", repeated("many options", 1_000_000, `{"sql": "SELECT 1", "queryOptions": "%s"}`, "o#=;;;;;;", "")},
+	{"broker", "POST", "/query/sql?getCursor=true", sized("stored sessions", 30_000_000,
+		`{"sql": "SELECT set_config('a.b', repeat('x', #), false) IS NULL", "queryOptions": "dialect=postgres"}`)},
 	{"controller", "POST", "/sql", repeated("proxied SQL", 1_900_000, `{"sql": "SELECT %s"}`, "n+n", ",")},
 	{"controller", "PUT", "/v1/dashboards/d", repeated("many panels", 2_000_000, `{"panels": [%s]}`, "{}", ",")},
 	{"controller", "PUT", "/v1/dashboards/d@", repeated("dashboards", 40, `{"title": "t", "panels": [%s]}`,
 		`{"title": "p", "sql": "SELECT '`+strings.Repeat("a", 32_000)+`'"}`, ",")},
+	{"controller", "PUT", "/v1/dashboards/d0", repeated("replaced dashboard", 40, `{"title": "t", "panels": [%s]}`,
+		`{"title": "p", "sql": "SELECT '`+strings.Repeat("<", 16_000)+`'"}`, ",")},
+	{"controller", "PUT", "/v1/savedQueries/q@", repeated("saved queries", 32_000, `{"title": "t", "sql": "SELECT '%s'"}`, "<", "")},
+	{"controller", "GET", "/v1/dashboards/d0", sized("dashboard", 1, "")},
+	{"controller", "GET", "/v1/savedQueries", sized("list of saved queries", 1, "")},
 }

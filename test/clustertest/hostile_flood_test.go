@@ -1,0 +1,128 @@
+//go:build integration
+
+package clustertest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
+)
+
+// flood is data that the attacker sends on many connections at once, without reading the responses.
+type flood struct {
+	name, listener string
+	data           []byte
+}
+
+const (
+	// maxFloodConnections leaves the other attackers some of the user's 900 connections.
+	maxFloodConnections = 800
+	// maxFloodText keeps the kernel's socket buffers, and the time to fill them, within reason.
+	maxFloodText = 100_000
+)
+
+// runFloods sends one flood after another.
+func (a *attack) runFloods(ctx context.Context, rng *rand.Rand) {
+	for ctx.Err() == nil {
+		f := randomFlood(rng)
+		var conns []net.Conn
+		for range maxFloodConnections >> rng.IntN(4) {
+			conn, err := a.dial(ctx, f.listener)
+			if err != nil {
+				break // the process may reject the attacker
+			}
+			conns = append(conns, conn)
+		}
+		a.begin(-2, fmt.Sprintf("%s on %d connections", f.name, len(conns)), string(f.data))
+		var wg sync.WaitGroup
+		for _, conn := range conns {
+			wg.Go(func() { conn.Write(f.data) }) // the process may close the connection
+		}
+		retry.Sleep(ctx, 3*time.Second)
+		for _, conn := range conns {
+			conn.(*net.TCPConn).SetLinger(0) // leave no ports in TIME_WAIT
+			conn.Close()
+		}
+		wg.Wait()
+	}
+}
+
+// dial opens a connection, and logs in if it is to the PostgreSQL port.
+func (a *attack) dial(ctx context.Context, listener string) (net.Conn, error) {
+	if listener != "pg" {
+		return new(net.Dialer).DialContext(ctx, "tcp", a.addr(listener))
+	}
+	conn, err := a.connect(ctx, "guest")
+	if err != nil {
+		return nil, err
+	}
+	raw, err := conn.Hijack()
+	if err != nil {
+		return nil, err
+	}
+	return raw.Conn, nil
+}
+
+func randomFlood(rng *rand.Rand) flood {
+	text := func(s hostile.Shape) string {
+		for {
+			if text := s.Random(rng); len(text) <= maxFloodText || s.Size < 2 {
+				return text
+			}
+			s.Size /= 2
+		}
+	}
+	switch rng.IntN(4) {
+	case 0:
+		return hostile.Pick(rng, protocolFloods())
+	case 1:
+		r := hostile.Pick(rng, hostile.Requests)
+		req, _ := http.NewRequest(r.Method, "http://127.0.0.1"+strings.ReplaceAll(r.Path, "@", "0"), strings.NewReader(text(r.Shape)))
+		req.SetBasicAuth("guest", Password)
+		var data bytes.Buffer
+		req.Write(&data)
+		return flood{r.Name, r.Listener, bytes.Repeat(data.Bytes(), 3)}
+	}
+	shape := hostile.Pick(rng, slices.Concat(hostile.PlanningShapes, hostile.ExecutionShapes, hostile.SessionShapes))
+	query := &pgproto3.Query{String: strings.ReplaceAll(text(shape), "@", "0")}
+	return messages(shape.Name, 3, query)
+}
+
+// protocolFloods are the floods that a Shape cannot express.
+func protocolFloods() []flood {
+	long := strings.Repeat("a", 65_000)
+	return []flood{
+		messages("buffers", 1, &pgproto3.Parse{Query: "SELECT 1"}, &pgproto3.Bind{}, &pgproto3.Execute{},
+			&pgproto3.Close{ObjectType: 'S', Name: long}, &pgproto3.Close{ObjectType: 'S', Name: long}, &pgproto3.Sync{},
+			&pgproto3.Describe{ObjectType: 'S', Name: long}, &pgproto3.Execute{Portal: long}, &pgproto3.Parse{Name: long},
+			&pgproto3.Bind{Parameters: make([][]byte, 16_000)}, &pgproto3.CopyFail{Message: long}),
+		messages("pipelined parameters", 1, slices.Concat(
+			[]pgproto3.FrontendMessage{
+				&pgproto3.Query{String: "CREATE TEMP TABLE t (n numeric); BEGIN"}, &pgproto3.Parse{Query: "INSERT INTO t VALUES ($1)"},
+			},
+			slices.Repeat([]pgproto3.FrontendMessage{&pgproto3.Bind{Parameters: [][]byte{[]byte("9e131000")}}, &pgproto3.Execute{}}, 3000))...),
+		messages("short statements", 5000, &pgproto3.Query{String: "SELECT 1"}),
+		messages("password changes", 20, &pgproto3.Query{String: "ALTER ROLE guest PASSWORD '" + Password + "'"}),
+	}
+}
+
+// messages returns a flood that repeats a list of messages n times.
+func messages(name string, n int, list ...pgproto3.FrontendMessage) flood {
+	var data []byte
+	for _, m := range list {
+		data, _ = m.Encode(data) // fails only above the protocol's limits
+	}
+	return flood{name, "pg", bytes.Repeat(data, n)}
+}

@@ -64,6 +64,44 @@ func TestPostponedDictionary(t *testing.T) {
 	}
 }
 
+func TestDictionaryOfUniqueStrings(t *testing.T) {
+	const rows = 2 * minUniqueStrings
+	r := rand.New(rand.NewPCG(1, 2))
+	random := func(words int) (s string) {
+		for range words {
+			s += fmt.Sprintf("%016x", r.Uint64())
+		}
+		return s
+	}
+	f := func(what string, ix schema.IndexingConfig, want bool, value func(i int) string) {
+		t.Helper()
+		v := column.New(schema.Text, rows)
+		for i := range rows {
+			v.AppendString(value(i))
+		}
+		s := &schema.Schema{Name: "t", Version: 1, Fields: []schema.Field{{ID: 1, Name: "a", Type: schema.Text}}}
+		cfg := Config{Table: schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{Indexing: ix})}
+		got, err := FromColumns(t.Context(), vfs.NewMem(), "s", vectors{v}, cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m := got.Metadata.Columns[0]; (m.Encoding != segment.EncodingChunked) != want {
+			t.Errorf("%s: encoding %d", what, m.Encoding)
+		}
+	}
+	var none schema.IndexingConfig
+	long, suffix := func(int) string { return random(8) }, ""
+	f("identifiers", none, true, func(int) string { return random(2) })
+	f("long strings", none, false, long)
+	f("long strings with an index", schema.IndexingConfig{Inverted: []string{"a"}}, true, long)
+	f("short strings that compress only in row order", none, false, func(i int) string {
+		if i%8 == 0 {
+			suffix = random(3)
+		}
+		return random(1)[:8] + suffix
+	})
+}
+
 func TestDenseSetAtIntegerLimits(t *testing.T) {
 	for _, c := range []struct {
 		values []int64

@@ -39,6 +39,9 @@ type data struct {
 	// encoding and to write it. The cache is valid while chunksOf == values.
 	chunks   []byte
 	chunksOf *column.Vector
+	// packed likewise caches the packed form of the dictionary packedOf. It is nil if packing does not pay.
+	packed   []byte
+	packedOf *column.Vector
 
 	paths *shred.Directory // directory of a JSON column's sub-columns, or nil
 }

@@ -57,7 +57,41 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		d.materialise()
 		return false, nil
 	}
+	if d.typ.Kind() == schema.KindBytes && !p.sorted && d.dict.N >= max(minUniqueStrings, d.n-d.n/8) {
+		if pays, err := d.uniqueStringsPay(p, size); !pays {
+			d.materialise()
+			d.packed, d.packedOf = nil, nil
+			return false, err
+		}
+	}
 	return preferDictionary(d, p, plain, size+d.idBytes())
+}
+
+// minUniqueStrings is the cardinality from which the dictionary of nearly unique strings must pay
+// for itself. It is also the number of rows from which their size without a dictionary is estimated.
+const minUniqueStrings = 8192
+
+// uniqueStringsPay reports whether nearly unique strings are worth a dictionary, which has size bytes
+// before packing. It does not speed up their scans and groups, so it must save space. Short strings
+// are probably identifiers, and may take half as much again: a lookup then reads one dictionary block
+// instead of the whole column.
+func (d *data) uniqueStringsPay(p *plan, size int) (bool, error) {
+	packed, err := d.packedDictionary()
+	if err != nil {
+		return false, err
+	}
+	if packed != nil {
+		size = len(packed)
+	}
+	sample, err := encoding.AppendChunked(nil, gatherRows(d.dict, d.ids[:minUniqueStrings]), p.codec, p.chunkBytes, p.yield)
+	if err != nil {
+		return false, err
+	}
+	limit := len(sample) * d.n / minUniqueStrings
+	if len(d.dict.Data) <= shortText*d.dict.N {
+		limit += limit / 2
+	}
+	return size+d.idBytes() <= limit, nil
 }
 
 // ascendingIntegers reports whether d holds integers in ascending order and no NULL. Such a column
@@ -87,8 +121,8 @@ const (
 	// smallCardinality is the cardinality up to which a dimension with repeated values gets a
 	// dictionary regardless of size, because one-byte ids make filters and GROUP BY cheap.
 	smallCardinality = 256
-	// shortText is the mean length in bytes up to which strings get a dictionary regardless of
-	// size, to speed up point lookups. It does not apply to JSON and bytea.
+	// shortText is the mean length in bytes up to which strings get a dictionary even if it is
+	// larger, to speed up point lookups. It does not apply to JSON and bytea.
 	shortText = 64
 )
 

@@ -126,7 +126,7 @@ func (e *encodedColumn) dictionary(d *data, p *plan) error {
 // values writes the dictionary, compressed if possible. Dictionaries of list elements are never
 // compressed, because list predicates read them in full.
 func (e *encodedColumn) values(d *data) error {
-	packed, err := index.PackDictionary(d.dict)
+	packed, err := d.packedDictionary()
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package build
 import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/encoding"
+	"github.com/alluviumdb/alluvium/segment/index"
 )
 
 // skipDictionary detects long, mostly distinct strings whose dictionary preferDictionary would
@@ -33,4 +34,13 @@ func (d *data) chunked(p *plan) (_ []byte, err error) {
 		d.chunksOf = d.values
 	}
 	return d.chunks, err
+}
+
+// packedDictionary returns the result of index.PackDictionary, which is cached like that of chunked.
+func (d *data) packedDictionary() (_ []byte, err error) {
+	if d.packedOf != d.dict {
+		d.packed, err = index.PackDictionary(d.dict)
+		d.packedOf = d.dict
+	}
+	return d.packed, err
 }

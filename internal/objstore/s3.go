@@ -32,7 +32,7 @@ type s3Store struct {
 const attempts = 3
 
 // idleConnections is the number of connections that stay open for the next requests.
-const idleConnections = 96
+const idleConnections = 288
 
 func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, error) {
 	o.Access.Region = cmp.Or(o.Access.Region, o.Region)
@@ -43,8 +43,9 @@ func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, er
 	cfg.Region, cfg.RetryMaxAttempts = cmp.Or(cfg.Region, awsconf.DefaultRegion), attempts
 	// Keep many connections alive, because queries read many ranges concurrently and opening a
 	// connection costs more than a request.
-	transport.Transport.(*http.Transport).MaxIdleConnsPerHost = idleConnections
-	withStallTimeout(transport.Transport.(*http.Transport), stallTimeout)
+	pool := transport.Transport.(*http.Transport)
+	pool.MaxIdleConns, pool.MaxIdleConnsPerHost = idleConnections, idleConnections
+	withStallTimeout(pool, stallTimeout)
 	s := &s3Store{transport: transport, bucket: bucket, prefix: prefix, storage: o.Storage, parts: defaultParts}
 	s.client.Store(s3.NewFromConfig(cfg, func(opt *s3.Options) {
 		// Do not log responses that lack a checksum. The stored files contain their own checksums.

@@ -32,8 +32,9 @@ type Config struct {
 	Transient func(error) bool
 }
 
-// DefaultRequests is the default for Config.Requests.
-const DefaultRequests = 64
+// DefaultRequests is the default for Config.Requests. Ten scattered rows of ten columns take up to
+// 200 small requests at once.
+const DefaultRequests = 256
 
 // Cache is a scan-resistant block cache. It is safe for concurrent use.
 //

@@ -46,7 +46,7 @@ func DocsOfRows(seg Segment, rows *roaring.Bitmap) (*roaring.Bitmap, error) {
 		return rows, nil
 	}
 	if r := RemoteOf(seg); r != nil {
-		defer r.Fetch([]Rows{{SeqColumnID, []DocRange{{To: seg.NumDocs()}}}}).Release()
+		defer r.Fetch([]Rows{{Column: SeqColumnID, Docs: []DocRange{{To: seg.NumDocs()}}}}).Release()
 	}
 	docs, first, v := roaring.New(), int64(seg.Metadata().FirstSeq), column.New(schema.Int64, BlockRows)
 	for from, n := uint32(0), seg.NumDocs(); from < n; from += BlockRows {

@@ -1,5 +1,7 @@
 package segment
 
+import "github.com/alluviumdb/alluvium/internal/column"
+
 // Remote is one query's view of a segment that is fetched on demand from an object store. It can be
 // read like any segment, at the cost of one request per cache miss. Expect, Load and Fetch prefetch
 // data with fewer, concurrent requests.
@@ -9,7 +11,7 @@ package segment
 type Remote interface {
 	Segment
 	// Expect declares how the query uses the columns and returns an upper bound on the bytes that
-	// will be pinned. It does no I/O and must not run concurrently with other methods.
+	// will be pinned until Unload. It does no I/O and must not run concurrently with other methods.
 	Expect(Needs) int64
 	// Load fetches the data needed to open the expected columns, excluding row data.
 	Load() error
@@ -17,7 +19,7 @@ type Remote interface {
 	Held() int64
 	// Unload unpins the loaded data. Open columns remain readable.
 	Unload()
-	// Fetch starts an asynchronous prefetch of row data.
+	// Fetch starts an asynchronous prefetch of row data, and of the dictionary blocks that the rows use.
 	Fetch([]Rows) Prefetch
 	// CacheUsage returns the memory limit of the shared block cache and the bytes pinned by all
 	// readers.
@@ -32,6 +34,9 @@ type Needs struct {
 	// Searched is the subset of Opened whose indexes the query may use. Ordered lists further
 	// columns whose zone maps it needs.
 	Searched, Ordered []uint32
+	// Lookups has the columns of Opened whose dictionaries are only searched for the given values,
+	// apart from decoding the rows that pass the filter. A large dictionary is then not loaded whole.
+	Lookups map[uint32][]column.Value
 	// Late lists the remaining columns that may be read (late materialization).
 	Late []uint32
 	// Trees is true if the query may open star-trees.
@@ -42,12 +47,14 @@ type Needs struct {
 type Rows struct {
 	Column uint32
 	Docs   []DocRange
+	// OnlyIDs is true if the query reads the dictionary ids of the rows, but not their values.
+	OnlyIDs bool
 }
 
 // Prefetch is a handle to row data of a remote segment that is being fetched or is pinned in
 // memory.
 type Prefetch interface {
-	// Bytes returns the size of the data.
+	// Bytes returns the size of the data. The share of dictionary blocks is an estimate.
 	Bytes() int64
 	// Ready reports whether Wait would return immediately.
 	Ready() bool

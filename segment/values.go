@@ -7,7 +7,8 @@ import (
 
 // Values holds the values of a dictionary, indexed by id. Only computed dictionaries can contain
 // NULLs. Most dictionaries are a single vector; large string dictionaries may be packed into
-// compressed parts, which are decompressed on demand and cached.
+// compressed parts, which are decompressed on demand and cached. A large remote dictionary of any type
+// may consist of parts too, which are fetched on demand.
 //
 // Values is read-only and safe for concurrent use. Returned values are valid while the segment is
 // retained.
@@ -22,7 +23,7 @@ type Values struct {
 // Parts provides access to a dictionary that is stored as separately compressed parts.
 type Parts interface {
 	// Part returns the decompressed part that contains id, and the id of its first value. It panics
-	// with *CorruptionPanic if decompression fails; see Guard.
+	// with *CorruptionPanic if decompression fails, or with *FetchPanic; see Guard.
 	Part(id uint32) (part *column.Vector, first uint32)
 	// UnpackedBytes is the memory that all values would take in one vector.
 	UnpackedBytes() int64
@@ -58,12 +59,7 @@ func (v *Values) Whole() *column.Vector {
 	}
 	out := column.New(v.Type, v.N)
 	_ = v.Each(0, v.N, func(_ int, part *column.Vector) error { // the callback never fails
-		base := uint32(len(out.Data)) - part.Offsets[0]
-		out.Data = append(out.Data, part.Data[part.Offsets[0]:part.Offsets[part.N]]...)
-		for _, end := range part.Offsets[1 : part.N+1] {
-			out.Offsets = append(out.Offsets, base+end)
-		}
-		out.N += part.N
+		out.Extend(part)
 		return nil
 	})
 	return out

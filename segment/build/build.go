@@ -264,7 +264,9 @@ func (b *builder) store(e *encodedColumn, d *data, p *plan) error {
 	if err != nil {
 		return err
 	}
-	addStripes(&c, e, d.n)
+	if err := addParams(&c, e, d); err != nil {
+		return err
+	}
 	if shred.Supports(d.typ) && !segment.Hidden(p.field.ID) {
 		// Omit the minimum and maximum, because bytewise bounds are useless for JSON.
 		c.Meta.HasRange, c.Meta.Truncated, c.Meta.Min, c.Meta.Max = false, false, column.Value{}, column.Value{}

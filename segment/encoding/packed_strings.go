@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -46,6 +47,7 @@ type PackedStrings struct {
 	size    int64
 	entries []stringBlockEntry
 	firsts  column.Vector
+	head    int // bytes that precede the body
 	body    []byte
 	cached  []atomic.Pointer[stringBlock]
 }
@@ -54,6 +56,33 @@ var _ segment.Parts = (*PackedStrings)(nil)
 
 // NewPackedStrings returns a reader of n strings.
 func NewPackedStrings(buf []byte, n int, t schema.Type) (*PackedStrings, error) {
+	s, err := openStringsHead(buf, n, t)
+	if err != nil {
+		return nil, err
+	}
+	return s.withBody(buf[s.head:])
+}
+
+// NewPackedRange returns a reader of the strings [from, to) of n. head and body are the contents of
+// the ranges that Spans returned. The reader supports neither Check nor UnpackedBytes.
+func NewPackedRange(head, body []byte, n, from, to int, t schema.Type) (*PackedStrings, error) {
+	s, err := openStringsHead(head, n, t)
+	if err != nil {
+		return nil, err
+	}
+	lo, hi := from>>s.shift, (to-1)>>s.shift+1
+	if lo<<s.shift != from || min(hi<<s.shift, n) != to {
+		return nil, segment.Corruptf("the strings %d to %d do not fill blocks of 2^%d", from, to, s.shift)
+	}
+	s.n, s.entries, s.firsts = to-from, slices.Clone(s.entries[lo:hi]), *s.firsts.Slice(lo, hi)
+	for i := len(s.entries) - 1; i >= 0; i-- {
+		s.entries[i].Offset -= s.entries[0].Offset
+	}
+	return s.withBody(body)
+}
+
+// openStringsHead decodes the sections that precede the compressed blocks.
+func openStringsHead(buf []byte, n int, t schema.Type) (*PackedStrings, error) {
 	if len(buf) < stringsHead || n < 1 {
 		return nil, segment.Corruptf("the buffer for %d packed strings is truncated to %d bytes", n, len(buf))
 	}
@@ -73,13 +102,18 @@ func NewPackedStrings(buf []byte, n int, t schema.Type) (*PackedStrings, error) 
 	if !ascendFrom0(s.firsts.Offsets) || end > len(rest) {
 		return nil, segment.Corruptf("the index of string blocks extends beyond its buffer")
 	}
-	s.firsts.Data, s.body = rest[heads:end], rest[end:]
+	s.firsts.Data, s.head = rest[heads:end], stringsHead+table+end
+	return s, nil
+}
+
+func (s *PackedStrings) withBody(body []byte) (*PackedStrings, error) {
+	s.body = body
 	for i := range s.entries {
 		if !s.checkEntry(i) {
 			return nil, segment.Corruptf("string block %d extends beyond its buffer", i)
 		}
 	}
-	s.cached = make([]atomic.Pointer[stringBlock], count)
+	s.cached = make([]atomic.Pointer[stringBlock], len(s.entries))
 	return s, nil
 }
 
@@ -114,6 +148,18 @@ func (s *PackedStrings) count(i int) int { return min(1<<s.shift, s.n-i<<s.shift
 
 // Len returns the number of strings.
 func (s *PackedStrings) Len() int { return s.n }
+
+// Shift returns log2 of the number of strings per block.
+func (s *PackedStrings) Shift() uint8 { return s.shift }
+
+// Span is the byte range [From, To) of a buffer.
+type Span struct{ From, To int }
+
+// Spans returns the ranges of the buffer that are needed to read the strings [from, to), which must
+// be whole blocks.
+func (s *PackedStrings) Spans(from, to int) (body, head Span) {
+	return Span{s.head + int(s.entries[from>>s.shift].Offset), s.head + s.end((to-1)>>s.shift)}, Span{0, s.head}
+}
 
 // UnpackedBytes implements segment.Parts.
 func (s *PackedStrings) UnpackedBytes() int64 { return s.size + 4*int64(s.n+1) }

@@ -62,7 +62,7 @@ func appendAligned(dst, b []byte) []byte {
 func appendFrontCoded(dst []byte, v *column.Vector, from, to int) ([]byte, uint8) {
 	same, more, longest := make([]uint32, 0, to-from), make([]uint32, 0, to-from), 0
 	for i := from + 1; i < to; i++ {
-		n, all := commonPrefix(v.Bytes(i-1), v.Bytes(i)), len(v.Bytes(i))
+		n, all := CommonPrefix(v.Bytes(i-1), v.Bytes(i)), len(v.Bytes(i))
 		same, more = append(same, uint32(n)), append(more, uint32(all-n))
 		longest = max(longest, n, all-n)
 	}
@@ -76,8 +76,8 @@ func appendFrontCoded(dst []byte, v *column.Vector, from, to int) ([]byte, uint8
 	return dst, width
 }
 
-// commonPrefix returns the length of the common prefix of a and b.
-func commonPrefix(a, b []byte) int {
+// CommonPrefix returns the length of the common prefix of a and b.
+func CommonPrefix(a, b []byte) int {
 	n := min(len(a), len(b))
 	i := 0
 	for i+8 <= n && binary.LittleEndian.Uint64(a[i:]) == binary.LittleEndian.Uint64(b[i:]) {

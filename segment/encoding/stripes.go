@@ -20,8 +20,11 @@ type Cut struct {
 	Offset int
 }
 
+// stripeRows is the alignment of stripes in rows. It is a multiple of the rows that a scan reads at once.
+const stripeRows = 8192
+
 // Cuts splits a trusted forward buffer of n rows into stripes of at least size bytes; the last may
-// be smaller. Stripes of fixed-width encodings are aligned to segment.BlockRows. width is the value
+// be smaller. Stripes of fixed-width encodings are aligned to stripeRows. width is the value
 // size if it is 4 or 8, and otherwise 0. Cuts returns nil if the encoding cannot be split or there
 // would be only one stripe.
 func Cuts(enc segment.Encoding, buf []byte, n, width, size int) []Cut {
@@ -66,7 +69,7 @@ func possibleCuts(enc segment.Encoding, buf []byte, n, width int) (cuts []Cut) {
 	default:
 		return nil
 	}
-	for row := 0; row < n; row += segment.BlockRows {
+	for row := 0; row < n; row += stripeRows {
 		cuts = append(cuts, Cut{uint32(row), offset(row / BlockLen)})
 	}
 	return cuts

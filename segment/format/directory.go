@@ -76,7 +76,8 @@ type Buffer struct {
 	Length   uint64
 	CRC      uint32 // CRC32C of the bytes
 	// Params holds role-specific parameters. For a large RoleForward buffer, it is the stripe
-	// directory (see Stripes). For other buffers it is empty.
+	// directory (see Stripes), and for a large dictionary the block directory (see DictionaryBlocks).
+	// For the lookup table of a derived column, it is the id of the base column. Otherwise it is empty.
 	Params []byte
 }
 

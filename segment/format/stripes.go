@@ -6,8 +6,12 @@ import (
 )
 
 // StripeBytes is the minimum size of a stripe, except the last one of a buffer. Transferring it
-// takes about a tenth of an object store's request latency.
-const StripeBytes = 256 << 10
+// takes about a twentieth of an object store's request latency.
+const StripeBytes = 128 << 10
+
+// DirectoryBytes estimates how much of the footer of a file of the given size is taken by the directories
+// of stripes and dictionary blocks. It is rarely too low.
+func DirectoryBytes(fileBytes uint64) uint64 { return fileBytes / 2048 }
 
 // Stripe is a range of a forward buffer that can be fetched and verified independently.
 type Stripe struct {

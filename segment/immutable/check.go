@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/format"
 	"github.com/alluviumdb/alluvium/segment/index"
 	"github.com/alluviumdb/alluvium/segment/indextype"
@@ -16,6 +18,9 @@ func (c *Column) check() error {
 		if err := c.dict.CheckOrder(); err != nil {
 			return err
 		}
+	}
+	if err := cmp.Or(c.checkStripes(), c.checkBlocks()); err != nil {
+		return err
 	}
 	switch x := c.Inverted().(type) {
 	case nil:
@@ -47,6 +52,63 @@ func (c *Column) check() error {
 		return err
 	}
 	return c.checkLists()
+}
+
+// checkStripes verifies the checksums of the stripes, which only remote readers use.
+func (c *Column) checkStripes() error {
+	b := c.entry.Buffer(format.RoleForward)
+	if b == nil || c.meta.Encoding == segment.EncodingDerived {
+		return nil
+	}
+	head, stripes, err := b.Stripes(c.rows)
+	if stripes == nil {
+		return err
+	}
+	raw, err := c.seg.bytes(b)
+	if err != nil {
+		return err
+	}
+	for _, s := range append(stripes, head) {
+		if crc32c.Sum(raw[s.Offset:][:s.Length]) != s.CRC {
+			return segment.Corruptf("checksum mismatch in the stripe at row %d", s.Row)
+		}
+	}
+	return nil
+}
+
+// checkBlocks verifies that a remote reader finds the same dictionary in its blocks.
+func (c *Column) checkBlocks() error {
+	blocks, extents, err := openBlocks(c.entry)
+	if blocks == nil || !c.hasIDs() {
+		return err
+	}
+	raw, err := c.seg.bytes(c.entry.Dictionary())
+	if err != nil {
+		return err
+	}
+	var table []byte
+	for i, e := range extents {
+		values := encoding.AlignedCopy(raw[e.Values.Offset:][:e.Values.Length])
+		valid := crc32c.Sum(values) == e.Values.CRC
+		if i == 0 || e.Table != extents[i-1].Table {
+			table = encoding.AlignedCopy(raw[e.Table.Offset:][:e.Table.Length])
+			valid = valid && crc32c.Sum(table) == e.Table.CRC
+		}
+		if _, err := blocks.Open(i, values, table); err != nil {
+			return err
+		}
+		from, to := blocks.IDs(i)
+		wantValues, wantTable := c.dict.Spans(from, to)
+		valid = valid && spanOf(e.Values) == wantValues && spanOf(e.Table) == wantTable
+		if all := c.dict.Values(); !valid || blocks.Find(all.Value(from)) != i || blocks.Find(all.Value(to-1)) != i {
+			return segment.Corruptf("dictionary block %d does not match the dictionary", i)
+		}
+	}
+	return nil
+}
+
+func spanOf(e format.Extent) encoding.Span {
+	return encoding.Span{From: int(e.Offset), To: int(e.Offset + e.Length)}
 }
 
 // checkGaps verifies that only zeros lie between the buffers.

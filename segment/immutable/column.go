@@ -100,7 +100,7 @@ func (c *Column) hasIDs() bool {
 	case segment.EncodingDict, segment.EncodingSortedRuns, segment.EncodingDerived:
 		return true
 	case segment.EncodingRLE:
-		return c.entry.Buffer(format.RoleDictionary) != nil || c.entry.Buffer(format.RoleTexts) != nil
+		return c.entry.Dictionary() != nil
 	}
 	return false
 }

@@ -54,12 +54,30 @@ func prepare(dst *column.Vector, n int) {
 	}
 }
 
-// decodeIDs looks up ids in dict and writes the values to dst, starting at row index at.
+// decodeIDs looks up ids in dict and writes the values to dst, starting at row index at. It may
+// overwrite ids.
 func decodeIDs(dict *index.Dictionary, ids []uint32, dst *column.Vector, at int) error {
+	dict = dict.Unblocked()
 	if s := dict.PackedStrings(); s != nil {
 		return s.Append(dst, ids)
 	}
-	values := dict.Values().Whole()
+	values := dict.Values()
+	if !values.Packed() {
+		return decodeVector(values.Whole(), ids, dst, at)
+	}
+	for from, to := 0, 0; from < len(ids); from = to {
+		part, first := values.Part(int(ids[from]))
+		for ; to < len(ids) && ids[to]-uint32(first) < uint32(part.N); to++ {
+			ids[to] -= uint32(first)
+		}
+		if err := decodeVector(part, ids[from:to], dst, at+from); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func decodeVector(values *column.Vector, ids []uint32, dst *column.Vector, at int) error {
 	switch dst.Kind() {
 	case schema.KindBool:
 		decode(values.Bools, ids, dst.Bools[at:])

@@ -1,6 +1,8 @@
 package immutable
 
 import (
+	"encoding/binary"
+
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/format"
@@ -24,6 +26,15 @@ func (c *Column) openDerived(raw []byte) error {
 	return err
 }
 
+// listedBase returns the id of a derived column's base according to the footer.
+func listedBase(c *format.Column) (id uint32, ok bool) {
+	b := c.Buffer(format.RoleForward)
+	if c.Meta.Encoding != segment.EncodingDerived || b == nil || len(b.Params) != 4 {
+		return 0, false
+	}
+	return binary.LittleEndian.Uint32(b.Params), true
+}
+
 // baseOf returns the directory index of the column that c derives its dictionary ids from. That
 // base must be a top-level column that stores its own ids, which rules out cycles.
 func (c *Column) baseOf(raw []byte, f *format.Footer, byID map[uint32]int) (int, error) {
@@ -32,7 +43,7 @@ func (c *Column) baseOf(raw []byte, f *format.Footer, byID map[uint32]int) (int,
 		return 0, err
 	}
 	i, ok := byID[id]
-	if !ok || c.rows != f.Meta.NumDocs || c.meta.Nulls != 0 {
+	if listed, known := listedBase(c.entry); !ok || !known || listed != id || c.rows != f.Meta.NumDocs || c.meta.Nulls != 0 {
 		return 0, segment.Corruptf("dictionary ids are derived from invalid column %d", id)
 	}
 	m := f.Columns[i].Meta

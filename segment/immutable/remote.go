@@ -26,7 +26,7 @@ type Remote struct {
 
 var _ segment.Segment = (*Remote)(nil)
 
-// tailBytes is the size of the speculative read for the footer.
+// tailBytes is the size of the speculative read for the footer, apart from format.DirectoryBytes.
 const tailBytes = 32 << 10
 
 // OpenRemote reads and verifies the footer of an object of size bytes. It uses the disk cache if
@@ -60,7 +60,7 @@ func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remo
 
 // fetchTail fetches the footer and trailer of a segment file from the object store.
 func fetchTail(s *blockcache.Session, o *blockcache.Object, size uint64) ([]byte, error) {
-	last := make([]byte, min(size, tailBytes))
+	last := make([]byte, min(size, tailBytes+format.DirectoryBytes(size)))
 	from := size - uint64(len(last))
 	if err := s.ReadAt(o, int64(from), last); err != nil {
 		return nil, err
@@ -128,7 +128,9 @@ func (r *Remote) Uncache() {
 		if p := r.columns[i].Load(); p != nil {
 			add(p.buffers)
 			add(p.stripes)
-			all = appendNonNil(all, p.list, p.head)
+			if all = appendNonNil(all, p.list, p.head); p.blocks != nil {
+				all = p.blocks.appendBlocks(all, nil)
+			}
 		}
 	}
 	r.cache.Discard(all)
@@ -150,9 +152,8 @@ type columnPieces struct {
 	starts  []uint32
 	// head is the buffer header that precedes the stripes, or nil.
 	head *blockcache.Piece
-	// base is the column that this column derives its dictionary ids from, if any. It is nil until
-	// the id lookup table has been read.
-	base atomic.Pointer[columnPieces]
+	// blocks divides a large dictionary into parts that can be fetched separately, or is nil.
+	blocks *blockPieces
 	// dictionary is the cache key for results computed from the dictionary. It stays the same when
 	// the dictionary is evicted and fetched again.
 	dictionary *segment.Identity
@@ -185,6 +186,9 @@ func newPieces(c *format.Column, rows uint32) *columnPieces {
 		p.err = segment.Corruptf("the %v buffer is missing", format.RoleForward)
 	case c.Meta.Encoding != segment.EncodingSortedRuns && c.Meta.Encoding != segment.EncodingDerived:
 		p.err = p.splitIntoStripes(b, rows)
+	}
+	if p.err == nil && p.list == nil && p.blank(nil, rows).hasIDs() {
+		p.blocks, p.err = newBlockPieces(c)
 	}
 	return p
 }
@@ -259,14 +263,16 @@ func appendNonNil(dst []*blockcache.Piece, some ...*blockcache.Piece) []*blockca
 	return dst
 }
 
-// appendCore appends the byte ranges that must be fetched to open the column: its dictionary, its
-// NULL bitmap and, unless it is fetched in stripes, its per-row data. A list column is fetched
-// whole.
-func (p *columnPieces) appendCore(dst []*blockcache.Piece) []*blockcache.Piece {
+// appendCore appends the byte ranges that must be fetched to open the column: its NULL bitmap, its
+// dictionary unless it is fetched in blocks, and its per-row data unless it is fetched in stripes. A
+// list column is fetched whole.
+func (v *View) appendCore(dst []*blockcache.Piece, p *columnPieces) []*blockcache.Piece {
 	if p.list != nil || p.err != nil {
 		return appendNonNil(dst, p.list)
 	}
-	dst = appendNonNil(dst, p.values(), p.buffer(format.RoleNulls))
+	if dst = appendNonNil(dst, p.buffer(format.RoleNulls)); !v.inBlocks(p) {
+		dst = appendNonNil(dst, p.values())
+	}
 	if p.stripes == nil {
 		dst = appendNonNil(dst, p.buffer(format.RoleForward))
 	}
@@ -277,7 +283,7 @@ func (p *columnPieces) appendCore(dst []*blockcache.Piece) []*blockcache.Piece {
 // no such index, or if fetching and scanning the column would be faster than fetching the index.
 func (p *columnPieces) index(role format.Role) *blockcache.Piece {
 	x, rows := p.buffer(role), p.entry.Buffer(format.RoleForward)
-	if x == nil || rows == nil || p.entry.Meta.Encoding != segment.EncodingDerived && x.Length > 2*int64(rows.Length)+format.StripeBytes {
+	if x == nil || rows == nil || p.entry.Meta.Encoding != segment.EncodingDerived && x.Length > 2*int64(rows.Length)+2*format.StripeBytes {
 		return nil
 	}
 	return x
@@ -288,17 +294,21 @@ func (p *columnPieces) stripeOf(row uint32) int {
 	return sort.Search(len(p.stripes)-1, func(i int) bool { return p.starts[i+1] > row })
 }
 
-// appendRows appends the stripes that overlap docs, and their header.
-func (p *columnPieces) appendRows(dst []*blockcache.Piece, docs []segment.DocRange) []*blockcache.Piece {
-	if base := p.base.Load(); base != nil {
-		p = base
+// appendRows appends the stripes that overlap docs, and their header. For a derived column, those
+// are the stripes of its base.
+func (r *Remote) appendRows(dst []*blockcache.Piece, p *columnPieces, docs []segment.DocRange) []*blockcache.Piece {
+	if base, ok := listedBase(p.entry); ok {
+		p = r.pieces(base)
 	}
-	if p.stripes == nil || len(docs) == 0 {
+	if p == nil || p.stripes == nil || len(docs) == 0 {
 		return dst
 	}
 	dst = appendNonNil(dst, p.head)
 	last := -1
 	for _, d := range docs {
+		if last >= 0 && p.starts[last] <= d.From && d.To <= p.starts[last+1] {
+			continue
+		}
 		for i := p.stripeOf(d.From); i < len(p.stripes) && p.starts[i] < d.To; i++ {
 			if i != last {
 				dst, last = append(dst, &p.stripes[i]), i

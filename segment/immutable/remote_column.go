@@ -113,7 +113,7 @@ func (p *columnPieces) blank(s *Segment, rows uint32) *Column {
 
 func (v *View) openColumn(p *columnPieces) (c *Column, err error) {
 	rows := v.NumDocs()
-	v.pin(p.appendCore(nil))
+	v.pin(v.appendCore(nil, p))
 	if p.list != nil {
 		return openPiece(v, p.list, func(s *Segment) (*Column, error) { return s.openColumn(p.entry, rows) })
 	}
@@ -128,7 +128,7 @@ func (v *View) openColumn(p *columnPieces) (c *Column, err error) {
 		})
 	}
 	if err == nil {
-		err = v.openDictionary(c, p)
+		err = v.openDictionary(c, p, v.inBlocks(p))
 	}
 	if err == nil {
 		err = v.openRows(c, p)
@@ -138,26 +138,31 @@ func (v *View) openColumn(p *columnPieces) (c *Column, err error) {
 
 // openDictionary opens the dictionary of c, if any. For a constant column it also sets up the row
 // reader.
-func (v *View) openDictionary(c *Column, p *columnPieces) (err error) {
+func (v *View) openDictionary(c *Column, p *columnPieces, inBlocks bool) (err error) {
 	switch {
 	case c.meta.Encoding == segment.EncodingConst:
 		if err = c.openConst(); c.dict != nil {
 			c.dict.SetIdentity(p.dictionary)
 		}
 	case !c.hasIDs():
+	case inBlocks:
+		c.dict = v.blockDictionary(p)
 	case p.values() == nil:
 		err = segment.Corruptf("the %v buffer is missing", format.RoleDictionary)
 	default:
-		c.dict, err = openPiece(v, p.values(), func(s *Segment) (*index.Dictionary, error) {
-			x := p.blank(s, c.rows)
-			if err := x.openDictionaryBuffer(); err != nil {
-				return nil, err
-			}
-			x.dict.SetIdentity(p.dictionary)
-			return x.dict, nil
-		})
+		c.dict, err = openPiece(v, p.values(), p.openDictionary)
 	}
 	return err
+}
+
+// openDictionary opens the whole dictionary of the column from s.
+func (p *columnPieces) openDictionary(s *Segment) (*index.Dictionary, error) {
+	c := p.blank(s, s.NumDocs())
+	if err := c.openDictionaryBuffer(); err != nil {
+		return nil, err
+	}
+	c.dict.SetIdentity(p.dictionary)
+	return c.dict, nil
 }
 
 // openRows sets up the id or value reader of c.
@@ -203,7 +208,6 @@ func (v *View) openDerived(c *Column, p *columnPieces) error {
 	if err != nil {
 		return err
 	}
-	p.base.Store(t.base)
 	c.ids = encoding.Rebased(t.ids, stripedIDs{striped{v, t.base}})
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/encoding"
-	"github.com/alluviumdb/alluvium/segment/format"
 )
 
 // striped reads the per-row data of a remote column, which is fetched in row ranges called stripes.
@@ -21,7 +20,7 @@ type striped struct {
 
 // largeStripe is the size from which a stripe that missed the cache stays pinned until Unload. It
 // could otherwise be evicted and refetched between reads.
-const largeStripe = 4 * format.StripeBytes
+const largeStripe = 1 << 20
 
 func (s striped) stripe(i int) *Column {
 	v, p := s.view, s.pieces
@@ -29,20 +28,31 @@ func (s striped) stripe(i int) *Column {
 	if c := v.session.Peek(piece); c != nil {
 		return c.(*Column)
 	}
-	pin := v.session.Pin(v.object, appendNonNil([]*blockcache.Piece{piece}, p.head)...)
-	defer pin.Release()
-	if piece.Length >= largeStripe && !pin.Ready() {
-		v.pin([]*blockcache.Piece{piece})
+	missed := func() {
+		if piece.Length >= largeStripe {
+			v.pin([]*blockcache.Piece{piece})
+		}
 	}
-	var head []byte
-	if p.head != nil {
+	return v.openWithHead(p, piece, p.head, missed, func(head, raw []byte) (any, error) { return p.openStripe(i, head, raw) }).(*Column)
+}
+
+// openWithHead decodes a piece of column p with open, which also receives the bytes of head, if that
+// is not nil. It calls missed before it waits for a fetch, and panics with *segment.FetchPanic on failure.
+func (v *View) openWithHead(p *columnPieces, piece, head *blockcache.Piece, missed func(), open func(head, raw []byte) (any, error)) any {
+	pin := v.session.Pin(v.object, appendNonNil(nil, piece, head)...)
+	defer pin.Release()
+	if !pin.Ready() {
+		missed()
+	}
+	var headBytes []byte
+	if head != nil {
 		raw, err := pin.Open(1, func(raw []byte) (any, error) { return raw, nil })
 		v.check(p, err)
-		head = raw.([]byte)
+		headBytes = raw.([]byte)
 	}
-	c, err := pin.Open(0, func(raw []byte) (any, error) { return p.openStripe(i, head, raw) })
+	x, err := pin.Open(0, func(raw []byte) (any, error) { return open(headBytes, raw) })
 	v.check(p, err)
-	return c.(*Column)
+	return x
 }
 
 func (p *columnPieces) openStripe(i int, head, raw []byte) (c *Column, err error) {
@@ -104,7 +114,7 @@ func (s striped) matches(from uint32, n int, dst column.Bitmap, match func(c *Co
 			return
 		}
 		// Slow path: the stripe's results do not start at a word boundary of dst. Scans avoid it,
-		// because a block of rows never spans two stripes.
+		// because their row ranges and the stripes start at multiples of 64 rows.
 		part := column.NewBitmap(k)
 		match(c, first, k, part)
 		for i := range k {

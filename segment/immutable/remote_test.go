@@ -218,22 +218,29 @@ func readRemote(file []byte, id uint32) error {
 // unless that is nil, and has patch written into its data at offset at. It recomputes the stripe
 // checksums where possible.
 func withStripes(i int, params []byte, at int, patch []byte) []byte {
-	file := slices.Clone(stripedFile())
+	return withFooter(stripedFile(), func(file []byte, f *format.Footer) {
+		b := f.Columns[i].Buffer(format.RoleForward)
+		raw := file[b.Offset:][:b.Length]
+		copy(raw[at%len(raw):], patch)
+		if params != nil {
+			b.Params = params
+		}
+		if head, stripes, err := b.Stripes(stripedRows); err == nil && stripes != nil {
+			head.CRC = crc32c.Sum(raw[:head.Length])
+			for k, s := range stripes {
+				stripes[k].CRC = crc32c.Sum(raw[s.Offset:][:s.Length])
+			}
+			b.Params = format.AppendStripes(head, stripes)
+		}
+	})
+}
+
+// withFooter returns a copy of file whose data and footer edit has changed.
+func withFooter(file []byte, edit func(file []byte, f *format.Footer)) []byte {
+	file = slices.Clone(file)
 	t, _ := format.ReadTrailer(file[len(file)-format.TrailerBytes:], uint64(len(file)))
 	f, _ := format.ReadFooter(slices.Clone(file[t.FooterOffset:][:t.FooterLength]), t.FooterOffset)
-	b := f.Columns[i].Buffer(format.RoleForward)
-	raw := file[b.Offset:][:b.Length]
-	copy(raw[at%len(raw):], patch)
-	if params != nil {
-		b.Params = params
-	}
-	if head, stripes, err := b.Stripes(stripedRows); err == nil && stripes != nil {
-		head.CRC = crc32c.Sum(raw[:head.Length])
-		for k, s := range stripes {
-			stripes[k].CRC = crc32c.Sum(raw[s.Offset:][:s.Length])
-		}
-		b.Params = format.AppendStripes(head, stripes)
-	}
+	edit(file, f)
 	footer := format.AppendFooter(nil, f)
 	t.FooterLength, t.FooterCRC = uint64(len(footer)), crc32c.Sum(footer)
 	t.FileLength = t.FooterOffset + t.FooterLength + format.TrailerBytes
@@ -263,11 +270,18 @@ func FuzzStripes(f *testing.F) {
 }
 
 func TestCorruptStripe(t *testing.T) {
+	wrongSum := withFooter(stripedFile(), func(_ []byte, f *format.Footer) {
+		params := f.Columns[0].Buffer(format.RoleForward).Params
+		params[len(params)-1]++
+	})
+	if err := checkFile(wrongSum); !errors.Is(err, segment.ErrCorrupt) {
+		t.Errorf("checking a file with a wrong stripe checksum: %v", err)
+	}
 	file := slices.Clone(stripedFile())
 	v, _ := openRemoteView(file, 0)
 	for _, m := range v.Metadata().Columns {
 		p := v.pieces(m.ID)
-		for _, piece := range appendNonNil(p.appendRows(nil, []segment.DocRange{{From: stripedRows - 1, To: stripedRows}}), p.values()) {
+		for _, piece := range appendNonNil(v.appendRows(nil, p, []segment.DocRange{{From: stripedRows - 1, To: stripedRows}}), p.values()) {
 			file[piece.Offset+piece.Length-1] ^= 4
 			if err := readRemote(file, m.ID); !errors.Is(err, segment.ErrCorrupt) {
 				t.Errorf("%s, at %d: %v", m.Name, piece.Offset, err)

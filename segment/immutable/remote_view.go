@@ -11,8 +11,8 @@ import (
 )
 
 // View is one query's handle to a remote segment. It pins dictionaries and indexes from first use
-// until Unload, and row data only while it is being read or prefetched. Decoding and validation use
-// the same code as local files.
+// until Unload, and row data and dictionary blocks only while they are being read or prefetched.
+// Decoding and validation use the same code as local files.
 type View struct {
 	*Remote
 	session *blockcache.Session
@@ -63,7 +63,7 @@ func (v *View) Expect(n segment.Needs) (bytes int64) {
 	v.needs, v.open = n, nil
 	all := v.toLoad()
 	late := slices.Concat(n.Late, v.subColumns(n.Late...), v.subColumns(n.Opened...))
-	v.each(late, func(p *columnPieces) { all = p.appendCore(all) })
+	v.each(late, func(p *columnPieces) { all = v.appendCore(all, p) })
 	v.each(n.Searched, func(p *columnPieces) {
 		all = appendNonNil(all, p.buffer(format.RoleText), p.buffer(format.RoleJSON), p.buffer(format.RoleGeo))
 	})
@@ -89,8 +89,15 @@ func (v *View) each(columns []uint32, f func(*columnPieces)) {
 // zone maps that the query needs before it reads any rows.
 func (v *View) toLoad() (all []*blockcache.Piece) {
 	v.each(v.needs.Opened, func(p *columnPieces) {
-		all = p.appendCore(all)
+		all = v.appendCore(all, p)
 		id := p.entry.Meta.ID
+		if v.inBlocks(p) {
+			wanted := make([]bool, len(p.blocks.values))
+			for _, x := range v.needs.Lookups[id] {
+				wanted[p.blocks.Find(x)] = true
+			}
+			all = p.blocks.appendBlocks(all, wanted)
+		}
 		if v.searched(id) {
 			all = appendNonNil(all, p.index(format.RoleInverted), p.index(format.RoleRange))
 		}
@@ -163,28 +170,36 @@ func (v *View) Unload() {
 
 // Fetch implements segment.Remote.
 func (v *View) Fetch(rows []segment.Rows) segment.Prefetch {
+	f := &prefetch{view: v}
 	var all []*blockcache.Piece
-	for _, r := range rows {
-		p := v.pieces(r.Column)
-		if p == nil {
-			continue
+	add := func(p *columnPieces, r segment.Rows) {
+		id, blocks := p.entry.Meta.ID, v.inBlocks(p) && !r.OnlyIDs
+		if blocks || id != r.Column || !slices.Contains(v.needs.Opened, id) {
+			all = v.appendCore(all, p)
 		}
-		if !slices.Contains(v.needs.Opened, r.Column) {
-			all = p.appendCore(all)
+		if all = v.appendRows(all, p, r.Docs); !blocks {
+			return
 		}
-		all = p.appendRows(all, r.Docs)
-		v.each(v.subColumns(r.Column), func(sub *columnPieces) { all = sub.appendRows(sub.appendCore(all), r.Docs) })
+		var n int64
+		for _, d := range r.Docs {
+			n += int64(d.To - d.From)
+		}
+		if n >= segment.BlockRows || v.session.Peek(p.values()) != nil { // so many rows probably use all blocks
+			all, f.whole = append(all, p.values()), append(f.whole, p)
+			return
+		}
+		f.rows = append(f.rows, segment.Rows{Column: id, Docs: r.Docs})
+		f.bytes += min(n*p.blocks.Bytes/int64(len(p.blocks.values)), p.blocks.Bytes)
 	}
-	return prefetch{v.session.Pin(v.object, all...), v}
+	for _, r := range rows {
+		v.each(append(v.subColumns(r.Column), r.Column), func(p *columnPieces) { add(p, r) })
+	}
+	f.stripes = v.session.Pin(v.object, all...)
+	if f.bytes += f.stripes.Bytes(); f.rows != nil || f.whole != nil {
+		f.startBlocks()
+	}
+	return f
 }
-
-// prefetch wraps a pin to add the segment name to errors.
-type prefetch struct {
-	*blockcache.Pin
-	view *View
-}
-
-func (p prefetch) Wait() error { return p.view.segmentError(p.Pin.Wait()) }
 
 func (v *View) segmentError(err error) error {
 	if err == nil {
@@ -262,7 +277,7 @@ func (t viewTree) Records() (segment.StarTreeRecords, error) {
 		id := entry.Dimensions[i].Meta.ID
 		if p := v.pieces(id); p != nil {
 			dims[id] = &Column{entry: p.entry, meta: p.entry.Meta, rows: v.NumDocs()}
-			if err := v.openDictionary(dims[id], p); err != nil {
+			if err := v.openDictionary(dims[id], p, false); err != nil {
 				return nil, fmt.Errorf("star-tree: %w", v.segmentError(err))
 			}
 		}

@@ -28,8 +28,9 @@ import (
 // All kinds except bool and decimal are used in place. Large string dictionaries may use
 // encoding.PackedStrings instead.
 type Dictionary struct {
-	values   *column.Vector          // nil if the values are packed
+	values   *column.Vector          // nil if packed or blocks is set
 	packed   *encoding.PackedStrings // set if the values are packed
+	blocks   *blockReader            // set if the values are read one block at a time
 	all      *segment.Values
 	identity *segment.Identity
 }
@@ -44,13 +45,21 @@ func NewDictionary(values *column.Vector) *Dictionary {
 // OpenPackedDictionary opens a dictionary of n packed strings of type t.
 func OpenPackedDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	if t.Kind() != schema.KindBytes {
-		return nil, segment.Corruptf("dictionary uses a string encoding, but the column has type %v", t)
+		return nil, errNotStrings(t)
 	}
 	s, err := encoding.NewPackedStrings(buf, n, t)
 	if err != nil {
 		return nil, err
 	}
-	return &Dictionary{packed: s, all: segment.PackedValues(t, n, s), identity: new(segment.Identity)}, nil
+	return packedDictionary(s, t), nil
+}
+
+func packedDictionary(s *encoding.PackedStrings, t schema.Type) *Dictionary {
+	return &Dictionary{packed: s, all: segment.PackedValues(t, s.Len(), s), identity: new(segment.Identity)}
+}
+
+func errNotStrings(t schema.Type) error {
+	return segment.Corruptf("dictionary uses a string encoding, but the column has type %v", t)
 }
 
 // SetIdentity gives a newly opened dictionary the identity of an earlier instance with the same
@@ -199,6 +208,13 @@ func (d *Dictionary) Values() *segment.Values { return d.all }
 
 // Lookup implements segment.Dictionary.
 func (d *Dictionary) Lookup(x column.Value) (uint32, bool) {
+	if d.blocks != nil {
+		block, first := d.blocks.find(x)
+		if id, ok := block.Lookup(x); ok {
+			return first + id, true
+		}
+		return 0, false
+	}
 	i := d.LowerBound(x)
 	if int(i) == d.all.N || segment.Compare(d.all.Value(int(i)), x) != 0 {
 		return 0, false
@@ -210,6 +226,10 @@ func (d *Dictionary) Lookup(x column.Value) (uint32, bool) {
 func (d *Dictionary) LowerBound(x column.Value) uint32 {
 	if d.packed != nil {
 		return d.packed.LowerBound(x.B)
+	}
+	if d.blocks != nil {
+		block, first := d.blocks.find(x)
+		return first + block.LowerBound(x)
 	}
 	v := d.values
 	var at int

@@ -94,6 +94,8 @@ type Buffer struct {
 	Offset uint64 `json:"offset"`
 	Bytes  uint64 `json:"bytes"`
 	CRC    string `json:"crc"`
+	// Parts is the number of stripes or dictionary blocks that a remote reader can fetch separately.
+	Parts int `json:"parts,omitempty"`
 }
 
 // Describe reads the segment file at path. Columns whose buffers are corrupt
@@ -168,7 +170,7 @@ func describe(c *format.Column, rows uint32) Column {
 	for i := range c.Buffers {
 		b := &c.Buffers[i]
 		d.Buffers = append(d.Buffers, Buffer{
-			Role: b.Role.String(), Offset: b.Offset, Bytes: b.Length, CRC: fmt.Sprintf("%08x", b.CRC),
+			Role: b.Role.String(), Offset: b.Offset, Bytes: b.Length, CRC: fmt.Sprintf("%08x", b.CRC), Parts: countParts(c, b, rows),
 		})
 	}
 	if c.Child != nil {
@@ -176,6 +178,18 @@ func describe(c *format.Column, rows uint32) Column {
 		d.Elements = &child
 	}
 	return d
+}
+
+// countParts returns 0 for a buffer that is not divided, or whose directory is corrupt; Verify reports that.
+func countParts(c *format.Column, b *format.Buffer, rows uint32) int {
+	if b != c.Dictionary() {
+		_, stripes, _ := b.Stripes(rows)
+		return len(stripes)
+	}
+	if dir, _ := b.DictionaryBlocks(c.Meta.Cardinality); dir != nil {
+		return len(dir.Blocks)
+	}
+	return 0
 }
 
 func addSamples(d *Column, s *immutable.Segment, id uint32, n int) {

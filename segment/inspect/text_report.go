@@ -64,6 +64,9 @@ func (c *Column) text(b *strings.Builder, indent string) {
 		fmt.Fprintf(b, "%sFAULT %s\n", indent, c.Error)
 	}
 	for _, x := range c.Buffers {
+		if x.Parts > 0 {
+			x.Role += fmt.Sprintf(" in %d parts", x.Parts)
+		}
 		fmt.Fprintf(b, "%s@%-8d %8d  %s  %s\n", indent, x.Offset, x.Bytes, x.CRC, x.Role)
 	}
 	for _, s := range c.Details {

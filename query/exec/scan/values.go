@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -16,6 +17,13 @@ func Gather(vals *segment.Values, ids []uint32, dst *column.Vector) {
 		return
 	}
 	dst.Reset(vals.Type)
+	if vals.Kind() != schema.KindBytes { // a remote dictionary that is read in blocks
+		for _, id := range ids {
+			part, first := vals.Part(int(id))
+			dst.AppendFrom(part, int(id)-first)
+		}
+		return
+	}
 	for batch := range slices.Chunk(ids, gatherBatch) {
 		appendPacked(vals, batch, dst)
 	}

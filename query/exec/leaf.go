@@ -246,6 +246,9 @@ func (q *query) scan(segs []*segPlan) error {
 			w.cpu.Leave()
 		}
 	})
+	if err == nil && q.remote != nil {
+		err = first.runDeferred(0)
+	}
 	if errors.Is(err, errStop) {
 		return nil
 	}

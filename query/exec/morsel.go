@@ -43,6 +43,8 @@ type morsel struct {
 	// from and to restrict the morsel to the documents in [from, to). If to is 0, the blocks are
 	// read in full.
 	from, to uint32
+	// docs replaces blocks in a morsel of deferredRows.
+	docs []uint32
 	// ahead is the prefetcher of a remote segment's data, or nil for a local segment. fetchGroup is
 	// the index in ahead.groups of the data that this morsel reads.
 	ahead      *readAhead

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"errors"
 	"slices"
 	"sync"
 
@@ -15,9 +16,9 @@ const (
 	// maxFetchGroupBytes is the size at which no more morsels are added to a fetchGroup, the unit
 	// in which remote data is fetched.
 	maxFetchGroupBytes = 16 << 20
-	// denseRows is the number of matching rows per block at which output columns are prefetched
-	// together with the filter columns. Fetching them only after filtering would then skip almost
-	// no data.
+	// denseRows is the number of matching rows per block at which the inputs of an aggregation are
+	// prefetched together with the filter columns. Fetching them only after filtering would then
+	// skip little data.
 	denseRows = 2
 )
 
@@ -31,30 +32,30 @@ type fetchGroup struct {
 	fetched segment.Prefetch
 }
 
-// add adds document ranges of a column to the group.
-func (fg *fetchGroup) add(c *scan.Column, docs []segment.DocRange) {
+// add adds document ranges of a column to the group. onlyIDs is true if no values are decoded.
+func (fg *fetchGroup) add(c *scan.Column, docs []segment.DocRange, onlyIDs bool) {
 	if id, ok := c.StoredID(); ok {
-		fg.addStored(id, docs)
+		fg.addStored(id, docs, onlyIDs)
 	} else if c.Path != nil {
 		for _, id := range c.Path.Reads {
-			fg.addStored(id, docs)
+			fg.addStored(id, docs, false)
 		}
 	}
 }
 
-func (fg *fetchGroup) addStored(id uint32, docs []segment.DocRange) {
-	i := slices.IndexFunc(fg.rows, func(r segment.Rows) bool { return r.Column == id })
+func (fg *fetchGroup) addStored(id uint32, docs []segment.DocRange, onlyIDs bool) {
+	i := slices.IndexFunc(fg.rows, func(r segment.Rows) bool { return r.Column == id && r.OnlyIDs == onlyIDs })
 	if i < 0 {
-		i, fg.rows = len(fg.rows), append(fg.rows, segment.Rows{Column: id})
+		i, fg.rows = len(fg.rows), append(fg.rows, segment.Rows{Column: id, OnlyIDs: onlyIDs})
 	}
 	fg.rows[i].Docs = append(fg.rows[i].Docs, docs...)
 }
 
-// rangesOf covers ascending docs with ranges, coalescing nearby documents.
+// rangesOf covers ascending docs with ranges. They include no other document, whose dictionary
+// blocks would be fetched too.
 func rangesOf(docs []uint32) (out []segment.DocRange) {
-	const near = 512
 	for _, d := range docs {
-		if n := len(out); n > 0 && d < out[n-1].To+near {
+		if n := len(out); n > 0 && d <= out[n-1].To {
 			out[n-1].To = d + 1
 		} else {
 			out = append(out, segment.DocRange{From: d, To: d + 1})
@@ -70,8 +71,9 @@ type readAhead struct {
 	groups []*fetchGroup
 	window int64
 	// slowStart limits the amount of prefetched data to the amount already consumed. It is set for
-	// scans with a LIMIT, which may stop early.
+	// scans with a LIMIT, which may stop early. It does not apply to the first likely groups.
 	slowStart bool
+	likely    int
 
 	mu         sync.Mutex
 	next       int // index of the first group that has been neither fetched nor skipped
@@ -100,7 +102,7 @@ func (a *readAhead) begin(i int, useless func(*fetchGroup) bool) segment.Prefetc
 }
 
 func (a *readAhead) hasBudget(r segment.Remote) bool {
-	if a.held >= a.window || a.slowStart && a.held >= a.read {
+	if a.held >= a.window || a.slowStart && a.next >= a.likely && a.held >= a.read {
 		return false
 	}
 	limit, held := r.CacheUsage()
@@ -143,6 +145,10 @@ func (q *query) newReadAhead() *readAhead {
 func (q *query) planReads(morsels []morsel) *readAhead {
 	a := q.newReadAhead()
 	a.slowStart = q.Leaf.Limit >= 0 && !q.Leaf.Aggregate
+	likely := len(morsels)
+	if a.slowStart {
+		likely = q.likelyMorsels(morsels)
+	}
 	var fg *fetchGroup
 	a.read = q.remote.read
 	bytes, all := int64(0), a.read
@@ -153,12 +159,15 @@ func (q *query) planReads(morsels []morsel) *readAhead {
 			continue
 		}
 		most := min(a.window/4, maxFetchGroupBytes)
-		if a.slowStart {
+		if i >= likely {
 			most = min(most, all/2)
 		}
 		if fg == nil || fg.remote != m.sp.remote || bytes >= most {
 			fg, bytes = &fetchGroup{remote: m.sp.remote, morsels: morsels[i:i]}, 0
 			a.groups = append(a.groups, fg)
+		}
+		if i < likely {
+			a.likely = len(a.groups)
 		}
 		m.ahead, m.fetchGroup = a, len(a.groups)-1
 		fg.morsels, fg.users = fg.morsels[:len(fg.morsels)+1], fg.users+1
@@ -168,17 +177,28 @@ func (q *query) planReads(morsels []morsel) *readAhead {
 	return a
 }
 
+// likelyMorsels returns how many of the first morsels a leaf with a limit will probably read.
+func (q *query) likelyMorsels(morsels []morsel) int {
+	n := 0
+	for missing := 2 * float64(q.Leaf.Limit); n < len(morsels) && missing > 0; n++ { // twice, because the rows are an estimate
+		for _, b := range morsels[n].blocks {
+			missing -= morsels[n].sp.Rows() * float64(b.N) / float64(morsels[n].sp.Docs)
+		}
+	}
+	if op, ok := q.op.(*topN); ok {
+		return op.contenders(n, len(morsels), func(i int) keyRange { return op.rangeOfMorsel(&morsels[i]) })
+	}
+	return n
+}
+
 // endReads releases the data fetched by a scan.
 func (q *query) endReads(a *readAhead) {
 	a.close()
 	q.remote.read = a.read
-	for _, w := range q.workers {
-		w.dropLate()
-	}
 }
 
-// remoteBlocks returns the candidate blocks of a remote segment and decides whether non-filter
-// columns are prefetched or fetched lazily.
+// remoteBlocks returns the candidate blocks of a remote segment and decides whether the other columns
+// that the scan reads are prefetched with those of the filter, or fetched for the matching rows.
 func (q *query) remoteBlocks(sp *segPlan) []scan.Block {
 	blocks := slices.DeleteFunc(sp.blocks(false), func(b scan.Block) bool {
 		_, some := sp.Scans(b, nil)
@@ -190,10 +210,17 @@ func (q *query) remoteBlocks(sp *segPlan) []scan.Block {
 	}
 	slices.Sort(cols)
 	cols = slices.Compact(cols)
-	_, listed := sp.Listed(scan.Block{})
-	_, unordered := q.op.(*rows)
-	few := unordered && q.Leaf.Limit >= 0 && q.Leaf.Limit <= segment.BlockRows
-	if !few && (listed || sp.Rows() >= float64(denseRows*len(blocks))) {
+	var early bool
+	switch q.op.(type) {
+	case *rows: // a wrong estimate would fetch every output column, so ignore estimates
+		early = sp.All() && (q.Leaf.Limit < 0 || q.Leaf.Limit > segment.BlockRows)
+	case *topN: // the output is fetched late anyway, and late sort keys would add a round trip
+		early = true
+	default:
+		_, listed := sp.Listed(scan.Block{})
+		early = listed || sp.Rows() >= float64(denseRows*len(blocks))
+	}
+	if early {
 		sp.early = cols
 	} else {
 		sp.late = cols
@@ -215,7 +242,7 @@ func (sp *segPlan) addReads(fg *fetchGroup, blocks []scan.Block) (bytes int64) {
 		slices.Sort(cols)
 		for _, i := range slices.Compact(cols) {
 			c := sp.Cols[i]
-			if fg.add(c, docs); c.Meta != nil && !c.IsBuildSide() {
+			if fg.add(c, docs, c.IsDict() && !slices.Contains(sp.early, i)); c.Meta != nil && !c.IsBuildSide() {
 				bytes += storedBytes(sp.Meta, c.Meta) * int64(b.N) / int64(sp.Docs)
 			}
 		}
@@ -240,6 +267,9 @@ func (w *worker) doRemote(m *morsel) error {
 	if w.sink.Done() {
 		return errStop
 	}
+	if m.docs != nil {
+		return w.readDeferred(m)
+	}
 	if w.skips(m) {
 		return nil
 	}
@@ -249,7 +279,14 @@ func (w *worker) doRemote(m *morsel) error {
 	if err := w.await(m.ahead.begin(m.fetchGroup, useless)); err != nil {
 		return err
 	}
-	return w.read(m)
+	err := w.read(m)
+	if len(w.deferred) == 0 || err != nil && !errors.Is(err, errStop) {
+		return err
+	}
+	// errStop ends only this morsel. The scan must not end before the deferred rows have been read.
+	w.q.remote.deferred.add(m.sp, w.deferred)
+	w.deferred, w.docs = nil, w.docs[:0]
+	return nil
 }
 
 // skips reports whether the sink can skip every block of m.
@@ -264,30 +301,6 @@ func (w *worker) await(f segment.Prefetch) error {
 		return f.Wait()
 	}
 	return w.cpu.RunBlocking(f.Wait)
-}
-
-// fetchLate fetches, for the rows that just passed the filter, the columns of a remote segment that
-// were not prefetched. The data stays pinned until the next call.
-func (w *worker) fetchLate() error {
-	docs := []segment.DocRange{{From: w.chunk.From, To: w.chunk.From + uint32(w.chunk.N)}}
-	if w.chunk.Docs != nil {
-		docs = rangesOf(w.chunk.Docs)
-	}
-	var fg fetchGroup
-	for _, i := range w.sp.late {
-		fg.add(w.sp.Cols[i], docs)
-	}
-	f := w.sp.remote.Fetch(fg.rows)
-	w.dropLate()
-	w.late = f
-	return w.await(f)
-}
-
-func (w *worker) dropLate() {
-	if w != nil && w.late != nil {
-		w.late.Release()
-		w.late = nil
-	}
 }
 
 // planFetch plans the fetch of the output columns of rows, with one fetch group per remote segment.
@@ -309,7 +322,7 @@ func (op *topN) planFetch(rows []topRow, groups []rowsOfSegment) *readAhead {
 		fg, ranges := &fetchGroup{remote: g.remote, users: 1}, rangesOf(docs)
 		for _, x := range op.out {
 			for _, c := range g.seg.Computed(x).Cols {
-				fg.add(g.seg.Cols[c], ranges)
+				fg.add(g.seg.Cols[c], ranges, false)
 			}
 		}
 		g.fetchGroup, a.groups = len(a.groups), append(a.groups, fg)

@@ -24,6 +24,10 @@ import (
 // maxRemotePlanners is the number of remote segments planned concurrently. Planning is I/O-bound.
 const maxRemotePlanners = 32
 
+// minFilteredWave is the least number of remote segments in a wave of a leaf with a filter and a limit.
+// Metadata does not tell how many segments have matches, and every further wave takes several round trips.
+const minFilteredWave = 8
+
 // remoteLeaf is a leaf's state for reading remote segments.
 type remoteLeaf struct {
 	// budget limits the memory, in bytes, of the remote segments that are loaded at the same time.
@@ -41,6 +45,7 @@ type remoteLeaf struct {
 	//   - joined: inputs of probe keys, residual join predicates and the post-join filter
 	//   - ordered: inputs of the first ORDER BY key
 	opened, keys, joined, ordered []int
+	deferred                      deferredRows
 }
 
 // prepareRemote tells each remote segment which columns the query needs, and records the segment's memory
@@ -125,16 +130,20 @@ func (l *remoteLeaf) needs(q *query, seg segment.Segment) segment.Needs {
 			n.Opened = append(n.Opened, in.Reads...)
 		}
 	}
+	_, top := q.op.(*topN)
 	for i := range leaf.Cols {
 		id := leaf.Cols[i].ID
 		switch {
 		case id == 0:
 			continue
 		case slices.Contains(searched, i):
+			if !n.Trees && !slices.Contains(opened, i) && !slices.Contains(n.Opened, id) {
+				addLookups(&n, leaf, i, m.Column(id))
+			}
 			n.Opened, n.Searched = append(n.Opened, id), append(n.Searched, id)
 		case slices.Contains(opened, i):
 			n.Opened = append(n.Opened, id)
-		default:
+		case !top: // a top-N reads its output after the last wave, within the budget for rows
 			n.Late = append(n.Late, id)
 		}
 		if slices.Contains(ordered, i) {
@@ -144,6 +153,20 @@ func (l *remoteLeaf) needs(q *query, seg segment.Segment) segment.Needs {
 	hidden := q.TruncatedIDs(m)
 	n.Opened, n.Searched = append(n.Opened, hidden...), append(n.Searched, hidden...)
 	return n
+}
+
+// addLookups adds column i to n.Lookups if the filter only searches its dictionary for constants. stored may be nil.
+func addLookups(n *segment.Needs, leaf *plan.Leaf, i int, stored *segment.ColumnMeta) {
+	c := &leaf.Cols[i]
+	if stored == nil || stored.Cardinality == 0 || !scan.SameValues(stored.Type, c.Type) {
+		return
+	}
+	if values, ok := filter.AppendLookups(nil, leaf.Filter, i, c.Type); ok {
+		if n.Lookups == nil {
+			n.Lookups = map[uint32][]column.Value{}
+		}
+		n.Lookups[c.ID] = values
+	}
 }
 
 // holdsByBounds reports whether min/max metadata proves a predicate on one integer column for all
@@ -273,6 +296,14 @@ func (q *query) readWave(segs []segment.Segment) error {
 	return nil
 }
 
+// minRemoteWave returns the least number of remote segments in a wave of a leaf with a limit.
+func (q *query) minRemoteWave() int {
+	if q.Leaf.Filter != nil {
+		return minFilteredWave
+	}
+	return 1
+}
+
 // readRows scans segments, some of them remote, for a leaf with unordered output. With a LIMIT, it
 // reads the local segments first and then the remote segments in batches of doubling size, until it
 // has enough rows.
@@ -282,13 +313,16 @@ func (q *query) readRows(segs []segment.Segment) error {
 	if limited {
 		segs, most = slices.Clone(segs), 0
 		slices.SortStableFunc(segs, func(a, b segment.Segment) int { return b2i(q.remote.reads(a)) - b2i(q.remote.reads(b)) })
+		if q.remote.reads(segs[0]) {
+			most = q.minRemoteWave()
+		}
 	}
 	for more := true; more; more = len(segs) > 0 && !(limited && op.full()) {
 		n := q.remote.wave(segs, most)
 		if err := q.readWave(segs[:n]); err != nil {
 			return err
 		}
-		segs, most = segs[n:], min(max(2*most, 1), len(segs))
+		segs, most = segs[n:], min(max(2*most, q.minRemoteWave()), len(segs))
 	}
 	for _, seg := range segs {
 		q.countUnread(seg, "pruned by limit")

@@ -25,7 +25,7 @@ type segPlan struct {
 	// segment, or nil. The states are scanned like star-tree records, so tree is set too.
 	part *cacheEntry
 	// remote is set if rows must be fetched. The columns in early are prefetched; the columns in
-	// late are fetched after rows have matched.
+	// late are fetched for the rows that have matched (see deferredRows).
 	remote      segment.Remote
 	early, late []int
 

@@ -96,17 +96,7 @@ func (op *topN) NewSink(r *scan.Reader) (scan.Sink, error) {
 // skipped.
 func (op *topN) orderMorsels(m []morsel) {
 	desc := op.order[0].Desc
-	slices.SortStableFunc(m, func(a, b morsel) int {
-		x, okX := op.best(&a)
-		y, okY := op.best(&b)
-		switch {
-		case !okX || !okY:
-			return b2i(okX) - b2i(okY)
-		case desc:
-			return cmp.Compare(y, x)
-		}
-		return cmp.Compare(x, y)
-	})
+	slices.SortStableFunc(m, func(a, b morsel) int { return op.compareRanges(op.rangeOfMorsel(&a), op.rangeOfMorsel(&b)) })
 	for i := range m {
 		if desc {
 			m[i].blocks = slices.Clone(m[i].blocks)
@@ -122,24 +112,17 @@ func b2i(b bool) int {
 	return 0
 }
 
-// best uses zone maps to find the value of the first sort key that sorts earliest in a morsel. It
-// returns false if a block's range is unknown.
-func (op *topN) best(m *morsel) (int64, bool) {
-	best, ok := int64(0), false
+// rangeOfMorsel uses zone maps to bound the first sort key in a morsel.
+func (op *topN) rangeOfMorsel(m *morsel) keyRange {
+	least, most := int64(math.MaxInt64), int64(math.MinInt64)
 	for _, b := range m.blocks {
 		lo, hi, known := zone(m.sp.Segment, op.keys[0], b)
 		if !known {
-			return 0, false
+			return keyRange{}
 		}
-		x := lo
-		if op.order[0].Desc {
-			x = hi
-		}
-		if !ok || op.order[0].Desc && x > best || !op.order[0].Desc && x < best {
-			best, ok = x, true
-		}
+		least, most = min(least, lo), max(most, hi)
 	}
-	return best, ok
+	return op.newKeyRange(least, most)
 }
 
 // zone returns the zone map bounds of expression i in b, if it is an integer column without NULLs.

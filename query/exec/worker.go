@@ -40,8 +40,8 @@ type worker struct {
 	passed  int64
 	joins   *probe.Run // this worker's join pipeline; nil if there are no joins
 	joining scan.Chunk // chunk being probed against the join hash tables
-	// late holds rows of a remote segment that were fetched for the last chunk.
-	late segment.Prefetch
+	// deferred collects the matching rows of the current morsel for deferredRows.
+	deferred []uint32
 	// joined counts join output rows since the last yield point.
 	joined int
 	// step is the number of rows per Consume call. It shrinks when computed strings are large.
@@ -70,8 +70,15 @@ func newWorker(q *query) (*worker, error) {
 	return w, err
 }
 
-// runMorsel runs one morsel.
+// runMorsel runs one morsel, and then the deferred rows if there are enough.
 func (w *worker) runMorsel(m *morsel) error {
+	if err := w.runTimed(m); err != nil || m.ahead == nil {
+		return err
+	}
+	return w.runDeferred(w.q.deferredBatch())
+}
+
+func (w *worker) runTimed(m *morsel) error {
 	w.cpu.Begin()
 	defer func() { m.sp.nanos.Add(int64(w.cpu.End())) }()
 	if m.ahead != nil {
@@ -80,18 +87,24 @@ func (w *worker) runMorsel(m *morsel) error {
 	return w.read(m)
 }
 
+// open makes sp the worker's current segment.
+func (w *worker) open(sp *segPlan) error {
+	if w.sp == sp {
+		return nil
+	}
+	w.sp = sp
+	w.reader.Open(sp.Segment)
+	w.run.Open(sp.Filter)
+	if w.joins != nil {
+		w.joins.Open(sp.joins)
+	}
+	return w.sink.Open(sp.Segment)
+}
+
 // read filters the blocks of a morsel and forwards the matching rows.
 func (w *worker) read(m *morsel) error {
-	if w.sp != m.sp {
-		w.sp = m.sp
-		w.reader.Open(m.sp.Segment)
-		w.run.Open(m.sp.Filter)
-		if w.joins != nil {
-			w.joins.Open(m.sp.joins)
-		}
-		if err := w.sink.Open(m.sp.Segment); err != nil {
-			return err
-		}
+	if err := w.open(m.sp); err != nil {
+		return err
 	}
 	for _, b := range m.blocks {
 		if w.sink.Done() {
@@ -201,8 +214,7 @@ func (w *worker) selected(b scan.Block, sel column.Bitmap) error {
 const minReversedDensity = 8
 
 // reverses reports whether to pass the chunks of a block to the sink in reverse order. This is
-// ruled out with joins, which need ascending document IDs, and with remote columns that are fetched
-// per chunk.
+// ruled out with joins, which need ascending document IDs, and is useless for rows that are deferred.
 func (w *worker) reverses() bool {
 	s, ok := w.sink.(reverser)
 	return ok && w.joins == nil && w.sp.late == nil && s.PrefersReverse()
@@ -275,15 +287,18 @@ func (w *worker) flushSome(n int) error {
 	return err
 }
 
-// forward passes the current chunk to the joins, if any need probing, or to the sink.
+// forward counts the current chunk and passes it on, now or once its columns have been fetched.
 func (w *worker) forward() error {
 	w.passed += int64(w.chunk.N)
 	w.sp.matched.Add(int64(w.chunk.N))
-	if w.sp.late != nil && !w.sink.Done() {
-		if err := w.fetchLate(); err != nil {
-			return err
-		}
+	if w.sp.late != nil {
+		return w.deferChunk()
 	}
+	return w.push()
+}
+
+// push passes the current chunk to the joins, if any need probing, or to the sink.
+func (w *worker) push() error {
 	if w.joins != nil && !w.sp.joins.Resolved() {
 		w.joining = w.chunk
 		return w.joins.Push(&w.joining)

@@ -172,9 +172,14 @@ func orderedSet(c *scan.Column, cmp comparison, size uint32) idSet {
 	return rangeSet(size, lo, size)
 }
 
-func lookupIn(c *scan.Column, i int, in *plan.In, neg bool) (idSet, bool) {
+// isLookupIn reports whether in tests column i, of type t, for values that its dictionary can look up.
+func isLookupIn(in *plan.In, i int, t schema.Type) bool {
 	ref, ok := in.Arg.(*plan.ColRef)
-	if !ok || ref.Index != i || !scan.SameValues(in.List.Type, c.Type) || !plainOrder(c.Type) {
+	return ok && ref.Index == i && scan.SameValues(in.List.Type, t) && plainOrder(t)
+}
+
+func lookupIn(c *scan.Column, i int, in *plan.In, neg bool) (idSet, bool) {
+	if !isLookupIn(in, i, c.Type) {
 		return idSet{}, false
 	}
 	size := uint32(c.Values.N)

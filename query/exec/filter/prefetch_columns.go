@@ -1,6 +1,50 @@
 package filter
 
-import "github.com/alluviumdb/alluvium/query/exec/scan"
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// maxLookups is the length of an IN list from which its values probably touch all of a dictionary.
+const maxLookups = 4096
+
+// AppendLookups appends the values that planning the condition e looks up in the dictionary of column i,
+// which has type t (see lookupDict). It returns false if planning may read other values of the dictionary.
+func AppendLookups(dst []column.Value, e plan.Expr, i int, t schema.Type) (_ []column.Value, ok bool) {
+	if !slices.Contains(scan.ColumnsOf(e), i) {
+		return dst, true
+	}
+	var args []plan.Expr
+	switch e := e.(type) {
+	case *plan.Not:
+		args = []plan.Expr{e.Arg}
+	case *plan.And:
+		args = e.Args
+	case *plan.Or:
+		args = e.Args
+	case *plan.In:
+		if !isLookupIn(e, i, t) || e.List.N >= maxLookups {
+			return nil, false
+		}
+		for k := range e.List.N {
+			dst = append(dst, e.List.Value(k))
+		}
+	default:
+		cmp, ok := asComparison(e, i, t, false)
+		return append(dst, cmp.v), ok && kernel.EqualImpliesIdentical(t)
+	}
+	for _, arg := range args {
+		if dst, ok = AppendLookups(dst, arg, i, t); !ok {
+			return nil, false
+		}
+	}
+	return dst, kernel.EqualImpliesIdentical(t)
+}
 
 // Scans appends the columns that filtering b may read to dst, for prefetching. It returns false and
 // appends nothing if indexes or zone maps exclude the block.

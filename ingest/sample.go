@@ -96,7 +96,7 @@ func (s *sampler) read(ctx context.Context, src Source, part uint32) error {
 			return err
 		}
 		for _, rec := range b.Records {
-			s.add(rec.Value)
+			s.add(rec.Text())
 		}
 		if len(b.Records) == 0 && b.Lag == 0 {
 			return nil // caught up

@@ -108,7 +108,7 @@ func (f *follower) read(n int) error {
 		}
 		for i, rec := range b.Records {
 			var v struct{ N string }
-			if json.Unmarshal(rec.Value, &v) != nil {
+			if json.Unmarshal(rec.Text(), &v) != nil {
 				v.N = "!" + b.Reason(ingest.Rejected{Reason: rec.RejectReason})
 			}
 			f.names, f.offsets = append(f.names, v.N), append(f.offsets, b.Offset(i))

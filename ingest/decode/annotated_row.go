@@ -3,8 +3,6 @@ package decode
 import (
 	"slices"
 	"strings"
-
-	"github.com/alluviumdb/alluvium/ingest"
 )
 
 // annotatedValue is the JSON value for a column that an annotation names.
@@ -66,9 +64,8 @@ func (d *jsonDecoder) putAnnotated(t *target, v annotatedValue, depth int) int {
 	case t == root.unknownColumn && len(root.unknown) > 0 && v.value[0] != 'n':
 		return d.reject(t, "the exported row has both a value for this column and fields that match no column")
 	case v.isText:
-		e := t.scalar()
-		defer func(source ingest.ValueKind) { e.source = source }(e.source)
-		e.source = ingest.CellValue
+		d.Typed, v.value = true, append([]byte{tagCell}, v.value...)
+		defer func() { d.Typed = false }()
 	}
 	return d.field(v.value, 0, t, depth)
 }

@@ -143,17 +143,14 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 		if reason, err = r.in.Fill(t, to.beginValue(), depth); err != nil {
 			return "", err
 		}
-		if root := r.d.root.at; reason != "" && r.d.beginMisfit(to) {
+		if reason != "" && r.d.beginMisfit(to) {
 			r.in.b = at
-			if root.unknown, err = r.in.AppendJSON(root.unknown, t, depth); err != nil {
-				return "", err
-			}
-			reason = r.in.TakeInvalid()
+			reason, err = r.unknown(t, depth)
 		} else {
 			reason = to.rejection(reason)
 		}
-		if reason != "" {
-			return reason, nil
+		if reason != "" || err != nil {
+			return reason, err
 		}
 	}
 	if len(s.children) == 0 && len(n.targets) > 0 {
@@ -167,11 +164,20 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 		if dbz := r.d.changes; dbz != nil && n == &r.d.root && kid.node != nil && r.atPlaceholder(kid.typ) {
 			reason, err = dbz.noteUnchanged(kid.node), r.in.Skip(kid.typ, depth+1)
 		} else if kid.node == nil && r.d.beginUnknown(n, t.Fields[i].Name) {
-			n.at.unknown, err = r.in.AppendJSON(n.at.unknown, kid.typ, depth+1)
-			reason = r.in.TakeInvalid()
+			reason, err = r.unknown(kid.typ, depth+1)
 		} else {
 			reason, err = r.value(kid, depth+1)
 		}
+	}
+	return reason, err
+}
+
+// unknown reads a value and appends it to the row's unknown fields, after its name.
+func (r *avroRows) unknown(t *avroschema.Type, depth int) (reason string, err error) {
+	text, reason, err := r.in.toJSON(t, false, depth)
+	root := r.d.root.at
+	if root.unknown = append(root.unknown, text...); len(root.unknown) > maxTextBytes {
+		return "", errLongText
 	}
 	return reason, err
 }
@@ -188,9 +194,9 @@ func (r *avroRows) atPlaceholder(t *avroschema.Type) bool {
 		t = t.Options[i]
 	}
 	if t.Kind == avroschema.Array || t.Kind == avroschema.Map {
-		ahead.steps = maxPlaceholderBytes
-		text, err := ahead.AppendJSON(r.in.text[:0], t, 0)
-		r.in.text = text
+		ahead.steps, ahead.json = maxPlaceholderBytes, r.in.json
+		text, _, err := ahead.toJSON(t, false, 0)
+		r.in.json = ahead.json // keep the buffer
 		return err == nil && isPlaceholder(text)
 	}
 	if t.Kind != avroschema.String && t.Kind != avroschema.Bytes {
@@ -203,16 +209,11 @@ func (r *avroRows) atPlaceholder(t *avroschema.Type) bool {
 // document converts an Avro value to JSON and passes it to the JSON decoder. It is used for maps
 // whose keys are columns, and for unnested arrays.
 func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
-	r.d.originals.reset(r.in.b)
-	r.in.originals = &r.d.originals
-	r.in.text, err = r.in.AppendJSON(r.in.text[:0], s.typ, depth)
-	if r.in.originals = nil; err != nil {
-		return "", err
+	text, reason, err := r.in.toJSON(s.typ, true, depth)
+	if reason != "" || err != nil {
+		return reason, err
 	}
-	if reason := r.in.TakeInvalid(); reason != "" {
-		return reason, nil
-	}
-	if r.d.member(r.in.text, 0, s.node, 0) < 0 {
+	if r.d.Typed = true; r.d.member(text, 0, s.node, 0) < 0 {
 		return r.d.reason(), nil
 	}
 	return "", nil

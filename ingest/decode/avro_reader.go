@@ -1,17 +1,15 @@
 package decode
 
 import (
+	"cmp"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
-	"time"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
-	"github.com/alluviumdb/alluvium/internal/column"
 )
 
 // AvroReader reads Avro's binary encoding.
@@ -20,11 +18,9 @@ type AvroReader struct {
 	// steps is the number of values that may still be decoded. Some Avro values occupy zero bytes,
 	// so without this budget a tiny record could declare billions of them.
 	steps int
-	text  []byte // scratch buffer for a value converted to JSON
-	// invalid describes a value that AppendJSON consumed but could not convert.
+	json  JSONWriter // receives the values that writeJSON converts
+	// invalid describes a value that writeJSON consumed but could not convert.
 	invalid string
-	// originals, if set, receives the values whose type AppendJSON cannot express.
-	originals *typedValues
 }
 
 // baseAvroSteps is how many values any Avro record may contain. Reset allows more in proportion to
@@ -32,14 +28,7 @@ type AvroReader struct {
 const baseAvroSteps = 1 << 12
 
 // Reset starts reading b.
-func (a *AvroReader) Reset(b []byte) { a.b, a.steps, a.invalid = b, 16*len(b)+baseAvroSteps, "" }
-
-// TakeInvalid returns and clears the reason why AppendJSON could not convert a value faithfully, or
-// "" if it could.
-func (a *AvroReader) TakeInvalid() (reason string) {
-	reason, a.invalid = a.invalid, ""
-	return reason
-}
+func (a *AvroReader) Reset(b []byte) { a.b, a.steps = b, 16*len(b)+baseAvroSteps }
 
 // Remaining returns the number of unread bytes.
 func (a *AvroReader) Remaining() int { return len(a.b) }
@@ -226,30 +215,25 @@ func (a *AvroReader) Fill(t *avroschema.Type, f *Filler, depth int) (reason stri
 		if f.List() && !f.inList {
 			return a.list(t, f, depth)
 		}
-	case avroschema.Record:
-		if t.ConnectName == connectVariableDecimal && len(t.Fields) == 2 && t.Fields[0].Type.Kind == avroschema.Int &&
-			t.Fields[1].Type.Kind == avroschema.Bytes {
-			scale, err := a.long()
-			if err != nil {
-				return "", err
-			}
-			unscaled, err := a.sized()
-			if err != nil {
-				return "", err
-			}
-			return fillConnectDecimal(f, unscaled, scale), nil
-		}
 	}
-	if t.Kind == avroschema.Array || t.Kind == avroschema.Map || t.Kind == avroschema.Record {
-		if a.text, err = a.AppendJSON(a.text[:0], t, depth); err != nil {
-			return "", err
-		}
-		if reason := a.TakeInvalid(); reason != "" {
-			return reason, nil
-		}
-		return f.Untyped(a.text), nil
+	if !isComposite(t) {
+		return a.scalar(t, f)
 	}
-	return a.scalar(t, f)
+	text, reason, err := a.toJSON(t, f.e.keepsTags, depth)
+	if reason != "" || err != nil {
+		return reason, err
+	}
+	if f.e.keepsTags {
+		return f.e.fromJSON(text), nil
+	}
+	return f.Untyped(text), nil
+}
+
+// isComposite reports whether the JSON form of t is an object or array.
+func isComposite(t *avroschema.Type) bool {
+	isDecimal := t.ConnectName == connectVariableDecimal && len(t.Fields) == 2 && t.Fields[0].Type.Kind == avroschema.Int &&
+		t.Fields[1].Type.Kind == avroschema.Bytes
+	return t.Kind == avroschema.Array || t.Kind == avroschema.Map || t.Kind == avroschema.Record && !isDecimal
 }
 
 func (a *AvroReader) list(t *avroschema.Type, f *Filler, depth int) (reason string, err error) {
@@ -273,7 +257,8 @@ func (a *AvroReader) list(t *avroschema.Type, f *Filler, depth int) (reason stri
 	return "", nil
 }
 
-func (a *AvroReader) scalar(t *avroschema.Type, f *Filler) (reason string, err error) {
+// scalar reads a value that is neither null, a union nor composite.
+func (a *AvroReader) scalar(t *avroschema.Type, f Scalars) (reason string, err error) {
 	switch t.Kind {
 	case avroschema.Bool:
 		b, err := a.take(1)
@@ -312,10 +297,21 @@ func (a *AvroReader) scalar(t *avroschema.Type, f *Filler) (reason string, err e
 			return "", err
 		case !utf8.Valid(b):
 			return "text is not valid UTF-8", nil
-		case t.ConnectName != "":
-			return fillConnectString(f, t.ConnectName, b), nil
+		}
+		if filler, ok := f.(*Filler); ok && t.ConnectName != "" {
+			return fillConnectString(filler, t.ConnectName, b), nil
 		}
 		return f.Text(b), nil
+	case avroschema.Record: // connectVariableDecimal
+		scale, err := a.long()
+		if err != nil {
+			return "", err
+		}
+		unscaled, err := a.sized()
+		if err != nil {
+			return "", err
+		}
+		return fillConnectDecimal(f, unscaled, scale), nil
 	}
 	b, err := a.binary(t)
 	if err != nil {
@@ -342,186 +338,110 @@ func (a *AvroReader) binary(t *avroschema.Type) ([]byte, error) {
 	return a.sized()
 }
 
-func fillAvroInt(t *avroschema.Type, f *Filler, v int64) string {
-	if t.ConnectName != "" {
-		if reason, ok := fillConnectInt(f, t.ConnectName, v); ok {
+func fillAvroInt(t *avroschema.Type, f Scalars, v int64) string {
+	if filler, ok := f.(*Filler); ok && t.ConnectName != "" {
+		if reason, ok := fillConnectInt(filler, t.ConnectName, v); ok {
 			return reason
 		}
 	}
 	switch t.Logical {
 	case "date":
-		if int64(int32(v)) != v {
-			return "the date is out of range"
-		}
-		return f.Date(int32(v))
+		return PutDate(f, v)
 	case "time-millis":
-		return f.TimeOfDay(v * 1000)
+		return PutTimeOfDay(f, v, 1e6)
 	case "time-micros":
-		return f.TimeOfDay(v)
+		return PutTimeOfDay(f, v, 1e3)
 	case "timestamp-millis", "local-timestamp-millis":
-		if v > math.MaxInt64/1000 || v < math.MinInt64/1000 {
-			return "the timestamp is out of range"
-		}
-		return f.Instant(v * 1000)
+		return PutInstant(f, v, 1e6)
 	case "timestamp-micros", "local-timestamp-micros":
 		return f.Instant(v)
 	case "timestamp-nanos", "local-timestamp-nanos":
-		return f.Instant(NanosToMicros(v))
+		return PutInstant(f, v, 1)
 	}
 	return f.Int(v)
 }
 
-func fillAvroBytes(t *avroschema.Type, f *Filler, b []byte) string {
-	if t.IsDecimal() {
-		d, err := BigEndianDecimal(b, uint8(t.Scale))
-		if err != nil {
-			return err.Error()
-		}
-		return f.Decimal(d)
-	}
-	if !f.AcceptsBinary() && !utf8.Valid(b) {
-		return "cannot convert a bytes value to text: it is not valid UTF-8"
+func fillAvroBytes(t *avroschema.Type, f Scalars, b []byte) string {
+	switch {
+	case t.IsDecimal():
+		return PutDecimal(f, b, uint8(t.Scale))
+	case t.Logical == "uuid" && len(b) == 16:
+		return f.UUID(b)
 	}
 	return f.Binary(b)
 }
 
-// AppendJSON reads a value and appends it as JSON, with bytes in hexadecimal. The caller must check
-// TakeInvalid afterwards.
-func (a *AvroReader) AppendJSON(dst []byte, t *avroschema.Type, depth int) ([]byte, error) {
+// toJSON reads a value and returns it as JSON, which is valid until the next call. Its other results are
+// those of Fill.
+func (a *AvroReader) toJSON(t *avroschema.Type, typed bool, depth int) (text []byte, reason string, err error) {
+	a.json, a.invalid = JSONWriter{Buf: a.json.Buf[:0], Typed: typed}, ""
+	err = a.writeJSON(t, depth)
+	return a.json.Buf, a.invalid, err
+}
+
+func (a *AvroReader) writeJSON(t *avroschema.Type, depth int) error {
 	if err := a.step(depth); err != nil {
-		return dst, err
+		return err
 	}
-	if len(dst) > maxTextBytes {
-		return dst, errLongText
-	}
-	if tv := a.originals; tv != nil && losesTypeInJSON(t) {
-		tv.values = append(tv.values, typedValue{at: int32(len(dst)), avro: t, x: int64(len(tv.avro) - len(a.b))})
-	}
-	switch t.Kind {
-	case avroschema.Null:
-		return append(dst, "null"...), nil
-	case avroschema.Bool:
-		b, err := a.take(1)
-		if err != nil {
-			return dst, err
-		}
-		return strconv.AppendBool(dst, b[0] != 0), nil
-	case avroschema.Int, avroschema.Long:
-		v, err := a.long()
-		return appendAvroInt(dst, t, v), err
-	case avroschema.Float:
-		b, err := a.take(4)
-		if err != nil {
-			return dst, err
-		}
-		return AppendFloat(dst, float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32), nil
-	case avroschema.Double:
-		b, err := a.take(8)
-		if err != nil {
-			return dst, err
-		}
-		return AppendFloat(dst, math.Float64frombits(binary.LittleEndian.Uint64(b)), 64), nil
-	case avroschema.Enum:
-		s, err := a.symbol(t)
-		return AppendQuoted(dst, []byte(s)), err
-	case avroschema.Union:
+	w := &a.json
+	switch {
+	case len(w.Buf) > maxTextBytes:
+		return errLongText
+	case t.Kind == avroschema.Null:
+		w.Buf = append(w.Buf, "null"...)
+		return nil
+	case t.Kind == avroschema.Union:
 		i, err := a.Branch(t)
 		if err != nil {
-			return dst, err
+			return err
 		}
-		return a.AppendJSON(dst, t.Options[i], depth+1)
-	case avroschema.Record:
-		return a.appendRecord(dst, t, depth)
-	case avroschema.Array, avroschema.Map:
-		return a.appendItems(dst, t, depth)
-	}
-	b, err := a.binary(t)
-	switch {
-	case t.Kind == avroschema.String || err != nil:
-		return a.appendText(dst, b), err
-	case t.IsDecimal():
-		d, err := BigEndianDecimal(b, uint8(t.Scale))
-		if err != nil {
-			a.invalid = err.Error()
+		return a.writeJSON(t.Options[i], depth+1)
+	case t.Kind == avroschema.Array, t.Kind == avroschema.Map:
+		return a.writeItems(t, depth)
+	case isComposite(t):
+		return a.writeRecord(t, depth)
+	case t.ConnectName != "" && t.Logical == "" && (t.Kind == avroschema.Int || t.Kind == avroschema.Long || t.Kind == avroschema.String):
+		if i := slices.Index(connectNames, t.ConnectName); i >= 0 {
+			w.Buf = w.tagged(firstConnectTag + byte(i))
 		}
-		return append(dst, d.String()...), nil
 	}
-	return append(hex.AppendEncode(append(dst, '"'), b), '"'), nil
+	reason, err := a.scalar(t, w)
+	a.invalid = cmp.Or(a.invalid, reason)
+	return err
 }
 
-func (a *AvroReader) appendText(dst, text []byte) []byte {
-	if !utf8.Valid(text) {
-		a.invalid = "text is not valid UTF-8"
-	}
-	return AppendQuoted(dst, text)
-}
-
-// appendAvroInt appends an integer. A date becomes a string, and a timestamp Unix milliseconds.
-func appendAvroInt(dst []byte, t *avroschema.Type, v int64) []byte {
-	switch t.Logical {
-	case "date":
-		return time.Unix(int64(int32(v))*86400, 0).UTC().AppendFormat(dst, `"2006-01-02"`)
-	case "timestamp-micros", "local-timestamp-micros":
-		return appendMillis(dst, v)
-	case "timestamp-nanos", "local-timestamp-nanos":
-		return appendMillis(dst, NanosToMicros(v))
-	}
-	return strconv.AppendInt(dst, v, 10)
-}
-
-// appendMillis appends a point in time as ms since 1970, with a fraction if it has one.
-func appendMillis(dst []byte, micros int64) []byte {
-	if micros%1000 == 0 {
-		return strconv.AppendInt(dst, micros/1000, 10)
-	}
-	return append(dst, column.Decimal{Coef: column.Int128From(micros), Scale: 3}.String()...)
-}
-
-// AppendFloat appends a number; NaN and the infinities become strings.
-func AppendFloat(dst []byte, f float64, bits int) []byte {
-	if math.IsNaN(f) || math.IsInf(f, 0) {
-		return append(strconv.AppendFloat(append(dst, '"'), f, 'g', -1, bits), '"')
-	}
-	return strconv.AppendFloat(dst, f, 'g', -1, bits)
-}
-
-func (a *AvroReader) appendRecord(dst []byte, t *avroschema.Type, depth int) ([]byte, error) {
-	dst = append(dst, '{')
-	var err error
+func (a *AvroReader) writeRecord(t *avroschema.Type, depth int) error {
+	w := &a.json
+	w.Buf = append(w.Buf, '{')
 	for i := range t.Fields {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = append(AppendQuoted(dst, []byte(t.Fields[i].Name)), ':')
-		if dst, err = a.AppendJSON(dst, t.Fields[i].Type, depth+1); err != nil {
-			return dst, err
+		w.Buf = append(AppendQuoted(AppendComma(w.Buf, i > 0), []byte(t.Fields[i].Name)), ':')
+		if err := a.writeJSON(t.Fields[i].Type, depth+1); err != nil {
+			return err
 		}
 	}
-	return append(dst, '}'), nil
+	w.Buf = append(w.Buf, '}')
+	return nil
 }
 
-func (a *AvroReader) appendItems(dst []byte, t *avroschema.Type, depth int) ([]byte, error) {
+func (a *AvroReader) writeItems(t *avroschema.Type, depth int) error {
 	opening, closing := byte('['), byte(']')
 	if t.Kind == avroschema.Map {
 		opening, closing = '{', '}'
 	}
-	dst = append(dst, opening)
-	first := true
+	w := &a.json
+	w.Buf = append(w.Buf, opening)
+	first := len(w.Buf)
 	err := a.blocks(func() error {
-		if !first {
-			dst = append(dst, ',')
-		}
-		first = false
-		if t.Kind == avroschema.Map {
-			key, err := a.sized()
-			if err != nil {
+		if w.Buf = AppendComma(w.Buf, len(w.Buf) > first); t.Kind == avroschema.Map {
+			if err := a.writeJSON(avroMapKey, depth); err != nil {
 				return err
 			}
-			dst = append(a.appendText(dst, key), ':')
+			w.Buf = append(w.Buf, ':')
 		}
-		var err error
-		dst, err = a.AppendJSON(dst, t.Items, depth+1)
-		return err
+		return a.writeJSON(t.Items, depth+1)
 	})
-	return append(dst, closing), err
+	w.Buf = append(w.Buf, closing)
+	return err
 }
+
+var avroMapKey = &avroschema.Type{Kind: avroschema.String}

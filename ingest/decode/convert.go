@@ -8,7 +8,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
@@ -250,19 +249,23 @@ func (t *target) appendArrayLiteral(dst, value []byte, depth int) []byte {
 	array, _ := t.typ.Array()
 	// An element of a JSON array type is a document, which can itself be a string or an array.
 	document := (array.ID == schema.TypeJSON || array.ID == schema.TypeJSONB) && depth > int(array.More)
+	var tag byte
+	if jsonscan.IsTag(value[0]) {
+		tag, value = value[0], value[1:]
+	}
 	switch {
 	case value[0] == 'n':
 		return append(dst, "NULL"...)
 	case value[0] == '[' && !document:
 		dst = append(dst, '{')
 		first := len(dst)
-		(&jsonscan.Scanner{MaxDepth: t.maxDepth}).EachElement(value, func(element []byte) string {
+		(&jsonscan.Scanner{MaxDepth: t.maxDepth, Typed: true}).EachElement(value, func(element []byte) string {
 			dst = t.appendArrayLiteral(AppendComma(dst, len(dst) > first), element, depth+1)
 			return ""
 		})
 		return append(dst, '}')
 	case value[0] == '"':
-		if s := jsonscan.Unescape(nil, value[1:len(value)-1]); !document || t.source == ingest.DocumentValue {
+		if s := jsonscan.Unescape(nil, value[1:len(value)-1]); !document || tag == tagDocument {
 			value = s
 		} else if inner := t.embeddedJSON(s); inner != nil {
 			value = inner

@@ -54,6 +54,10 @@ type Options struct {
 	// VerbatimJSON reports whether a json field keeps its whitespace. If VerbatimJSON is nil,
 	// whitespace is removed from all json fields.
 	VerbatimJSON func(*schema.Field) bool
+	// TypedJSON reports whether a json field is an intermediate value that keeps the types of the values
+	// within it (see JSONWriter). It may be nil. A decoder with Typed reads such values as records.
+	TypedJSON func(*schema.Field) bool
+	Typed     bool
 	// UncheckedJSONB reports whether a jsonb field is exempt from jsonb.Check. It may be nil.
 	UncheckedJSONB func(*schema.Field) bool
 	// Runs makes the decoder return its columns in Decoded.Runs. There, strings that unnesting

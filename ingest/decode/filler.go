@@ -7,14 +7,16 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/google/uuid"
+
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // Filler builds one column from CSV, Parquet, Avro or Protobuf values, using the JSON decoder's
-// coercion rules. Each value method either appends one value and returns "", or appends nothing and
-// returns a rejection reason.
+// coercion rules. It implements Scalars, and its other value methods return a rejection reason too.
 //
 // For a multi-value field, call BeginList, append the elements, and call EndList. A value outside a
 // list becomes a one-element list, except that text is an array literal (see Options.PostgresInput).
@@ -230,14 +232,18 @@ func (f *Filler) Float(v float64, bits int) string {
 		return f.done("")
 	}
 	if math.IsNaN(v) || math.IsInf(v, 0) {
-		return f.Text(strconv.AppendFloat(nil, v, 'g', -1, bits))
+		return f.Text(appendFloat(nil, v, bits))
 	}
-	format := byte('g')
-	if a := math.Abs(v); a == 0 || a >= 1e-6 && a < 1e21 {
-		format = 'f'
-	}
-	f.buf = strconv.AppendFloat(f.buf[:0], v, format, -1, bits)
+	f.buf = appendFloat(f.buf[:0], v, bits)
 	return f.done(f.e.fromNumber(f.buf))
+}
+
+// appendFloat formats a number as JavaScript does: 1000000 does not become 1e+06.
+func appendFloat(dst []byte, v float64, bits int) []byte {
+	if a := math.Abs(v); a == 0 || a >= 1e-6 && a < 1e21 {
+		return strconv.AppendFloat(dst, v, 'f', -1, bits)
+	}
+	return strconv.AppendFloat(dst, v, 'g', -1, bits)
 }
 
 // Decimal appends a number with a scale.
@@ -264,8 +270,18 @@ func (f *Filler) Binary(b []byte) string {
 	case f.e.op == opBytes, f.e.op == opUUID && len(b) == 16:
 		f.e.vec.AppendBytes(b)
 		return f.done("")
+	case !utf8.Valid(b):
+		return "cannot convert a bytes value to text: it is not valid UTF-8"
 	}
 	return f.Text(b)
+}
+
+// UUID appends a UUID of 16 bytes. Fields that do not accept bytes get its standard text.
+func (f *Filler) UUID(b []byte) string {
+	if f.AcceptsBinary() {
+		return f.Binary(b)
+	}
+	return f.Text([]byte(uuid.UUID(b).String()))
 }
 
 // Instant appends a timestamp in Unix microseconds. Integer fields store ticks of their EPOCH
@@ -282,6 +298,11 @@ func (f *Filler) Instant(micros int64) string {
 	case t.op == opText:
 		f.buf = time.UnixMicro(micros).UTC().AppendFormat(f.buf[:0], "2006-01-02 15:04:05.999999")
 		return f.done(t.putText(f.buf))
+	case t.op == opJSON:
+		w := JSONWriter{Buf: f.buf[:0], Typed: t.keepsTags}
+		w.Instant(micros)
+		f.buf = w.Buf
+		return f.done(t.putJSON(w.Buf))
 	case t.op == opFloat64: // ingestion transforms expect timestamps as DOUBLE milliseconds
 		t.putFloat64(float64(micros) / 1000)
 		return f.done("")
@@ -300,24 +321,29 @@ func (f *Filler) Date(days int32) string {
 	case opDate:
 		t.putDate(days)
 		return f.done("")
-	case opText:
-		f.buf = time.Unix(int64(days)*86400, 0).UTC().AppendFormat(f.buf[:0], time.DateOnly)
-		return f.done(t.putText(f.buf))
+	case opText, opJSON:
+		return f.textOf(schema.Date, int64(days))
 	// A date as a floating-point number is ambiguous: the unit could be days or milliseconds.
 	case opFloat64:
 		return t.cannotConvert("date", time.Unix(int64(days)*86400, 0).UTC().AppendFormat(nil, time.DateOnly))
 	}
-	return f.Instant(int64(days) * microsPerDay)
+	return PutInstant(f, int64(days), microsPerDay*1000)
 }
 
-// TimeOfDay appends a time in µs since midnight.
+// TimeOfDay appends a time in µs since midnight, from 0 to 24 hours.
 func (f *Filler) TimeOfDay(micros int64) string {
-	if f.e.op == opTime && micros >= 0 && micros <= microsPerDay {
+	if f.e.op == opTime {
 		f.e.putInt64(micros)
 		return f.done("")
 	}
-	f.buf = time.UnixMicro(micros).UTC().AppendFormat(f.buf[:0], "15:04:05.999999")
-	return f.Text(append([]byte(nil), f.buf...))
+	return f.textOf(schema.Time, micros)
+}
+
+// textOf appends PostgreSQL's text for a date or time as a single value.
+func (f *Filler) textOf(typ schema.Type, x int64) string {
+	s := []byte(textio.FormatValue(nil, column.IntValue(typ, x)))
+	f.buf = AppendQuoted(f.buf[:0], s)
+	return f.done(f.e.fromText(s, f.buf))
 }
 
 // AppendComma appends a JSON separator to dst if needed is true.

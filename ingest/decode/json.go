@@ -38,6 +38,7 @@ type jsonDecoder struct {
 	// requireMatch rejects a row in which no field matches a column (Options.RequireMatch).
 	requireMatch bool
 	exported     bool // Options.Exported
+	alwaysTyped  bool // Options.Typed
 
 	// Name matching state (see name_matching.go).
 	objects     uint64 // counts the JSON objects read
@@ -51,8 +52,6 @@ type jsonDecoder struct {
 	recordIndex int // index of the current record in its batch
 	// failed is the column whose value was rejected, or nil for malformed JSON.
 	failed *target
-	// hexBytes is true if the JSON comes from Protobuf or Debezium, and so has bytes in hexadecimal.
-	hexBytes bool
 	// value holds the unescaped form of the string being read.
 	value   []byte
 	rowsPer []uint32
@@ -66,13 +65,14 @@ type jsonDecoder struct {
 	// changes decodes Debezium change events. It is nil for other record formats.
 	changes *debezium
 	avro    schema.AvroResolution
-	// originals holds the typed values of the JSON that an Avro or Protobuf reader has produced.
-	originals typedValues
 
-	file       fileBinding   // describes the file that the current record comes from
-	parser     jsonb.Parser  // converts jsonb values; its growth limit is reset for each record
-	typed      Filler        // scratch Filler that converts typed values read from files
-	typedValue column.Vector // scratch vector for one such value
+	file   fileBinding  // describes the file that the current record comes from
+	parser jsonb.Parser // converts jsonb values; its growth limit is reset for each record
+
+	// Scratch space for typed JSON (see json_writer.go).
+	typed      Filler
+	typedValue column.Vector
+	untagged   []byte
 }
 
 // NewJSON returns a JSON decoder for a schema. It fails on unsupported column types and paths.
@@ -86,7 +86,7 @@ func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 
 func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
 	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, avro: opt.Avro, exported: opt.Exported, levels: []*level{{}}}
-	d.schema, d.root.at = s, d.levels[0]
+	d.schema, d.root.at, d.alwaysTyped = s, d.levels[0], opt.Typed
 	d.MaxDepth = opt.MaxDepth
 	if d.MaxDepth <= 0 {
 		d.MaxDepth = DefaultMaxDepth
@@ -244,7 +244,6 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if d.file.unreadable != nil {
 		return d.file.unreadable.Error()
 	}
-	d.originals.reset(nil)
 	b := r.Value
 	if r.RejectReason != "" {
 		return r.RejectReason
@@ -255,7 +254,8 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if d.maxBytes > 0 && len(b) > d.maxBytes {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
 	}
-	d.record, d.failed, d.parser, d.hexBytes = r, nil, jsonb.Parser{}, d.changes != nil
+	d.record, d.failed, d.parser = r, nil, jsonb.Parser{}
+	d.Typed = d.alwaysTyped || r.File != nil && r.File.Row != nil
 	switch {
 	case r.Schema != nil && r.Schema.GlueID != "":
 		// Package payload has already stripped the AWS Glue Schema Registry header.
@@ -335,8 +335,7 @@ func (d *jsonDecoder) oneRow(b []byte, i, depth int) int {
 	}
 	d.root.at.begin()
 	switch {
-	// The positions in d.originals would not be valid within an annotated row.
-	case bytes.HasPrefix(b[i:], []byte(ndjson.AnnotationPrefix)) && len(d.originals.values) == 0:
+	case bytes.HasPrefix(b[i:], []byte(ndjson.AnnotationPrefix)) && !d.Typed:
 		i = d.annotatedRow(b, i, depth)
 	case len(d.file.own) > 0:
 		i = d.rowWithOwnColumns(b, i, depth)
@@ -560,9 +559,9 @@ func (d *jsonDecoder) list(b []byte, i int, t *target, depth int) int {
 	switch {
 	case b[i] == 'n':
 		return d.null(b, i, t)
-	case b[i] == '"' && (t.elem.source == ingest.CellValue || !t.elem.pinot && t.elem.source <= ingest.TextValue):
+	case b[i] == '"' && !t.elem.pinot, d.Typed && bytes.HasPrefix(b[i:], []byte{tagCell, '"'}):
 		var s []byte
-		if s, i = d.unquote(b, i); i < 0 {
+		if s, i = d.unquote(b, i+bytes.IndexByte(b[i:], '"')); i < 0 {
 			return -1
 		}
 		if msg := t.elem.elementsFromCell(s, 0); msg != "" {
@@ -614,13 +613,6 @@ func (d *jsonDecoder) null(b []byte, i int, t *target) int {
 
 // scalar reads a JSON value of any kind and appends it to t as a single value.
 func (d *jsonDecoder) scalar(b []byte, i int, t *target, depth int) int {
-	if len(d.originals.values) > 0 {
-		if reason, done := d.fromOriginal(i, t); reason != "" {
-			return d.reject(t, reason)
-		} else if done {
-			return d.Skip(b, i, depth)
-		}
-	}
 	switch c := b[i]; c {
 	case '"':
 		return d.stringValue(b, i, t)
@@ -631,6 +623,9 @@ func (d *jsonDecoder) scalar(b []byte, i int, t *target, depth int) int {
 	case 't', 'f':
 		return d.boolean(b, i, t)
 	default:
+		if d.Typed && jsonscan.IsTag(c) {
+			return d.tagged(b, i, t)
+		}
 		if c != '-' && !jsonscan.IsDigit(c) {
 			return d.Unexpected(b, i, "a value")
 		}
@@ -659,12 +654,9 @@ func (d *jsonDecoder) stringValue(b []byte, i int, t *target) int {
 		s = d.value
 	}
 	var msg string
-	switch {
-	case t.source != ingest.PlainValue:
-		msg = d.fromTyped(t, s)
-	case t.op == opBytes && d.hexBytes:
+	if t.op == opBytes && d.changes != nil { // without a schema, Debezium's bytes are hexadecimal
 		msg = t.fromHex(s)
-	default:
+	} else {
 		msg = t.fromText(s, b[i:end+1])
 	}
 	if msg != "" {
@@ -683,13 +675,7 @@ func (d *jsonDecoder) numberValue(b []byte, i int, t *target) int {
 	if end < 0 {
 		return -1
 	}
-	var msg string
-	if t.source == ingest.PlainValue {
-		msg = t.fromNumber(b[i:end])
-	} else {
-		msg = d.fromTyped(t, b[i:end])
-	}
-	if msg != "" {
+	if msg := t.fromNumber(b[i:end]); msg != "" {
 		return d.reject(t, msg)
 	}
 	return end
@@ -725,7 +711,16 @@ func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
 	if end < 0 {
 		return -1
 	}
-	if msg := t.fromJSON(b[i:end]); msg != "" {
+	var msg string
+	switch raw := b[i:end]; {
+	case !d.Typed || t.keepsTags:
+		msg = t.fromJSON(raw)
+	case t.typ.ID == schema.TypeInterval:
+		msg = t.fromDuration(raw)
+	default:
+		msg = t.fromJSON(d.untag(raw))
+	}
+	if msg != "" {
 		return d.reject(t, msg)
 	}
 	return end

@@ -59,6 +59,9 @@ var connectTimes = map[string]struct {
 	"io.debezium.time.NanoDuration":           {kindDuration, 1},
 }
 
+// connectNames lists the logical types that have a tag in typed JSON. There is room for 18.
+var connectNames = append(slices.Sorted(maps.Keys(connectTimes)), connectJSON, connectZonedTimestamp, connectISODate, connectISOTime, connectISOTimestamp)
+
 // Sentinel values that Debezium's PostgreSQL connector writes for infinite timestamps and dates.
 const (
 	connectInfinity          = 9223372036825200000
@@ -214,26 +217,19 @@ func fillConnectInt(f *Filler, name string, v int64) (reason string, ok bool) {
 		return "", false
 	case unit.kind == kindDate && (v == connectDateInfinity || v == connectDateMinusInfinity):
 		return fillInfinity(f, v == connectDateInfinity), true
-	case unit.kind == kindDate && int64(int32(v)) == v && (op == opDate || max(v, -v) < math.MaxInt64/microsPerDay):
-		return f.Date(int32(v)), true
-	case unit.kind == kindDate, unit.nanos == 1e6 && (v > maxMillis || v < -maxMillis):
-		return f.e.outOfRange(strconv.AppendInt(nil, v, 10)), true
+	case unit.kind == kindDate:
+		return PutDate(f, v), true
 	}
-	micros := v * (unit.nanos / 1000)
-	if unit.nanos == 1 {
-		micros = NanosToMicros(v)
-	}
+	micros, ok := TicksToMicros(v, unit.nanos)
 	switch {
+	case !ok:
+		return f.e.outOfRange(strconv.AppendInt(nil, v, 10)), true
 	case unit.kind == kindTimestamp && (micros == connectInfinity || micros == connectMinusInfinity):
 		return fillInfinity(f, micros > 0), true
 	case unit.kind == kindTimestamp:
 		return f.Instant(micros), true
 	case unit.kind == kindTimeOfDay && f.e.typ.ID != schema.TypeInterval:
-		if micros < 0 || micros > microsPerDay {
-			// MySQL's TIME can be negative or exceed 24 hours, which a time of day cannot.
-			return f.e.outOfRange(strconv.AppendInt(nil, v, 10)), true
-		}
-		return f.TimeOfDay(micros), true
+		return PutTimeOfDay(f, v, unit.nanos), true // MySQL's TIME can be negative or exceed 24 hours
 	}
 	return f.Text(fmt.Appendf(nil, "%d days %d microseconds", micros/microsPerDay, micros%microsPerDay)), true
 }
@@ -326,7 +322,7 @@ func decimalText(unscaled []byte, scale int64) ([]byte, error) {
 	return fmt.Appendf(nil, "%de%d", x, -scale), nil
 }
 
-func fillConnectDecimal(f *Filler, unscaled []byte, scale int64) string {
+func fillConnectDecimal(f Scalars, unscaled []byte, scale int64) string {
 	text, err := decimalText(unscaled, scale)
 	if err != nil {
 		return err.Error()

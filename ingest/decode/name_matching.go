@@ -5,7 +5,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -113,7 +112,7 @@ func (d *jsonDecoder) hasKey(b []byte, start int, object uint64, n *node) bool {
 	if n.absentIn == object {
 		return false
 	}
-	found, s := false, jsonscan.Scanner{MaxDepth: d.MaxDepth}
+	found, s := false, d.Scanner
 	s.Members(b, start, func(key, _ []byte) bool {
 		found = string(key) == n.key
 		return !found

@@ -85,7 +85,11 @@ func pathReads(s *schema.Schema, f *schema.Field, c ingest.FieldType) bool {
 	if err != nil {
 		return true // the decoder reports the invalid path
 	}
-	switch keys, inner := slices.Concat(steps...), innermost(c.Type); {
+	inner := c.Type
+	for inner.Elem != nil {
+		inner = inner.Elem
+	}
+	switch keys := slices.Concat(steps...); {
 	case len(keys) == 0:
 		return false
 	case !NameMatches(keys[0], c.Name):
@@ -99,7 +103,7 @@ func pathReads(s *schema.Schema, f *schema.Field, c ingest.FieldType) bool {
 
 // CSVRow returns the type of the rows of a CSV file with the given header.
 func CSVRow(names []string) *ingest.ValueType {
-	row, cell := &ingest.ValueType{}, &ingest.ValueType{Kind: ingest.CellValue}
+	row, cell := &ingest.ValueType{}, &ingest.ValueType{}
 	for _, name := range names {
 		row.Fields = append(row.Fields, ingest.FieldType{Name: name, Type: cell})
 	}

@@ -77,6 +77,11 @@ func (n *node) addFlatKey(t *target, keys []string, opt *Options) {
 // keepsNested reports whether n is t's flat key and must not replace the value that t has for the current row.
 func (t *target) keepsNested(n *node) bool { return t.flatKey == n && t.vec.N > t.at.row }
 
+// takesPlainJSON reports whether only JSON columns read the value at n, so that tags would only cost time.
+func (n *node) takesPlainJSON() bool {
+	return len(n.targets) == 1 && len(n.children) == 0 && n.items == nil && n.at.unknownColumn == nil && n.targets[0].op == opJSON && !n.targets[0].keepsTags
+}
+
 func newNode(key string) *node {
 	k := &node{key: key}
 	if isPlain(key) {

@@ -5,13 +5,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -36,7 +34,7 @@ type protobufRows struct {
 	fixed    protoreflect.MessageDescriptor
 	messages map[protoreflect.MessageDescriptor]*protoMessage
 	values   []protoValue // stack of the fields of the messages being read
-	text     []byte
+	json     JSONWriter
 	// last caches the latest record's message type, and lastIndex its encoded message index.
 	last      *protoMessage
 	lastIndex []byte
@@ -71,7 +69,7 @@ type protoField struct {
 	wire                   protowire.Type
 	list, isMap, mayBeNull bool
 	message                *protoMessage
-	enum                   map[int32][]byte // enum value -> name as a quoted JSON string
+	enum                   map[int32][]byte // enum value -> name
 }
 
 // protoValue is one field occurrence in wire format.
@@ -205,14 +203,14 @@ func (r *protobufRows) fieldOf(fd protoreflect.FieldDescriptor) protoField {
 		f.enum = map[int32][]byte{}
 		for values, i := fd.Enum().Values(), fd.Enum().Values().Len()-1; i >= 0; i-- {
 			// Iterate backward, so that the first name wins if several enum names share a number.
-			f.enum[int32(values.Get(i).Number())] = AppendQuoted(nil, []byte(values.Get(i).Name()))
+			f.enum[int32(values.Get(i).Number())] = []byte(values.Get(i).Name())
 		}
 	}
 	return f
 }
 
 func (r *protobufRows) read(b []byte) string {
-	r.d.hexBytes = true
+	r.d.Typed = true
 	reason, err := r.record(b)
 	if err != nil {
 		return "malformed Protobuf: " + err.Error()
@@ -225,14 +223,15 @@ func (r *protobufRows) record(b []byte) (reason string, err error) {
 	if err != nil {
 		return "", err
 	}
-	r.text, r.values = r.text[:0], r.values[:0]
+	r.json.Buf, r.values = r.json.Buf[:0], r.values[:0]
 	root := &r.d.root
 	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct || r.d.keepsUnknown(root) {
 		// A column needs the whole record, so convert the message to JSON and decode that.
+		r.json.Typed = !root.takesPlainJSON()
 		if err := r.message(m, b, root, 0); err != nil {
 			return "", err
 		}
-		return r.d.read(r.text), nil
+		return r.d.read(r.json.Buf), nil
 	}
 	values, err := r.split(m, b, 0)
 	if err != nil {
@@ -251,7 +250,7 @@ func (r *protobufRows) record(b []byte) (reason string, err error) {
 	if reason := r.d.endRow(); reason != "" {
 		return reason, nil
 	}
-	return r.d.checkExpansion(max(len(b), len(r.text))), nil
+	return r.d.checkExpansion(max(len(b), len(r.json.Buf))), nil
 }
 
 func (m *protoMessage) wantedBy(d *jsonDecoder) []wantedField {
@@ -268,7 +267,7 @@ func (m *protoMessage) wantedBy(d *jsonDecoder) []wantedField {
 		if f.node == nil {
 			continue
 		}
-		if n := f.node; len(n.targets) == 1 && len(n.children) == 0 && n.items == nil && f.canFillDirectly(n.targets[0]) {
+		if n := f.node; len(n.targets) == 1 && len(n.children) == 0 && n.items == nil && f.isScalar() {
 			f.to = n.targets[0]
 		}
 		m.wanted = append(m.wanted, f)
@@ -276,69 +275,66 @@ func (m *protoMessage) wantedBy(d *jsonDecoder) []wantedField {
 	return m.wanted
 }
 
-// canFillDirectly reports whether t's Filler gives the same result as conversion via JSON.
-func (f *protoField) canFillDirectly(t *target) bool {
-	if f.list || f.isMap || t.elem != nil {
-		return false
-	}
-	switch f.kind {
-	case protoreflect.StringKind:
-		return t.op == opText
-	case protoreflect.DoubleKind:
-		return t.op == opFloat64
-	case protoreflect.FloatKind:
-		return t.op == opFloat32
-	case protoreflect.BoolKind:
-		return t.op == opBool
-	}
-	_, whole := f.asInt64(0)
-	return whole
+// isScalar reports whether the field has a single value that fill can append.
+func (f *protoField) isScalar() bool {
+	return !f.list && !f.isMap && (f.message == nil || f.message.known == knownTimestamp)
 }
 
 // put appends a top-level field to its columns.
 func (r *protobufRows) put(f wantedField, values []protoValue) (reason string, err error) {
-	v := &protoValue{wire: f.wire}
-	if len(values) > 0 {
-		v = &values[len(values)-1]
-	}
-	if f.to == nil || v.wire != f.wire || f.kind == protoreflect.StringKind && !utf8.Valid(v.b) {
-		from := len(r.text)
-		if err = r.field(f.protoField, values, f.node, 0); err == nil && r.d.member(r.text, from, f.node, 1) < 0 {
-			reason = r.d.reason()
+	if f.to != nil {
+		if v := f.merged(values); v.wire == f.wire {
+			reason, err = r.fill(f.protoField, v, f.to.beginValue())
+			return f.to.rejection(reason), err
 		}
-		return reason, err
 	}
-	switch fill := f.to.beginValue(); f.kind {
-	case protoreflect.StringKind:
-		reason = fill.Text(v.b)
-	case protoreflect.DoubleKind:
-		reason = fill.Float(math.Float64frombits(v.x), 64)
-	case protoreflect.FloatKind:
-		reason = fill.Float(float64(math.Float32frombits(uint32(v.x))), 32)
-	case protoreflect.BoolKind:
-		reason = fill.Bool(v.x != 0)
-	default:
-		x, _ := f.asInt64(v.x)
-		reason = fill.Int(x)
+	from := len(r.json.Buf)
+	r.json.Typed = f.message == nil || !f.node.takesPlainJSON()
+	if err = r.field(f.protoField, values, f.node, 0); err == nil && r.d.member(r.json.Buf, from, f.node, 1) < 0 {
+		reason = r.d.reason()
 	}
-	return f.to.rejection(reason), nil
+	return reason, err
 }
 
-// asInt64 decodes x if the field has an integer type that fits in an int64.
-func (f *protoField) asInt64(x uint64) (int64, bool) {
+// fill appends v, which is a scalar or a Timestamp of the field's wire type.
+func (r *protobufRows) fill(f *protoField, v protoValue, to Scalars) (reason string, err error) {
 	switch f.kind {
-	case protoreflect.Int32Kind, protoreflect.Sfixed32Kind:
-		return int64(int32(x)), true
+	case protoreflect.StringKind:
+		if !utf8.Valid(v.b) {
+			return "", fmt.Errorf("%s is not valid UTF-8", f.name)
+		}
+		return to.Text(v.b), nil
+	case protoreflect.BytesKind:
+		return to.Binary(v.b), nil
+	case protoreflect.BoolKind:
+		return to.Bool(v.x != 0), nil
+	case protoreflect.FloatKind:
+		return to.Float(float64(math.Float32frombits(uint32(v.x))), 32), nil
+	case protoreflect.DoubleKind:
+		return to.Float(math.Float64frombits(v.x), 64), nil
 	case protoreflect.Int64Kind, protoreflect.Sfixed64Kind:
-		return int64(x), true
+		return to.Int(int64(v.x)), nil
 	case protoreflect.Sint32Kind:
-		return protowire.DecodeZigZag(x & math.MaxUint32), true
+		return to.Int(protowire.DecodeZigZag(v.x & math.MaxUint32)), nil
 	case protoreflect.Sint64Kind:
-		return protowire.DecodeZigZag(x), true
+		return to.Int(protowire.DecodeZigZag(v.x)), nil
 	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
-		return int64(uint32(x)), true
+		return to.Int(int64(uint32(v.x))), nil
+	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
+		return PutUnsigned(to, v.x), nil
+	case protoreflect.EnumKind:
+		if name := f.enum[int32(v.x)]; name != nil {
+			return to.Text(name), nil
+		}
+	case protoreflect.MessageKind, protoreflect.GroupKind:
+		values, err := r.split(f.message, v.b, 1)
+		if err != nil {
+			return "", err
+		}
+		r.values = r.values[:len(r.values)-len(values)]
+		return f.message.putTimestamp(values, to)
 	}
-	return 0, false
+	return to.Int(int64(int32(v.x))), nil
 }
 
 // readMessageIndex returns the record's message type. Schema registry serializers prefix the
@@ -410,7 +406,7 @@ func (r *protobufRows) split(m *protoMessage, b []byte, depth int) ([]protoValue
 	if depth > r.d.MaxDepth {
 		return nil, errors.New("a message is nested too deeply")
 	}
-	if len(r.text) > maxTextBytes {
+	if len(r.json.Buf) > maxTextBytes {
 		return nil, errLongText
 	}
 	from, sorted := len(r.values), true
@@ -472,7 +468,7 @@ func valuesOf(f *protoField, all []protoValue) (own, rest []protoValue) {
 	return all[:n], all[n:]
 }
 
-// message appends a Protobuf message to r.text as JSON. It includes only the fields that columns at
+// message appends a Protobuf message to r.json.Buf as JSON. It includes only the fields that columns at
 // or below n use, or all fields if n is nil.
 func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) error {
 	values, err := r.split(m, b, depth)
@@ -480,16 +476,13 @@ func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) er
 		return err
 	}
 	defer func(before int) { r.values = r.values[:before] }(len(r.values) - len(values))
-	if micros, ok := m.micros(values); ok {
-		r.d.originals.values = append(r.d.originals.values, typedValue{at: int32(len(r.text)), known: m.known, x: micros})
-	}
 	parts := n != nil && len(n.children) > 0
 	if m.known != notKnown && (!parts || m.known.isJSON()) {
 		if done, err := r.wellKnown(m, values, depth); done || err != nil {
 			return err
 		}
 	}
-	r.text = append(r.text, '{')
+	r.json.Buf = append(r.json.Buf, '{')
 	for i := range m.fields {
 		f := &m.fields[i]
 		var own []protoValue
@@ -506,11 +499,11 @@ func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) er
 		if len(own) == 0 && f.mayBeNull {
 			continue
 		}
-		r.text = append(r.text, f.key...)
+		r.json.Buf = append(r.json.Buf, f.key...)
 		if err := r.field(f, own, kid, depth); err != nil {
 			return err
 		}
-		r.text = append(r.text, ',')
+		r.json.Buf = append(r.json.Buf, ',')
 	}
 	r.close('}')
 	return nil
@@ -518,10 +511,10 @@ func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) er
 
 // close removes a trailing comma and appends the closing bracket.
 func (r *protobufRows) close(bracket byte) {
-	if last := len(r.text) - 1; r.text[last] == ',' {
-		r.text = r.text[:last]
+	if last := len(r.json.Buf) - 1; r.json.Buf[last] == ',' {
+		r.json.Buf = r.json.Buf[:last]
 	}
-	r.text = append(r.text, bracket)
+	r.json.Buf = append(r.json.Buf, bracket)
 }
 
 func (r *protobufRows) field(f *protoField, values []protoValue, n *node, depth int) error {
@@ -534,12 +527,12 @@ func (r *protobufRows) field(f *protoField, values []protoValue, n *node, depth 
 		}
 		return r.list(f, values, nil, depth)
 	}
-	return r.single(f, values, n, depth)
+	return r.value(f, f.merged(values), n, depth)
 }
 
-// single writes a non-repeated field. The last scalar wins, and occurrences of a message are
-// merged.
-func (r *protobufRows) single(f *protoField, values []protoValue, n *node, depth int) error {
+// merged returns the value of a non-repeated field. The last scalar wins, and occurrences of a message
+// are merged.
+func (f *protoField) merged(values []protoValue) protoValue {
 	v := protoValue{wire: f.wire}
 	if len(values) > 0 {
 		v = values[len(values)-1]
@@ -548,16 +541,16 @@ func (r *protobufRows) single(f *protoField, values []protoValue, n *node, depth
 		v.b = nil
 		for _, piece := range values {
 			if piece.wire != f.wire {
-				v.wire = piece.wire // rejected below
+				v.wire = piece.wire // the caller rejects the value
 			}
 			v.b = append(v.b, piece.b...)
 		}
 	}
-	return r.value(f, v, n, depth)
+	return v
 }
 
 func (r *protobufRows) list(f *protoField, values []protoValue, n *node, depth int) error {
-	r.text = append(r.text, '[')
+	r.json.Buf = append(r.json.Buf, '[')
 	for _, v := range values {
 		packed, b := v.wire == protowire.BytesType && f.wire != protowire.BytesType && f.message == nil, v.b
 		for more := !packed || len(b) > 0; more; more = packed && len(b) > 0 {
@@ -572,17 +565,17 @@ func (r *protobufRows) list(f *protoField, values []protoValue, n *node, depth i
 			if err := r.value(f, v, n, depth); err != nil {
 				return err
 			}
-			r.text = append(r.text, ',')
+			r.json.Buf = append(r.json.Buf, ',')
 		}
 	}
 	r.close(']')
 	return nil
 }
 
-// entries appends the entries of a Protobuf map to r.text as a JSON object.
+// entries appends the entries of a Protobuf map to r.json.Buf as a JSON object.
 func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) error {
 	key, value := &f.message.fields[0], &f.message.fields[1]
-	r.text = append(r.text, '{')
+	r.json.Buf = append(r.json.Buf, '{')
 	for _, e := range entries {
 		values, err := r.split(f.message, e.b, depth+1)
 		if err != nil {
@@ -594,15 +587,15 @@ func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) e
 		if key.kind != protoreflect.StringKind {
 			quote = `"`
 		}
-		r.text = append(r.text, quote...)
-		if err := r.single(key, k, nil, depth); err != nil {
+		r.json.Buf = append(r.json.Buf, quote...)
+		if err := r.value(key, key.merged(k), nil, depth); err != nil {
 			return err
 		}
-		r.text = append(append(r.text, quote...), ':')
-		if err := r.single(value, v, nil, depth+1); err != nil {
+		r.json.Buf = append(append(r.json.Buf, quote...), ':')
+		if err := r.value(value, value.merged(v), nil, depth+1); err != nil {
 			return err
 		}
-		r.text, r.values = append(r.text, ','), r.values[:len(r.values)-len(values)]
+		r.json.Buf, r.values = append(r.json.Buf, ','), r.values[:len(r.values)-len(values)]
 	}
 	r.close('}')
 	return nil
@@ -614,33 +607,7 @@ func (r *protobufRows) value(f *protoField, v protoValue, n *node, depth int) er
 		return fmt.Errorf("the wire type of field %s does not match its declared type %v", f.name, f.kind)
 	case f.message != nil:
 		return r.message(f.message, v.b, n, depth+1)
-	case f.kind == protoreflect.StringKind && !utf8.Valid(v.b):
-		return fmt.Errorf("%s is not valid UTF-8", f.name)
 	}
-	r.text = f.appendScalar(r.text, v)
-	return nil
-}
-
-func (f *protoField) appendScalar(dst []byte, v protoValue) []byte {
-	switch f.kind {
-	case protoreflect.StringKind:
-		return AppendQuoted(dst, v.b)
-	case protoreflect.BytesKind:
-		return append(hex.AppendEncode(append(dst, '"'), v.b), '"')
-	case protoreflect.BoolKind:
-		return strconv.AppendBool(dst, v.x != 0)
-	case protoreflect.FloatKind:
-		return AppendFloat(dst, float64(math.Float32frombits(uint32(v.x))), 32)
-	case protoreflect.DoubleKind:
-		return AppendFloat(dst, math.Float64frombits(v.x), 64)
-	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
-		return strconv.AppendUint(dst, v.x, 10)
-	}
-	if x, ok := f.asInt64(v.x); ok {
-		return strconv.AppendInt(dst, x, 10)
-	}
-	if name := f.enum[int32(v.x)]; name != nil {
-		return append(dst, name...)
-	}
-	return strconv.AppendInt(dst, int64(int32(v.x)), 10)
+	_, err := r.fill(f, v, &r.json) // a JSONWriter rejects no value
+	return err
 }

@@ -1,10 +1,9 @@
 package decode
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
-	"math"
-	"strconv"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -65,15 +64,23 @@ func (m *protoMessage) last(i int, values []protoValue) protoValue {
 	return protoValue{}
 }
 
-// micros returns the value of a Timestamp or Duration. ok is false for other messages and for values
-// that are out of range.
-func (m *protoMessage) micros(values []protoValue) (_ int64, ok bool) {
-	if m.known != knownTimestamp && m.known != knownDuration {
-		return 0, false
-	}
+// putTimestamp appends the value of a Timestamp.
+func (m *protoMessage) putTimestamp(values []protoValue, to Scalars) (reason string, err error) {
 	seconds, nanos := int64(m.last(0, values).x), int64(m.last(1, values).x)
-	ok = -maxMillis/2000 <= seconds && seconds <= maxMillis/2000 && -1e9 < nanos && nanos < 1e9 && (nanos >= 0 || m.known == knownDuration)
-	return seconds*1e6 + NanosToMicros(nanos), ok
+	if seconds < -maxMillis/2000 || seconds > maxMillis/2000 || nanos < 0 || nanos >= 1e9 {
+		return "", errors.New("a timestamp is out of range")
+	}
+	return to.Instant(seconds*1e6 + NanosToMicros(nanos)), nil
+}
+
+// fromDuration appends the JSON form of a Duration, which is that of any other message, to an interval column.
+func (t *target) fromDuration(raw []byte) string {
+	rest, ok := bytes.CutPrefix(raw, []byte(`{"seconds":`))
+	seconds, rest, _ := bytes.Cut(rest, []byte(`,"nanos":`))
+	if nanos, whole := parseInt(bytes.TrimSuffix(rest, []byte("}"))); ok && whole && max(nanos, -nanos) < 1e9 {
+		return t.parse(fmt.Appendf(nil, "%s seconds %d microseconds", seconds, NanosToMicros(nanos)))
+	}
+	return t.cannotConvert("object", raw)
 }
 
 // wellKnown writes a message of a well-known type as its value. If done is false, the message has
@@ -82,11 +89,8 @@ func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, depth int
 	part := func(i int) int32 { return int32(m.last(i, values).x) }
 	switch m.known {
 	case knownTimestamp:
-		micros, ok := m.micros(values)
-		if !ok {
-			return true, errors.New("a timestamp is out of range")
-		}
-		r.text = appendMillis(r.text, micros)
+		_, err = m.putTimestamp(values, &r.json)
+		return true, err
 	case knownDuration:
 		return false, nil
 	case knownDate:
@@ -94,16 +98,16 @@ func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, depth int
 			// A partial date, such as an anniversary without a year, is written as a JSON object.
 			return false, nil
 		}
-		r.text = fmt.Appendf(r.text, `"%04d-%02d-%02d"`, part(0), part(1), part(2))
+		r.json.Buf = fmt.Appendf(r.json.Buf, `"%04d-%02d-%02d"`, part(0), part(1), part(2))
 	case knownTimeOfDay:
-		r.text = fmt.Appendf(r.text, `"%02d:%02d:%02d`, part(0), part(1), part(2))
+		r.json.Buf = fmt.Appendf(r.json.Buf, `"%02d:%02d:%02d`, part(0), part(1), part(2))
 		if part(3) != 0 {
-			r.text = fmt.Appendf(r.text, ".%09d", part(3))
+			r.json.Buf = fmt.Appendf(r.json.Buf, ".%09d", part(3))
 		}
-		r.text = append(r.text, '"')
+		r.json.Buf = append(r.json.Buf, '"')
 	case knownDecimal:
 		text, err := decimalText(m.last(0, values).b, int64(part(2)))
-		r.text = append(r.text, text...)
+		r.json.Buf = append(r.json.Buf, text...)
 		return true, err
 	case knownValue:
 		return true, r.jsonValue(m, values, depth)
@@ -119,20 +123,10 @@ func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, depth int
 // field stands for null.
 func (r *protobufRows) jsonValue(m *protoMessage, values []protoValue, depth int) error {
 	for i := 1; i < len(m.fields); i++ {
-		f := &m.fields[i]
-		own, _ := valuesOf(f, values)
-		if len(own) == 0 {
-			continue
+		if own, _ := valuesOf(&m.fields[i], values); len(own) > 0 {
+			return r.field(&m.fields[i], own, nil, depth)
 		}
-		// JSON has one number type, and 1000000 should not become 1e+06.
-		if v := own[len(own)-1]; f.kind == protoreflect.DoubleKind && v.wire == f.wire {
-			if x := math.Float64frombits(v.x); math.Abs(x) >= 1e-6 && math.Abs(x) < 1e21 {
-				r.text = strconv.AppendFloat(r.text, x, 'f', -1, 64)
-				return nil
-			}
-		}
-		return r.field(f, own, nil, depth)
 	}
-	r.text = append(r.text, "null"...)
+	r.json.Buf = append(r.json.Buf, "null"...)
 	return nil
 }

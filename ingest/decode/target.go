@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -57,8 +56,7 @@ type target struct {
 	filler        *Filler // appends values from non-JSON formats to this column
 	absent        int     // number of missing values in the batch, including those of rejected rows
 
-	source ingest.ValueKind // original type of the column's values in the current file
-	owner  *target          // the enclosing list's target for a list element; otherwise this target
+	owner *target // the enclosing list's target for a list element; otherwise this target
 
 	lo, hi    int64 // range of valid values for opInt
 	maxLength int   // opText: longer strings are truncated; 0 means no limit
@@ -71,6 +69,9 @@ type target struct {
 
 	verbatim  bool // json column that keeps its whitespace (Options.VerbatimJSON)
 	unchecked bool // jsonb column that is exempt from jsonb.Check (Options.UncheckedJSONB)
+	// keepsTags is true if the target takes objects and arrays in typed JSON: for Options.TypedJSON, and to
+	// read the elements of a multidimensional array.
+	keepsTags bool
 	// parser converts JSON text to jsonb. All jsonb values of a record share it, so that
 	// jsonb.MaxGrowth applies to the whole record. It is nil if the column is exempt from
 	// jsonb.Check or is filled without a decoder (see NewFiller).
@@ -176,6 +177,7 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		t.maxDepth = DefaultMaxDepth
 	}
 	t.vec = column.New(typ, 0)
+	t.keepsTags = typ.ID == schema.TypeNested || opt.TypedJSON != nil && opt.TypedJSON(f)
 	switch typ.ID {
 	case schema.TypeBool:
 		t.op, t.probe = opBool, strings.HasPrefix(f.Name, nullProbePrefix)

@@ -3,6 +3,7 @@ package decode
 import (
 	"testing"
 
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -59,5 +60,18 @@ func TestProtobufTimestampKeepsItsType(t *testing.T) {
 		out := decodeAll(decoderOf(t, "protobuf", opt, append(fields, schema.Field{Name: "all", Path: "$", Type: schema.JSON})...), record)
 		out.Rows.Cols = out.Rows.Cols[:len(fields)]
 		expect(t, out, want)
+	}
+}
+
+// Only the readers of other formats may write tags.
+func TestJSONRecordsHaveNoTags(t *testing.T) {
+	d := newJSON(t, Options{}, schema.Field{Name: "v", Type: schema.Text})
+	for _, record := range []string{"{\"v\":\x01\"a\"}", "{\"v\":[\x01\"a\"]}", "{\"other\":\x011}"} {
+		if out := decodeAll(d, record); len(out.Rejected) != 1 {
+			t.Errorf("%q is accepted", record)
+		}
+	}
+	if last := firstConnectTag + len(connectNames) - 1; !jsonscan.IsTag(byte(last)) {
+		t.Errorf("the last tag is %d", last)
 	}
 }

@@ -156,7 +156,7 @@ func (c *parquetColumn) check(f *schema.Field) error {
 	}
 	if c.node.Kind != scalarNode && c.leaf == nil && c.mapKeys == nil {
 		switch f.Type.Elem().ID {
-		case schema.TypeJSON, schema.TypeJSONB, schema.TypeText, schema.TypeSymbol, schema.TypeVarchar:
+		case schema.TypeJSON, schema.TypeJSONB, schema.TypeText, schema.TypeSymbol, schema.TypeVarchar, schema.TypeNested:
 		default:
 			return fmt.Errorf("%w: the file has lists or nested values, but the table column has type %v; use a JSON or text column", ErrMismatch, f.Type)
 		}

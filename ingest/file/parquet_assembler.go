@@ -2,23 +2,14 @@ package file
 
 import (
 	"context"
-	"encoding/hex"
-	"math"
-	"strconv"
-	"time"
-	"unicode/utf8"
-
-	"github.com/apache/arrow/go/v17/parquet"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // parquetAssembler rebuilds one value of each row from the definition and repetition levels of its
-// leaves (Melnik et al., "Dremel", 2010), and writes it as JSON the way PostgreSQL's to_json does:
-// times in ISO 8601, bytes in hexadecimal, and NaN and infinities as strings. Maps become objects.
+// leaves (Melnik et al., "Dremel", 2010), and writes it as typed JSON. Maps become objects.
 // Fields of a struct that are unsupported are omitted. The assembler holds one page of each leaf at
 // a time.
 type parquetAssembler struct {
@@ -27,6 +18,7 @@ type parquetAssembler struct {
 	limit        int // maximum record size in bytes
 	memory       *reservation
 	rows         int
+	json         decode.JSONWriter
 	rejectReason string // why the current row is invalid
 }
 
@@ -50,7 +42,7 @@ type leafCursor struct {
 // NewAssembler opens the leaves of n, which must be a supported node. limit bounds a record in
 // bytes.
 func (f *parquetFile) NewAssembler(ctx context.Context, group int, n *parquetNode, b *memoryBudget, limit int) (*parquetAssembler, error) {
-	a := &parquetAssembler{limit: limit, memory: b.Memory}
+	a := &parquetAssembler{limit: limit, memory: b.Memory, json: decode.JSONWriter{Typed: true}}
 	a.root = a.addCursors(n)
 	for _, c := range a.cursors {
 		if err := c.Open(ctx, f, group, c.Leaf, b); err != nil {
@@ -189,9 +181,12 @@ func (v *valueCursor) skipEntry(rep int) error {
 
 // appendEntries appends the elements of a list, or the members of a map, that is not empty.
 func (a *parquetAssembler) appendEntries(dst []byte, v *valueCursor, rep int) (_ []byte, err error) {
+	typed := a.json.Typed
 	for first := v.leaves[0]; ; rep = v.rep {
 		start := len(dst)
-		if dst, err = a.appendValue(dst, &v.members[0], rep); err != nil {
+		a.json.Typed = typed && v.Kind != mapNode // a key cannot have a tag
+		dst, err = a.appendValue(dst, &v.members[0], rep)
+		if a.json.Typed = typed; err != nil {
 			return dst, err
 		}
 		if v.Kind == mapNode {
@@ -218,76 +213,15 @@ func (a *parquetAssembler) appendNext(dst []byte, c *leafCursor) ([]byte, error)
 	}
 	c.entry++
 	c.value++
-	l := &c.Leaf.Logical
-	switch v.Kind() {
-	case schema.KindBool:
-		return strconv.AppendBool(dst, v.Bools[i]), nil
-	case schema.KindInt32:
-		return appendInt(dst, l, int64(v.Int32s[i]), uint64(uint32(v.Int32s[i]))), nil
-	case schema.KindInt64:
-		return appendInt(dst, l, v.Int64s[i], uint64(v.Int64s[i])), nil
-	case schema.KindFloat32:
-		return decode.AppendFloat(dst, float64(v.Float32s[i]), 32), nil
-	case schema.KindFloat64:
-		return decode.AppendFloat(dst, v.Float64s[i], 64), nil
-	}
-	b := v.Bytes(i)
-	switch {
-	case len(b) > a.limit-len(dst):
+	if v.Kind() == schema.KindBytes && len(v.Bytes(i)) > a.limit-len(dst) {
 		return dst, tooLarge("a row", a.limit)
-	case l.Julian:
-		return appendTimestamp(dst, time.UnixMicro(julianMicros(b)), false), nil
-	case l.Kind == logicalDecimal:
-		d, err := decode.BigEndianDecimal(b, l.Scale)
-		if err != nil {
-			a.rejectReason = err.Error()
-		}
-		return append(dst, d.String()...), nil
-	case l.Kind == logicalUUID:
-		return decode.AppendQuoted(dst, formatUUID(b)), nil
-	case l.Kind == logicalBinary:
-		return append(hex.AppendEncode(append(dst, `"\\x`...), b), '"'), nil
-	case !utf8.Valid(b):
-		a.rejectReason = "text is not valid UTF-8"
 	}
-	return decode.AppendQuoted(dst, b), nil
-}
-
-var storedTimeTypes = [logicalUUID + 1]schema.Type{logicalDate: schema.Date, logicalTime: schema.Time, logicalTimestamp: schema.Timestamp}
-
-func appendInt(dst []byte, l *logicalType, x int64, unsigned uint64) []byte {
-	if typ := storedTimeTypes[l.Kind]; typ.ID != schema.TypeInvalid && (l.Nanos == 1000 || typ == schema.Date && x == int64(int32(x))) {
-		if dst, ok := decode.AppendExtremeTime(dst, typ, x); ok {
-			return dst
-		}
+	a.json.Buf = dst
+	if reason := c.Leaf.Logical.put(&a.json, v, i); reason != "" {
+		a.rejectReason = reason
+		return append(dst, "null"...), nil
 	}
-	switch l.Kind {
-	case logicalUnsigned:
-		return strconv.AppendUint(dst, unsigned, 10)
-	case logicalDecimal:
-		return append(dst, column.DecimalFromInt64(x, l.Scale).String()...)
-	case logicalDate:
-		days := min(max(x, math.MinInt32), math.MaxInt32)
-		return time.Unix(days*86400, 0).UTC().AppendFormat(dst, `"2006-01-02"`)
-	case logicalTime:
-		return time.UnixMicro(ticksToMicros(x, l.Nanos)).UTC().AppendFormat(dst, `"15:04:05.999999"`)
-	case logicalTimestamp:
-		perSecond := int64(time.Second) / l.Nanos
-		return appendTimestamp(dst, time.Unix(x/perSecond, x%perSecond*l.Nanos), l.UTC)
-	}
-	return strconv.AppendInt(dst, x, 10)
-}
-
-func appendTimestamp(dst []byte, t time.Time, zoned bool) []byte {
-	if dst = t.UTC().AppendFormat(dst, `"2006-01-02T15:04:05.999999999`); zoned {
-		dst = append(dst, "+00:00"...)
-	}
-	return append(dst, '"')
-}
-
-var logicalValueKinds = map[logicalKind]ingest.ValueKind{
-	logicalDate: ingest.DateValue, logicalTime: ingest.TimeValue, logicalTimestamp: ingest.TimestampValue, logicalText: ingest.TextValue,
-	logicalJSON: ingest.DocumentValue, logicalBinary: ingest.BinaryValue, logicalUUID: ingest.UUIDValue, logicalFloat: ingest.Float64Value,
+	return a.json.Buf, nil
 }
 
 // ValueType describes the JSON that an assembler writes for the node.
@@ -296,10 +230,6 @@ func (n *parquetNode) ValueType() *ingest.ValueType {
 	switch {
 	case n.Unsupported != nil:
 		t.Unreadable = n.Unsupported
-	case n.Kind == scalarNode && n.leaf.Physical == parquet.Types.Float:
-		t.Kind = ingest.Float32Value
-	case n.Kind == scalarNode:
-		t.Kind = logicalValueKinds[n.leaf.Logical.Kind]
 	case n.Kind == listNode:
 		t.Elem = n.Children[0].ValueType()
 	case n.Kind == mapNode:

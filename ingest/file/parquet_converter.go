@@ -3,7 +3,6 @@ package file
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"math"
 	"unicode/utf8"
 
@@ -49,7 +48,7 @@ func (c *parquetConverter) Convert(v *column.Vector) (*column.Vector, column.Bit
 	c.filler.Reset()
 	var bad column.Bitmap
 	for i := range v.N {
-		if c.fill(v, i) != "" {
+		if c.leaf.Logical.put(c.filler, v, i) != "" {
 			if bad == nil {
 				bad = column.NewBitmap(v.N)
 			}
@@ -72,7 +71,7 @@ func (c *parquetConverter) Convert(v *column.Vector) (*column.Vector, column.Bit
 // reason for each value could take far more memory than the page.
 func (c *parquetConverter) Reason(v *column.Vector, i int) string {
 	c.filler.Reset()
-	return c.fill(v, i)
+	return c.leaf.Logical.put(c.filler, v, i)
 }
 
 // appendZero appends a placeholder for a rejected value.
@@ -115,7 +114,7 @@ func (c *parquetConverter) fastPath() func(*column.Vector) (*column.Vector, bool
 		if (t.ID == schema.TypeText || t.ID == schema.TypeSymbol) && c.field.MaxLength == 0 {
 			return c.text
 		}
-		if t.ID == schema.TypeBytea && (l.Logical.Kind == logicalBinary || !c.opt.PostgresInput) {
+		if t.ID == schema.TypeBytea && l.Logical.Kind == logicalBinary {
 			return c.relabel
 		}
 	case logicalDecimal:
@@ -232,74 +231,4 @@ func isASCII(b []byte) bool {
 		}
 	}
 	return true
-}
-
-// fill converts one value.
-func (c *parquetConverter) fill(v *column.Vector, i int) string {
-	f := c.filler
-	switch v.Kind() {
-	case schema.KindBool:
-		return f.Bool(v.Bools[i])
-	case schema.KindInt32:
-		return c.fillInt(int64(v.Int32s[i]), uint64(uint32(v.Int32s[i])))
-	case schema.KindInt64:
-		return c.fillInt(v.Int64s[i], uint64(v.Int64s[i]))
-	case schema.KindFloat32:
-		return f.Float(float64(v.Float32s[i]), 32)
-	case schema.KindFloat64:
-		return f.Float(v.Float64s[i], 64)
-	}
-	return c.fillBytes(v.Bytes(i))
-}
-
-func (c *parquetConverter) fillInt(x int64, unsigned uint64) string {
-	f, l := c.filler, &c.leaf.Logical
-	switch l.Kind {
-	case logicalUnsigned:
-		if unsigned > math.MaxInt64 {
-			return f.Number(fmt.Appendf(nil, "%d", unsigned))
-		}
-		return f.Int(int64(unsigned))
-	case logicalDate:
-		if int64(int32(x)) != x {
-			return "the date is out of range"
-		}
-		return f.Date(int32(x))
-	case logicalTime:
-		return f.TimeOfDay(ticksToMicros(x, l.Nanos))
-	case logicalTimestamp:
-		if l.Nanos == 1_000_000 && (x > math.MaxInt64/1000 || x < math.MinInt64/1000) {
-			return "the timestamp is out of range"
-		}
-		return f.Instant(ticksToMicros(x, l.Nanos))
-	case logicalDecimal:
-		return f.Decimal(column.DecimalFromInt64(x, l.Scale))
-	}
-	return f.Int(x)
-}
-
-func (c *parquetConverter) fillBytes(b []byte) string {
-	f, l := c.filler, &c.leaf.Logical
-	switch {
-	case l.Julian:
-		return f.Instant(julianMicros(b))
-	case l.Kind == logicalDecimal:
-		d, err := decode.BigEndianDecimal(b, l.Scale)
-		if err != nil {
-			return err.Error()
-		}
-		return f.Decimal(d)
-	case l.Kind == logicalUUID:
-		if c.elem.ID == schema.TypeUUID || c.elem.ID == schema.TypeBytea {
-			return f.Binary(b)
-		}
-		return f.Text(formatUUID(b))
-	case l.Kind == logicalBinary && (c.elem.ID == schema.TypeBytea || c.elem.ID == schema.TypeUUID):
-		return f.Binary(b)
-	case !utf8.Valid(b):
-		return "text is not valid UTF-8"
-	case l.Kind == logicalJSON:
-		return f.Untyped(b)
-	}
-	return f.Text(b)
 }

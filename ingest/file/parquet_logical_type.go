@@ -2,11 +2,13 @@ package file
 
 import (
 	"encoding/binary"
-	"fmt"
+	"unicode/utf8"
 
 	"github.com/apache/arrow/go/v17/parquet"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // logicalKind identifies a Parquet logical type.
@@ -58,23 +60,55 @@ func physicalLogical(t parquet.Type) logicalType {
 	return logicalType{Kind: logicalBinary}
 }
 
-// ticksToMicros converts x ticks of nanos nanoseconds each to microseconds.
-func ticksToMicros(x, nanos int64) int64 {
-	switch nanos {
-	case 1_000_000:
-		return x * 1000
-	case 1:
-		return decode.NanosToMicros(x)
+// put appends value i of v, a vector of the physical type.
+func (l *logicalType) put(to decode.Scalars, v *column.Vector, i int) string {
+	switch v.Kind() {
+	case schema.KindBool:
+		return to.Bool(v.Bools[i])
+	case schema.KindInt32:
+		return l.putInt(to, int64(v.Int32s[i]), uint64(uint32(v.Int32s[i])))
+	case schema.KindInt64:
+		return l.putInt(to, v.Int64s[i], uint64(v.Int64s[i]))
+	case schema.KindFloat32:
+		return to.Float(float64(v.Float32s[i]), 32)
+	case schema.KindFloat64:
+		return to.Float(v.Float64s[i], 64)
 	}
-	return x
+	return l.putBytes(to, v.Bytes(i))
 }
 
-// formatUUID returns the canonical text of a 16-byte UUID.
-func formatUUID(b []byte) []byte {
-	if len(b) != 16 {
-		return b
+func (l *logicalType) putInt(to decode.Scalars, x int64, unsigned uint64) string {
+	switch l.Kind {
+	case logicalUnsigned:
+		return decode.PutUnsigned(to, unsigned)
+	case logicalDate:
+		return decode.PutDate(to, x)
+	case logicalTime:
+		return decode.PutTimeOfDay(to, x, l.Nanos)
+	case logicalTimestamp:
+		return decode.PutInstant(to, x, l.Nanos)
+	case logicalDecimal:
+		return to.Decimal(column.DecimalFromInt64(x, l.Scale))
 	}
-	return fmt.Appendf(nil, "%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+	return to.Int(x)
+}
+
+func (l *logicalType) putBytes(to decode.Scalars, b []byte) string {
+	switch {
+	case l.Julian:
+		return to.Instant(julianMicros(b))
+	case l.Kind == logicalDecimal:
+		return decode.PutDecimal(to, b, l.Scale)
+	case l.Kind == logicalUUID && len(b) == 16:
+		return to.UUID(b)
+	case l.Kind == logicalBinary:
+		return to.Binary(b)
+	case !utf8.Valid(b):
+		return "text is not valid UTF-8"
+	case l.Kind == logicalJSON:
+		return to.Untyped(b)
+	}
+	return to.Text(b)
 }
 
 // julianMicros converts an INT96 timestamp (nanoseconds of the day, then the Julian day) to Unix

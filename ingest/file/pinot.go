@@ -316,10 +316,7 @@ func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
 	case pinotseg.Boolean:
 		return f.Bool(binary.BigEndian.Uint32(v) != 0)
 	case pinotseg.Timestamp:
-		if ms := int64(binary.BigEndian.Uint64(v)); ms*1000/1000 == ms {
-			return f.Instant(ms * 1000)
-		}
-		return "the timestamp is out of range"
+		return decode.PutInstant(f, int64(binary.BigEndian.Uint64(v)), 1e6)
 	case pinotseg.BigDecimal:
 		if r.text, ok = pinotseg.AppendDecimal(r.text[:0], v); ok {
 			return f.Number(r.text)
@@ -331,9 +328,7 @@ func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
 	case pinotseg.JSON:
 		return f.Cell(v)
 	case pinotseg.Bytes:
-		if f.AcceptsBinary() {
-			return f.Binary(v)
-		}
+		return f.Binary(v)
 	}
 	switch {
 	case !ok:

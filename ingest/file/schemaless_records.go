@@ -121,7 +121,7 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 	return r.eachObject(each)
 }
 
-// eachObject converts each row to a JSON object of strings, which decoders parse by column type.
+// eachObject converts each row to an object in typed JSON, whose strings decoders parse by column type.
 func (r *csvReader) eachObject(each EachRecord) error {
 	keys := make([][]byte, len(r.names))
 	info := &ingest.FileInfo{Row: decode.CSVRow(r.names), Partitions: r.in.Partitions}
@@ -153,19 +153,19 @@ func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault str
 	if r.trim(len(keys)); len(r.Fields) != len(keys) {
 		return dst, fmt.Sprintf("found %d fields, but the header has %d", len(r.Fields), len(keys))
 	}
-	dst = append(dst, '{')
+	w := decode.JSONWriter{Buf: append(dst, '{'), Typed: true}
 	for i, f := range r.Fields {
 		cell := f.Text
-		switch dst = append(dst, keys[i]...); {
+		switch w.Buf = append(w.Buf, keys[i]...); {
 		case !f.Quoted && string(cell) == r.opt.Null:
-			dst = append(dst, "null"...)
+			w.Buf = append(w.Buf, "null"...)
 		case !isASCII(cell) && !utf8.Valid(cell):
 			return dst, "text is not valid UTF-8"
 		default:
-			dst = decode.AppendQuoted(dst, cell)
+			w.Cell(cell)
 		}
 	}
-	return append(dst, '}'), ""
+	return append(w.Buf, '}'), ""
 }
 
 // avroRecords emits each row as a record with a writer schema, so that it is decoded as in an Avro stream.

@@ -22,7 +22,7 @@ func recordsOf(name string, data []byte, opt Options) (out []string) {
 		if r.RejectReason != "" {
 			r.Value = []byte("!" + r.RejectReason)
 		}
-		if out = append(out, string(r.Value)); len(out) > 100_000 {
+		if out = append(out, string(r.Text())); len(out) > 100_000 {
 			return context.Canceled
 		}
 		return nil

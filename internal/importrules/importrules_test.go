@@ -114,7 +114,7 @@ var rules = []rule{
 	{"ingest/kpl", nil},
 	{"ingest/payload", []string{"ingest", "ingest/decode/jsonscan", "internal/schema", "internal/json/jsontext"}},
 	{"ingest/pinotseg", nil},
-	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
+	{"ingest", []string{"ingest/kpl", "ingest/decode/jsonscan", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
 	// These packages may import the object store, because the files of a batch load can be in S3.
 	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
 	{"ingest/file", []string{

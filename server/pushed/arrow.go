@@ -2,13 +2,11 @@ package pushed
 
 import (
 	"bytes"
-	"encoding/hex"
+	"cmp"
 	"errors"
 	"fmt"
-	"math"
-	"math/big"
-	"strconv"
-	"time"
+	"slices"
+	"unicode/utf8"
 
 	"github.com/apache/arrow/go/v17/arrow"
 	"github.com/apache/arrow/go/v17/arrow/array"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
@@ -24,7 +23,7 @@ import (
 // bound the JSON form of a stream, in total and as a multiple of the stream's size.
 const maxArrowText, maxArrowExpansion = 1 << 30, 1024
 
-// addArrow adds each row of an Arrow IPC stream as a JSON record with its original types, as the S3
+// addArrow adds each row of an Arrow IPC stream as a record in typed JSON, as the S3
 // source does for Parquet. Paths, unnesting and unknown fields therefore work as in other formats.
 func (b *batcher) addArrow(body []byte) error {
 	rows := arrowRows{body: body}
@@ -44,8 +43,8 @@ func (b *batcher) addArrow(body []byte) error {
 		if budget -= len(text); budget < 0 {
 			return invalidBody("the Arrow IPC stream exceeds the limit of %d bytes when decoded; split it into smaller requests", limit)
 		}
-		b.types = &rows.types
-		if err := b.add(bytes.Clone(text), line); err != nil {
+		record := ingest.Record{Value: bytes.Clone(text), RejectReason: rows.invalid, Timestamp: b.arrival, File: &rows.types}
+		if err := b.addRecord(record, line); err != nil {
 			return err
 		}
 	}
@@ -60,12 +59,13 @@ func arrowRowType(body []byte) *ingest.ValueType {
 
 // arrowRows iterates over the rows of an untrusted stream.
 type arrowRows struct {
-	body   []byte
-	reader *ipc.Reader
-	types  ingest.FileInfo
-	batch  *array.Struct
-	row    int
-	text   []byte
+	body    []byte
+	reader  *ipc.Reader
+	types   ingest.FileInfo
+	batch   *array.Struct
+	row     int
+	json    decode.JSONWriter
+	invalid string // why the current row must be rejected, or ""
 }
 
 // next returns the next row as JSON, which is valid until the next call, or nil at the end.
@@ -89,37 +89,27 @@ func (r *arrowRows) next() (_ []byte, err error) {
 		}
 		r.batch, r.row = array.RecordToStructArray(r.reader.Record()), 0
 	}
-	r.text = appendValue(r.text[:0], r.batch, r.row)
-	if r.row++; len(r.text) > maxRecordBytes {
+	r.json, r.invalid = decode.JSONWriter{Buf: r.json.Buf[:0], Typed: true}, ""
+	r.writeValue(r.batch, r.row, arrow.Metadata{})
+	if r.row++; len(r.json.Buf) > maxRecordBytes {
 		return nil, fmt.Errorf("a row is larger than %d bytes", maxRecordBytes)
 	}
-	return r.text, nil
+	return r.json.Buf, nil
 }
 
-var scalarKinds = map[arrow.Type]ingest.ValueKind{
-	arrow.NULL: ingest.PlainValue, arrow.BOOL: ingest.PlainValue, arrow.DECIMAL128: ingest.PlainValue,
-	arrow.FLOAT32: ingest.Float32Value, arrow.FLOAT64: ingest.Float64Value,
-	arrow.STRING: ingest.PlainValue, arrow.LARGE_STRING: ingest.PlainValue,
-	arrow.BINARY: ingest.BinaryValue, arrow.LARGE_BINARY: ingest.BinaryValue, arrow.FIXED_SIZE_BINARY: ingest.BinaryValue,
-	arrow.DATE32: ingest.DateValue, arrow.DATE64: ingest.DateValue, arrow.TIMESTAMP: ingest.TimestampValue,
-	arrow.TIME32: ingest.TimeValue, arrow.TIME64: ingest.TimeValue,
+// scalarTypes lists the types that putScalar supports, other than integers.
+var scalarTypes = []arrow.Type{
+	arrow.NULL, arrow.BOOL, arrow.DECIMAL128, arrow.FLOAT32, arrow.FLOAT64, arrow.STRING, arrow.LARGE_STRING,
+	arrow.BINARY, arrow.LARGE_BINARY, arrow.FIXED_SIZE_BINARY, arrow.DATE32, arrow.DATE64, arrow.TIMESTAMP, arrow.TIME32, arrow.TIME64,
 }
 
-// fieldType is like valueType, but recognizes the extension type for strings that contain JSON.
-func fieldType(f arrow.Field) (*ingest.ValueType, error) {
-	if name, _ := f.Metadata.GetValue("ARROW:extension:name"); name == "arrow.json" && f.Type.ID() == arrow.STRING {
-		return &ingest.ValueType{Kind: ingest.DocumentValue}, nil
-	}
-	return valueType(f.Type)
-}
-
-// valueType describes an Arrow type to the decoder. It fails if appendValue does not support the type.
+// valueType describes an Arrow type to the decoder. It fails if writeValue does not support the type.
 func valueType(t arrow.DataType) (_ *ingest.ValueType, err error) {
 	out := &ingest.ValueType{}
 	switch t := t.(type) {
 	case *arrow.StructType:
 		for _, f := range t.Fields() {
-			field, err := fieldType(f)
+			field, err := valueType(f.Type)
 			if err != nil {
 				return nil, fmt.Errorf("field %q: %w", f.Name, err)
 			}
@@ -131,106 +121,93 @@ func valueType(t arrow.DataType) (_ *ingest.ValueType, err error) {
 		}
 		out.Values, err = valueType(t.ItemType())
 	case arrow.ListLikeType:
-		out.Elem, err = fieldType(t.ElemField())
+		out.Elem, err = valueType(t.Elem())
 	default:
-		var ok bool
-		if out.Kind, ok = scalarKinds[t.ID()]; !ok && !arrow.IsInteger(t.ID()) {
+		if !slices.Contains(scalarTypes, t.ID()) && !arrow.IsInteger(t.ID()) {
 			err = fmt.Errorf("type %s is not supported", t)
 		}
 	}
 	return out, err
 }
 
-// appendValue appends a[i] as JSON. It stops early once out is longer than maxRecordBytes.
-func appendValue(out []byte, a arrow.Array, i int) []byte {
+// writeValue appends a[i] to r.json. meta belongs to the field of a. It stops early once the row is longer
+// than maxRecordBytes.
+func (r *arrowRows) writeValue(a arrow.Array, i int, meta arrow.Metadata) {
+	w := &r.json
 	if a.DataType().ID() == arrow.NULL || a.IsNull(i) {
-		return append(out, "null"...)
+		w.Buf = append(w.Buf, "null"...)
+		return
 	}
 	switch a := a.(type) {
 	case *array.Struct:
 		t := a.DataType().(*arrow.StructType)
-		return appendItems(out, "{}", 0, int64(a.NumField()), func(out []byte, k int) []byte {
-			return appendValue(append(decode.AppendQuoted(out, []byte(t.Field(k).Name)), ':'), a.Field(k), i)
+		r.writeItems("{}", 0, int64(a.NumField()), func(k int) {
+			w.Buf = append(decode.AppendQuoted(w.Buf, []byte(t.Field(k).Name)), ':')
+			r.writeValue(a.Field(k), i, t.Field(k).Metadata)
 		})
 	case *array.Map:
 		from, to := a.ValueOffsets(i)
-		return appendItems(out, "{}", from, to, func(out []byte, k int) []byte {
-			return appendValue(append(appendValue(out, a.Keys(), k), ':'), a.Items(), k)
+		r.writeItems("{}", from, to, func(k int) {
+			r.writeValue(a.Keys(), k, arrow.Metadata{})
+			w.Buf = append(w.Buf, ':')
+			r.writeValue(a.Items(), k, arrow.Metadata{})
 		})
 	case array.ListLike:
 		from, to := a.ValueOffsets(i)
-		return appendItems(out, "[]", from, to, func(out []byte, k int) []byte { return appendValue(out, a.ListValues(), k) })
+		elem := a.DataType().(arrow.ListLikeType).ElemField()
+		r.writeItems("[]", from, to, func(k int) { r.writeValue(a.ListValues(), k, elem.Metadata) })
+	default:
+		r.invalid = cmp.Or(r.invalid, putScalar(w, a, i, meta))
 	}
-	return appendScalar(out, a, i)
 }
 
-func appendItems(out []byte, brackets string, from, to int64, appendItem func([]byte, int) []byte) []byte {
-	out = append(out, brackets[0])
-	for k := from; k < to && len(out) <= maxRecordBytes; k++ {
-		if k > from {
-			out = append(out, ',')
-		}
-		out = appendItem(out, int(k))
+func (r *arrowRows) writeItems(brackets string, from, to int64, writeItem func(int)) {
+	w := &r.json
+	w.Buf = append(w.Buf, brackets[0])
+	for k := from; k < to && len(w.Buf) <= maxRecordBytes; k++ {
+		w.Buf = decode.AppendComma(w.Buf, k > from)
+		writeItem(int(k))
 	}
-	return append(out, brackets[1])
+	w.Buf = append(w.Buf, brackets[1])
 }
 
-func appendScalar(out []byte, a arrow.Array, i int) []byte {
-	if typ, x, ok := storedTime(a, i); ok {
-		if out, ok := decode.AppendExtremeTime(out, typ, x); ok {
-			return out
-		}
-	}
-	const date, timeOfDay = `"2006-01-02"`, `"15:04:05.999999999"`
+// putScalar appends a[i], and returns a rejection reason or "".
+func putScalar(to decode.Scalars, a arrow.Array, i int, meta arrow.Metadata) string {
+	tick := func() int64 { return int64(a.DataType().(arrow.TemporalWithUnit).TimeUnit().Multiplier()) }
 	switch a := a.(type) {
 	case interface{ Value(int) string }:
-		return decode.AppendQuoted(out, []byte(a.Value(i)))
+		s := []byte(a.Value(i))
+		if !utf8.Valid(s) {
+			return "text is not valid UTF-8"
+		}
+		if name, _ := meta.GetValue("ARROW:extension:name"); name == "arrow.json" {
+			return to.Untyped(s)
+		}
+		return to.Text(s)
 	case interface{ Value(int) []byte }:
-		return append(hex.AppendEncode(append(out, `"\\x`...), a.Value(i)), '"')
+		return to.Binary(a.Value(i))
 	case *array.Float32:
-		return appendFloat(out, float64(a.Value(i)), 32)
+		return to.Float(float64(a.Value(i)), 32)
 	case *array.Float64:
-		return appendFloat(out, a.Value(i), 64)
+		return to.Float(a.Value(i), 64)
 	case *array.Decimal128:
-		return appendDecimal(out, a.Value(i).BigInt(), int64(a.DataType().(*arrow.Decimal128Type).Scale))
+		x, scale := a.Value(i), int64(a.DataType().(*arrow.Decimal128Type).Scale)
+		if scale < 0 || scale > schema.MaxPrecision {
+			return to.Number(fmt.Appendf(nil, "%de%d", x.BigInt(), -scale))
+		}
+		return to.Decimal(column.Decimal{Coef: column.Int128{Hi: x.HighBits(), Lo: x.LowBits()}, Scale: uint8(scale)})
 	case *array.Date32:
-		return a.Value(i).ToTime().AppendFormat(out, date)
+		return to.Date(int32(a.Value(i)))
 	case *array.Date64:
-		return a.Value(i).ToTime().AppendFormat(out, date)
+		return decode.PutDate(to, a.Value(i).ToTime().Unix()/86400)
 	case *array.Time32:
-		return a.Value(i).ToTime(a.DataType().(*arrow.Time32Type).Unit).AppendFormat(out, timeOfDay)
+		return decode.PutTimeOfDay(to, int64(a.Value(i)), tick())
 	case *array.Time64:
-		return a.Value(i).ToTime(a.DataType().(*arrow.Time64Type).Unit).AppendFormat(out, timeOfDay)
+		return decode.PutTimeOfDay(to, int64(a.Value(i)), tick())
 	case *array.Timestamp:
-		return append(a.Value(i).ToTime(a.DataType().(*arrow.TimestampType).Unit).AppendFormat(append(out, '"'), time.RFC3339Nano), '"')
+		return decode.PutInstant(to, int64(a.Value(i)), tick())
+	case *array.Boolean:
+		return to.Bool(a.Value(i))
 	}
-	return append(out, a.ValueStr(i)...) // an integer or a boolean
-}
-
-// storedTime returns a[i] if it is a date or time in the unit that tables store and exports use.
-func storedTime(a arrow.Array, i int) (_ schema.Type, x int64, ok bool) {
-	switch a := a.(type) {
-	case *array.Date32:
-		return schema.Date, int64(a.Value(i)), true
-	case *array.Time64:
-		return schema.Time, int64(a.Value(i)), a.DataType().(*arrow.Time64Type).Unit == arrow.Microsecond
-	case *array.Timestamp:
-		return schema.Timestamp, int64(a.Value(i)), a.DataType().(*arrow.TimestampType).Unit == arrow.Microsecond
-	}
-	return schema.Type{}, 0, false
-}
-
-func appendFloat(out []byte, f float64, bits int) []byte {
-	if math.IsNaN(f) || math.IsInf(f, 0) {
-		return fmt.Appendf(out, `"%v"`, f)
-	}
-	return strconv.AppendFloat(out, f, 'g', -1, bits)
-}
-
-func appendDecimal(out []byte, coefficient *big.Int, scale int64) []byte {
-	if scale < 0 || scale > 38 {
-		return fmt.Appendf(out, "%de%d", coefficient, -scale)
-	}
-	unit := new(big.Int).Exp(big.NewInt(10), big.NewInt(scale), nil)
-	return append(out, new(big.Rat).SetFrac(coefficient, unit).FloatString(int(scale))...)
+	return to.Number([]byte(a.ValueStr(i))) // an integer
 }

@@ -130,8 +130,7 @@ type batcher struct {
 	decoder *rowDecoder
 	accept  func(*column.Batch, []*column.Vector, []int32, func(int32) []byte) error
 	reject  func(int32, string, []byte)
-	arrival int64            // the timestamp of all records, in µs since 1970
-	types   *ingest.FileInfo // original column types of an Arrow stream; nil for other formats
+	arrival int64 // the timestamp of all records, in µs since 1970
 
 	position int32 // the number of the latest JSON record
 
@@ -163,7 +162,7 @@ func (b *batcher) addCSV(text []byte, line int32, recordLength func([]byte) int,
 }
 
 func (b *batcher) add(value []byte, line int32) error {
-	return b.addRecord(ingest.Record{Value: value, Timestamp: b.arrival, File: b.types}, line)
+	return b.addRecord(ingest.Record{Value: value, Timestamp: b.arrival}, line)
 }
 
 func (b *batcher) addRecord(r ingest.Record, line int32) error {
@@ -204,11 +203,11 @@ func (b *batcher) decode(records []ingest.Record, lines []int32) error {
 		return b.decode(records[half:], lines[half:])
 	}
 	for _, r := range b.out.Rejected {
-		b.reject(lines[r.Record], r.Reason, records[r.Record].Value)
+		b.reject(lines[r.Record], r.Reason, records[r.Record].Text())
 	}
 	record := func(line int32) []byte {
 		i, _ := slices.BinarySearch(lines, line)
-		return records[i].Value
+		return records[i].Text()
 	}
 	rows, nulls := b.decoder.splitProbes(&b.out.Rows)
 	if b.out.RecordRows == nil {

@@ -34,7 +34,8 @@ func sampleOf(t *schema.Table, rec *ingest.Record) string {
 	if privacy.RedactsRejected(t.Config) {
 		return privacy.Withheld
 	}
-	return string(rec.Value[:min(len(rec.Value), sampleBytes)])
+	text := rec.Text()
+	return string(text[:min(len(text), sampleBytes)])
 }
 
 // IsBacklog reports whether a batch is far from the end of its partition.

@@ -62,6 +62,7 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	// Validate jsonb only in table columns. A value that no column stores must not reject the record.
 	c.opt.UncheckedJSONB = func(f *schema.Field) bool { return s.Index(f.Name) < 0 }
 	c.opt.VerbatimJSON = c.keepsWhitespace
+	c.opt.TypedJSON = func(f *schema.Field) bool { return strings.HasPrefix(f.Name, arrayField) && c.field(f.Name) == nil }
 	filter := c.readRules()
 	c.opt.Strict = c.withInputs(opt.Strict)
 	c.p.readOptions, c.p.levels = c.opt, []*level{{}}
@@ -341,8 +342,13 @@ func (c *compiler) raw(name string) *value {
 	}
 	// A privacy rule would not apply to a value among the unknown fields.
 	f.Automatic = f.Automatic && len(c.cfg.Ingestion.Privacy) == 0
+	return c.read(f, f.Name)
+}
+
+// read compiles the access to the record field of f. as is the name of the resulting value.
+func (c *compiler) read(f schema.Field, as string) *value {
 	key, plain := recordKey(&f)
-	if !plain {
+	if f.Name = as; !plain {
 		return c.p.levels[0].add(f)
 	}
 	if c.streamed && schema.IsRecordPart(key) {

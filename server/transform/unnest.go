@@ -84,8 +84,8 @@ func (c *compiler) locate(f schema.Field, name string) *value {
 	return v
 }
 
-// arrayField is the prefix that names a whole unnested array in error messages, when the array's
-// plain name stands for a single element.
+// arrayField is the prefix that names a whole unnested array. Its value is typed JSON, so that a time or
+// bytes within an element convert as they do at the top level of a record.
 const arrayField = "the array "
 
 // withKeys returns f with a JSON path made of path and keys.
@@ -109,13 +109,18 @@ func (c *compiler) levelOf(name string) int {
 	}
 	l := &level{name: name}
 	own := schema.Field{Name: arrayField + name, Type: schema.JSON}
-	switch r := c.byName[name]; {
-	case !c.takesElements(name):
-		l.array = c.named(name)
-	case r != nil:
+	switch r, f := c.byName[name], c.field(name); {
+	case c.takesElements(name) && r != nil:
 		l.array = c.emit(r, own, nil)
-	default:
+	case c.takesElements(name):
 		l.array = c.locate(own, name)
+	case r == nil && f == nil:
+		l.array = c.read(schema.Field{Name: name, Type: schema.JSON}, own.Name)
+	case r == nil && !f.Type.List && f.Type.Kind() == schema.KindBytes && !f.HasDefault && !f.FromArrival:
+		// The column stores plain JSON, in which the values have lost their types.
+		l.array = c.read(schema.Field{Name: name, Type: schema.JSON, Path: f.Path}, own.Name)
+	default:
+		l.array = c.named(name)
 	}
 	if t := l.array.typ; t.List || t.Kind() != schema.KindBytes {
 		c.fail("ingestionConfig.complexTypeConfig.fieldsToUnnest",
@@ -137,6 +142,7 @@ func (c *compiler) finishLevels() {
 	}
 	c.p.read.Fields = c.p.levels[0].fields
 	opt := c.opt
+	opt.Typed = true
 	opt.RequireMatch, opt.MaxRecordBytes, opt.Delimiter, opt.Unknown = false, 0, "", nil
 	for _, l := range c.p.levels[1:] {
 		var err error

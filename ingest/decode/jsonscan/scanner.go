@@ -15,8 +15,10 @@ import (
 // goroutine.
 type Scanner struct {
 	MaxDepth int
-	ErrPos   int
-	ErrMsg   string
+	// Typed allows a tag before a string or number. Package decode defines the tags.
+	Typed  bool
+	ErrPos int
+	ErrMsg string
 }
 
 func (s *Scanner) fail(at int, msg string) int {
@@ -225,6 +227,9 @@ func unescapeByte(c byte) byte {
 	return c
 }
 
+// IsTag reports whether c is a control character other than white space.
+func IsTag(c byte) bool { return c < ' ' && c != '\n' && c != '\t' && c != '\r' }
+
 // IsDigit reports whether c is an ASCII digit.
 func IsDigit(c byte) bool { return c-'0' <= 9 }
 
@@ -310,7 +315,11 @@ func (s *Scanner) Skip(b []byte, i, depth int) int {
 	case 'n':
 		return s.Literal(b, i, "null")
 	default:
-		if c != '-' && !IsDigit(c) {
+		if s.Typed && IsTag(c) && i+1 < len(b) {
+			if i++; b[i] == '"' {
+				return s.Skip(b, i, depth)
+			}
+		} else if c != '-' && !IsDigit(c) {
 			return s.Unexpected(b, i, "a value")
 		}
 		return s.Number(b, i)

@@ -1,0 +1,92 @@
+package decode
+
+import (
+	"math"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+)
+
+// Scalars receives the single values of a format that has types, such as Avro or Parquet. A Filler
+// converts them to the type of a column, and a JSONWriter writes those within a nested value. Each
+// method either appends the value and returns "", or appends nothing and returns a rejection reason.
+type Scalars interface {
+	Bool(v bool) string
+	Int(v int64) string
+	// Float takes a number whose type has the given number of bits, 32 or 64.
+	Float(v float64, bits int) string
+	Decimal(d column.Decimal) string
+	// Number takes the text of a JSON number.
+	Number(b []byte) string
+	// Text takes a string, and Untyped the text of a JSON document. Both must be valid UTF-8.
+	Text(s []byte) string
+	Untyped(s []byte) string
+	Binary(b []byte) string
+	// UUID takes 16 bytes.
+	UUID(b []byte) string
+	// Date takes days since 1970, TimeOfDay µs since midnight, and Instant µs since 1970.
+	Date(days int32) string
+	TimeOfDay(micros int64) string
+	Instant(micros int64) string
+}
+
+// PutUnsigned appends an unsigned integer.
+func PutUnsigned(to Scalars, v uint64) string {
+	if v > math.MaxInt64 {
+		return to.Number(strconv.AppendUint(nil, v, 10))
+	}
+	return to.Int(int64(v))
+}
+
+// PutDecimal appends a decimal whose unscaled value is in big-endian two's complement.
+func PutDecimal(to Scalars, unscaled []byte, scale uint8) string {
+	d, err := BigEndianDecimal(unscaled, scale)
+	if err != nil {
+		return err.Error()
+	}
+	return to.Decimal(d)
+}
+
+// PutDate appends a date in days since 1970, which may be out of range.
+func PutDate(to Scalars, days int64) string {
+	if int64(int32(days)) != days {
+		return "the date is out of range"
+	}
+	return to.Date(int32(days))
+}
+
+// PutTimeOfDay appends a time that is x ticks after midnight. A tick has nanos nanoseconds.
+func PutTimeOfDay(to Scalars, x, nanos int64) string {
+	if micros, ok := TicksToMicros(x, nanos); ok && micros >= 0 && micros <= microsPerDay {
+		return to.TimeOfDay(micros)
+	}
+	return putOutOfRange(to, x, "the time is out of range")
+}
+
+// PutInstant appends a timestamp that is x ticks after 1970. A tick has nanos nanoseconds.
+func PutInstant(to Scalars, x, nanos int64) string {
+	if micros, ok := TicksToMicros(x, nanos); ok {
+		return to.Instant(micros)
+	}
+	return putOutOfRange(to, x, "the timestamp is out of range")
+}
+
+// putOutOfRange rejects ticks that no time column can hold. In JSON they stay a plain number, because
+// producers use such values as sentinels, and the table may not even read the value.
+func putOutOfRange(to Scalars, ticks int64, reason string) string {
+	if w, ok := to.(*JSONWriter); ok {
+		return w.Int(ticks)
+	}
+	return reason
+}
+
+// TicksToMicros converts x ticks to microseconds. nanos is the length of a tick: 1, or a multiple of
+// 1,000. ok is false on overflow.
+func TicksToMicros(x, nanos int64) (micros int64, ok bool) {
+	if nanos == 1 {
+		return NanosToMicros(x), true
+	}
+	scale := nanos / 1000
+	micros = x * scale
+	return micros, micros/scale == x
+}

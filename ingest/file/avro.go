@@ -27,9 +27,7 @@ type avroReader struct {
 	root   *avroschema.Type
 	codec  string
 	sync   [16]byte
-	block  decode.AvroReader // the current block, whose bytes are never reused, because records point into them
-	left   int64             // objects remaining in the block
-	row    int64             // number of the current object, from 1
+	row    int64 // number of the current object, from 1
 
 	blockBytes int // the memory reserved for a decompressed block
 }
@@ -50,47 +48,16 @@ func newAvroReader(ctx context.Context, in Input, opt Options) (*avroReader, err
 
 var errNotRecord = fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", ErrMismatch)
 
-// avroRows reads the rows of an Avro file with the decoder of Avro streams.
-type avroRows struct {
-	*avroReader
-	recordDecoder
-	info *ingest.FileInfo
-}
-
-func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (_ *avroRows, err error) {
-	r := &avroRows{info: &ingest.FileInfo{Partitions: in.Partitions}}
-	if r.avroReader, err = newAvroReader(ctx, in, opt); err != nil {
+func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
+	r, err := newAvroReader(ctx, in, opt)
+	if err != nil {
 		return nil, err
 	}
-	if err = r.checkColumns(s, opt); err == nil {
-		r.recordDecoder, err = newRecordDecoder(in, s, opt, r.schema, r.findObjects)
-	}
-	if err != nil {
+	if err := r.checkColumns(s, opt); err != nil {
 		r.close()
 		return nil, r.wrapError(err)
 	}
-	return r, nil
-}
-
-// findObjects splits the next blocks into a batch of records, one per object.
-func (r *avroRows) findObjects() error {
-	r.records = r.records[:0]
-	for size := 0; len(r.records) < batchRows && size < windowBytes; {
-		if ok, err := r.nextObject(); err != nil {
-			return err
-		} else if !ok {
-			break
-		}
-		object, err := r.block.Raw(r.root)
-		if err != nil {
-			return r.wrapError(corrupt(err))
-		}
-		r.records, size = append(r.records, ingest.Record{Value: object, File: r.info}), size+len(object)
-	}
-	if r.todo = r.records; len(r.todo) == 0 {
-		return io.EOF
-	}
-	return nil
+	return newRecordReader(in, s, opt, r.stream, r.eachRecord)
 }
 
 // checkColumns fails if the file's schema shows that no row can fit s, as the CSV and Parquet readers do.
@@ -113,29 +80,47 @@ func (r *avroReader) checkColumns(s *schema.Schema, opt Options) error {
 	for i, m := range matchNames(s, &opt.Decode, names) {
 		rows.found[i] = m.Column != nil
 	}
-	if r.at < len(r.buf) || !r.eof { // a file without rows needs no values for the columns that it lacks
+	if r.hasBlock() { // a file without rows needs no values for the columns that it lacks
 		rows.batch.N = 1
 	}
 	_, err = rows.finish()
 	return cmp.Or(rows.anyFound(), err)
 }
 
-// nextObject moves to the next object, which the caller must read from r.block. It returns false at the end
-// of the file.
-func (r *avroReader) nextObject() (bool, error) {
-	for r.left == 0 {
-		if n := r.block.Remaining(); n > 0 {
-			return false, r.wrapError(corruptf("%d unexpected bytes at the end of a block", n))
+// eachRecord emits each object as a record with a writer schema, so that it is decoded as in an Avro stream.
+func (r *avroReader) eachRecord(each EachRecord) error {
+	info, writer := &ingest.FileInfo{Partitions: r.in.Partitions}, &ingest.WriterSchema{Format: "AVRO", Text: r.schema}
+	record := make([]byte, ingest.FrameBytes)
+	var block decode.AvroReader
+	for r.hasBlock() {
+		count, data, err := r.nextBlock()
+		if err != nil {
+			return r.wrapError(err)
 		}
-		if err := r.nextBlock(); errors.Is(err, io.EOF) && r.err == nil {
-			return false, nil
-		} else if err != nil {
-			return false, r.wrapError(err)
+		for block.Reset(data); count > 0; count-- {
+			r.row++
+			object, err := block.Raw(r.root)
+			if err != nil {
+				return r.wrapError(corrupt(err))
+			}
+			record = append(record[:ingest.FrameBytes], object...)
+			if err := each(ingest.Record{Value: record, Schema: writer, File: info}); err != nil {
+				return err
+			}
+		}
+		if n := block.Remaining(); n > 0 {
+			return r.wrapError(corruptf("%d unexpected bytes at the end of a block", n))
 		}
 	}
-	r.left--
-	r.row++
-	return true, nil
+	return r.err
+}
+
+// hasBlock reports whether the file has more bytes.
+func (r *avroReader) hasBlock() bool {
+	if r.at == len(r.buf) {
+		r.fill()
+	}
+	return r.at < len(r.buf)
 }
 
 // wrapError adds the file name and row to an error that lacks them.
@@ -166,22 +151,27 @@ func (r *avroReader) take(n int) ([]byte, error) {
 
 // long reads a zigzag varint of the container format.
 func (r *avroReader) long() (int64, error) {
-	var word [binary.MaxVarintLen64]byte
-	for i := range word {
-		b, err := r.take(1)
-		if err != nil {
-			return 0, err
-		}
-		word[i] = b[0]
-		if b[0] < 0x80 {
-			v, n := binary.Varint(word[:i+1])
-			if n <= 0 {
-				break
-			}
-			return v, nil
-		}
+	if len(r.buf)-r.at < binary.MaxVarintLen64 {
+		r.fill()
 	}
-	return 0, corruptf("invalid number")
+	v, rest, err := zigzag(r.buf[r.at:])
+	if err != nil {
+		return 0, cmp.Or(r.err, err)
+	}
+	r.at = len(r.buf) - len(rest)
+	return v, nil
+}
+
+// sized reads a length, and returns that many bytes plus the given number of trailing bytes.
+func (r *avroReader) sized(trailing int) ([]byte, error) {
+	size, err := r.long()
+	if err != nil {
+		return nil, err
+	}
+	if size < 0 || size > maxRecordBytes {
+		return nil, corruptf("invalid size of %d bytes", size)
+	}
+	return r.take(int(size) + trailing)
 }
 
 func (r *avroReader) header() error {
@@ -230,14 +220,7 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 		for ; n > 0; n-- {
 			var pair [2][]byte
 			for i := range pair {
-				size, err := r.long()
-				if err != nil {
-					return nil, err
-				}
-				if size < 0 || size > maxRecordBytes {
-					return nil, corruptf("invalid metadata size of %d bytes", size)
-				}
-				b, err := r.take(int(size))
+				b, err := r.sized(0)
 				if err != nil {
 					return nil, err
 				}
@@ -250,41 +233,23 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 	}
 }
 
-func (r *avroReader) nextBlock() error {
-	if r.at == len(r.buf) && !r.fill() {
-		if r.err != nil {
-			return r.err
-		}
-		return io.EOF
+// nextBlock returns the number of objects in the next block, and their bytes, which are valid until the next call.
+func (r *avroReader) nextBlock() (count int64, data []byte, err error) {
+	if count, err = r.long(); err != nil {
+		return 0, nil, err
 	}
-	if r.at == len(r.buf) {
-		return io.EOF
+	if data, err = r.sized(len(r.sync)); err != nil {
+		return 0, nil, err
 	}
-	count, err := r.long()
-	if err != nil {
-		return err
-	}
-	size, err := r.long()
-	if err != nil {
-		return err
-	}
-	if count < 0 || size < 0 || size > maxRecordBytes || size == 0 && count > 1<<20 {
-		return corruptf("invalid block header: object count %d, size %d bytes", count, size)
-	}
-	data, err := r.take(int(size) + len(r.sync))
-	if err != nil {
-		return err
+	size := len(data) - len(r.sync)
+	if count < 0 || size == 0 && count > 1<<20 {
+		return 0, nil, corruptf("invalid block header: object count %d, size %d bytes", count, size)
 	}
 	if !bytes.Equal(data[size:], r.sync[:]) {
-		return corruptf("a block is not followed by the sync marker")
+		return 0, nil, corruptf("a block is not followed by the sync marker")
 	}
 	data, err = r.unpack(data[:size])
-	if data == nil {
-		data = []byte{} // objects can be empty, and a record with a nil value is a tombstone
-	}
-	r.block.Reset(data)
-	r.left = count
-	return err
+	return count, data, err
 }
 
 // unpack decompresses a block. Avro does not store the decompressed size, so unpack reserves memory
@@ -329,7 +294,7 @@ func (r *avroReader) decompressWithin(b []byte, limit int) ([]byte, error) {
 	case "snappy":
 		return unpackSnappy(b, limit)
 	}
-	return bytes.Clone(b), nil
+	return b, nil
 }
 
 // unpackSnappy reads a block that ends in a checksum of its content.

@@ -85,7 +85,7 @@ func openCSV(ctx context.Context, in Input, s *schema.Schema, opt Options) (Read
 		return nil, err
 	}
 	if s = decode.WithOwnColumns(s, decode.CSVRow(r.names)); s.UnknownFieldsColumn() >= 0 {
-		return newRecordReader(in, s, opt, r.stream, r.eachObject)
+		return newRecordReader(in, s, opt, r.stream, r.eachRecord)
 	}
 	if err := r.bind(s); err != nil {
 		r.close()

@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -238,28 +238,27 @@ func (inf *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
 }
 
 func (inf *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
-	r := &jsonReader{}
-	var err error
-	if r.stream, err = openStream(ctx, in, inf.opt.File); err != nil {
+	s, err := openJSON(ctx, in, inf.opt.File)
+	if err != nil {
 		return err
 	}
-	defer r.close()
-	r.skipBOM()
-	for range rows {
-		b, err := r.object(false)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		r.rows++
+	defer s.close()
+	row := 0
+	err = s.eachObject(func(r ingest.Record) error {
+		row++
 		inf.rows++
-		if err := inf.members(b); err != nil {
-			return &Error{Path: in.Path, Row: r.rows, Err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
+		if err := inf.members(r.Value); err != nil {
+			return &Error{Path: in.Path, Row: int64(row), Err: corrupt(err)}
 		}
+		if row == rows {
+			return errStopped
+		}
+		return nil
+	})
+	if errors.Is(err, errStopped) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // members adds each member of a sampled JSON object to the inferred columns, in order.

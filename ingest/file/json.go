@@ -1,174 +1,100 @@
 package file
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"io"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
-// jsonReader reads a sequence or a top-level array of JSON objects. It only finds object boundaries
-// and leaves parsing to ingest/decode.
-type jsonReader struct {
-	*stream
-	recordDecoder
-	info  *ingest.FileInfo // attached to each record that findObjects produces
-	state jsonState
+// openJSON opens a JSON file after its byte order mark. The caller must close the stream.
+func openJSON(ctx context.Context, in Input, opt Options) (*stream, error) {
+	s, err := openStream(ctx, in, opt)
+	if err == nil {
+		s.skipBOM()
+	}
+	return s, err
 }
 
-func openJSON(ctx context.Context, in Input, s *schema.Schema, opt Options) (_ *jsonReader, err error) {
-	r := &jsonReader{info: &ingest.FileInfo{Partitions: in.Partitions}}
-	if r.recordDecoder, err = newRecordDecoder(in, s, opt, "", r.findObjects); err != nil {
-		return nil, err
-	}
-	if r.stream, err = openStream(ctx, in, opt); err != nil {
-		return nil, err
-	}
-	r.skipBOM()
-	return r, nil
-}
-
-// findObjects splits the buffered input into the next batch of records, one per JSON object.
-func (r *jsonReader) findObjects() error {
-	for r.records = r.records[:0]; len(r.records) < batchRows; {
-		b, err := r.object(len(r.records) > 0)
-		if errors.Is(err, errBufferPinned) || errors.Is(err, io.EOF) {
-			break
+// eachObject emits each object of a sequence or of a top-level array. It only matches brackets, and
+// leaves parsing to ingest/decode.
+func (s *stream) eachObject(each EachRecord) error {
+	info := &ingest.FileInfo{Partitions: s.in.Partitions}
+	row, inArray := int64(1), s.skipByte('[')
+	for ; s.skipBlank(); row++ {
+		switch {
+		case inArray && s.skipByte(']'):
+			if s.skipBlank() {
+				return s.unexpected(row, "the end of the file")
+			}
+			return s.err
+		case inArray && row > 1 && !s.skipByte(','):
+			return s.unexpected(row, "',' or ']'")
+		case !s.skipBlank():
+			return s.truncated(row, "the top-level JSON array")
+		case s.buf[s.at] != '{':
+			return s.unexpected(row, "an object")
 		}
-		if err != nil {
+		object := s.nextObject()
+		if object == nil {
+			return s.truncated(row, "a JSON object")
+		}
+		if err := each(ingest.Record{Value: object, File: info}); err != nil {
 			return err
 		}
-		r.records = append(r.records, ingest.Record{Value: b, File: r.info})
 	}
-	if r.todo = r.records; len(r.todo) == 0 {
-		return io.EOF
+	if inArray {
+		return s.truncated(row, "the top-level JSON array")
 	}
-	return nil
+	return s.err
 }
 
-// errBufferPinned reports that the buffer needs a refill while the current batch still points into it.
-var errBufferPinned = errors.New("cannot refill the JSON read buffer while the current batch is using it")
-
-// jsonState is the token that the reader expects next.
-type jsonState uint8
-
-const (
-	jsonStart   jsonState = iota // start of the file: an object or an array of objects
-	jsonObjects                  // the next object in a sequence of top-level objects
-	jsonFirst                    // after the opening bracket: an object or the closing bracket
-	jsonComma                    // after an array element: a comma or the closing bracket
-	jsonObject                   // an object, after a comma
-	jsonEnd                      // end of the file, after the top-level array has closed
-)
-
-// object returns the text of the next JSON object, or io.EOF. pinned means that the caller still
-// holds slices of the read buffer, so object returns errBufferPinned instead of refilling the buffer.
-func (r *jsonReader) object(pinned bool) ([]byte, error) {
+// skipBlank moves to the next byte that is not white space. It returns false if there is none.
+func (s *stream) skipBlank() bool {
 	for {
-		r.at = skipBlank(r.buf, r.at)
-		if r.at < len(r.buf) {
-			b, moved, err := r.token()
-			if b != nil || err != nil {
-				return b, err
-			}
-			if moved {
-				continue
-			}
+		if s.at = jsontext.SkipSpace(s.buf, s.at); s.at < len(s.buf) {
+			return true
 		}
-		if pinned && !r.eof {
-			return nil, errBufferPinned
-		}
-		if !r.fill() {
-			return nil, r.atEnd()
+		if !s.fill() {
+			return false
 		}
 	}
 }
 
-// atEnd returns io.EOF if the file ended cleanly, and an error otherwise.
-func (r *jsonReader) atEnd() error {
-	switch {
-	case r.err != nil:
-		return r.err
-	case r.at < len(r.buf):
-		return r.bad("the file ends within a JSON object")
-	case r.state != jsonStart && r.state != jsonObjects && r.state != jsonEnd:
-		return r.bad("the file ends within the top-level JSON array")
+// skipByte consumes c if it is the next byte other than white space, and reports whether it did.
+func (s *stream) skipByte(c byte) bool {
+	found := s.skipBlank() && s.buf[s.at] == c
+	if found {
+		s.at++
 	}
-	return io.EOF
+	return found
 }
 
-func (r *jsonReader) bad(format string, args ...any) error {
-	return &Error{Path: r.in.Path, Row: r.rows + int64(len(r.records)) + 1, Err: corruptf(format, args...)}
-}
-
-func (r *jsonReader) takesObject() bool {
-	return r.state == jsonObjects || r.state == jsonFirst || r.state == jsonObject
-}
-
-// token consumes the next separator or object. moved is false if the object is only partly
-// buffered.
-func (r *jsonReader) token() (object []byte, moved bool, err error) {
-	c := r.buf[r.at]
-	switch {
-	case r.state == jsonStart:
-		r.state = jsonObjects
-		if c == '[' {
-			r.state = jsonFirst
-			r.at++
-		}
-	case c == ']' && (r.state == jsonFirst || r.state == jsonComma):
-		r.state = jsonEnd
-		r.at++
-	case c == ',' && r.state == jsonComma:
-		r.state = jsonObject
-		r.at++
-	case c == '{' && r.takesObject():
-		end := objectEnd(r.buf, r.at)
-		if end < 0 {
-			return nil, false, nil
-		}
-		b := r.buf[r.at:end]
-		r.at = end
-		if r.state != jsonObjects {
-			r.state = jsonComma
-		}
-		return b, true, nil
-	default:
-		want := [...]string{jsonObjects: "an object", jsonFirst: "an object or ']'", jsonComma: "',' or ']'",
-			jsonObject: "an object", jsonEnd: "the end of the file"}
-		return nil, false, r.bad("unexpected character %q, expected %s", c, want[r.state])
+// nextObject consumes the object at the read position. It returns nil if the file ends first.
+func (s *stream) nextObject() []byte {
+	end := jsontext.SkipValue(s.buf, s.at)
+	for end == len(s.buf) && s.fill() {
+		end = jsontext.SkipValue(s.buf, s.at)
 	}
-	return nil, true, nil
+	if s.err != nil {
+		return nil
+	}
+	object := s.buf[s.at:end]
+	// An object that is not closed would take in a byte after it too.
+	if end == len(s.buf) && jsontext.SkipValue(append(slices.Clip(object), ' '), 0) > len(object) {
+		return nil
+	}
+	s.at = end
+	return object
 }
 
-// objectEnd returns the position after the object that begins at i, or -1 if b ends first. It only
-// matches brackets and leaves validation to the decoder.
-func objectEnd(b []byte, i int) int {
-	depth := 0
-	for ; i < len(b); i++ {
-		switch b[i] {
-		case '{', '[':
-			depth++
-		case '}', ']':
-			if depth--; depth == 0 {
-				return i + 1
-			}
-		case '"':
-			for i++; i < len(b) && b[i] != '"'; i++ {
-				if b[i] == '\\' {
-					i++
-				}
-			}
-		}
-	}
-	return -1
+func (s *stream) unexpected(row int64, want string) error {
+	return &Error{Path: s.in.Path, Row: row, Err: corruptf("unexpected character %q, expected %s", s.buf[s.at], want)}
 }
 
-func skipBlank(b []byte, i int) int {
-	for i < len(b) && (b[i] == ' ' || b[i] == '\n' || b[i] == '\r' || b[i] == '\t') {
-		i++
-	}
-	return i
+// truncated returns the read error, or else an error for the early end of the file.
+func (s *stream) truncated(row int64, within string) error {
+	return cmp.Or[error](s.err, &Error{Path: s.in.Path, Row: row, Err: corruptf("the file ends within %s", within)})
 }

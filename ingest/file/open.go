@@ -16,7 +16,10 @@ func Open(ctx context.Context, in Input, s *schema.Schema, opt Options) (r Reade
 	case CSV:
 		r, err = openCSV(ctx, in, s, opt)
 	case JSON:
-		r, err = openJSON(ctx, in, s, opt)
+		var file *stream
+		if file, err = openJSON(ctx, in, opt); err == nil {
+			r, err = newRecordReader(in, s, opt, file, file.eachObject)
+		}
 	case Avro:
 		r, err = openAvro(ctx, in, s, opt)
 	case Pinot:

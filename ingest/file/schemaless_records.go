@@ -3,13 +3,13 @@ package file
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
 // Content supplies the bytes of a file to Records.
@@ -53,29 +53,15 @@ func Records(ctx context.Context, in Input, content Content, opt Options, each E
 }
 
 func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
-	s, err := openStream(ctx, in, opt)
+	s, err := openJSON(ctx, in, opt)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	s.skipBOM()
-	info := &ingest.FileInfo{Partitions: in.Partitions}
-	emit := func(object []byte) error { return each(ingest.Record{Value: object, File: info}) }
 	if hasLines(in.Path, s.buf[s.at:]) {
-		return s.lines(emit)
+		return s.eachLine(each)
 	}
-	for r := (&jsonReader{stream: s}); ; r.rows++ {
-		b, err := r.object(false)
-		if errors.Is(err, io.EOF) && s.err == nil {
-			return nil
-		}
-		if err == nil {
-			err = emit(b)
-		}
-		if err != nil {
-			return err
-		}
-	}
+	return s.eachObject(each)
 }
 
 // hasLines reports whether a file is newline-delimited JSON. Only then can reading resume after a
@@ -84,13 +70,14 @@ func hasLines(name string, head []byte) bool {
 	if ext, _ := splitName(name); ext == ".jsonl" || ext == ".ndjson" {
 		return true
 	}
-	line, _, ok := bytes.Cut(head[skipBlank(head, 0):], []byte("\n"))
-	line = bytes.TrimSpace(line)
-	return ok && len(line) > 0 && line[0] == '{' && objectEnd(line, 0) == len(line)
+	start := jsontext.SkipSpace(head, 0)
+	line, _, ok := bytes.Cut(head[start:], []byte("\n"))
+	return ok && line[0] == '{' && jsontext.SkipValue(head, start) == start+len(bytes.TrimSpace(line))
 }
 
-// lines passes every non-blank line to the callback.
-func (s *stream) lines(each func([]byte) error) error {
+// eachLine emits every line that is not blank.
+func (s *stream) eachLine(each EachRecord) error {
+	info := &ingest.FileInfo{Partitions: s.in.Partitions}
 	for {
 		line, _, whole := bytes.Cut(s.buf[s.at:], []byte("\n"))
 		if !whole && !s.eof && s.err == nil {
@@ -100,8 +87,8 @@ func (s *stream) lines(each func([]byte) error) error {
 		if !whole && s.err != nil {
 			return s.err
 		}
-		if skipBlank(line, 0) < len(line) {
-			if err := each(line); err != nil {
+		if jsontext.SkipSpace(line, 0) < len(line) {
+			if err := each(ingest.Record{Value: line, File: info}); err != nil {
 				return err
 			}
 		}
@@ -118,11 +105,11 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 		return err
 	}
 	defer r.close()
-	return r.eachObject(each)
+	return r.eachRecord(each)
 }
 
-// eachObject converts each row to an object in typed JSON, whose strings decoders parse by column type.
-func (r *csvReader) eachObject(each EachRecord) error {
+// eachRecord converts each row to an object in typed JSON, whose strings decoders parse by column type.
+func (r *csvReader) eachRecord(each EachRecord) error {
 	keys := make([][]byte, len(r.names))
 	info := &ingest.FileInfo{Row: decode.CSVRow(r.names), Partitions: r.in.Partitions}
 	for i, name := range r.names {
@@ -168,26 +155,11 @@ func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault str
 	return append(w.Buf, '}'), ""
 }
 
-// avroRecords emits each row as a record with a writer schema, so that it is decoded as in an Avro stream.
 func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
 	r, err := newAvroReader(ctx, in, opt)
 	if err != nil {
 		return err
 	}
 	defer r.close()
-	info, writer := &ingest.FileInfo{Partitions: in.Partitions}, &ingest.WriterSchema{Format: "AVRO", Text: r.schema}
-	record := make([]byte, ingest.FrameBytes)
-	for {
-		if ok, err := r.nextObject(); !ok {
-			return err
-		}
-		object, err := r.block.Raw(r.root)
-		if err != nil {
-			return corrupt(err)
-		}
-		record = append(record[:ingest.FrameBytes], object...)
-		if err := each(ingest.Record{Value: record, Schema: writer, File: info}); err != nil {
-			return err
-		}
-	}
+	return r.eachRecord(each)
 }

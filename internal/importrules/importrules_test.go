@@ -120,7 +120,7 @@ var rules = []rule{
 	{"ingest/file", []string{
 		"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "api/pinotconf",
 		"internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/objstore",
-		"internal/awsconf", "internal/json/ndjson", "internal/vfs",
+		"internal/awsconf", "internal/json/ndjson", "internal/json/jsontext", "internal/vfs",
 	}},
 	{"ingest/", []string{
 		"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "security/redact",

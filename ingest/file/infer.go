@@ -39,6 +39,8 @@ type Inferred struct {
 	SchemaJSON, TableJSON json.RawMessage
 	// Notes explain the inferred choices to the user.
 	Notes []string
+	// Skipped has a message for each column that the schema omits, as Options.Unused receives it.
+	Skipped []string
 }
 
 // Infer proposes a schema and a table config for inputs: types come from the

@@ -113,7 +113,7 @@ func (inf *inferrer) propose(s *schema.Schema, stats []columnStats) (*Inferred, 
 		inf.role(&s.Fields[i], &stats[i])
 	}
 	time := inf.timeColumn(s, stats)
-	out := &Inferred{Schema: s}
+	out := &Inferred{Schema: s, Skipped: inf.skipped}
 	var err error
 	if out.SchemaJSON, err = pinotconf.MarshalSchema(s); err != nil {
 		return nil, err

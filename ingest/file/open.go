@@ -43,6 +43,7 @@ func openParquetReader(ctx context.Context, in Input, s *schema.Schema, opt Opti
 		}
 		defer p.Close()
 		s = decode.WithOwnColumns(s, p.file.Root.ValueType())
+		p.reportUnused(s)
 	}
 	if !NeedsRecords(s) {
 		return openParquetRows(ctx, in, s, opt)

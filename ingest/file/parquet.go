@@ -64,11 +64,7 @@ func (p *ParquetFile) open(ctx context.Context) error {
 // resolve maps each table field to a Parquet column, a partition directory value or a default.
 func (p *ParquetFile) resolve() error {
 	p.schema = decode.WithOwnColumns(p.schema, p.file.Root.ValueType())
-	if p.opt.Unused != nil {
-		inf := newInferrer(InferOptions{})
-		inf.addParquetColumns(p.file.Root)
-		p.opt.reportUnused(p.schema, inf.cols)
-	}
+	p.reportUnused(p.schema)
 	found := false
 	for i, c := range p.locate(p.schema) {
 		f := &p.schema.Fields[i]
@@ -100,6 +96,19 @@ func (p *ParquetFile) resolve() error {
 		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
 	}
 	return nil
+}
+
+// reportUnused calls Options.Unused for each column that no field of s reads or that cannot be read.
+func (p *ParquetFile) reportUnused(s *schema.Schema) {
+	if p.opt.Unused == nil {
+		return
+	}
+	inf := newInferrer(InferOptions{})
+	inf.addParquetColumns(p.file.Root)
+	p.opt.reportUnused(s, inf.cols)
+	for _, what := range inf.skipped {
+		p.opt.Unused(what)
+	}
 }
 
 // HasColumns reports for each field of s whether the file has the column that the field reads.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
@@ -17,23 +16,6 @@ import (
 // pipeline, instead of being stored as decoded.
 func ChangesFiles(t *schema.Table) bool {
 	return t.Config != nil && needsPipeline(t.Config, t.Schema, false)
-}
-
-// Unused is like file.Unused but counts the inputs of transforms as used. It skips Pinot segments
-// to avoid unpacking them. Their unused columns are reported when they are read.
-func Unused(ctx context.Context, inputs []file.Input, t *schema.Table, opt file.Options) ([]string, error) {
-	s := t.Schema
-	if len(inputs) > 0 && inputs[0].Format == file.JSON {
-		s = t.WithDocumentPath(s)
-	}
-	if opt = FileOptions(t, opt); ChangesFiles(t) {
-		p, err := compile(t.Config, s, opt.Decode, false)
-		if err != nil {
-			return nil, err
-		}
-		s = p.read
-	}
-	return file.Unused(ctx, slices.DeleteFunc(slices.Clone(inputs), func(in file.Input) bool { return in.Format == file.Pinot }), s, opt)
 }
 
 // FileOptions returns opt with the table's decoding settings, such as defaults and continueOnError.

@@ -172,7 +172,9 @@ func (in *ingestion) createTable(ctx context.Context) error {
 		for _, n := range inf.Notes {
 			fmt.Fprintln(in.out, "note:", n)
 		}
-		in.inferred = sch == nil
+		if in.inferred = sch == nil; in.inferred {
+			in.unused = inf.Skipped
+		}
 		sch, conf = in.givenOrInferred("schema", sch, inf.SchemaJSON), in.givenOrInferred("table config", conf, inf.TableJSON)
 	}
 	warnings, err := in.c.CreateOffline(ctx, name, sch, conf)

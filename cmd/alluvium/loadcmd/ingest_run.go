@@ -24,7 +24,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/server/load"
-	"github.com/alluviumdb/alluvium/server/transform"
 )
 
 // ingestion holds the state of one invocation of `alluvium ingest`.
@@ -113,9 +112,6 @@ func (in *ingestion) attempt(ctx context.Context) error {
 	}
 	if n := len(in.load.Staged); n > 0 {
 		fmt.Fprintf(in.out, "resuming load %d: %d %s already uploaded\n", in.load.ID, n, plural.Form(n, "segment is", "segments are"))
-	}
-	if in.unused, err = transform.Unused(ctx, in.inputs, in.table, in.file); err != nil {
-		return in.abort(ctx, err)
 	}
 	done, err := in.buildAndCommit(ctx)
 	in.progress.end()
@@ -226,8 +222,8 @@ func (in *ingestion) buildAndCommit(ctx context.Context) (rest.LoadInfo, error) 
 	return in.c.Commit(ctx, in.apiName(), in.load.ID, len(sum.Names))
 }
 
-// lateColumns collects input columns that the table does not have and that the initial sample did
-// not contain.
+// lateColumns collects input columns that the table does not have, other than those that inference
+// has skipped.
 type lateColumns struct {
 	known []string
 	mu    sync.Mutex // guards found

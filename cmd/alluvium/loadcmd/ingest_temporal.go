@@ -40,11 +40,6 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 		// All tables share one namespace of idempotency tokens, so include the table ID.
 		token = fmt.Sprintf("%s-%d", in.idempotencyKey(), in.table.ID)
 	}
-	unused, err := transform.Unused(ctx, in.inputs, withoutGenerated(in.table), in.file)
-	if err != nil {
-		return err
-	}
-	in.unused = unused
 	address, err := in.sqlAddress()
 	if err != nil {
 		return err

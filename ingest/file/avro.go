@@ -69,22 +69,16 @@ func (r *avroReader) checkColumns(s *schema.Schema, opt Options) error {
 	if r.root.Kind != avroschema.Record {
 		return errNotRecord
 	}
-	rows, err := newRowFiller(r.in, s, opt)
-	if err != nil {
-		return err
-	}
 	var names []string
 	for _, f := range r.root.Fields {
 		names = append(names, f.Name)
 	}
-	for i, m := range matchNames(s, &opt.Decode, names) {
-		rows.found[i] = m.Column != nil
+	var found []bool
+	for _, m := range matchNames(s, &opt.Decode, names) {
+		found = append(found, m.Column != nil)
 	}
-	if r.hasBlock() { // a file without rows needs no values for the columns that it lacks
-		rows.batch.N = 1
-	}
-	_, err = rows.finish()
-	return cmp.Or(rows.anyFound(), err)
+	_, err := r.in.absentValues(s, opt.Decode, found, r.hasBlock())
+	return err
 }
 
 // eachRecord emits each object as a record with a writer schema, so that it is decoded as in an Avro stream.

@@ -1,34 +1,19 @@
 package file
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// partitionValue returns the value of field f from the key=value directories in the input's path,
-// as a one-row vector. It returns nil if no directory names the field.
-func (in Input) partitionValue(f *schema.Field, opt decode.Options) (*column.Vector, error) {
-	keys, err := decode.PathKeys(f)
-	if err != nil || len(keys) != 1 {
-		return nil, nil //nolint:nilerr // A path through an array is not a partition key.
+// partitionOf returns the key=value directory in the input's path that names field f.
+func (in Input) partitionOf(f *schema.Field) (hive.Partition, bool) {
+	if keys, _ := decode.PathKeys(f); len(keys) == 1 { // a path through an array has no keys
+		return hive.Lookup(in.Partitions, keys[0])
 	}
-	p, ok := hive.Lookup(in.Partitions, keys[0])
-	if !ok {
-		return nil, nil
-	}
-	fill, err := decode.NewFiller(f, opt)
-	if err != nil {
-		return nil, &Error{Path: in.Path, Column: f.Name, Err: err}
-	}
-	if reason := fill.Tolerate(fill.Partition(p.Value)); reason != "" {
-		return nil, &Error{Path: in.Path, Column: f.Name, Err: fmt.Errorf("%w: partition directory: %s", ErrMismatch, reason)}
-	}
-	return fill.Finish(), nil
+	return hive.Partition{}, false
 }
 
 // keyCounts counts how often each top-level column name occurs in the sampled rows of one file.

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,37 +66,24 @@ func (p *ParquetFile) open(ctx context.Context) error {
 func (p *ParquetFile) resolve() error {
 	p.schema = decode.WithOwnColumns(p.schema, p.file.Root.ValueType())
 	p.reportUnused(p.schema)
-	found := false
-	for i, c := range p.locate(p.schema) {
-		f := &p.schema.Fields[i]
-		found = found || c.node != nil
-		var partition *column.Vector
-		var err error
-		if c.node == nil && p.file.Rows > 0 {
-			if partition, err = p.in.partitionValue(f, p.opt.Decode); err != nil {
-				return err
-			}
+	p.cols = p.locate(p.schema)
+	found := make([]bool, len(p.cols))
+	for i := range p.cols {
+		c, f := &p.cols[i], &p.schema.Fields[i]
+		if found[i] = c.node != nil; !found[i] {
+			continue
 		}
-		switch {
-		case partition == nil:
-			if c.defaultValue, c.required, err = replacementOf(f, p.opt.Decode, c.node == nil); err == nil {
-				err = c.check(f)
-			}
-		case !partition.IsNull(0):
-			c.defaultValue = partition
-		}
-		if err == nil && c.node == nil && p.file.Rows > 0 && c.required != "" {
-			err = fmt.Errorf("%w: the file has no such column: %s", ErrMismatch, c.required)
-		}
-		if err != nil {
+		if err := cmp.Or(c.check(f), c.resolveNull(f, p.opt.Decode)); err != nil {
 			return &Error{Path: p.in.Path, Column: f.Name, Err: err}
 		}
-		p.cols = append(p.cols, c)
 	}
-	if !found {
-		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
+	absent, err := p.in.absentValues(p.schema, p.opt.Decode, found, p.file.Rows > 0)
+	for i, v := range absent {
+		if v != nil && !v.IsNull(0) {
+			p.cols[i].defaultValue = v
+		}
 	}
-	return nil
+	return err
 }
 
 // reportUnused calls Options.Unused for each column that no field of s reads or that cannot be read.
@@ -157,9 +145,6 @@ func (n *parquetNode) members() (names []string, columns []*parquetNode) {
 
 // check rejects a column whose type can never be converted to the field's.
 func (c *parquetColumn) check(f *schema.Field) error {
-	if c.node == nil {
-		return nil
-	}
 	if err := c.node.FirstUnsupported(); err != nil {
 		return err
 	}

@@ -6,22 +6,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// replacementOf returns, as a one-row vector, what a NULL in the file becomes, or what all rows get if
-// the file omits the field. It returns nil for NULL, and a reason if the field requires a value.
-func replacementOf(f *schema.Field, opt decode.Options, omitted bool) (_ *column.Vector, reason string, err error) {
+// resolveNull sets what a NULL in the file becomes, or the reason for rejecting it.
+func (c *parquetColumn) resolveNull(f *schema.Field, opt decode.Options) error {
 	fill, err := decode.NewFiller(f, opt)
 	if err != nil {
-		return nil, "", err
+		return err
 	}
-	if omitted {
-		reason = fill.Omitted()
-	} else {
-		reason = fill.Null()
+	if c.required = fill.Null(); c.required == "" && !fill.Finish().IsNull(0) {
+		c.defaultValue = fill.Finish()
 	}
-	if v := fill.Finish(); reason == "" && !v.IsNull(0) {
-		return v, "", nil
-	}
-	return nil, reason, nil
+	return nil
 }
 
 // fillNulls wraps f so that each NULL is replaced by value.

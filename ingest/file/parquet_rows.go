@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -97,15 +98,10 @@ func expandedBytes(e *column.Encoded) int {
 	if e.IDs == nil {
 		return heldBytes(e.Values)
 	}
-	n := valueBytes * e.N
-	if offsets := e.Values.Offsets; e.Values.Kind() == schema.KindBytes && e.Values.N > 0 {
-		for i, id := range e.IDs {
-			if !e.Nulls.Get(i) {
-				n += int(offsets[id+1] - offsets[id])
-			}
-		}
+	if e.Values.Kind() == schema.KindBytes {
+		return valueBytes*e.N + e.Bytes()
 	}
-	return n
+	return valueBytes * e.N
 }
 
 // readRows returns rows [from, to), or errBatchTooLarge if they take more than limit bytes.
@@ -113,7 +109,7 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group i
 	b, leftOut := &column.Batch{N: int(to - from)}, map[int64]*Error{}
 	used := 0
 	for i := range p.schema.Fields {
-		v, excused := column.New(p.schema.Fields[i].Type, min(b.N, 1<<20)), map[int]bool{}
+		v, excused := column.New(p.schema.Fields[i].Type, min(b.N, 1<<20)), column.NewBitmap(b.N)
 		err := p.readColumn(ctx, memory, group, i, from, to, func(e *column.Encoded) error {
 			if used += expandedBytes(e); used > limit {
 				return errBatchTooLarge
@@ -126,7 +122,7 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group i
 		}, func(row int64, reason string) error {
 			switch {
 			case p.opt.Decode.ContinueOnErrorFor(&p.schema.Fields[i]) && p.cols[i].required == "":
-				excused[int(row-from)] = true
+				excused.Set(int(row - from))
 			case p.opt.Rejected == nil:
 				return p.mismatchError(group, i, row, reason)
 			case leftOut[row] == nil:
@@ -137,7 +133,11 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group i
 		if err != nil {
 			return nil, err
 		}
-		b.Cols = append(b.Cols, withDefaults(v, excused, p.cols[i].defaultValue))
+		if excused.Any() {
+			null := allNull(v.Type, 1).Flatten(0, 1)
+			v = expandWithDefault(&column.Encoded{N: v.N, Values: v}, excused, cmp.Or(p.cols[i].defaultValue, null)).Values
+		}
+		b.Cols = append(b.Cols, v)
 	}
 	if len(leftOut) == 0 {
 		return b, nil
@@ -153,25 +153,6 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group i
 	}
 	b.N -= len(leftOut)
 	return b, nil
-}
-
-// withDefaults returns v with the given rows replaced by defaultValue, or by NULL if it is nil.
-func withDefaults(v *column.Vector, rows map[int]bool, defaultValue *column.Vector) *column.Vector {
-	if len(rows) == 0 {
-		return v
-	}
-	out := column.New(v.Type, v.N)
-	for i := range v.N {
-		switch {
-		case !rows[i]:
-			out.AppendFrom(v, i)
-		case defaultValue != nil:
-			out.AppendFrom(defaultValue, 0)
-		default:
-			out.AppendNull()
-		}
-	}
-	return out
 }
 
 // Batch size limits, in rows and bytes. The rows are already in memory, so the limits only bound

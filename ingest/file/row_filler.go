@@ -2,6 +2,7 @@ package file
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -17,7 +18,8 @@ type rowFiller struct {
 	schema  *schema.Schema
 	opt     decode.Options
 	fillers []*decode.Filler
-	found   []bool // found[i] is true if the file has a column for table field i
+	found   []bool           // found[i] is true if the file has a column for table field i
+	absent  []*column.Vector // the result of absentValues; nil until there is a row
 	batch   column.Batch
 	row     int64 // current row of the file, 1-based
 
@@ -46,34 +48,20 @@ func (r *rowFiller) begin() {
 	}
 }
 
-// finish fills the fields that the file lacks and returns the batch.
-func (r *rowFiller) finish() (*column.Batch, error) {
+// finish fills the fields that the file lacks and returns the batch, which must have a row.
+func (r *rowFiller) finish() (_ *column.Batch, err error) {
+	if r.absent == nil {
+		if r.absent, err = r.in.absentValues(r.schema, r.opt, r.found, true); err != nil {
+			return nil, err
+		}
+	}
 	for i, f := range r.fillers {
-		if !r.found[i] && r.batch.N > 0 {
-			if err := r.fillAbsent(i); err != nil {
-				return nil, err
-			}
+		for f.Len() < r.batch.N {
+			f.Copy(r.absent[i], 0)
 		}
 		r.batch.Cols[i] = f.Finish()
 	}
 	return &r.batch, nil
-}
-
-// fillAbsent fills a field that is missing from the file with the value of the matching key=value
-// directory, or with its default or NULL if there is none.
-func (r *rowFiller) fillAbsent(field int) error {
-	partition, err := r.in.partitionValue(&r.schema.Fields[field], r.opt)
-	if err != nil {
-		return err
-	}
-	for f := r.fillers[field]; f.Len() < r.batch.N; {
-		if partition != nil {
-			f.Copy(partition, 0)
-		} else if reason := f.Omitted(); reason != "" {
-			return r.mismatchError(field, "the file has no such column: "+reason)
-		}
-	}
-	return nil
 }
 
 // reject reports and skips the current row, or returns an error if Options.Rejected is not set.
@@ -125,10 +113,37 @@ func matchNames(s *schema.Schema, opt *decode.Options, names []string) []decode.
 
 // anyFound returns an error if no file column matches the schema.
 func (r *rowFiller) anyFound() error {
-	for _, ok := range r.found {
-		if ok {
-			return nil
-		}
+	_, err := r.in.absentValues(r.schema, r.opt, r.found, false)
+	return err
+}
+
+// absentValues returns a one-row vector for each field of s that the file lacks: the value of the
+// matching key=value directory, or else the field's default or NULL. It fails if the file has no field of s,
+// or lacks a required one. A file without rows needs no values.
+func (in Input) absentValues(s *schema.Schema, opt decode.Options, found []bool, hasRows bool) ([]*column.Vector, error) {
+	if !slices.Contains(found, true) {
+		return nil, &Error{Path: in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
 	}
-	return &Error{Path: r.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
+	values := make([]*column.Vector, len(found))
+	for i := range found {
+		if found[i] || !hasRows {
+			continue
+		}
+		f := &s.Fields[i]
+		fill, err := decode.NewFiller(f, opt)
+		if err != nil {
+			return nil, &Error{Path: in.Path, Column: f.Name, Err: err}
+		}
+		var cause, reason string
+		if p, ok := in.partitionOf(f); ok {
+			cause, reason = "partition directory", fill.Tolerate(fill.Partition(p.Value))
+		} else {
+			cause, reason = "the file has no such column", fill.Omitted()
+		}
+		if reason != "" {
+			return nil, &Error{Path: in.Path, Column: f.Name, Err: fmt.Errorf("%w: %s: %s", ErrMismatch, cause, reason)}
+		}
+		values[i] = fill.Finish()
+	}
+	return values, nil
 }

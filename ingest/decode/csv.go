@@ -48,6 +48,9 @@ func (r *csvRows) header(b []byte) (rest []byte, reason string) {
 		r.names = append(r.names, strings.TrimSpace(string(name.Text)))
 		return true
 	})
+	if err := r.d.root.checkHeader(r.names); err != nil {
+		return nil, err.Error()
+	}
 	for _, n := range r.d.matchNames(&r.d.root, r.names) {
 		var targets []*target
 		if n != nil {
@@ -61,7 +64,9 @@ func (r *csvRows) header(b []byte) (rest []byte, reason string) {
 func (r *csvRows) read(b []byte) (reason string) {
 	if r.Header == "" {
 		withHeader := b
-		b, reason = r.header(b)
+		if b, reason = r.header(b); reason != "" {
+			return reason
+		}
 		b = skipLineFeed(withHeader, b)
 	}
 	// An empty line is a row with a NULL if there is one column, and is skipped otherwise.
@@ -69,10 +74,10 @@ func (r *csvRows) read(b []byte) (reason string) {
 	if skipsEmptyLines {
 		b = bytes.TrimLeft(b, "\r\n")
 	}
-	if len(b) == 0 && reason == "" && (skipsEmptyLines || r.Header == "") {
+	if len(b) == 0 && (skipsEmptyLines || r.Header == "") {
 		return "the CSV record has no data row"
 	}
-	for more := reason == ""; more; more = len(b) > 0 && reason == "" {
+	for more := true; more; more = len(b) > 0 && reason == "" {
 		line := b
 		b, reason = r.row(line)
 		if b = skipLineFeed(line, b); skipsEmptyLines {

@@ -14,6 +14,7 @@ type fileBinding struct {
 	partitions []boundPartition
 	own        []*target // the columns that read the file's column of their name instead of their path
 	unreadable error     // if set, a column needs an unreadable value and every record is rejected
+	invalid    error     // if set, the file's header is ambiguous and every record is rejected
 }
 
 // boundPartition holds the columns that take their value from a Hive-style partition directory,
@@ -35,6 +36,11 @@ func (d *jsonDecoder) bindFile(info *ingest.FileInfo) {
 		}
 	}
 	if info.Row != nil {
+		var names []string
+		for _, f := range info.Row.Fields {
+			names = append(names, f.Name)
+		}
+		d.file.invalid = d.root.checkHeader(names)
 		d.file.bind(&d.root, info.Row)
 		d.bindOwnColumns(info.Row)
 	}

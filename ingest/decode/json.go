@@ -2,6 +2,7 @@ package decode
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -241,8 +242,8 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if r.File != d.file.info {
 		d.bindFile(r.File)
 	}
-	if d.file.unreadable != nil {
-		return d.file.unreadable.Error()
+	if err := cmp.Or(d.file.unreadable, d.file.invalid); err != nil {
+		return err.Error()
 	}
 	b := r.Value
 	if r.RejectReason != "" {

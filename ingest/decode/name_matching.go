@@ -1,6 +1,7 @@
 package decode
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -139,6 +140,17 @@ func (d *jsonDecoder) matchNames(n *node, names []string) []*node {
 	return out
 }
 
+// checkHeader returns an error if a column reads a name that appears twice among the columns of a file
+// or a CSV header, because the input does not say which of the two is meant.
+func (n *node) checkHeader(names []string) error {
+	for i, name := range names {
+		if n.find([]byte(name)) != nil && slices.Contains(names[:i], name) {
+			return fmt.Errorf("column %q appears twice in the header", name)
+		}
+	}
+	return nil
+}
+
 // Match is the column of a file at which a field's path ends, or at which the rest of the path is not
 // in the file's schema.
 type Match[C any] struct {
@@ -151,8 +163,9 @@ func (m Match[C]) Complete() bool { return m.Column != nil && len(m.Rest) == 0 }
 
 // MatchColumns returns the match of each field of s, for readers that decode a file column by column.
 // It uses the path tree of the record decoders, so both choose the same column. members lists the
-// columns within row or within a nested column. The path "$" and paths with [*] match nothing.
-func MatchColumns[C any](s *schema.Schema, opt *Options, row *C, members func(*C) ([]string, []*C)) []Match[C] {
+// columns within row or within a nested column. The path "$" and paths with [*] match nothing. It fails if
+// a column that a field reads appears twice in row.
+func MatchColumns[C any](s *schema.Schema, opt *Options, row *C, members func(*C) ([]string, []*C)) ([]Match[C], error) {
 	d, paths := &jsonDecoder{root: node{at: &level{}}}, make([][]string, len(s.Fields))
 	for i := range s.Fields {
 		paths[i], _ = PathKeys(&s.Fields[i]) // an invalid path has no keys
@@ -191,5 +204,6 @@ func MatchColumns[C any](s *schema.Schema, opt *Options, row *C, members func(*C
 			out[i] = Match[C]{Column: c}
 		}
 	}
-	return out
+	names, _ := members(row)
+	return out, d.root.checkHeader(names)
 }

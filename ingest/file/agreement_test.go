@@ -175,6 +175,21 @@ func TestNamesAgree(t *testing.T) {
 	}
 }
 
+func TestRepeatedColumnsAgree(t *testing.T) {
+	elements := []thriftValue{groupElement("root", 3), int32Element("id"), int32Element("v"), int32Element("v")}
+	for name, data := range map[string][]byte{
+		"a.csv":     []byte("id,v,v\n1,2,3\n"),
+		"a.parquet": buildParquet(1, elements, int32Chunk("", "", 1), int32Chunk("", "", 2), int32Chunk("", "", 3)),
+	} {
+		if _, err := readEveryWay(t, name, data, schema.Field{Name: "v", Type: schema.Int32}); !errors.Is(err, ErrMismatch) {
+			t.Errorf("%s, reading the repeated column: %v", name, err)
+		}
+		if got, err := readEveryWay(t, name, data, schema.Field{Name: "id", Type: schema.Int32}); got != "1" || err != nil {
+			t.Errorf("%s, reading another column: %q (%v)", name, got, err)
+		}
+	}
+}
+
 // An export names its columns after the table's columns, and not after their paths.
 func TestOwnColumnsAgree(t *testing.T) {
 	f := func(name string, data []byte, want string, fields ...schema.Field) {

@@ -74,7 +74,8 @@ func (r *avroReader) checkColumns(s *schema.Schema, opt Options) error {
 		names = append(names, f.Name)
 	}
 	var found []bool
-	for _, m := range matchNames(s, &opt.Decode, names) {
+	matches, _ := matchNames(s, &opt.Decode, names) // as in streams, the last of two fields with one name wins
+	for _, m := range matches {
 		found = append(found, m.Column != nil)
 	}
 	_, err := r.in.absentValues(s, opt.Decode, found, r.hasBlock())

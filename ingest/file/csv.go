@@ -101,17 +101,14 @@ func (r *csvReader) bind(s *schema.Schema) (err error) {
 	}
 	r.opt.reportUnused(s, columnsOf(r.names))
 	r.fields = make([][]int, len(r.names))
-	for f, m := range matchNames(s, &r.opt.Decode, r.names) {
+	matches, err := matchNames(s, &r.opt.Decode, r.names)
+	if err != nil {
+		return &Error{Path: r.in.Path, Err: fmt.Errorf("%w: %w", ErrMismatch, err)}
+	}
+	for f, m := range matches {
 		if m.Complete() {
 			r.fields[*m.Column], r.rows.found[f] = append(r.fields[*m.Column], f), true
 		}
-	}
-	taken := map[string]bool{}
-	for i, name := range r.names {
-		if taken[name] {
-			return r.rows.corrupt("column %q appears twice in the header", name)
-		}
-		taken[name] = len(r.fields[i]) > 0
 	}
 	return r.rows.anyFound()
 }

@@ -63,10 +63,12 @@ func (p *ParquetFile) open(ctx context.Context) error {
 }
 
 // resolve maps each table field to a Parquet column, a partition directory value or a default.
-func (p *ParquetFile) resolve() error {
+func (p *ParquetFile) resolve() (err error) {
 	p.schema = decode.WithOwnColumns(p.schema, p.file.Root.ValueType())
 	p.reportUnused(p.schema)
-	p.cols = p.locate(p.schema)
+	if p.cols, err = p.locate(p.schema); err != nil {
+		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: %w", ErrMismatch, err)}
+	}
 	found := make([]bool, len(p.cols))
 	for i := range p.cols {
 		c, f := &p.cols[i], &p.schema.Fields[i]
@@ -109,7 +111,8 @@ func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
 			s.Fields[i].Path, _ = keyPath(keys) // cannot fail: the keys were parsed from a path
 		}
 	}
-	for i, c := range p.locate(s) {
+	cols, _ := p.locate(s) // reading the file reports the error
+	for i, c := range cols {
 		has[i] = has[i] || c.node != nil
 	}
 	return has
@@ -117,9 +120,10 @@ func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
 
 // locate resolves each field's path to a node of the Parquet schema. If the path points into a map, it
 // returns the map's node and the remaining keys.
-func (p *ParquetFile) locate(s *schema.Schema) []parquetColumn {
+func (p *ParquetFile) locate(s *schema.Schema) ([]parquetColumn, error) {
 	out := make([]parquetColumn, len(s.Fields))
-	for i, m := range decode.MatchColumns(s, &p.opt.Decode, p.file.Root, (*parquetNode).members) {
+	matches, err := decode.MatchColumns(s, &p.opt.Decode, p.file.Root, (*parquetNode).members)
+	for i, m := range matches {
 		switch n := m.Column; {
 		case m.Complete():
 			if out[i].node = n; (n.Kind == listNode) == s.Fields[i].Type.List {
@@ -129,7 +133,7 @@ func (p *ParquetFile) locate(s *schema.Schema) []parquetColumn {
 			out[i] = parquetColumn{node: n, mapKeys: m.Rest}
 		}
 	}
-	return out
+	return out, err
 }
 
 // members returns the columns of a struct.

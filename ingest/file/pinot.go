@@ -198,8 +198,9 @@ func (r *pinotReader) resolve(opt *Options) error {
 	for i := range unmapped.Fields {
 		unmapped.Fields[i].Path = ""
 	}
-	byPath := matchNames(r.rows.schema, &opt.Decode, names)
-	for i, m := range matchNames(unmapped, &opt.Decode, names) {
+	byPath, _ := matchNames(r.rows.schema, &opt.Decode, names) // the columns of a segment have distinct names
+	byName, _ := matchNames(unmapped, &opt.Decode, names)
+	for i, m := range byName {
 		if !m.Complete() {
 			m = byPath[i]
 		}

@@ -98,7 +98,7 @@ func (r *rowFiller) corrupt(format string, args ...any) error {
 }
 
 // matchNames matches the fields of s to the positions of a file's top-level columns.
-func matchNames(s *schema.Schema, opt *decode.Options, names []string) []decode.Match[int] {
+func matchNames(s *schema.Schema, opt *decode.Options, names []string) ([]decode.Match[int], error) {
 	columns := make([]*int, len(names))
 	for i := range columns {
 		columns[i] = new(i)

@@ -67,8 +67,9 @@ type jsonDecoder struct {
 	changes *debezium
 	avro    schema.AvroResolution
 
-	file   fileBinding  // describes the file that the current record comes from
-	parser jsonb.Parser // converts jsonb values; its growth limit is reset for each record
+	assigned []assignedValue // see splitRow
+	file     fileBinding     // describes the file that the current record comes from
+	parser   jsonb.Parser    // converts jsonb values; its growth limit is reset for each record
 
 	// Scratch space for typed JSON (see json_writer.go).
 	typed      Filler

@@ -15,14 +15,16 @@ import (
 //   - no column both matches the first key of the path and can contain the rest of the path;
 //   - for the field that collects unknown fields, every column has the name of a field.
 //
+// If the input looks like an export (see isExport), every field reads the column of its own name.
+//
 // WithOwnColumns does not modify s. row is nil if the input declares no type.
 func WithOwnColumns(s *schema.Schema, row *ingest.ValueType) *schema.Schema {
-	out := s
+	out, exported := s, row != nil && isExport(s, row.Fields)
 	for i := range s.Fields {
 		f := &s.Fields[i]
 		own := func(c ingest.FieldType) bool { return c.Name == f.Name }
 		read := func(c ingest.FieldType) bool { return pathReads(s, f, c) }
-		if f.Path == "" || row == nil || !slices.ContainsFunc(row.Fields, own) || slices.ContainsFunc(row.Fields, read) {
+		if f.Path == "" || row == nil || !slices.ContainsFunc(row.Fields, own) || !exported && slices.ContainsFunc(row.Fields, read) {
 			continue
 		}
 		if out == s {
@@ -31,6 +33,18 @@ func WithOwnColumns(s *schema.Schema, row *ingest.ValueType) *schema.Schema {
 		out.Fields[i].Path = ""
 	}
 	return out
+}
+
+// isExport reports whether columns are exactly the fields of s, although the paths of s would ignore one
+// of them. With the path y for the field x, the columns x and y are an export, and y alone is not.
+func isExport(s *schema.Schema, columns []ingest.FieldType) bool {
+	ignored := func(c ingest.FieldType) bool {
+		return !slices.ContainsFunc(s.Fields, func(f schema.Field) bool {
+			return f.Path == "" && f.Name == c.Name || f.Path != "" && pathReads(s, &f, c)
+		})
+	}
+	return slices.EqualFunc(s.Fields, columns, func(f schema.Field, c ingest.FieldType) bool { return f.Name == c.Name }) &&
+		slices.ContainsFunc(columns, ignored)
 }
 
 // bindOwnColumns applies WithOwnColumns to the current file of a decoder that reads many files, as in
@@ -52,28 +66,13 @@ func (d *jsonDecoder) bindOwnColumns(row *ingest.ValueType) {
 
 // rowWithOwnColumns reads a row of a file, and fills the columns d.file.own from the members of their names.
 func (d *jsonDecoder) rowWithOwnColumns(b []byte, i, depth int) int {
-	rest, values := []byte{'{'}, make([][]byte, len(d.file.own))
-	end := d.Members(b, i, func(key, value []byte) bool {
-		own := false
-		for k, t := range d.file.own {
-			if t.name == string(key) {
-				values[k], own = value, true
-			}
+	return d.splitRow(b, i, depth, func(key, value []byte) (keep bool) {
+		k := slices.IndexFunc(d.file.own, func(t *target) bool { return t.name == string(key) })
+		if k >= 0 {
+			d.assigned = append(d.assigned, assignedValue{d.file.own[k], value})
 		}
-		if !own || d.root.stored || d.root.find(key) != nil { // otherwise it would count as an unknown field
-			rest = append(append(AppendQuoted(AppendComma(rest, len(rest) > 1), key), ':'), value...)
-		}
-		return true
+		return k < 0 || d.root.stored || d.root.find(key) != nil // otherwise it would count as an unknown field
 	})
-	if end < 0 || d.rowValue(append(rest, '}'), 0, depth) < 0 {
-		return -1
-	}
-	for k, t := range d.file.own {
-		if values[k] != nil && d.putAnnotated(t, annotatedValue{value: values[k]}, depth+1) < 0 {
-			return -1
-		}
-	}
-	return end
 }
 
 // pathReads reports whether the path of f can find a value in column c.

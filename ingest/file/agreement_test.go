@@ -208,7 +208,9 @@ func TestOwnColumnsAgree(t *testing.T) {
 		f(name, data, "1|2", id, mapped("v", "a.b"))
 		f(name, data, "1|2", id, mapped("v", "v.b"))
 		f(name, data, "1|2", id, mapped("v", "v[*]"))
-		f(name, data, "1|1", id, mapped("v", "id"))
+		f(name, data, "1|2", id, mapped("v", "id"))
+		f(name, data, "1|1", mapped("v", "id"), id)
+		f(name, data, "2|1", mapped("id", "v"), mapped("v", "id"))
 		f(name, data, "2|2", mapped("w", "v"), mapped("v", "a.b"))
 		f(name, data, "1|2|NULL", id, mapped("v", "a.b"), extra)
 	}

@@ -42,13 +42,18 @@ func BigEndianDecimal(b []byte, scale uint8) (column.Decimal, error) {
 		}
 		return column.DecimalFromInt64(x, scale), nil
 	}
-	x := new(big.Int).SetBytes(b)
-	if len(b) > 0 && b[0]&0x80 != 0 {
-		x.Sub(x, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
-	}
-	coef, err := column.Int128FromBig(x)
+	coef, err := column.Int128FromBig(bigEndianInt(b))
 	if err != nil {
 		return column.Decimal{}, errDecimal
 	}
 	return column.Decimal{Coef: coef, Scale: scale}, nil
+}
+
+// bigEndianInt decodes an integer in big-endian two's complement.
+func bigEndianInt(b []byte) *big.Int {
+	x := new(big.Int).SetBytes(b)
+	if len(b) > 0 && b[0]&0x80 != 0 {
+		x.Sub(x, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
+	}
+	return x
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"math/big"
 	"slices"
 	"strconv"
 
@@ -315,11 +314,7 @@ func decimalText(unscaled []byte, scale int64) ([]byte, error) {
 	if len(unscaled) > maxDecimalBytes || scale < math.MinInt16 || scale > math.MaxInt16 {
 		return nil, errDecimal
 	}
-	x := new(big.Int).SetBytes(unscaled)
-	if len(unscaled) > 0 && unscaled[0]&0x80 != 0 {
-		x.Sub(x, new(big.Int).Lsh(big.NewInt(1), uint(8*len(unscaled))))
-	}
-	return fmt.Appendf(nil, "%de%d", x, -scale), nil
+	return fmt.Appendf(nil, "%de%d", bigEndianInt(unscaled), -scale), nil
 }
 
 func fillConnectDecimal(f Scalars, unscaled []byte, scale int64) string {

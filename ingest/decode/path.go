@@ -11,10 +11,14 @@ import (
 // PathKeys returns the keys of f's path, or its name if it has no path. The path "$" has no keys. A
 // path with [*] is an error.
 func PathKeys(f *schema.Field) ([]string, error) {
-	if f.Path == "" {
-		return []string{strings.TrimPrefix(f.Name, nullProbePrefix)}, nil
+	steps, err := pathSteps(f)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(steps) > 1:
+		return nil, fmt.Errorf("path %q: %w", f.Path, errPositions)
 	}
-	return parsePath(f.Path)
+	return steps[0], nil
 }
 
 // OuterKeys is like PathKeys, but for a path through an array it returns the keys of that array.
@@ -33,18 +37,6 @@ func pathSteps(f *schema.Field) ([][]string, error) {
 		return [][]string{{strings.TrimPrefix(f.Name, nullProbePrefix)}}, nil
 	}
 	return parseSteps(f.Path)
-}
-
-// parsePath is like parseSteps, but supports only paths without [*].
-func parsePath(path string) ([]string, error) {
-	steps, err := parseSteps(path)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(steps) > 1:
-		return nil, fmt.Errorf("path %q: %w", path, errPositions)
-	}
-	return steps[0], nil
 }
 
 // parseSteps splits a JSON path such as "a.b", "$.a.b" or "$['a b'].c" into lists of keys. Each

@@ -1,10 +1,10 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -41,18 +41,11 @@ func openBlob(ctx context.Context, in Input, opt Options) (blob, error) {
 		}
 		return &s3Object{store: store, key: key}, nil
 	}
-	if opt.FS != nil {
-		f, err := opt.FS.Open(in.Path)
-		if err != nil {
-			return nil, stripPath(err)
-		}
-		return &vfsFile{f}, nil
-	}
-	f, err := os.Open(in.Path)
+	f, err := cmp.Or(opt.FS, vfs.OS).Open(in.Path)
 	if err != nil {
 		return nil, stripPath(err)
 	}
-	return &localFile{f}, nil
+	return &vfsFile{f}, nil
 }
 
 // fetchedBlob reads through Options.Fetch. It has no random access.
@@ -67,14 +60,6 @@ func (f fetchedBlob) Stream(ctx context.Context) (io.ReadCloser, error) { return
 
 func (fetchedBlob) Close() error { return nil }
 
-// localFile is a blob of the local file system.
-type localFile struct{ f *os.File }
-
-func (l *localFile) ReadAt(_ context.Context, p []byte, off int64) error {
-	_, err := l.f.ReadAt(p, off)
-	return unexpectedEOF(err)
-}
-
 func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -82,18 +67,7 @@ func unexpectedEOF(err error) error {
 	return err
 }
 
-// Stream opens the file again, so that streams do not share a position.
-func (l *localFile) Stream(context.Context) (io.ReadCloser, error) {
-	f, err := os.Open(l.f.Name())
-	if err != nil {
-		return nil, stripPath(err)
-	}
-	return f, nil
-}
-
-func (l *localFile) Close() error { return l.f.Close() }
-
-// vfsFile is a blob read through Options.FS.
+// vfsFile is a blob of the local file system or of Options.FS.
 type vfsFile struct{ f vfs.File }
 
 func (f *vfsFile) ReadAt(_ context.Context, p []byte, off int64) error {

@@ -67,7 +67,7 @@ func (s *stream) decompress() error {
 			return fmt.Errorf("%w: the file is %s", ErrUnsupported, what)
 		}
 	}
-	if _, c := splitName(s.in.Path); c != plain && s.in.Bytes > 0 && !looksLikeText(head) {
+	if _, compressed := splitName(s.in.Path); compressed && s.in.Bytes > 0 && !looksLikeText(head) {
 		return corruptf("unrecognized file content: it does not match the compression format of the file extension")
 	}
 	s.compressed = false

@@ -160,7 +160,7 @@ func (r *csvReader) cell(field int, b []byte, quoted bool) string {
 	switch {
 	case !quoted && string(b) == r.opt.Null:
 		return f.Null()
-	case !isASCII(b) && !utf8.Valid(b):
+	case !utf8.Valid(b):
 		return notUTF8
 	case f.List():
 		return f.ListCell(b, 0)

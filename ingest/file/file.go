@@ -144,10 +144,3 @@ type Reader interface {
 	BytesRead() int64
 	Close() error
 }
-
-// Find expands files, directories, globs and s3:// URIs into a deduplicated list of inputs in
-// deterministic order. Globs support *, ?, [a-z], [!a-z], {csv,json} and **. Within directories,
-// Find skips files of unknown format and hidden names (see hive.Hidden).
-func Find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
-	return find(ctx, paths, opt)
-}

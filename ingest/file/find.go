@@ -26,34 +26,26 @@ var formats = map[string]Format{
 	".tar": Pinot, ".tgz": Pinot,
 }
 
-// compression indicates whether a file name has a compression extension.
-type compression uint8
-
-const (
-	plain compression = iota
-	compressed
-)
-
 // compressedExts are the extensions of compressed files. The codec is detected from the content.
 var compressedExts = []string{".gz", ".zst", ".bz2", ".lz4", ".xz"}
 
 // splitName returns a name's extension after removing any compression extension.
-func splitName(name string) (ext string, c compression) {
+func splitName(name string) (ext string, compressed bool) {
 	name = strings.ToLower(name)
 	if ext = path.Ext(name); slices.Contains(compressedExts, ext) {
-		name, c = strings.TrimSuffix(name, ext), compressed
+		name, compressed = strings.TrimSuffix(name, ext), true
 	}
-	return path.Ext(name), c
+	return path.Ext(name), compressed
 }
 
 // formatOf returns the format from the options or the extension, or false if it is unknown.
 func formatOf(name string, opt Options) (Format, bool) {
-	ext, c := splitName(name)
+	ext, compressed := splitName(name)
 	f, ok := formats[ext]
 	if opt.Format != "" {
 		return opt.Format, true
 	}
-	return f, ok && (c == plain || f == CSV || f == JSON || f == Pinot)
+	return f, ok && (!compressed || f == CSV || f == JSON || f == Pinot)
 }
 
 // finder collects inputs.
@@ -63,7 +55,10 @@ type finder struct {
 	seen map[string]bool
 }
 
-func find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
+// Find expands files, directories, globs and s3:// URIs into a deduplicated list of inputs in
+// deterministic order. Globs support *, ?, [a-z], [!a-z], {csv,json} and **. Within directories,
+// Find skips files of unknown format and hidden names (see hive.Hidden).
+func Find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
 	f := &finder{opt: opt, seen: map[string]bool{}}
 	for _, p := range paths {
 		before := len(f.list)

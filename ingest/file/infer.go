@@ -21,8 +21,6 @@ type InferOptions struct {
 	Table string
 	// File configures how the inputs are read.
 	File Options
-	// SampleRows limits the number of sampled rows; 0 means 20,000.
-	SampleRows int
 	// Stream holds the streamConfigs of the proposed table if the inputs were sampled from a
 	// stream.
 	Stream map[string]string
@@ -43,14 +41,9 @@ type Inferred struct {
 	Skipped []string
 }
 
-// Infer proposes a schema and a table config for inputs: types come from the
-// files' own schemas (Parquet, Avro, Pinot) or from a sample of their values.
-func Infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, error) {
-	return infer(ctx, inputs, opt)
-}
-
 const (
-	defaultSampleRows = 20_000
+	// sampleRows limits the number of sampled rows.
+	sampleRows = 20_000
 	// sampleFiles limits the number of sampled files.
 	sampleFiles = 8
 )
@@ -79,16 +72,15 @@ func newInferrer(opt InferOptions) *inferrer {
 	return &inferrer{opt: opt, index: map[string]*sourceColumn{}}
 }
 
-func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, error) {
+// Infer proposes a schema and a table config for inputs: types come from the
+// files' own schemas (Parquet, Avro, Pinot) or from a sample of their values.
+func Infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, error) {
 	if len(inputs) == 0 {
 		return nil, ErrNoFiles
 	}
-	if opt.SampleRows <= 0 {
-		opt.SampleRows = defaultSampleRows
-	}
 	inf := newInferrer(opt)
 	sample := inputs[:min(len(inputs), sampleFiles)]
-	perFile := max(1, opt.SampleRows/len(sample))
+	perFile := max(1, sampleRows/len(sample))
 	looked, rows := sample, perFile
 	if opt.All {
 		looked, rows = inputs, math.MaxInt

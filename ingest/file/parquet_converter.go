@@ -54,7 +54,7 @@ func (c *parquetConverter) Convert(v *column.Vector) (*column.Vector, column.Bit
 			}
 			bad.Set(i)
 			c.filler.Truncate(i)
-			appendZero(c.filler)
+			c.filler.Null() // a placeholder, which resetFiller allows
 		}
 	}
 	// The result aliases the buffer of c.filler. A converted dictionary stays in use while later
@@ -72,11 +72,6 @@ func (c *parquetConverter) Convert(v *column.Vector) (*column.Vector, column.Bit
 func (c *parquetConverter) Reason(v *column.Vector, i int) string {
 	c.filler.Reset()
 	return c.leaf.Logical.put(c.filler, v, i)
-}
-
-// appendZero appends a placeholder for a rejected value.
-func appendZero(f *decode.Filler) {
-	f.Null() // cannot fail: resetFiller makes f accept NULL
 }
 
 // resetFiller allocates a new c.filler, which builds a nullable vector of the field's element type.

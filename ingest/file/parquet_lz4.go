@@ -10,8 +10,6 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-var lz4FrameMagic = []byte{0x04, 0x22, 0x4d, 0x18}
-
 // Parquet has two LZ4 codecs. LZ4_RAW is one block. LZ4 is the
 // older, ill-defined one: blocks in Hadoop's frames, LZ4's own frames, or a bare
 // block, depending on the writer.
@@ -29,7 +27,7 @@ func lz4Block(dst, src []byte) error {
 }
 
 func lz4Any(dst, src []byte) error {
-	if bytes.HasPrefix(src, lz4FrameMagic) {
+	if bytes.HasPrefix(src, magicLZ4) {
 		_, err := io.ReadFull(lz4.NewReader(bytes.NewReader(src)), dst)
 		return err
 	}

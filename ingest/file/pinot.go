@@ -334,7 +334,7 @@ func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
 	switch {
 	case !ok:
 		return fmt.Sprintf("the value cannot be read as %s", t)
-	case !isASCII(v) && !utf8.Valid(v):
+	case !utf8.Valid(v):
 		return "text is not valid UTF-8"
 	}
 	return f.Text(v)

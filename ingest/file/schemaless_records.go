@@ -146,7 +146,7 @@ func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault str
 		switch w.Buf = append(w.Buf, keys[i]...); {
 		case !f.Quoted && string(cell) == r.opt.Null:
 			w.Buf = append(w.Buf, "null"...)
-		case !isASCII(cell) && !utf8.Valid(cell):
+		case !utf8.Valid(cell):
 			return dst, "text is not valid UTF-8"
 		default:
 			w.Cell(cell)

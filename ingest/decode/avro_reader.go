@@ -249,12 +249,7 @@ func (a *AvroReader) list(t *avroschema.Type, f *Filler, depth int) (reason stri
 		}
 		return err
 	})
-	if err != nil || reason != "" {
-		f.AbortList()
-		return reason, err
-	}
-	f.EndList()
-	return "", nil
+	return f.EndList(reason), err // after an error, the caller discards the record
 }
 
 // scalar reads a value that is neither null, a union nor composite.

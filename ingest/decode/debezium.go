@@ -473,12 +473,7 @@ func (dbz *debezium) fill(f *Filler, b []byte, typ *connectType) string {
 		return f.Document(b)
 	case b[0] == '[' && f.List() && !f.inList:
 		f.BeginList()
-		if reason := dbz.d.EachElement(b, func(element []byte) string { return dbz.fill(f, element, typ.Items) }); reason != "" {
-			f.AbortList()
-			return reason
-		}
-		f.EndList()
-		return ""
+		return f.EndList(dbz.d.EachElement(b, func(element []byte) string { return dbz.fill(f, element, typ.Items) }))
 	case b[0] == '[' && f != dbz.text:
 		return dbz.fillArrayAsJSON(f, b, typ.Items)
 	}

@@ -71,12 +71,7 @@ func (f *Filler) Copy(v *column.Vector, i int) { f.t.vec.AppendFrom(v, i) }
 // ListCell appends the text of a whole array: a literal such as {a,b}, or elements that are separated
 // by delimiter, which is 0 unless the user has declared one.
 func (f *Filler) ListCell(b []byte, delimiter byte) string {
-	if reason := f.e.elementsFromCell(b, delimiter); reason != "" {
-		f.AbortList()
-		return reason
-	}
-	f.EndList()
-	return ""
+	return f.EndList(f.e.elementsFromCell(b, delimiter))
 }
 
 // takesLiteral reports whether text stands for the whole array rather than for one element.
@@ -121,23 +116,22 @@ func (f *Filler) Truncate(n int) { truncate(f.t.vec, n) }
 // BeginList begins a list of a multi-value field.
 func (f *Filler) BeginList() { f.inList = true }
 
-// EndList completes the current list.
-func (f *Filler) EndList() {
+// EndList completes the current list, or discards it if there is a reason to reject an element. It returns reason.
+func (f *Filler) EndList(reason string) string {
 	f.inList = false
-	f.t.vec.Offsets = append(f.t.vec.Offsets, uint32(f.t.vec.Elems.N))
-	f.t.vec.N++
-}
-
-// AbortList discards the current list.
-func (f *Filler) AbortList() {
-	f.inList = false
-	truncate(f.t.vec.Elems, int(f.t.vec.Offsets[f.t.vec.N]))
+	if v := f.t.vec; reason == "" {
+		v.Offsets = append(v.Offsets, uint32(v.Elems.N))
+		v.N++
+	} else {
+		truncate(v, v.N)
+	}
+	return reason
 }
 
 // done completes a value, wrapping it in a one-element list if necessary.
 func (f *Filler) done(reason string) string {
-	if f.t != f.e && !f.inList && reason == "" {
-		f.EndList()
+	if f.t != f.e && !f.inList {
+		return f.EndList(reason)
 	}
 	return reason
 }

@@ -278,7 +278,7 @@ func (d *jsonDecoder) read(b []byte) string {
 	}
 	for i < len(b) {
 		if b[i] == '[' && len(d.root.targets) == 0 {
-			i = d.rowArray(b, i+1)
+			i = d.Elements(b, i+1, 1, func(i int) int { return d.oneRow(b, i, 1) })
 		} else {
 			i = d.oneRow(b, i, 0)
 		}
@@ -311,22 +311,6 @@ func (d *jsonDecoder) reason() string {
 func (d *jsonDecoder) reject(t *target, msg string) int {
 	d.failed, d.ErrMsg = t, msg
 	return -1
-}
-
-// rowArray reads a top-level array whose elements are rows.
-func (d *jsonDecoder) rowArray(b []byte, i int) int {
-	if i = jsonscan.SkipSpace(b, i); i < len(b) && b[i] == ']' {
-		return i + 1
-	}
-	for {
-		if i = d.oneRow(b, i, 1); i < 0 {
-			return -1
-		}
-		var last bool
-		if i, last = d.Comma(b, i, ']'); i < 0 || last {
-			return i
-		}
-	}
 }
 
 // oneRow reads the value of one row, which is an object unless a field takes
@@ -572,7 +556,7 @@ func (d *jsonDecoder) list(b []byte, i int, t *target, depth int) int {
 	case b[i] != '[':
 		i = d.scalar(b, i, t.elem, depth)
 	default:
-		i = d.elements(b, i+1, t.elem, depth+1)
+		i = d.Elements(b, i+1, depth+1, func(i int) int { return d.scalar(b, i, t.elem, depth+1) })
 	}
 	if i < 0 {
 		return -1
@@ -580,27 +564,6 @@ func (d *jsonDecoder) list(b []byte, i int, t *target, depth int) int {
 	t.vec.Offsets = append(t.vec.Offsets, uint32(t.vec.Elems.N))
 	t.vec.N++
 	return i
-}
-
-func (d *jsonDecoder) elements(b []byte, i int, elem *target, depth int) int {
-	if depth > d.MaxDepth {
-		return d.TooDeep(i)
-	}
-	if i = jsonscan.SkipSpace(b, i); i < len(b) && b[i] == ']' {
-		return i + 1
-	}
-	for {
-		if i >= len(b) {
-			return d.Unexpected(b, i, "a value")
-		}
-		if i = d.scalar(b, i, elem, depth); i < 0 {
-			return -1
-		}
-		var last bool
-		if i, last = d.Comma(b, i, ']'); i < 0 || last {
-			return i
-		}
-	}
 }
 
 func (d *jsonDecoder) null(b []byte, i int, t *target) int {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -94,21 +93,8 @@ func (d *jsonDecoder) unnest(b []byte, i int, items *node, depth int) int {
 		return d.Literal(b, i, "null")
 	case b[i] != '[':
 		return d.element(b, i, items, depth)
-	case depth+1 > d.MaxDepth:
-		return d.TooDeep(i)
 	}
-	if i = jsonscan.SkipSpace(b, i+1); i < len(b) && b[i] == ']' {
-		return i + 1
-	}
-	for {
-		if i = d.element(b, i, items, depth+1); i < 0 {
-			return -1
-		}
-		var last bool
-		if i, last = d.Comma(b, i, ']'); i < 0 || last {
-			return i
-		}
-	}
+	return d.Elements(b, i+1, depth+1, func(i int) int { return d.element(b, i, items, depth+1) })
 }
 
 func (d *jsonDecoder) element(b []byte, i int, items *node, depth int) int {

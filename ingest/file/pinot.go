@@ -295,12 +295,10 @@ func (r *pinotReader) putList(f *decode.Filler, t pinotseg.Type, values [][]byte
 	f.BeginList()
 	for _, v := range values {
 		if reason := r.put(f, t, v); reason != "" {
-			f.AbortList()
-			return reason
+			return f.EndList(reason)
 		}
 	}
-	f.EndList()
-	return ""
+	return f.EndList("")
 }
 
 func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {

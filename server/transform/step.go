@@ -202,10 +202,8 @@ func (s *step) putList(v *column.Vector, i int) string {
 	s.fill.BeginList()
 	for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
 		if reason := s.put(v.Elems, int(k)); reason != "" {
-			s.fill.AbortList()
-			return reason
+			return s.fill.EndList(reason)
 		}
 	}
-	s.fill.EndList()
-	return ""
+	return s.fill.EndList("")
 }

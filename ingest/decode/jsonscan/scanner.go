@@ -305,9 +305,9 @@ func (s *Scanner) Skip(b []byte, i, depth int) int {
 		}
 		return end + 1
 	case '{':
-		return s.skipObject(b, i+1, depth+1)
+		return s.object(b, i+1, depth+1, nil)
 	case '[':
-		return s.skipArray(b, i+1, depth+1)
+		return s.Elements(b, i+1, depth+1, nil)
 	case 't':
 		return s.Literal(b, i, "true")
 	case 'f':
@@ -326,7 +326,8 @@ func (s *Scanner) Skip(b []byte, i, depth int) int {
 	}
 }
 
-func (s *Scanner) skipObject(b []byte, i, depth int) int {
+// object reads an object after its opening brace, and passes its members to f as Members does, unless f is nil.
+func (s *Scanner) object(b []byte, i, depth int, f func(key, value []byte) bool) int {
 	if depth > s.MaxDepth {
 		return s.TooDeep(i)
 	}
@@ -337,14 +338,18 @@ func (s *Scanner) skipObject(b []byte, i, depth int) int {
 		if i >= len(b) || b[i] != '"' {
 			return s.Unexpected(b, i, "a key")
 		}
-		end, _ := s.Text(b, i+1)
+		end, escaped := s.Text(b, i+1)
 		if end < 0 {
 			return -1
 		}
-		if i = s.Colon(b, end+1); i < 0 {
+		key, value := b[i+1:end], s.Colon(b, end+1)
+		if value < 0 {
 			return -1
 		}
-		if i = s.Skip(b, i, depth); i < 0 {
+		if escaped && f != nil {
+			key = Unescape(nil, key)
+		}
+		if i = s.Skip(b, value, depth); i < 0 || f != nil && !f(key, b[value:i]) {
 			return -1
 		}
 		var last bool
@@ -354,7 +359,10 @@ func (s *Scanner) skipObject(b []byte, i, depth int) int {
 	}
 }
 
-func (s *Scanner) skipArray(b []byte, i, depth int) int {
+// Elements reads an array after its opening bracket. depth counts the array itself. read receives the position
+// of each element, which is within b, and returns the position after it or -1. If read is nil, the elements
+// are skipped.
+func (s *Scanner) Elements(b []byte, i, depth int, read func(i int) int) int {
 	if depth > s.MaxDepth {
 		return s.TooDeep(i)
 	}
@@ -362,7 +370,12 @@ func (s *Scanner) skipArray(b []byte, i, depth int) int {
 		return i + 1
 	}
 	for {
-		if i = s.Skip(b, i, depth); i < 0 {
+		if read == nil || i == len(b) {
+			i = s.Skip(b, i, depth)
+		} else {
+			i = read(i)
+		}
+		if i < 0 {
 			return -1
 		}
 		var last bool
@@ -438,33 +451,7 @@ func (s *Scanner) Members(b []byte, i int, f func(key, value []byte) bool) int {
 	if i >= len(b) || b[i] != '{' {
 		return s.Unexpected(b, i, "an object")
 	}
-	if i = SkipSpace(b, i+1); i < len(b) && b[i] == '}' {
-		return i + 1
-	}
-	for {
-		if i >= len(b) || b[i] != '"' {
-			return s.Unexpected(b, i, "a key")
-		}
-		end, escaped := s.Text(b, i+1)
-		if end < 0 {
-			return -1
-		}
-		key := b[i+1 : end]
-		if escaped {
-			key = Unescape(nil, key)
-		}
-		if i = s.Colon(b, end+1); i < 0 {
-			return -1
-		}
-		next := s.Skip(b, i, 1)
-		if next < 0 || !f(key, b[i:next]) {
-			return -1
-		}
-		var last bool
-		if i, last = s.Comma(b, next, '}'); i < 0 || last {
-			return i
-		}
-	}
+	return s.object(b, i+1, 1, f)
 }
 
 // EachElement calls f with the text of each element of a valid array. It stops when f returns a

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/objstore/s3test"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -29,7 +30,7 @@ import (
 )
 
 var (
-	routesAllModels = flag.Bool("routes-all-models", false, "TestRoutesAgree sends each format into every table model instead of one")
+	routesAllModels = flag.Bool("routes-all-models", false, "TestRoutesAgree sends each format into every table model instead of a few")
 	routesMutations = flag.Int("routes-mutations", 60, "the number of randomly damaged values in TestRoutesAgree; at most 1000")
 	routesSeed      = flag.Uint64("routes-seed", 1, "the seed of those values")
 )
@@ -133,6 +134,10 @@ var recordEncoders = map[string]func(sample) []byte{
 		out, _ := json.Marshal(map[string]any{"id": s.id, fmt.Sprint("c", s.column): s.text})
 		return out
 	},
+	"debezium": func(s sample) []byte {
+		out, _ := json.Marshal(map[string]any{"op": "c", "after": map[string]any{"id": s.id, fmt.Sprint("c", s.column): s.text}})
+		return out
+	},
 	"avro": func(s sample) (out []byte) {
 		for _, f := range s.fields() {
 			if f == nil {
@@ -153,33 +158,59 @@ var recordEncoders = map[string]func(sample) []byte{
 	},
 }
 
+// avroSchema returns the schema of a record whose fields are given as JSON.
+func avroSchema(fields ...string) string {
+	return `{"type":"record","name":"r","fields":[` + strings.Join(fields, ",") + "]}"
+}
+
+func sampleAvroSchema() string {
+	var fields []string
+	for _, name := range sampleColumns() {
+		fields = append(fields, fmt.Sprintf(`{"name":%q,"type":["null","string"]}`, name))
+	}
+	return avroSchema(fields...)
+}
+
+func avroLong(x int) string      { return string(binary.AppendVarint(nil, int64(x))) }
+func avroString(s string) string { return avroLong(len(s)) + s }
+
+// avroFile returns an object container file with one block.
+func avroFile(schema string, records ...string) string {
+	const sync = "0123456789abcdef"
+	header := "Obj\x01" + avroLong(1) + avroString("avro.schema") + avroString(schema) + avroLong(0) + sync
+	return header + avroLong(len(records)) + avroString(strings.Join(records, "")) + sync
+}
+
 // decoderOptions returns the table options that read the records of recordEncoders.
 func decoderOptions(format string) string {
-	var avro, proto []string
+	var proto []string
 	for i, name := range sampleColumns() {
-		avro = append(avro, fmt.Sprintf(`{"name":%q,"type":["null","string"]}`, name))
 		proto = append(proto, fmt.Sprintf("optional string %s = %d;", name, i+1))
 	}
 	const property = `, "stream.kafka.decoder.prop.`
 	return "stream.decoder = " + format + map[string]string{
 		"csv":      property + `header" = '` + strings.Join(sampleColumns(), ",") + "'",
-		"avro":     property + `schema" = '{"type":"record","name":"r","fields":[` + strings.Join(avro, ",") + "]}'",
+		"avro":     property + `schema" = '` + sampleAvroSchema() + "'",
 		"protobuf": property + `schema" = 'syntax = "proto3"; message R {` + strings.Join(proto, " ") + "}'",
 	}[format]
 }
 
 // encodeFile returns the samples as a file or request body. Parquet and Arrow get string columns.
 func encodeFile(t *testing.T, format string, samples []sample) string {
-	var out bytes.Buffer
 	if encode := recordEncoders[format]; encode != nil {
-		if format == "csv" {
-			fmt.Fprintln(&out, strings.Join(sampleColumns(), ","))
-		}
+		var records []string
 		for _, s := range samples {
-			fmt.Fprintf(&out, "%s\n", encode(s))
+			records = append(records, string(encode(s)))
 		}
-		return out.String()
+		switch format {
+		case "avro":
+			return avroFile(sampleAvroSchema(), records...)
+		case "csv":
+			records = slices.Insert(records, 0, strings.Join(sampleColumns(), ","))
+		}
+		return strings.Join(records, "\n") + "\n"
 	}
+	var out bytes.Buffer
 	var columns []columnar.Column
 	var vectors []*column.Vector
 	for i, name := range sampleColumns() {
@@ -218,9 +249,27 @@ type routeTest struct {
 	*testing.T
 	n       *Node
 	conn    *pgx.Conn
+	s3      *s3test.Server // has the bucket "in"
 	samples []sample
 	want    map[string]string // the row that INSERT has stored, by ID
 	exports int               // the number of directories that reload has used
+	reasons []string          // the reasons for which the first route with a log has rejected samples
+}
+
+func newRouteTest(t *testing.T) *routeTest {
+	testutil.Slow(t)
+	t.Parallel()
+	n := startSecuredNode(t, func(c *Config) { c.CopyDir = t.TempDir() })
+	return &routeTest{T: t, n: n, conn: login(t, n, "admin"), s3: s3test.Start(t, "in")}
+}
+
+// sourceOptions returns the options that a table needs for a route, each after a comma.
+func (r *routeTest) sourceOptions(route, table string) string {
+	if route != "s3" {
+		return ""
+	}
+	return fmt.Sprintf(", stream = s3, stream.path = 's3://in/%s/', stream.poll = '50ms', stream.endpoint = '%s', "+
+		"stream.access_key = 'key', stream.secret_key = 'secret'", table, r.s3.URL)
 }
 
 // create creates a table with a column of each type. No record has a value for the last two columns.
@@ -229,10 +278,15 @@ func (r *routeTest) create(table, model, options string) {
 	for i, c := range sampleTexts {
 		definition += fmt.Sprintf(", c%d %s", i, c.typ)
 	}
-	definition += ", omitted text DEFAULT 'none', version int NOT NULL DEFAULT 1" + map[string]string{
+	if definition += ", omitted text DEFAULT 'none'"; model == "partial" {
+		definition += " NOT NULL" // a nullable column would keep its previous value instead
+	}
+	definition += ", version int NOT NULL DEFAULT 1" + map[string]string{
 		"append":   ") WITH (replication = 1",
 		"keyed":    ", PRIMARY KEY (id)) WITH (replication = 1",
 		"upsert":   ", PRIMARY KEY (id)) WITH (mode = upsert",
+		"partial":  ", PRIMARY KEY (id)) WITH (mode = partial_upsert",
+		"dedup":    ", PRIMARY KEY (id)) WITH (mode = dedup",
 		"writable": ", PRIMARY KEY (id)) WITH (mode = upsert, compare_by = version, stream.writable = true",
 		"temporal": ", KEY (id)) WITH SYSTEM VERSIONING WITH (replication = 1",
 	}[model]
@@ -272,20 +326,38 @@ func (r *routeTest) awaitAll(table string, records int) {
 		"WHERE table_name = '%[1]s')", table), fmt.Sprint(records))
 }
 
+// compareReasons checks that a table's samples were rejected for the same reasons as on other routes. The
+// first table must have received all samples.
+func (r *routeTest) compareReasons(table string) {
+	reasons := strings.Split(answer(r.conn, "SELECT DISTINCT regexp_replace(reason, '^s3://[^ ]* ', '') "+
+		"FROM system.ingestion_errors WHERE table_name = '"+table+"'"), "\n")
+	if r.reasons == nil {
+		r.reasons = reasons
+	}
+	for _, reason := range reasons {
+		if !slices.Contains(r.reasons, reason) {
+			r.Errorf("%s: no other route has the reason %q", table, reason)
+		}
+	}
+}
+
 // samplesFor returns the samples that a format can carry as text. Except in CSV, a string for a JSON
-// column is a JSON value. Protobuf's strings, like its bytes, reach a bytea column in hexadecimal.
+// column is a JSON value. Debezium without a schema has bytes in hexadecimal.
 func (r *routeTest) samplesFor(format string) []sample {
 	return slices.DeleteFunc(slices.Clone(r.samples), func(s sample) bool {
 		typ := sampleTexts[s.column].typ
-		return format != "csv" && (typ == "json" || typ == "jsonb") || format == "protobuf" && typ == "bytea"
+		return format != "csv" && (typ == "json" || typ == "jsonb") || format == "debezium" && typ == "bytea"
 	})
 }
 
-// load sends a body to a table by HTTP ingestion or as a file.
+// load sends a body to a table by HTTP ingestion, in an S3 source or as a file.
 func (r *routeTest) load(route, table, format, body string) {
-	if route == "http" {
+	switch route {
+	case "http":
 		rowsRequest{table: table, mediaType: mediaTypes[format], body: body}.expect(r.T, r.n, "200 ")
-	} else {
+	case "s3":
+		r.s3.Put("in", table+"/rows."+format, body)
+	default:
 		uploadFile(r, r.n.Addr("controller-addr"), table+"_OFFLINE", "rows."+format, body)
 	}
 }
@@ -354,9 +426,9 @@ var unrepresentable = map[string]map[string]string{
 
 // checkExport checks that an export of the inserted samples loads unchanged, and that it fails for each
 // value that the format cannot represent.
-func (r *routeTest) checkExport(route, format string) {
-	table := "again_" + route + "_" + format
-	r.create(table, "append", "")
+func (r *routeTest) checkExport(route, format, model string) {
+	table := "again_" + route + "_" + format + "_" + model
+	r.create(table, model, r.sourceOptions(route, table))
 	var samples []sample
 	var ids []string
 	for _, s := range r.samples {
@@ -383,13 +455,12 @@ func (r *routeTest) checkExport(route, format string) {
 	expectAnswer(r.T, r.conn, "SELECT count(*) FROM "+table, fmt.Sprint(len(samples)))
 }
 
-// TestRoutesAgree sends text for every type through every route and format, and requires the row that
-// INSERT stores, or a logged rejection if INSERT fails. It then loads each kind of export again.
+// TestRoutesAgree sends text for every type through every route and format into the table models that
+// the route accepts. It requires the row that INSERT stores or, if INSERT fails, a logged rejection with the
+// same reason on all routes. It then loads each kind of export again, in which the values have their types.
 func TestRoutesAgree(t *testing.T) {
-	testutil.Slow(t)
-	t.Parallel()
-	n := startSecuredNode(t, func(c *Config) { c.CopyDir = t.TempDir() })
-	r := &routeTest{T: t, n: n, conn: login(t, n, "admin"), samples: generateSamples()}
+	r := newRouteTest(t)
+	r.samples = generateSamples()
 	r.create("inserted", "append", "")
 	for _, s := range r.samples {
 		answer(r.conn, fmt.Sprintf("INSERT INTO inserted (id, c%d) VALUES (%d, %s)", s.column, s.id, sqlquote.Literal(s.text)))
@@ -398,39 +469,79 @@ func TestRoutesAgree(t *testing.T) {
 		t.Fatalf("INSERT has stored %d of %d samples", len(r.want), len(r.samples))
 	}
 
-	for _, route := range []struct{ name, formats, models string }{
-		{"copy", "csv", "keyed append upsert temporal"},
-		{"http", "csv json arrow", "temporal upsert keyed append"},
-		{"file", "csv json parquet", "append"},
-		{"stream", "json csv avro protobuf", "append upsert writable temporal"},
+	const written, streamed = "append keyed upsert partial dedup temporal", "append upsert partial dedup writable temporal"
+	for _, route := range []struct{ name, formats, exports, models string }{
+		{"copy", "csv", "text csv binary", written},
+		{"dir", "", "text csv parquet iceberg", written},
+		{"http", "csv json arrow", "csv json arrow", written},
+		{"file", "csv json avro parquet", "csv json parquet", "append"},
+		{"s3", "csv json avro parquet", "csv parquet", streamed},
+		{"stream", "json csv avro protobuf debezium", "", streamed},
 	} {
-		for i, format := range strings.Fields(route.formats) {
-			models := strings.Fields(route.models)
-			if !*routesAllModels {
-				models = models[i%len(models):][:1]
-			}
-			for _, model := range models {
-				r.send(route.name, format, model)
+		eachPair(route.formats, route.models, func(format, model string) { r.send(route.name, format, model) })
+		eachPair(route.exports, route.models, func(format, model string) { r.checkExport(route.name, format, model) })
+	}
+}
+
+// eachPair calls f for all pairs of a format and a table model or, without -routes-all-models, for enough pairs
+// to use each format and each model.
+func eachPair(formatList, modelList string, f func(format, model string)) {
+	formats, models := strings.Fields(formatList), strings.Fields(modelList)
+	for i, format := range formats {
+		for j, model := range models {
+			if n := min(len(formats), len(models)); *routesAllModels || i%n == j%n {
+				f(format, model)
 			}
 		}
 	}
+}
 
-	for _, export := range strings.Fields(`copy_text copy_csv copy_binary dir_text dir_csv dir_parquet dir_iceberg
-		http_csv http_json http_arrow file_csv file_json file_parquet`) {
-		route, format, _ := strings.Cut(export, "_")
-		r.checkExport(route, format)
+// TestNestedValuesAgree sends times and bytes within arrays through the formats that have types, into JSON
+// columns and below fieldsToUnnest.
+func TestNestedValuesAgree(t *testing.T) {
+	r := newRouteTest(t)
+	var fields []string
+	var record string
+	for _, f := range []struct{ name, typ, value string }{
+		{"at", `{"type":"long","logicalType":"timestamp-micros"}`, avroLong(1_000_500)},
+		{"day", `{"type":"int","logicalType":"date"}`, avroLong(1)},
+		{"t", `{"type":"int","logicalType":"time-millis"}`, avroLong(3_600_500)},
+		{"b", `"bytes"`, avroString("\x00\xff")},
+		{"f", `"float"`, "\x00\x24\x74\x49"},
+	} {
+		fields = append(fields, fmt.Sprintf(`{"name":%q,"type":{"type":"array","items":%s}}`, f.name, f.typ))
+		record += avroLong(1) + f.value + avroLong(0)
+	}
+	bodies := map[string]string{"avro": avroFile(avroSchema(fields...), record)}
+	for _, format := range []string{"parquet", "arrow"} {
+		var err error
+		if bodies[format], err = r.export(`SELECT ARRAY['1970-01-01 00:00:01.0005Z'::timestamptz] AS at, ARRAY['1970-01-02'::date] AS day,
+			ARRAY['01:00:00.5'::time] AS t, ARRAY['\x00ff'::bytea] AS b, ARRAY[1e6::real] AS f`, format); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, c := range []struct{ definition, want string }{
+		{"(at json, day jsonb, t json, b json, f text) WITH (replication = 1", `[1000.500]|["1970-01-02"]|["01:00:00.5"]|["00ff"]|[1000000]`},
+		{`(at timestamptz, day timestamp, t time, b bytea, f float8) WITH (config = '{"ingestionConfig": {"complexTypeConfig":
+			{"fieldsToUnnest": ["at", "day", "t", "b", "f"]}}}'`, `1970-01-01 00:00:01.0005+00|1970-01-02 00:00:00|01:00:00.5|\x00ff|1000000`},
+	} {
+		for _, way := range []string{"http_arrow", "file_avro", "file_parquet", "s3_avro", "s3_parquet"} {
+			route, format, _ := strings.Cut(way, "_")
+			table := fmt.Sprint(way, i)
+			script(t, r.conn, "CREATE TABLE "+table+c.definition+r.sourceOptions(route, table)+")")
+			r.load(route, table, format, bodies[format])
+			awaitAnswer(t, r.conn, "SELECT * FROM "+table, c.want)
+		}
 	}
 }
 
 // TestExportsOfMappedTables loads exports of tables that read records by path, and partitioned exports.
 func TestExportsOfMappedTables(t *testing.T) {
-	testutil.Slow(t)
-	t.Parallel()
-	n := startSecuredNode(t, func(c *Config) { c.CopyDir = t.TempDir() })
-	r := &routeTest{T: t, n: n, conn: login(t, n, "admin")}
+	r := newRouteTest(t)
 	const withNames = "dir_parquet dir_iceberg http_csv http_json http_arrow file_csv file_json file_parquet"
 	for i, c := range []struct{ definition, rows, exports, options string }{
 		{"(id int, v text) WITH (paths = 'v = a.b')", "(1, 'x')", withNames, ""},
+		{"(x int, y int) WITH (paths = 'x = y')", "(1, 2)", withNames, ""},
 		{"(id int, v text, doc jsonb, n int[]) WITH (paths = 'v = v.b, doc = doc.b, n = n[*]')", `(1, 'x', '{"b": 1}', '{1,2}')`,
 			"dir_parquet http_csv http_arrow file_csv file_parquet", ""},
 		{"(id int, v text) WITH (paths = 'v = v.b')", "(1, 'x')", "http_json file_json", ""},
@@ -473,22 +584,22 @@ func (r *routeTest) send(route, format, model string) {
 			records = append(records, kgo.SliceRecord(recordEncoders[format](s)))
 		}
 		produce(records...)
-		r.awaitAll(table, len(samples))
 	default:
-		r.create(table, model, "")
+		r.create(table, model, r.sourceOptions(route, table))
 		r.load(route, table, format, encodeFile(r.T, format, samples))
+	}
+	if route != "copy" {
 		r.awaitAll(table, len(samples))
+		r.compareReasons(table)
 	}
 	r.compare(table, samples)
 }
 
 // TestRoutesDecideAlike checks the decisions about whole records on the routes that have field names.
 func TestRoutesDecideAlike(t *testing.T) {
-	testutil.Slow(t)
-	t.Parallel()
-	n := startSecuredNode(t, nil)
-	r := &routeTest{T: t, n: n, conn: login(t, n, "admin")}
-	address, produce := startKafkaTopics(t, "tickets")
+	r := newRouteTest(t)
+	n := r.n
+	address, produce := startKafkaTopics(t, "tickets", "headers")
 	records := []string{
 		`{"id":1,"seen":1798444800.25}`, `{"ID":2,"status":null,"other":1}`, `{"id":3,"n":null}`,
 		`{"id":4,"at":1798444800}`, `{"id":5,"at":1798444800000}`, `{}`,
@@ -524,6 +635,15 @@ func TestRoutesDecideAlike(t *testing.T) {
 		r.load(route, "names", "json", `{"ID":1,"Id":2,"a.b":3}`)
 	}
 	awaitAnswer(t, r.conn, "SELECT id, v, count(*) FROM names GROUP BY 1, 2", "2|3|4")
+
+	const repeated, reason = "id,id\n1,2\n", `column "id" appears twice in the header`
+	rowsRequest{table: "names", mediaType: "text/csv", body: repeated}.expect(t, n, "422 ", "appears twice")
+	script(t, r.conn, "CREATE TABLE in_s3 (id int) WITH (replication = 1"+r.sourceOptions("s3", "in_s3")+")",
+		"CREATE TABLE in_kafka (id int) WITH (stream = kafka, stream.topic = headers, stream.start = smallest, stream.decoder = csv, "+
+			"stream.brokers = '"+address+"')")
+	r.load("s3", "in_s3", "csv", repeated)
+	produce(&kgo.Record{Topic: "headers", Value: []byte(repeated)})
+	awaitAnswer(t, r.conn, "SELECT DISTINCT table_name FROM system.ingestion_errors WHERE reason LIKE '%"+reason+"' ORDER BY 1", "in_kafka\nin_s3")
 
 	requestAsAdmin(t, n, http.MethodPut, "/tables/names/state?state=disable&type=offline")
 	awaitAnswer(t, r.conn, "SELECT id FROM names", "ERROR 55000")

@@ -64,6 +64,7 @@ run "keys of partitions (20,000)" go test -timeout 60m ./segment/upsert -run Par
 run "histories of temporal tables (20,000)" go test -timeout 60m ./segment/temporal -run Resolve -programmes 20000
 run "temporal tables over SQL, with crashes (3000)" go test -timeout 90m ./server -run TemporalWithCrashes -temporal-programmes 3000
 run "mutation tests of temporal tables" scripts/ci/pitfalls.py
+run "every route and format into every table model" go test -count=1 ./node -run TestRoutesAgree -routes-all-models
 run "clusters in virtual time (20,000)" go test -timeout 60m ./controller/balance -runs 20000
 run "every flipped byte" go test -timeout 30m ./segment/immutable -flip-step 1
 

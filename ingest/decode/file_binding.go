@@ -13,8 +13,8 @@ type fileBinding struct {
 	info       *ingest.FileInfo
 	partitions []boundPartition
 	own        []*target // the columns that read the file's column of their name instead of their path
-	unreadable error     // if set, a column needs an unreadable value and every record is rejected
-	invalid    error     // if set, the file's header is ambiguous and every record is rejected
+	unreadable error     // if set, a column needs an unreadable value
+	invalid    error     // if set, every record is rejected: unreadable, or an ambiguous header
 }
 
 // boundPartition holds the columns that take their value from a Hive-style partition directory,
@@ -40,9 +40,9 @@ func (d *jsonDecoder) bindFile(info *ingest.FileInfo) {
 		for _, f := range info.Row.Fields {
 			names = append(names, f.Name)
 		}
-		d.file.invalid = d.root.checkHeader(names)
 		d.file.bind(&d.root, info.Row)
 		d.bindOwnColumns(info.Row)
+		d.file.invalid = cmp.Or(d.file.unreadable, d.root.checkHeader(names))
 	}
 }
 

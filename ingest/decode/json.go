@@ -2,7 +2,6 @@ package decode
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -243,8 +242,8 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if r.File != d.file.info {
 		d.bindFile(r.File)
 	}
-	if err := cmp.Or(d.file.unreadable, d.file.invalid); err != nil {
-		return err.Error()
+	if d.file.invalid != nil {
+		return d.file.invalid.Error()
 	}
 	b := r.Value
 	if r.RejectReason != "" {

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timetext"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
@@ -157,8 +158,8 @@ func (d *jsonDecoder) tagged(b []byte, i int, t *target) int {
 
 // fillTagged appends value, a valid JSON string or number. It takes a value that does not match its tag as text.
 func (d *jsonDecoder) fillTagged(f *Filler, tag byte, value []byte) string {
-	s := value
-	if value[0] == '"' {
+	s := bytes.Trim(value, `"`)
+	if bytes.IndexByte(s, '\\') >= 0 {
 		s, _ = d.unquote(value, 0)
 	}
 	switch tag {
@@ -181,8 +182,8 @@ func (d *jsonDecoder) fillTagged(f *Filler, tag byte, value []byte) string {
 			return f.TimeOfDay(v.Int64s[0])
 		}
 	case tagInstant:
-		if v := d.parseTyped(s, schema.TimestampTZ); v != nil {
-			return f.Instant(v.Int64s[0])
+		if micros, ok := d.parseInstant(s); ok {
+			return f.Instant(micros)
 		}
 	case tagFloat32:
 		if v, err := strconv.ParseFloat(string(s), 32); err == nil {
@@ -205,6 +206,17 @@ func (d *jsonDecoder) parseTyped(s []byte, typ schema.Type) *column.Vector {
 	return &d.typedValue
 }
 
+// parseInstant parses the text of a timestamp in typed JSON, which is nearly always in ISO 8601.
+func (d *jsonDecoder) parseInstant(s []byte) (micros int64, ok bool) {
+	if micros, ok = timetext.ParseTimestamp(s, nil); ok {
+		return micros, true
+	}
+	if v := d.parseTyped(s, schema.TimestampTZ); v != nil {
+		return v.Int64s[0], true
+	}
+	return 0, false
+}
+
 // untag converts valid typed JSON to the form that JSON columns store. The result is valid until the next call.
 func (d *jsonDecoder) untag(b []byte) []byte {
 	w := JSONWriter{Buf: d.untagged[:0]}
@@ -214,8 +226,8 @@ func (d *jsonDecoder) untag(b []byte) []byte {
 		if w.Buf = append(w.Buf, b[:i]...); b[i] == tagBinary {
 			value = bytes.Replace(value, []byte(hexPrefix), nil, 1)
 		} else if b[i] == tagInstant {
-			if v := d.parseTyped(bytes.Trim(value, `"`), schema.TimestampTZ); v != nil {
-				w.Instant(v.Int64s[0])
+			if micros, ok := d.parseInstant(bytes.Trim(value, `"`)); ok {
+				w.Instant(micros)
 				value = nil
 			}
 		}

@@ -85,7 +85,7 @@ func openCSV(ctx context.Context, in Input, s *schema.Schema, opt Options) (Read
 		return nil, err
 	}
 	if s = decode.WithOwnColumns(s, decode.CSVRow(r.names)); s.UnknownFieldsColumn() >= 0 {
-		return newRecordReader(in, s, opt, r.stream, r.eachObject)
+		return newRecordReader(in, s, opt, r.stream, r.eachRecord)
 	}
 	if err := r.bind(s); err != nil {
 		r.close()
@@ -101,17 +101,14 @@ func (r *csvReader) bind(s *schema.Schema) (err error) {
 	}
 	r.opt.reportUnused(s, columnsOf(r.names))
 	r.fields = make([][]int, len(r.names))
-	for f, m := range matchNames(s, &r.opt.Decode, r.names) {
+	matches, err := matchNames(s, &r.opt.Decode, r.names)
+	if err != nil {
+		return &Error{Path: r.in.Path, Err: fmt.Errorf("%w: %w", ErrMismatch, err)}
+	}
+	for f, m := range matches {
 		if m.Complete() {
 			r.fields[*m.Column], r.rows.found[f] = append(r.fields[*m.Column], f), true
 		}
-	}
-	taken := map[string]bool{}
-	for i, name := range r.names {
-		if taken[name] {
-			return r.rows.corrupt("column %q appears twice in the header", name)
-		}
-		taken[name] = len(r.fields[i]) > 0
 	}
 	return r.rows.anyFound()
 }
@@ -163,7 +160,7 @@ func (r *csvReader) cell(field int, b []byte, quoted bool) string {
 	switch {
 	case !quoted && string(b) == r.opt.Null:
 		return f.Null()
-	case !isASCII(b) && !utf8.Valid(b):
+	case !utf8.Valid(b):
 		return notUTF8
 	case f.List():
 		return f.ListCell(b, 0)

@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -21,8 +21,6 @@ type InferOptions struct {
 	Table string
 	// File configures how the inputs are read.
 	File Options
-	// SampleRows limits the number of sampled rows; 0 means 20,000.
-	SampleRows int
 	// Stream holds the streamConfigs of the proposed table if the inputs were sampled from a
 	// stream.
 	Stream map[string]string
@@ -39,16 +37,13 @@ type Inferred struct {
 	SchemaJSON, TableJSON json.RawMessage
 	// Notes explain the inferred choices to the user.
 	Notes []string
-}
-
-// Infer proposes a schema and a table config for inputs: types come from the
-// files' own schemas (Parquet, Avro, Pinot) or from a sample of their values.
-func Infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, error) {
-	return infer(ctx, inputs, opt)
+	// Skipped has a message for each column that the schema omits, as Options.Unused receives it.
+	Skipped []string
 }
 
 const (
-	defaultSampleRows = 20_000
+	// sampleRows limits the number of sampled rows.
+	sampleRows = 20_000
 	// sampleFiles limits the number of sampled files.
 	sampleFiles = 8
 )
@@ -77,16 +72,15 @@ func newInferrer(opt InferOptions) *inferrer {
 	return &inferrer{opt: opt, index: map[string]*sourceColumn{}}
 }
 
-func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, error) {
+// Infer proposes a schema and a table config for inputs: types come from the
+// files' own schemas (Parquet, Avro, Pinot) or from a sample of their values.
+func Infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, error) {
 	if len(inputs) == 0 {
 		return nil, ErrNoFiles
 	}
-	if opt.SampleRows <= 0 {
-		opt.SampleRows = defaultSampleRows
-	}
 	inf := newInferrer(opt)
 	sample := inputs[:min(len(inputs), sampleFiles)]
-	perFile := max(1, opt.SampleRows/len(sample))
+	perFile := max(1, sampleRows/len(sample))
 	looked, rows := sample, perFile
 	if opt.All {
 		looked, rows = inputs, math.MaxInt
@@ -238,28 +232,27 @@ func (inf *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
 }
 
 func (inf *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
-	r := &jsonReader{}
-	var err error
-	if r.stream, err = openStream(ctx, in, inf.opt.File); err != nil {
+	s, err := openJSON(ctx, in, inf.opt.File)
+	if err != nil {
 		return err
 	}
-	defer r.close()
-	r.skipBOM()
-	for range rows {
-		b, err := r.object(false)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		r.rows++
+	defer s.close()
+	row := 0
+	err = s.eachObject(func(r ingest.Record) error {
+		row++
 		inf.rows++
-		if err := inf.members(b); err != nil {
-			return &Error{Path: in.Path, Row: r.rows, Err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
+		if err := inf.members(r.Value); err != nil {
+			return &Error{Path: in.Path, Row: int64(row), Err: corrupt(err)}
 		}
+		if row == rows {
+			return errStopped
+		}
+		return nil
+	})
+	if errors.Is(err, errStopped) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // members adds each member of a sampled JSON object to the inferred columns, in order.

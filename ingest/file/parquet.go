@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,44 +63,42 @@ func (p *ParquetFile) open(ctx context.Context) error {
 }
 
 // resolve maps each table field to a Parquet column, a partition directory value or a default.
-func (p *ParquetFile) resolve() error {
+func (p *ParquetFile) resolve() (err error) {
 	p.schema = decode.WithOwnColumns(p.schema, p.file.Root.ValueType())
-	if p.opt.Unused != nil {
-		inf := newInferrer(InferOptions{})
-		inf.addParquetColumns(p.file.Root)
-		p.opt.reportUnused(p.schema, inf.cols)
+	p.reportUnused(p.schema)
+	if p.cols, err = p.locate(p.schema); err != nil {
+		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: %w", ErrMismatch, err)}
 	}
-	found := false
-	for i, c := range p.locate(p.schema) {
-		f := &p.schema.Fields[i]
-		found = found || c.node != nil
-		var partition *column.Vector
-		var err error
-		if c.node == nil && p.file.Rows > 0 {
-			if partition, err = p.in.partitionValue(f, p.opt.Decode); err != nil {
-				return err
-			}
+	found := make([]bool, len(p.cols))
+	for i := range p.cols {
+		c, f := &p.cols[i], &p.schema.Fields[i]
+		if found[i] = c.node != nil; !found[i] {
+			continue
 		}
-		switch {
-		case partition == nil:
-			if c.defaultValue, c.required, err = replacementOf(f, p.opt.Decode, c.node == nil); err == nil {
-				err = c.check(f)
-			}
-		case !partition.IsNull(0):
-			c.defaultValue = partition
-		}
-		if err == nil && c.node == nil && p.file.Rows > 0 && c.required != "" {
-			err = fmt.Errorf("%w: the file has no such column: %s", ErrMismatch, c.required)
-		}
-		if err != nil {
+		if err := cmp.Or(c.check(f), c.resolveNull(f, p.opt.Decode)); err != nil {
 			return &Error{Path: p.in.Path, Column: f.Name, Err: err}
 		}
-		p.cols = append(p.cols, c)
 	}
-	if !found {
-		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
+	absent, err := p.in.absentValues(p.schema, p.opt.Decode, found, p.file.Rows > 0)
+	for i, v := range absent {
+		if v != nil && !v.IsNull(0) {
+			p.cols[i].defaultValue = v
+		}
 	}
-	return nil
+	return err
+}
+
+// reportUnused calls Options.Unused for each column that no field of s reads or that cannot be read.
+func (p *ParquetFile) reportUnused(s *schema.Schema) {
+	if p.opt.Unused == nil {
+		return
+	}
+	inf := newInferrer(InferOptions{})
+	inf.addParquetColumns(p.file.Root)
+	p.opt.reportUnused(s, inf.cols)
+	for _, what := range inf.skipped {
+		p.opt.Unused(what)
+	}
 }
 
 // HasColumns reports for each field of s whether the file has the column that the field reads.
@@ -112,7 +111,8 @@ func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
 			s.Fields[i].Path, _ = keyPath(keys) // cannot fail: the keys were parsed from a path
 		}
 	}
-	for i, c := range p.locate(s) {
+	cols, _ := p.locate(s) // reading the file reports the error
+	for i, c := range cols {
 		has[i] = has[i] || c.node != nil
 	}
 	return has
@@ -120,9 +120,10 @@ func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
 
 // locate resolves each field's path to a node of the Parquet schema. If the path points into a map, it
 // returns the map's node and the remaining keys.
-func (p *ParquetFile) locate(s *schema.Schema) []parquetColumn {
+func (p *ParquetFile) locate(s *schema.Schema) ([]parquetColumn, error) {
 	out := make([]parquetColumn, len(s.Fields))
-	for i, m := range decode.MatchColumns(s, &p.opt.Decode, p.file.Root, (*parquetNode).members) {
+	matches, err := decode.MatchColumns(s, &p.opt.Decode, p.file.Root, (*parquetNode).members)
+	for i, m := range matches {
 		switch n := m.Column; {
 		case m.Complete():
 			if out[i].node = n; (n.Kind == listNode) == s.Fields[i].Type.List {
@@ -132,7 +133,7 @@ func (p *ParquetFile) locate(s *schema.Schema) []parquetColumn {
 			out[i] = parquetColumn{node: n, mapKeys: m.Rest}
 		}
 	}
-	return out
+	return out, err
 }
 
 // members returns the columns of a struct.
@@ -148,15 +149,12 @@ func (n *parquetNode) members() (names []string, columns []*parquetNode) {
 
 // check rejects a column whose type can never be converted to the field's.
 func (c *parquetColumn) check(f *schema.Field) error {
-	if c.node == nil {
-		return nil
-	}
 	if err := c.node.FirstUnsupported(); err != nil {
 		return err
 	}
 	if c.node.Kind != scalarNode && c.leaf == nil && c.mapKeys == nil {
 		switch f.Type.Elem().ID {
-		case schema.TypeJSON, schema.TypeJSONB, schema.TypeText, schema.TypeSymbol, schema.TypeVarchar:
+		case schema.TypeJSON, schema.TypeJSONB, schema.TypeText, schema.TypeSymbol, schema.TypeVarchar, schema.TypeNested:
 		default:
 			return fmt.Errorf("%w: the file has lists or nested values, but the table column has type %v; use a JSON or text column", ErrMismatch, f.Type)
 		}

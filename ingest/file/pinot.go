@@ -198,8 +198,9 @@ func (r *pinotReader) resolve(opt *Options) error {
 	for i := range unmapped.Fields {
 		unmapped.Fields[i].Path = ""
 	}
-	byPath := matchNames(r.rows.schema, &opt.Decode, names)
-	for i, m := range matchNames(unmapped, &opt.Decode, names) {
+	byPath, _ := matchNames(r.rows.schema, &opt.Decode, names) // the columns of a segment have distinct names
+	byName, _ := matchNames(unmapped, &opt.Decode, names)
+	for i, m := range byName {
 		if !m.Complete() {
 			m = byPath[i]
 		}
@@ -294,12 +295,10 @@ func (r *pinotReader) putList(f *decode.Filler, t pinotseg.Type, values [][]byte
 	f.BeginList()
 	for _, v := range values {
 		if reason := r.put(f, t, v); reason != "" {
-			f.AbortList()
-			return reason
+			return f.EndList(reason)
 		}
 	}
-	f.EndList()
-	return ""
+	return f.EndList("")
 }
 
 func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
@@ -316,10 +315,7 @@ func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
 	case pinotseg.Boolean:
 		return f.Bool(binary.BigEndian.Uint32(v) != 0)
 	case pinotseg.Timestamp:
-		if ms := int64(binary.BigEndian.Uint64(v)); ms*1000/1000 == ms {
-			return f.Instant(ms * 1000)
-		}
-		return "the timestamp is out of range"
+		return decode.PutInstant(f, int64(binary.BigEndian.Uint64(v)), 1e6)
 	case pinotseg.BigDecimal:
 		if r.text, ok = pinotseg.AppendDecimal(r.text[:0], v); ok {
 			return f.Number(r.text)
@@ -331,14 +327,12 @@ func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
 	case pinotseg.JSON:
 		return f.Cell(v)
 	case pinotseg.Bytes:
-		if f.AcceptsBinary() {
-			return f.Binary(v)
-		}
+		return f.Binary(v)
 	}
 	switch {
 	case !ok:
 		return fmt.Sprintf("the value cannot be read as %s", t)
-	case !isASCII(v) && !utf8.Valid(v):
+	case !utf8.Valid(v):
 		return "text is not valid UTF-8"
 	}
 	return f.Text(v)

@@ -15,8 +15,10 @@ import (
 // goroutine.
 type Scanner struct {
 	MaxDepth int
-	ErrPos   int
-	ErrMsg   string
+	// Typed allows a tag before a string or number. Package decode defines the tags.
+	Typed  bool
+	ErrPos int
+	ErrMsg string
 }
 
 func (s *Scanner) fail(at int, msg string) int {
@@ -225,6 +227,9 @@ func unescapeByte(c byte) byte {
 	return c
 }
 
+// IsTag reports whether c is a control character other than white space.
+func IsTag(c byte) bool { return c < ' ' && c != '\n' && c != '\t' && c != '\r' }
+
 // IsDigit reports whether c is an ASCII digit.
 func IsDigit(c byte) bool { return c-'0' <= 9 }
 
@@ -300,9 +305,9 @@ func (s *Scanner) Skip(b []byte, i, depth int) int {
 		}
 		return end + 1
 	case '{':
-		return s.skipObject(b, i+1, depth+1)
+		return s.object(b, i+1, depth+1, nil)
 	case '[':
-		return s.skipArray(b, i+1, depth+1)
+		return s.Elements(b, i+1, depth+1, nil)
 	case 't':
 		return s.Literal(b, i, "true")
 	case 'f':
@@ -310,14 +315,19 @@ func (s *Scanner) Skip(b []byte, i, depth int) int {
 	case 'n':
 		return s.Literal(b, i, "null")
 	default:
-		if c != '-' && !IsDigit(c) {
+		if s.Typed && IsTag(c) && i+1 < len(b) {
+			if i++; b[i] == '"' {
+				return s.Skip(b, i, depth)
+			}
+		} else if c != '-' && !IsDigit(c) {
 			return s.Unexpected(b, i, "a value")
 		}
 		return s.Number(b, i)
 	}
 }
 
-func (s *Scanner) skipObject(b []byte, i, depth int) int {
+// object reads an object after its opening brace, and passes its members to f as Members does, unless f is nil.
+func (s *Scanner) object(b []byte, i, depth int, f func(key, value []byte) bool) int {
 	if depth > s.MaxDepth {
 		return s.TooDeep(i)
 	}
@@ -328,14 +338,18 @@ func (s *Scanner) skipObject(b []byte, i, depth int) int {
 		if i >= len(b) || b[i] != '"' {
 			return s.Unexpected(b, i, "a key")
 		}
-		end, _ := s.Text(b, i+1)
+		end, escaped := s.Text(b, i+1)
 		if end < 0 {
 			return -1
 		}
-		if i = s.Colon(b, end+1); i < 0 {
+		key, value := b[i+1:end], s.Colon(b, end+1)
+		if value < 0 {
 			return -1
 		}
-		if i = s.Skip(b, i, depth); i < 0 {
+		if escaped && f != nil {
+			key = Unescape(nil, key)
+		}
+		if i = s.Skip(b, value, depth); i < 0 || f != nil && !f(key, b[value:i]) {
 			return -1
 		}
 		var last bool
@@ -345,7 +359,10 @@ func (s *Scanner) skipObject(b []byte, i, depth int) int {
 	}
 }
 
-func (s *Scanner) skipArray(b []byte, i, depth int) int {
+// Elements reads an array after its opening bracket. depth counts the array itself. read receives the position
+// of each element, which is within b, and returns the position after it or -1. If read is nil, the elements
+// are skipped.
+func (s *Scanner) Elements(b []byte, i, depth int, read func(i int) int) int {
 	if depth > s.MaxDepth {
 		return s.TooDeep(i)
 	}
@@ -353,7 +370,12 @@ func (s *Scanner) skipArray(b []byte, i, depth int) int {
 		return i + 1
 	}
 	for {
-		if i = s.Skip(b, i, depth); i < 0 {
+		if read == nil || i == len(b) {
+			i = s.Skip(b, i, depth)
+		} else {
+			i = read(i)
+		}
+		if i < 0 {
 			return -1
 		}
 		var last bool
@@ -429,33 +451,7 @@ func (s *Scanner) Members(b []byte, i int, f func(key, value []byte) bool) int {
 	if i >= len(b) || b[i] != '{' {
 		return s.Unexpected(b, i, "an object")
 	}
-	if i = SkipSpace(b, i+1); i < len(b) && b[i] == '}' {
-		return i + 1
-	}
-	for {
-		if i >= len(b) || b[i] != '"' {
-			return s.Unexpected(b, i, "a key")
-		}
-		end, escaped := s.Text(b, i+1)
-		if end < 0 {
-			return -1
-		}
-		key := b[i+1 : end]
-		if escaped {
-			key = Unescape(nil, key)
-		}
-		if i = s.Colon(b, end+1); i < 0 {
-			return -1
-		}
-		next := s.Skip(b, i, 1)
-		if next < 0 || !f(key, b[i:next]) {
-			return -1
-		}
-		var last bool
-		if i, last = s.Comma(b, next, '}'); i < 0 || last {
-			return i
-		}
-	}
+	return s.object(b, i+1, 1, f)
 }
 
 // EachElement calls f with the text of each element of a valid array. It stops when f returns a

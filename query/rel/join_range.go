@@ -104,7 +104,7 @@ func (m *rangeMatcher) index() error {
 	side, rt := m.j.side, m.j.rt
 	v, err := m.value.Eval(rt.Ctx, side.rows, nil)
 	if err != nil {
-		return err
+		return m.fallBack(err)
 	}
 	if m.sorted, err = side.sortRows(v); err != nil {
 		return err
@@ -114,7 +114,7 @@ func (m *rangeMatcher) index() error {
 		return nil
 	}
 	if v, err = m.other.Eval(rt.Ctx, side.rows, nil); err != nil {
-		return err
+		return m.fallBack(err)
 	}
 	if err := side.hold(side.held + int64(v.N)*17); err != nil {
 		return err
@@ -141,9 +141,23 @@ func (m *rangeMatcher) start(b *column.Batch) error {
 	m.rows, m.l, m.at = b.N, 0, -1
 	for _, l := range []*limit{m.lo, m.hi, m.least} {
 		if err := l.eval(m.j.rt, b); err != nil {
-			return err
+			if err := m.fallBack(err); err != nil {
+				return err
+			}
+			return m.j.matcher.start(b)
 		}
 	}
+	return nil
+}
+
+// fallBack handles an error in an operand of an inequality. A semi or anti join stands for an EXISTS, in which
+// one inequality may guard another. It continues as a nested loop, whose residual predicate raises the error only
+// for a pair of rows that counts. For other joins, fallBack returns err.
+func (m *rangeMatcher) fallBack(err error) error {
+	if kind := m.j.node.Kind; kind != plan.JoinSemi && kind != plan.JoinAnti {
+		return err
+	}
+	m.j.matcher = &nestedLoopMatcher{j: m.j}
 	return nil
 }
 

@@ -291,6 +291,20 @@ func naiveAsof(kind plan.JoinKind, l, r *column.Batch, keys []pairCond, near pai
 	return out
 }
 
+// TestRangeSemiJoinKeepsGuards checks that an operand of an inequality fails only for rows that pass the other inequality.
+func TestRangeSemiJoinKeepsGuards(t *testing.T) {
+	for cond, want := range map[string]string{
+		"b < a and b > 2 / a":  "1",
+		"b > a and 6 / b > a":  "2",
+		"b <= a and b > 2 / a": "22012",
+	} {
+		text := "select count(*) from generate_series(0, 3) a where exists (select from generate_series(0, 3) b where " + cond + ")"
+		if got := result(testContext(), text, Env{}); got != want {
+			t.Errorf("%s: %s, want %s", cond, got, want)
+		}
+	}
+}
+
 // TestRangeJoinComparesFewPairs checks that inequality joins do not compare all row pairs. Its
 // inputs are too large for a nested loop to finish.
 func TestRangeJoinComparesFewPairs(t *testing.T) {

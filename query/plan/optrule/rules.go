@@ -166,7 +166,8 @@ const (
 	// RangeSemiJoin extends SemiJoin to an EXISTS that is correlated by inequalities, if the outer query has
 	// enough rows to pay for reading the whole subquery.
 	//
-	// Preconditions: only the inequalities can fail, and only if no other predicate is correlated.
+	// Preconditions: the subquery has no join. Only the inequalities can fail, and only if no other predicate is
+	// correlated.
 	RangeSemiJoin
 	// NullSafeKeys turns a join predicate under which NULL matches NULL into join keys.
 	//

@@ -77,17 +77,32 @@ func newItemGraph(items []logical.FromItem) *itemGraph {
 func (g *itemGraph) itemsIn(rels logical.RelSet) itemSet { return itemsIn(g.rels, rels) }
 
 // joinedWithLaterals returns the items that an equality joins with the output of a lateral item, except for
-// those that a lateral item references.
+// its inputs: the items that it references, and those that are written before it and joined with these by
+// equalities. Such a join may remove most of the rows for which the lateral item would run.
 func (g *itemGraph) joinedWithLaterals(where []plan.Expr) (joined itemSet) {
+	leading := g.lateral&-g.lateral - 1 // the items before the first lateral one
+	var edges []itemSet
 	for _, c := range where {
-		if set := g.itemsIn(g.local.Used(c)); set&g.lateral != 0 && norm.IsJoinEquality(c) {
+		switch set := g.itemsIn(g.local.Used(c)); {
+		case !norm.IsJoinEquality(c):
+		case set&g.lateral != 0:
 			joined |= set &^ g.lateral
+		case set&^leading == 0:
+			edges = append(edges, set)
 		}
 	}
+	var inputs itemSet
 	for _, deps := range g.deps {
-		joined &^= deps
+		inputs |= deps
 	}
-	return joined
+	for range g.rels { // no chain of joins is longer
+		for _, edge := range edges {
+			if edge&inputs != 0 {
+				inputs |= edge
+			}
+		}
+	}
+	return joined &^ inputs
 }
 
 // merge combines the groups that contain any of the items.

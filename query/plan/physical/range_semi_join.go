@@ -13,17 +13,33 @@ import (
 // more scan to the servers.
 const rowsPerScan = 2000
 
-// filterRows applies conds, in their order, to n, which outputs columns of the relations in rels. An
+// maxRangeRows is the size of the largest table that a range semi join fetches. The join cannot spill,
+// whereas a scan per outer row needs no memory.
+const maxRangeRows = 5_000_000
+
+// filterRows applies conds to n, which outputs columns of the relations in rels. An
 // EXISTS that is correlated by inequalities becomes a range join, unless n has so few rows that one
 // scan for each of them is cheaper than fetching the subquery's tables.
 func (p *planner) filterRows(n plan.Node, l *layout, rels logical.RelSet, conds []plan.Expr) (plan.Node, error) {
-	applied := 0
-	for i, c := range conds {
+	var pending []plan.Expr
+	for len(conds) > 0 {
+		c := conds[0]
+		conds = conds[1:]
 		s, ok := p.matchRangeSemiJoin(c, rels)
-		if !ok || p.storedRows(s.Query) > max(replayedRows, rowsPerScan*p.est.Cardinality(n).Rows) {
+		if !ok || p.storedRows(s.Query) > min(max(replayedRows, rowsPerScan*p.est.Cardinality(n).Rows), maxRangeRows) {
+			pending = append(pending, c)
 			continue
 		}
-		left, err := p.filter(n, l, conds[applied:i])
+		// Conjuncts that cannot fail guard the join, even if they are written after it.
+		var later []plan.Expr
+		for _, c := range conds {
+			if logical.HasSubquery(c) || norm.CanFail(c) {
+				later = append(later, c)
+			} else {
+				pending = append(pending, c)
+			}
+		}
+		left, err := p.filter(n, l, pending)
 		if err != nil {
 			return nil, err
 		}
@@ -36,18 +52,20 @@ func (p *planner) filterRows(n plan.Node, l *layout, rels logical.RelSet, conds 
 			return nil, err
 		}
 		join.Out = join.Out[:len(left.Columns())]
-		n, applied = join, i+1
+		n, pending, conds = join, nil, later
 	}
-	return p.filter(n, l, conds[applied:])
+	return p.filter(n, l, pending)
 }
 
 // matchRangeSemiJoin matches [NOT] EXISTS with an inequality between the subquery and rels.
 //
-// A range join computes the operands of its inequalities, and the subquery's own predicates, for
-// all rows. They must therefore not depend on a guard among the join predicates.
+// A range join computes the subquery's own predicates for all rows, so they must not depend on a guard among
+// the join predicates. It also fetches all rows of the subquery, which must therefore not be a join: that can be
+// far larger than its tables, whereas EXISTS stops at the first row.
 func (p *planner) matchRangeSemiJoin(c plan.Expr, rels logical.RelSet) (logical.SemiJoinSpec, bool) {
 	s, ok := logical.SplitSubquery(c, rels, p.rules)
-	if !ok || !p.rules.Enabled(optrule.RangeSemiJoin) || !s.Correlated || s.HasEquiJoinKey(rels) || slices.ContainsFunc(s.Inner, norm.CanFail) {
+	if !ok || !p.rules.Enabled(optrule.RangeSemiJoin) || !s.Correlated || len(s.Rels) > 1 ||
+		s.HasEquiJoinKey(rels) || slices.ContainsFunc(s.Inner, norm.CanFail) {
 		return s, false
 	}
 	ranges := 0

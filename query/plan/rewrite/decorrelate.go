@@ -84,7 +84,7 @@ func (u *unnester) query(q *logical.Query) {
 		u.splitAggregation(b)
 	}
 	if q.Only(logical.RewritableOutput | logical.ClauseOuterAggregate | logical.ClauseGroupingSets | logical.ClauseGapFill) {
-		j := subJoins{unnester: u, body: b, local: logical.RelsOf(b.From)}
+		j := subJoins{unnester: u, owner: q, body: b, local: logical.RelsOf(b.From)}
 		j.rewrite()
 	}
 }
@@ -92,6 +92,7 @@ func (u *unnester) query(q *logical.Query) {
 // subJoins decorrelates the subqueries of one SELECT by turning them into joins.
 type subJoins struct {
 	*unnester
+	owner *logical.Query // the query that body belongs to
 	body  *logical.SelectBody
 	local logical.RelSet
 	done  []replacedSub

@@ -10,8 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
-// maxInListRows is the largest estimated result of a subquery that is sent to the servers as a list.
-const maxInListRows = 50_000
+const (
+	// maxInListRows is the largest estimated result of a subquery that is sent to the servers as a list.
+	maxInListRows = 50_000
+	// A list must fit into one message even if the estimate is wrong, so the size of the subquery's table is limited
+	// too. The limit is lower for text, whose width is unknown.
+	maxInListTableRows     = 500_000
+	maxTextInListTableRows = 10_000
+)
 
 // withInLists rewrites the small, uncorrelated IN subqueries of c, a WHERE conjunct that cannot
 // become a semi join, so that the table scan evaluates c instead of the broker:
@@ -20,9 +26,10 @@ const maxInListRows = 50_000
 //	a = ANY (ARRAY(SELECT …)) OR b = ANY (ARRAY(SELECT …))
 //
 // It returns c unless the result is certain to reach the scan, because the broker would search the
-// array from its start for each row.
+// array from its start for each row. A correlated query keeps c too, because it would send the list again
+// for each outer row.
 func (j *subJoins) withInLists(c plan.Expr) plan.Expr {
-	if !logical.HasSubquery(c) || norm.CanFail(c) || !j.filtersOneTable(c) {
+	if !logical.HasSubquery(c) || norm.CanFail(c) || !j.filtersOneTable(c) || !logical.IsClosed(j.owner) {
 		return c
 	}
 	lists := map[plan.Expr]plan.Expr{}
@@ -66,6 +73,13 @@ func (j *subJoins) inList(s *logical.SubqueryExpr) plan.Expr {
 	if t != s.Arg.Type() || !t.IsInteger() && t != schema.Text && t != schema.UUID || !logical.IsClosed(s.Query) || logical.IsVolatile(s.Query) {
 		return nil
 	}
+	limit := float64(maxInListTableRows)
+	if t == schema.Text {
+		limit = maxTextInListTableRows
+	}
+	if !j.returnsAtMost(s.Query, limit) {
+		return nil
+	}
 	if rows := j.estimator.Rows(s.Query); rows == 0 || rows > maxInListRows {
 		return nil
 	}
@@ -75,4 +89,18 @@ func (j *subJoins) inList(s *logical.SubqueryExpr) plan.Expr {
 		return nil
 	}
 	return &plan.Call{Fn: anyOf, Args: args, Typ: schema.Bool}
+}
+
+// returnsAtMost reports whether q reads a single table of at most limit rows, and does not multiply them.
+func (j *subJoins) returnsAtMost(q *logical.Query, limit float64) bool {
+	b, ok := q.Body.(*logical.SelectBody)
+	if !ok || len(b.From.Items) != 1 || j.statistics == nil || plan.Contains(b.Targets[0].Expr, logical.Immovable) {
+		return false
+	}
+	item, ok := b.From.Items[0].(*logical.RelItem)
+	if !ok || item.Rel.Table == nil || item.Rel.Table.Table == nil || item.Rel.Table.Offline != nil {
+		return false
+	}
+	s := j.statistics(item.Rel.Table.Table.ID)
+	return s != nil && s.Rows() > 0 && s.Rows() <= limit
 }

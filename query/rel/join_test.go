@@ -295,7 +295,7 @@ func naiveAsof(kind plan.JoinKind, l, r *column.Batch, keys []pairCond, near pai
 func TestRangeSemiJoinKeepsGuards(t *testing.T) {
 	for cond, want := range map[string]string{
 		"b < a and b > 2 / a":  "1",
-		"b > a and 6 / b > a":  "2",
+		"b > a and 6 / b <= a": "1",
 		"b <= a and b > 2 / a": "22012",
 	} {
 		text := "select count(*) from generate_series(0, 3) a where exists (select from generate_series(0, 3) b where " + cond + ")"

@@ -58,7 +58,7 @@ func TestJoinStrategies(t *testing.T) {
 	}
 	f("SET exchange = on", 1, false)
 	f("SET exchange = auto", 2, false)
-	f("SET memory_limit = '128kB'", 0, true)
+	f("SET memory_limit = '96kB'", 0, true)
 	f("SET exchange = on; SET memory_limit = '128kB'", 2, true)
 }
 

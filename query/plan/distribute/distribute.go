@@ -48,7 +48,9 @@ func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSize
 // hasWorkToMove is a cheap test that spares simple plans the search.
 func hasWorkToMove(n plan.Node) bool {
 	switch n := n.(type) {
-	case *plan.Limit, *plan.Sort, *plan.Project, *plan.Filter, *plan.Leaf:
+	case *plan.Leaf:
+		return len(n.Joins) > 0
+	case *plan.Limit, *plan.Sort, *plan.Project, *plan.Filter:
 		return slices.ContainsFunc(n.Inputs(), hasWorkToMove)
 	case *plan.MergeAgg:
 		if n.Groups == 0 && !slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return c.Spec.Distinct }) {

@@ -100,6 +100,26 @@ func TestDistributeByCost(t *testing.T) {
 	f("select * from (select row_number() over (partition by l_orderkey order by l_tax) n from lineitem) s where n = 1", 1, 1)
 }
 
+// The broker calls AddExchanges only if NeedsExchanges allows it.
+func TestNeedsExchanges(t *testing.T) {
+	c, s := plantest.TPCH()
+	f := func(text string, want bool) {
+		t.Helper()
+		q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if q.Exchanges != want {
+			t.Errorf("%s: Exchanges = %v, want %v", text, q.Exchanges, want)
+		}
+	}
+	f("select count(*) from lineitem", false)
+	f("select count(*) from lineitem join nation on l_suppkey = n_nationkey", false)
+	// These build sides are too large to broadcast.
+	f("select max(l_comment || o_comment) from lineitem join orders on l_orderkey = o_orderkey", true)
+	f("select l_comment, o_comment from lineitem join orders on l_orderkey = o_orderkey", true)
+}
+
 // An aggregation that a server can finalize, for example because it has all segments, needs no shuffle.
 func TestFinishedGroupsAreNotShuffled(t *testing.T) {
 	c, s := plantest.TPCH()

@@ -15,8 +15,9 @@ import (
 
 // FragmentVersion is the version of the wire format, and the first byte of a fragment. A server
 // rejects any other version. A new expression, operator or aggregate does not need a new version:
-// it gets a new tag, name or ID, which a server rejects if it does not know it.
-const FragmentVersion = 1
+// it gets a new tag, name or ID, which a server rejects if it does not know it. A change to the
+// format of the response does, because a broker could misread it.
+const FragmentVersion = 2
 
 // ErrFragment reports a malformed fragment or an unsupported version.
 var ErrFragment = errors.New("malformed query fragment")

@@ -273,6 +273,9 @@ func (w wire) Put(b *column.Batch) error {
 	return w.in.Put(exchange.Rows{Encoded: raw})
 }
 
+// Copies implements exchange.Copier.
+func (wire) Copies() {}
+
 func (w wire) End(err error) error {
 	w.in.End(err)
 	return nil

@@ -183,3 +183,10 @@ func TestFlippedBytes(t *testing.T) {
 		}
 	}
 }
+
+// A pipe or device has size 0, so a load would take it for an empty file.
+func TestFindRejectsDevice(t *testing.T) {
+	if _, err := Find(t.Context(), []string{os.DevNull}, Options{Format: JSON}); err == nil || !strings.Contains(err.Error(), "not a regular file") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -131,6 +131,8 @@ func (f *finder) addPath(ctx context.Context, p string, named bool) error {
 	switch {
 	case err == nil && st.IsDir():
 		return f.walkDir(ctx, p)
+	case err == nil && named && !st.Mode().IsRegular(): // its size is 0, so it would be read as an empty file
+		return &Error{Path: p, Err: errors.New("not a regular file; save the content of a pipe or device to a file first")}
 	case err == nil:
 		return f.local(p, st, named)
 	case !errors.Is(err, fs.ErrNotExist) || !isGlob(p):

@@ -533,7 +533,7 @@ func (d *jsonDecoder) field(b []byte, i int, t *target, depth int) int {
 	}
 	d.failed = nil
 	if end = d.Skip(b, i, depth); end >= 0 && misfit {
-		t.at.unknown = append(t.at.unknown, b[i:end]...)
+		t.at.unknown = append(t.at.unknown, d.untag(b[i:end])...) // an annotated value has a tag even in plain JSON
 	}
 	return end
 }

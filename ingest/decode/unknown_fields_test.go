@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -49,4 +50,10 @@ func TestAutomaticColumnKeepsMisfits(t *testing.T) {
 	f("csv", schema.RecordFormat{Delimiter: ',', Quote: '"'}, "n\nx")
 	f("avro", schema.RecordFormat{Schema: `{"type":"record","name":"r","fields":[{"name":"n","type":"string"}]}`}, "\x02x")
 	f("protobuf", schema.RecordFormat{Schema: `syntax = "proto3"; message R { string n = 1; }`}, "\x0a\x01x")
+}
+
+func TestAutomaticColumnKeepsAnnotatedMisfit(t *testing.T) {
+	fields := slices.Clone(withUnknown)
+	fields[0].Automatic = true
+	expect(t, decodeAll(newJSON(t, Options{Exported: true}, fields...), ndjson.AnnotationPrefix+`"n":"x"},"n":"x"}`), `NULL,{"n":"x"}`)
 }

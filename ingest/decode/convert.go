@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -270,6 +271,8 @@ func (t *target) appendArrayLiteral(dst, value []byte, depth int) []byte {
 		} else if inner := t.embeddedJSON(s); inner != nil {
 			value = inner
 		}
+	case slices.ContainsFunc(value, jsonscan.IsTag):
+		value = (&jsonDecoder{Scanner: jsonscan.Scanner{MaxDepth: t.maxDepth, Typed: true}}).untag(value)
 	}
 	return append(append(append(dst, '"'), literalEscapes.Replace(string(value))...), '"')
 }

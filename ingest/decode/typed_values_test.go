@@ -75,3 +75,16 @@ func TestJSONRecordsHaveNoTags(t *testing.T) {
 		t.Errorf("the last tag is %d", last)
 	}
 }
+
+// The tags within an object must not reach a multidimensional array, which reads those of its other elements.
+func TestObjectInMultidimensionalArrayHasNoTags(t *testing.T) {
+	opt := Options{Format: schema.RecordFormat{Schema: `{"type":"record","name":"r","fields":[{"name":"v","type":{"type":"array","items":
+		{"type":"array","items":{"type":"record","name":"e","fields":[{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}}]}}}}]}`}}
+	for _, id := range []schema.TypeID{schema.TypeText, schema.TypeJSONB} {
+		field := schema.Field{Name: "v", Type: schema.NestedOf(schema.Type{ID: id, List: true, More: 1})}
+		got, want := decodeAll(decoderOf(t, "avro", opt, field), string(avro(1, 1, 5, 0, 0))), decodeAll(newJSON(t, Options{}, field), `{"v":[[{"at":5}]]}`)
+		if got.Rows.N != 1 || rows(got) != rows(want) {
+			t.Errorf("%v: got %q, rejected %v; want %q", field.Type, rows(got), got.Rejected, rows(want))
+		}
+	}
+}

@@ -30,6 +30,7 @@ const (
 	tagTime
 	tagInstant
 	tagFloat32
+	tagOutOfRange = '\v' // the ticks of a time or timestamp that no time column can hold
 	// firstConnectTag + i marks a value of the logical type connectNames[i].
 	firstConnectTag = '\r' + 1
 )
@@ -189,6 +190,11 @@ func (d *jsonDecoder) fillTagged(f *Filler, tag byte, value []byte) string {
 		if v, err := strconv.ParseFloat(string(s), 32); err == nil {
 			return f.Float(v, 32)
 		}
+	case tagOutOfRange:
+		if f.e.op == opJSON {
+			return f.Number(value)
+		}
+		return "the time or timestamp is out of range"
 	default:
 		if k := int(tag - firstConnectTag); k < len(connectNames) {
 			return (&connectType{Name: connectNames[k]}).fillScalar(f, value)

@@ -71,10 +71,12 @@ func PutInstant(to Scalars, x, nanos int64) string {
 	return putOutOfRange(to, x, "the timestamp is out of range")
 }
 
-// putOutOfRange rejects ticks that no time column can hold. In JSON they stay a plain number, because
-// producers use such values as sentinels, and the table may not even read the value.
+// putOutOfRange rejects ticks that no time column can hold. In JSON they stay a number, because
+// producers use such values as sentinels, and the table may not even read the value. The tag keeps other
+// columns from reading that number in another unit.
 func putOutOfRange(to Scalars, ticks int64, reason string) string {
 	if w, ok := to.(*JSONWriter); ok {
+		w.Buf = w.tagged(tagOutOfRange)
 		return w.Int(ticks)
 	}
 	return reason

@@ -88,3 +88,17 @@ func TestObjectInMultidimensionalArrayHasNoTags(t *testing.T) {
 		}
 	}
 }
+
+// A number that is out of range for its unit must not be read in another unit.
+func TestTicksOutOfRange(t *testing.T) {
+	w := JSONWriter{Buf: []byte(`{"v":`), Typed: true}
+	PutInstant(&w, 1e13, 1e9)
+	record := string(w.Buf) + "}"
+	for _, typ := range []schema.Type{schema.Timestamp, schema.Int64} {
+		if out := decodeAll(newJSON(t, Options{Typed: true}, schema.Field{Name: "v", Type: typ}), record); len(out.Rejected) != 1 {
+			t.Errorf("%v: got %s", typ, rows(out))
+		}
+	}
+	d := newJSON(t, Options{Typed: true}, schema.Field{Name: "v", Type: schema.JSON}, schema.Field{Name: "all", Path: "$", Type: schema.JSON})
+	expect(t, decodeAll(d, record), `10000000000000,{"v":10000000000000}`)
+}

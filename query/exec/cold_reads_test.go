@@ -282,3 +282,36 @@ func TestColdReadsMatchLocal(t *testing.T) {
 		t.Error("no failed request caused an error")
 	}
 }
+
+// TestDictionariesReadOnDemandFitBudget checks that a wave leaves room for the dictionaries that are
+// not loaded with their segments, but that the operator then reads in full.
+func TestDictionariesReadOnDemandFitBudget(t *testing.T) {
+	testutil.Slow(t)
+	local, err := requestTable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const memory = 2 << 20
+	computed := selectRequests(requestCompare(t, reqUser, "<", column.IntValue(schema.Int64, 1<<60)), -1)
+	computed.Output = []plan.Expr{requestCompare(t, reqUser, ">", column.IntValue(schema.Int64, 1<<59))} // evaluated once per dictionary value
+	passing := selectRequests(nil, -1)
+	passing.Output = passing.Output[reqUser : reqUser+1]
+	passing.First = &plan.PartitionTopN{PartitionBy: []plan.Expr{requestRef(reqAmount)}, Rows: 1} // unique, so rows pass through
+	for what, leaf := range map[string]*plan.Leaf{"computed output": computed, "top-N per partition": passing} {
+		far := newRemoteStore(t, memory, local...)
+		views := far.views(t.Context())
+		far.before = func(context.Context) error {
+			var held int64
+			for _, v := range views {
+				held += segment.RemoteOf(v).Held()
+			}
+			if held > memory/4 {
+				return fmt.Errorf("the segments hold %d bytes", held)
+			}
+			return nil
+		}
+		if _, _, err := runLeaf(t, New(Config{Workers: -1}), leaf, views, Options{}); err != nil {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+}

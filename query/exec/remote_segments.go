@@ -60,7 +60,8 @@ func (q *query) prepareRemote(segs []segment.Segment) *remoteLeaf {
 		if l == nil {
 			l = q.newRemoteLeaf(r)
 		}
-		l.costs[seg] = r.Expect(l.needs(q, seg))
+		n := l.needs(q, seg)
+		l.costs[seg] = r.Expect(n) + q.onDemandBytes(seg, &n)
 	}
 	return l
 }
@@ -167,6 +168,26 @@ func addLookups(n *segment.Needs, leaf *plan.Leaf, i int, stored *segment.Column
 		}
 		n.Lookups[c.ID] = values
 	}
+}
+
+// onDemandBytes bounds the dictionaries that the scan may read without a prefetch. Expect does not count
+// their blocks, but they stay pinned until the end of the wave.
+func (q *query) onDemandBytes(seg segment.Segment, n *segment.Needs) (bytes int64) {
+	m := segment.RemoteOf(seg).Metadata()
+	for i, c := range q.LeafFor(seg).Cols {
+		_, lookups := n.Lookups[c.ID]
+		var read bool
+		switch q.op.(type) {
+		case *rows: // an expression may be evaluated for every value of the dictionary
+			read = lookups && slices.ContainsFunc(q.Exprs, func(x *scan.Expr) bool { return !x.IsColumn() && slices.Contains(x.Cols, i) })
+		case *partitionTopN: // the output of rows that pass through is not prefetched
+			read = lookups || slices.Contains(n.Late, c.ID)
+		}
+		if stored := m.Column(c.ID); read && stored != nil && (stored.Cardinality > 0 || stored.Encoding == segment.EncodingShredded) {
+			bytes += storedBytes(m, stored)
+		}
+	}
+	return bytes
 }
 
 // holdsByBounds reports whether min/max metadata proves a predicate on one integer column for all

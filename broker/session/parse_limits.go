@@ -15,8 +15,8 @@ const longText = 16 << 10
 // minPlanningBytes is the memory that planning may use even if memory_limit is lower.
 const minPlanningBytes = 16 << 20
 
-// parse parses SQL. As in PostgreSQL, a pass of the grammar over the text cannot be interrupted. It takes
-// linear time, and a canceled statement waits for it, so that no work outlives the statement.
+// parse parses SQL. As in PostgreSQL, a pass of the grammar over the text cannot be interrupted. Its time
+// is bounded, and a canceled statement waits for it, so that no work outlives the statement.
 func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
 	if len(text) < longText {
 		return sql.Parse(text, pinot)

@@ -17,8 +17,10 @@ import (
 //	substring(x, 1)    is first read as substring(x FROM …), and likewise overlay and json_object
 //	((SELECT x) + 1)   is first read as ((SELECT x))
 //
-// Nested retries multiply, so 40 levels would take days, and the parser cannot be interrupted. The
-// limit on the work is proportional to the length of the text, so parsing takes linear time.
+// Nested retries multiply, so 40 levels would take days, and the parser cannot be interrupted.
+//
+// The limit is the same for short texts, because the bound is far too high for generated SQL such as
+// (((SELECT …) UNION (SELECT …)) UNION …), in which no attempt fails.
 type backtracking struct {
 	levels    []retryLevel // the top level, then each open parenthesis and bracket
 	opened    int          // number of opening parentheses just before the current token
@@ -41,7 +43,7 @@ type retryLevel struct {
 
 // Work is measured in bytes scanned, because a failed attempt counts the characters before its error.
 const (
-	minBacktracking = 1 << 26 // about 15 ms
+	slowPlainCalls  = 1 << 26 // about 15 ms
 	maxBacktracking = 1 << 32 // about a second
 	workPerToken    = 1 << 12
 	freePasses      = 4
@@ -91,7 +93,7 @@ func (b *backtracking) next(t token, keyword string) bool {
 		}
 	}
 	b.work += max(b.levels[len(b.levels)-1].passes-freePasses, 0) * workPerToken
-	return b.work <= min(minBacktracking+workPerToken*b.textBytes, maxBacktracking)
+	return b.work <= maxBacktracking
 }
 
 // retry multiplies the passes over a level.
@@ -106,7 +108,7 @@ func (b *backtracking) retry(level int, factor int64) {
 // offsets. If the failed attempts of s.plainCalls would be slow, it hides the keywords from the parser:
 // substring(x, 1) is parsed as the ordinary call substrin_(x, 1), and then gets its name back.
 func (s *source) parseGrammar(text string) (*pg.ParseResult, error) {
-	if int64(len(s.plainCalls))*int64(len(s.text)) <= minBacktracking {
+	if int64(len(s.plainCalls))*int64(len(s.text)) <= slowPlainCalls {
 		return pg.Parse(text)
 	}
 	masked, names := []byte(text), map[int]string{}

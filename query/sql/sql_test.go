@@ -232,7 +232,6 @@ func TestParseLimits(t *testing.T) {
 	f("attached signs", "select "+strings.Repeat("+-", 200)+"1")
 	f("retried calls", "select "+strings.Repeat("substring(", 22)+"'a'"+strings.Repeat(", 1)", 22))
 	f("retried subqueries", "select "+strings.Repeat("((select ", 22)+"1"+strings.Repeat(") + 1)", 22))
-	f("retries in a short text", "select "+strings.Repeat("((select ", 14)+"1"+strings.Repeat(") + 1)", 14))
 	f("many retries", "select 1"+strings.Repeat(", substring(a is distinct from b)", 20_000))
 	f("minus", "select "+strings.Repeat("- ", n)+"1")
 	f("prefix operators", "select "+strings.Repeat("@ a + ", n)+"1")
@@ -266,6 +265,24 @@ func TestParseManySubstrings(t *testing.T) {
 	} {
 		if _, err := Parse(text+end+padding, false); fmt.Sprint(err) != want {
 			t.Errorf("%s: got %v, want %s", end, err, want)
+		}
+	}
+}
+
+// Query builders put parentheses around every operand.
+func TestParseGeneratedParentheses(t *testing.T) {
+	query := "(select t.a" + strings.Repeat(", t.a", 20) + " from t)"
+	wrap := func(n int, before, after string) string {
+		return strings.Repeat(before, n) + query + strings.Repeat(after, n)
+	}
+	for name, text := range map[string]string{
+		"unions":        wrap(60, "(", " union "+query+")"),
+		"sums":          "select " + wrap(60, "(", " + "+query+")"),
+		"joins":         "select 1 from " + wrap(60, "(", " join "+query+" on true)"),
+		"nested unions": wrap(9, "(select * from (", " union all "+query+") x)"),
+	} {
+		if _, err := Parse(text, false); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -72,8 +72,11 @@ func (ls *lockTable) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks, che
 		// Also remove the wanted locks, which a repeated command has already been granted.
 		record.Held = withoutLocks(lease.Sessions[at].Held, slices.Concat(c.Released, wanted))
 	}
+	repeated := at >= 0 && c.Sequence == lease.Sessions[at].Sequence
 	outcome := pb.LockOutcome_LOCK_BUSY
 	switch {
+	case repeated && !c.Wait && len(wanted) > 0 && len(record.Held) == len(lease.Sessions[at].Held):
+		// The first copy was busy, and the session may have that answer. It would never release these locks.
 	case !ls.blocked(owner, wanted):
 		if err := checkRows(wanted); err != nil {
 			return 0, err

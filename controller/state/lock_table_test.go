@@ -69,3 +69,24 @@ func TestIncrementalLockCommands(t *testing.T) {
 		}
 	}
 }
+
+// A late copy of a request that was busy must not acquire the lock, which the session would never release.
+func TestRepeatedTryLockStaysBusy(t *testing.T) {
+	ls, e := &lockTable{}, logEntry{Command: &pb.Command{}}
+	lock := []*pb.Lock{{Key: 7}}
+	update := func(sequence, session uint64, wanted, released []*pb.Lock, want pb.LockOutcome) {
+		t.Helper()
+		locks := &pb.SessionLocks{Session: session, Requested: wanted}
+		c := &pb.UpdateLocks{Lease: "a", Create: true, Sequence: sequence, Session: locks, Incremental: true, Released: released}
+		got, err := ls.Update(e, c, func([]*pb.Lock) error { return nil })
+		if err != nil || !proto.Equal(got, &pb.UpdateLocksResult{Outcome: want}) {
+			t.Errorf("command %d: %v, %v; want %v", sequence, got, err, want)
+		}
+	}
+	update(1, 1, lock, nil, pb.LockOutcome_LOCK_GRANTED)
+	update(1, 1, lock, nil, pb.LockOutcome_LOCK_GRANTED)
+	update(2, 2, lock, nil, pb.LockOutcome_LOCK_BUSY)
+	update(3, 1, nil, lock, pb.LockOutcome_LOCK_GRANTED)
+	update(2, 2, lock, nil, pb.LockOutcome_LOCK_BUSY)
+	update(4, 3, lock, nil, pb.LockOutcome_LOCK_GRANTED)
+}

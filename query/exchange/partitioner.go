@@ -194,7 +194,7 @@ func (p *Partitioner) add(r *receiver, b *column.Batch, owned bool) error {
 	return p.flush(r, true)
 }
 
-// putAll sends all rows of b, after the buffered ones.
+// putAll flushes the rows that are buffered for r, and then sends all of b to r.
 func (p *Partitioner) putAll(r *receiver, b *column.Batch, owned bool) error {
 	if err := p.flush(r, false); err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 )
 
 // Blocks divides the ids of a dictionary into blocks of 2^Shift, which can be read without the rest
-// of the buffer. The layout of the buffer does not depend on the blocks.
+// of the dictionary's buffer. Blocks are only byte ranges of that buffer, and do not change its encoding.
 type Blocks struct {
 	Type schema.Type
 	N    int // values in the whole dictionary
@@ -78,7 +78,7 @@ type blockReader struct {
 	whole func() *Dictionary
 }
 
-// Unblocked returns the same dictionary without blocks if that is at hand, and otherwise d.
+// Unblocked returns the whole dictionary if d is read in blocks and the whole is already cached. Otherwise it returns d.
 func (d *Dictionary) Unblocked() *Dictionary {
 	if d.blocks == nil {
 		return d

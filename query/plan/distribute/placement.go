@@ -16,8 +16,8 @@ type placement struct {
 	// by lists the partitionings of the rows. Each is a list of expressions over the output, in the
 	// order in which they were hashed. Rows that are equal in all of them are on the same server.
 	//
-	// INVARIANT: the broker maps keys to servers anew for each stage, in the same way for all of its
-	// inputs. A partitioning therefore never survives an exchange.
+	// INVARIANT: all inputs of a stage use the same mapping from keys to servers, but the broker chooses
+	// a separate mapping for each stage. A partitioning is therefore valid only within its stage.
 	by [][]plan.Expr
 	// replicated is true if every server has all rows.
 	replicated bool

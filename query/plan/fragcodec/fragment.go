@@ -16,7 +16,7 @@ import (
 // FragmentVersion is the version of the wire format, and the first byte of a fragment. A server
 // rejects any other version. A new expression, operator or aggregate does not need a new version:
 // it gets a new tag, name or ID, which a server rejects if it does not know it. A change to the
-// format of the response does, because a broker could misread it.
+// format of the response needs a new version, because an older broker could misread the response.
 const FragmentVersion = 2
 
 // ErrFragment reports a malformed fragment or an unsupported version.

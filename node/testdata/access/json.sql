@@ -5,6 +5,9 @@ CREATE TABLE notes (id int, region text, doc jsonb); CREATE USER jo
 > CREATE ROLE
 INSERT INTO notes VALUES (1, 'eu', '{"to": "jo", "pin": "12", "l": [1]}'), (2, 'us', '{"to": "al", "pin": "secret", "l": "secret"}')
 > INSERT 0 2
+-- system.json_paths does not wait for the server to apply the INSERT, but a query on the table does.
+SELECT count(doc->>'pin') FROM notes
+> 2
 GRANT SELECT (id) ON notes TO jo; SET SESSION AUTHORIZATION jo
 > GRANT
 > SET

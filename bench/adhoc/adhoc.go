@@ -26,7 +26,7 @@ import (
 // Options configures Families and Fuzz.
 type Options struct {
 	bench.Options
-	// Families selects workload families (a dataset with its queries) by name. Empty means the six
+	// Families selects workload families (a dataset with its queries) by name. Empty means all
 	// workload families.
 	Families []string
 	// Match selects queries by name.

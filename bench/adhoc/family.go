@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/data"
 )
 
-// Six workload families supply the tables and queries. The tables have no table configs, so they
+// The workload families supply the tables and queries. The tables have no table configs, so they
 // measure the defaults.
 
 //go:embed queries/*.sql
@@ -26,6 +26,7 @@ func families(scale float64) []family {
 	return []family{
 		{"product", scale, productTables(n)}, {"ticks", scale, tickTables(n)}, {"metrics", scale, metricTables(n)},
 		{"h2o", scale, h2oTables(n)}, {"logs", scale, logTables(n)}, {"orders", scale, orderTables(n)},
+		{"social", scale, socialTables(n)},
 	}
 }
 
@@ -152,4 +153,21 @@ func orderTables(n int) []*table {
 			floatColumn("satisfaction", 10, 1, uniform),
 		}},
 	}
+}
+
+// socialTables has the properties that simple estimates and fast paths do not expect: dominant and
+// correlated keys, a many-to-many relationship, arrays and long random IDs.
+func socialTables(n int) []*table {
+	count := n / 10
+	accounts := &table{name: "accounts", rows: count, columns: []column{
+		idColumn("account_id", count, cyclic), hashColumn("handle", count, cyclic), enumColumn("plan", "free|plus|business").withNulls(),
+		intColumn("reputation", 5000, zipf),
+	}}
+	follows := &table{name: "follows", rows: n / 2, columns: []column{idColumn("follower", count, uniform), idColumn("followee", count, skewed)}}
+	return []*table{accounts, follows, {name: "posts", rows: 2 * n, entity: "account_id", sequence: "ts", references: []*table{accounts}, columns: []column{
+		timeColumn("ts", 2*n, 1), idColumn("post_id", 2*n, cyclic), idColumn("account_id", count, zipf), hashColumn("device_id", n/2, skewed),
+		labelColumn("country", "country-", 20, nested), labelColumn("region", "region-", 200, nested), labelColumn("city", "city-", 4000, nested).withNulls(),
+		enumColumn("kind", "text|photo|video|link|poll"), tagsColumn("tags", "tag-", 5000),
+		intColumn("likes", 10_000, zipf), intColumn("views", 30_000, skewed), moneyColumn("cost", 200), moneyColumn("tips", 100_000),
+	}}}
 }

@@ -78,7 +78,9 @@ func (fz *fuzzer) resolve(symbol string) (expansion, bool) {
 	case "columns": // DuckDB orders the columns of * differently after JOIN USING
 		var names []string
 		for _, c := range fz.columns {
-			names = append(names, c.name)
+			if c.role != tagList { // the engines print arrays differently
+				names = append(names, c.name)
+			}
 		}
 		return expansion{sql: strings.Join(names, ", ")}, true
 	case "entity":
@@ -107,7 +109,9 @@ func (fz *fuzzer) resolve(symbol string) (expansion, bool) {
 var columnClasses = map[string]func(column) bool{
 	"cat":      func(c column) bool { return c.role == category },
 	"id":       func(c column) bool { return c.role == identifier },
-	"label":    func(c column) bool { return c.role != freeText && c.typ.ID == schema.TypeText },
+	"label":    func(c column) bool { return c.role != freeText && c.typ == schema.Text },
+	"tags":     func(c column) bool { return c.role == tagList },
+	"decimal":  func(c column) bool { return c.typ.ID == schema.TypeNumeric },
 	"num":      func(c column) bool { return c.role == measure },
 	"int":      func(c column) bool { return c.role == measure && c.typ.ID == schema.TypeInt32 },
 	"time":     func(c column) bool { return c.role == eventTime },

@@ -20,6 +20,19 @@ var productions = map[string][]string{
 		"$time + INTERVAL '{1..48} hours' > #time", "$label LIKE '%{1..9}'", "lower($label) <> lower(#label)", "$label >= #label",
 		"$text LIKE '%#text%'", "$text ILIKE '%#text%'", "$text NOT LIKE '%#text%'", "lower($text) LIKE '%#text%'", "$text ~ '^.*#text[0-9]+.*'",
 		"strpos($text, '#text') > 0", "length($text) > {18..40}",
+		"#tags = ANY ($tags)", "$tags && ARRAY[#tags, #tags]", "array_length($tags, 1) > {1..3}", "$tableaupred", "$tableaupred",
+	},
+	// Tableau casts most operands, spells out the handling of NULL, and builds dates from their parts.
+	"tableaupred": {
+		"(CASE WHEN $cat IN (#cat, #cat) THEN false ELSE true END)", "($nullable >= #nullable OR $nullable IS NULL)", "NOT ($nullable IS NULL)",
+		"CAST(trunc(extract(day FROM $time)) AS integer) = {1..28}", "strpos(CAST(lower(CAST($label AS text)) AS text), '{1..9}') > 0",
+		"CAST($cat AS text) = CAST(#cat AS text)",
+	},
+	"tableaukey": {
+		"CAST(trunc(extract(year FROM $time)) AS integer) * 100 + CAST(trunc(extract(month FROM $time)) AS integer)",
+		"1 + CAST(extract(dow FROM $time) AS integer)", "date_trunc('day', CAST(CAST($time AS date) AS timestamp))",
+		"date_trunc('day', $time) + (-CAST(extract(dow FROM $time) AS integer)) * INTERVAL '1 day'", "CAST($time AS date) - DATE '2025-01-01'",
+		"CASE WHEN $label IN (#label, #label) THEN 'group' ELSE $label END", "CAST(floor($num / 64.0) AS bigint) * 64", "ltrim(rtrim(substr($label, 1, 1024)))",
 	},
 	"bucket": {
 		"date_trunc('hour', $time)", "date_trunc('day', $time)", "date_trunc('minute', $time)", "date_trunc('week', $time)", "CAST($time AS date)",
@@ -32,12 +45,14 @@ var productions = map[string][]string{
 		"floor($num / 8.0)", "$int % 10", "CASE WHEN $num < #num THEN 'low' WHEN $num < 2 * #num THEN 'medium' ELSE 'high' END",
 		"CASE WHEN $pred THEN 1 ELSE 0 END", "coalesce($nullable, #nullable)", "upper($label)", "left($label, 7)", "$label || ':' || $cat",
 		"$text", "split_part($text, '/', 4)", "substring($text, 1, 24)", "regexp_replace($text, '[0-9]+', 'N', 'g')", "length($text)",
-		"replace($label, '-', '_')", "CAST($id AS text)",
+		"replace($label, '-', '_')", "CAST($id AS text)", "$tags[1]", "$tableaukey", "$tableaukey", "$tableaukey",
 	},
 	"value": {
 		"$num", "$num", "$num", "$num", "$num", "$num", "$num1 + $num2", "$num1 * 1.0 * $num2", "$num * 1.{1..9}", "coalesce($num, 0)", "abs($num - #num)",
 		"greatest($num, #num)", "CASE WHEN $pred THEN $num ELSE 0 END", "CAST($num1 AS double precision) / nullif($num2, 0)",
 		"ln(CAST($num AS double precision) + 1)", "$num / 1000.0", "length($text)",
+		"round($decimal * $int * 1.{1..9}7, 2)", "CAST($int AS bigint)", "CASE WHEN $num1 = 0 THEN NULL ELSE CAST($num2 AS double precision) / $num1 END",
+		"CAST($decimal AS numeric(30, 12)) * $int",
 	},
 	"exact": {"count(*)", "count(*)", "sum($int)", "max($num)", "count(DISTINCT $id)", "count(*) FILTER (WHERE $pred)"},
 	"agg": {
@@ -45,7 +60,9 @@ var productions = map[string][]string{
 		"stddev_samp($num)", "count(DISTINCT $cat)", "count($nullable)", "avg($num) FILTER (WHERE $pred)", "sum(CASE WHEN $pred THEN 1 ELSE 0 END)",
 		"count(DISTINCT CASE WHEN $pred THEN $id END)", "count(DISTINCT $bucket)", "extract(epoch FROM max($time) - min($time))", "length(max($label))",
 		"percentile_cont(0.{50..99}) WITHIN GROUP (ORDER BY CAST($num AS double precision))",
+		"count(DISTINCT CAST($id AS text))", "length(string_agg(DISTINCT CAST($cat AS text), ','))", "sum(1)",
 	},
+	"sums": {"sum($value1), sum($value2), sum($value3), sum($value4), sum($value5), sum($value6)"},
 	"window": {
 		"row_number() OVER ($partition)", "abs($num - lag($num) OVER ($partition))", "sum($num) OVER ($partition)", "first_value($num) OVER ($partition)",
 		"avg($num) OVER ($partition ROWS {5..30} PRECEDING)", "max($num) OVER ($partition ROWS {5..30} PRECEDING)", "avg($num) OVER (PARTITION BY $key)",
@@ -89,4 +106,15 @@ var shapes = []template{
 	{"compare", "WITH a AS (SELECT $key AS k, $agg AS v $rows1 GROUP BY 1), b AS (SELECT $key AS k, $agg AS v $rows2 GROUP BY 1) " +
 		"SELECT count(*), sum(a.v), sum(b.v) FROM a LEFT JOIN b USING (k)"},
 	{"baseline", "WITH r AS (SELECT $key AS k, $num AS v $rows) SELECT count(*), sum(v) FROM r JOIN (SELECT k, avg(v) AS mean FROM r GROUP BY 1) m USING (k) WHERE v > mean * 1.50137"},
+	{"measures", "SELECT $cat, $sums1, $sums2, $sums3, $sums4 $rows GROUP BY 1 ORDER BY 1"},
+	{"sorted", "SELECT $entity AS e, $sequence AS s $rows ORDER BY $computed NULLS LAST, 2, 1 LIMIT 20"},
+	{"unnest", "SELECT tag, $exact AS a, $agg FROM $from, unnest($tags) u (tag) WHERE $where GROUP BY 1 ORDER BY 2 DESC NULLS LAST, 1 LIMIT 20"},
+	{"either", "SELECT count(*), $agg $rows1 AND ($id1 IN (SELECT $id1 $rows2 AND $pred1) OR $id2 IN (SELECT $id2 $rows3 AND $pred2))"},
+	{"pairs", "WITH r AS (SELECT DISTINCT $id AS k, $cat AS l $rows) " +
+		"SELECT a.l, b.l, count(*) FROM r a JOIN r b ON a.k = b.k AND a.l < b.l GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT 20"},
+	// Tableau joins a table with its own aggregate for level-of-detail expressions and top-N filters.
+	{"detail", "SELECT $cat, count(*), avg(a) FROM $from JOIN (SELECT $key AS k, $exact AS a $rows1 GROUP BY 1) d ON $key IS NOT DISTINCT FROM k " +
+		"WHERE $where GROUP BY 1 ORDER BY 1"},
+	{"members", "SELECT $cat, $agg FROM $from JOIN (SELECT $id AS k, $exact AS a $rows1 GROUP BY 1 ORDER BY 2 DESC NULLS LAST, 1 LIMIT 10) d " +
+		"ON ($id = k OR ($id IS NULL AND k IS NULL)) WHERE $where GROUP BY 1 ORDER BY 1"},
 }

@@ -26,6 +26,7 @@ const (
 	measure                // a numeric column without negative values
 	eventTime
 	freeText
+	tagList // an array of strings
 )
 
 // column generates the values of a column and describes them to the fuzzer.
@@ -90,6 +91,13 @@ func cyclic(_ *data.Rand, row, n int) int { return row % n }
 // skewed is a distribution that favors low values. Unlike with zipf, no single value dominates.
 func skewed(r *data.Rand, _, n int) int { return r.Below(1 + r.Below(n)) }
 
+// nested is a skewed distribution that depends only on the row, so the columns that use it are correlated.
+// If one column's n is a multiple of another's, it determines the other, as a city determines a country.
+func nested(_ *data.Rand, row, n int) int {
+	x := float64(data.Hash(uint64(row))>>40) / (1 << 24)
+	return int(x * x * float64(n))
+}
+
 // clustered returns a distribution whose value increases by one every perValue rows, minus a random
 // jitter.
 func clustered(perValue, jitter int) distribution {
@@ -121,6 +129,27 @@ func enumColumn(name, alternatives string) column {
 func labelColumn(name, prefix string, n int, d distribution) column {
 	return column{name: name, typ: schema.Text, role: keyRole(n), constant: fmt.Sprintf("'%s{0..%d}'", prefix, n-1),
 		write: func(w *data.Writer, r *data.Rand, row int) { w.Text(prefix + strconv.Itoa(d(r, row, n))) }}
+}
+
+// hashColumn returns a column of n distinct IDs, which are 32 random hexadecimal digits.
+func hashColumn(name string, n int, d distribution) column {
+	id := func(i int) string {
+		return fmt.Sprintf("%016x%016x", data.Hash(uint64(2*i+1)), data.Hash(uint64(2*i+2)))
+	}
+	return column{name: name, typ: schema.Text, role: identifier, constant: fmt.Sprintf("'{%s|%s|%s|%s}'", id(0), id(1), id(n/3), id(n/2)),
+		write: func(w *data.Writer, r *data.Rand, row int) { w.Text(id(d(r, row, n))) }}
+}
+
+// tagsColumn returns a column of arrays with up to four labels. Its constant is one element.
+func tagsColumn(name, prefix string, n int) column {
+	return column{name: name, typ: schema.Text.AsList(), role: tagList, constant: "'" + prefix + "{0..20}'",
+		write: func(w *data.Writer, r *data.Rand, _ int) {
+			tags := make([]string, r.Below(5))
+			for i := range tags {
+				tags[i] = prefix + strconv.Itoa(r.Zipf(n))
+			}
+			w.Texts(tags)
+		}}
 }
 
 func idColumn(name string, n int, d distribution) column {

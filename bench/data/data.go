@@ -103,6 +103,15 @@ func (w *Writer) Text(s string) {
 	v.Offsets = append(v.Offsets, uint32(len(v.Data)))
 }
 
+// Texts writes an array of strings.
+func (w *Writer) Texts(elements []string) {
+	v := w.col()
+	for _, s := range elements {
+		v.Elems.AppendString(s)
+	}
+	v.Offsets = append(v.Offsets, uint32(v.Elems.N))
+}
+
 // Bytes writes a string from a byte slice.
 func (w *Writer) Bytes(s []byte) {
 	v := w.col()

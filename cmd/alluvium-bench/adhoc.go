@@ -13,7 +13,7 @@ import (
 
 func benchFamilies() *cobra.Command {
 	var o adhoc.Options
-	cmd := adhocCommand("families", "Run six workload families or TPC-DS with default tables and new constants", &o, 1, adhoc.Families)
+	cmd := adhocCommand("families", "Run the workload families or TPC-DS with default tables and new constants", &o, 1, adhoc.Families)
 	cmd.Flags().IntVar(&o.Runs, "runs", 3, "runs of each query with new constants")
 	cmd.Flags().StringVar(&o.Maker, "maker", ".tools/tpcds/bin/python", "Python interpreter that generates the data for --family tpcds")
 	return cmd
@@ -41,7 +41,7 @@ func adhocCommand(use, short string, o *adhoc.Options, scale float64, run func(c
 	f := cmd.Flags()
 	addPeerFlags(f, &o.Options)
 	f.Float64Var(&o.Scale, "sf", scale, "scale factor; 1 is 2 to 6 million rows per family")
-	f.StringSliceVar(&o.Families, "family", nil, "families to run (default: product, ticks, metrics, h2o, logs, orders)")
+	f.StringSliceVar(&o.Families, "family", nil, "families to run (default: product, ticks, metrics, h2o, logs, orders, social)")
 	f.StringVar(&match, "match", "", "regular expression that selects queries by name")
 	f.Uint64Var(&o.Seed, "seed", 1, "seed of the constants and random queries")
 	f.StringVar(&o.JSON, "json", "", "file to write all measurements and queries to")

@@ -80,7 +80,7 @@ func randomExpr(t *testing.T, r *rand.Rand, b *column.Batch, depth int) exactExp
 		return randomOperand(r, b)
 	}
 	x := randomExpr(t, r, b, depth-1)
-	switch r.IntN(6) {
+	switch r.IntN(7) {
 	case 0:
 		return exactExpr{operator(t, "-", x.expr), func(i int) *exactNumber {
 			if v := x.row(i); v != nil {
@@ -90,6 +90,8 @@ func randomExpr(t *testing.T, r *rand.Rand, b *column.Batch, depth int) exactExp
 		}}
 	case 1:
 		return randomCase(t, r, b, x, depth)
+	case 2:
+		return randomRounding(t, r, x)
 	}
 	y, op := randomExpr(t, r, b, depth-1), string("+-*"[r.IntN(3)])
 	return exactExpr{operator(t, op, x.expr, y.expr), func(i int) *exactNumber {
@@ -105,6 +107,33 @@ func randomExpr(t *testing.T, r *rand.Rand, b *column.Batch, depth int) exactExp
 			return &exactNumber{new(big.Int).Sub(a.at(scale), b.at(scale)), scale}
 		}
 		return &exactNumber{new(big.Int).Mul(a.coef, b.coef), a.scale + b.scale}
+	}}
+}
+
+// randomRounding rounds x with a function, or with a cast to a type in which it cannot overflow.
+func randomRounding(t *testing.T, r *rand.Rand, x exactExpr) exactExpr {
+	name, scale := []string{"round", "trunc", "floor", "ceil"}[r.IntN(4)], 0
+	e := operator(t, name, x.expr)
+	if (name == "round" || name == "trunc") && r.IntN(4) > 0 {
+		scale = r.IntN(8)
+		e = operator(t, name, x.expr, &plan.Const{Value: column.IntValue(schema.Int32, int64(scale))})
+	}
+	if name == "round" && r.IntN(3) == 0 {
+		e = &plan.Cast{Arg: &plan.Cast{Arg: x.expr, Typ: schema.NumericOf(200, scale)}, Typ: schema.Numeric}
+	}
+	return exactExpr{e, func(i int) *exactNumber {
+		v := x.row(i)
+		if v == nil {
+			return nil
+		}
+		common := max(v.scale, scale)
+		unit := column.Pow10(common - scale)
+		q, rest := new(big.Int).QuoRem(v.at(common), unit, new(big.Int))
+		sign := int64(rest.Sign())
+		if name == "floor" && sign < 0 || name == "ceil" && sign > 0 || name == "round" && rest.Lsh(rest, 1).CmpAbs(unit) >= 0 {
+			q.Add(q, big.NewInt(sign))
+		}
+		return &exactNumber{q, scale}
 	}}
 }
 
@@ -161,11 +190,7 @@ func randomOperand(r *rand.Rand, b *column.Batch) exactExpr {
 
 func operator(t *testing.T, name string, args ...plan.Expr) plan.Expr {
 	t.Helper()
-	types := make([]schema.Type, len(args))
-	for i := range types {
-		types[i] = schema.Numeric
-	}
-	f, _, err := builtins.Resolve(name, types, fn.Postgres)
+	f, _, err := builtins.Resolve(name, plan.ExprTypes(args), fn.Postgres)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,17 +57,22 @@ func FitDecimal(d column.Decimal, t schema.Type) (column.Value, error) {
 	if t.Precision == 0 {
 		return column.Value{Type: t, D: d}, nil
 	}
-	if t.Precision > schema.MaxInt64Precision {
+	r, ok := RoundToType(d, t)
+	switch {
+	case !ok:
 		return FitNumeric(column.NumericOf(d), t)
+	case t.IsScaled():
+		return column.Value{Type: t, I: int64(r.Coef.Lo)}, nil
 	}
-	r, err := d.Rescale(t.Scale)
-	if err != nil || r.IsSpecial() || !r.Coef.IsInt64() {
-		return FitNumeric(column.NumericOf(d), t)
-	}
-	if x := int64(r.Coef.Lo); AbsUint64(x) < uint64(PowersOfTen[t.Precision]) {
-		return column.Value{Type: t, I: x}, nil
-	}
-	return column.Value{}, errFieldOverflow(t)
+	return column.Value{Type: t, D: r}, nil
+}
+
+// RoundToType rounds d to the scale of t, a NUMERIC(p,s), in fixed-width arithmetic. It returns false if
+// the result does not fit t or needs arbitrary precision. FitNumeric then gives the result or the error.
+func RoundToType(d column.Decimal, t schema.Type) (column.Decimal, bool) {
+	precision, scale := t.Digits()
+	r, ok := d.Round(scale, column.RoundHalfAway)
+	return r, ok && r.Coef.DigitCount() <= precision
 }
 
 // FitNumeric rounds an arbitrary-precision number to the scale of t, and returns an error if the

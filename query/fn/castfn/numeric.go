@@ -19,7 +19,7 @@ func numericConversion(from, to schema.Type) converter {
 		return toInt32Conversion(from, to)
 	case schema.KindInt64:
 		if to.ID == schema.TypeNumeric {
-			return castToScaled
+			return fitRows
 		}
 		return toInt64Conversion(from)
 	case schema.KindFloat64:
@@ -241,6 +241,20 @@ func castToDecimal(c *castArgs) error {
 		}
 		return nil
 	}
+	if c.to.Precision == 0 && c.v.Kind() == schema.KindDecimal && !c.v.Wide() {
+		c.out.Resize(c.v.N)
+		copy(c.out.Decimals, c.v.Decimals)
+		return nil
+	}
+	return fitRows(c)
+}
+
+// fitRows converts any numbers to the numeric type c.to.
+func fitRows(c *castArgs) error {
+	if c.to.Precision > 0 && (c.v.Type.IsInteger() || c.v.Type.ID == schema.TypeNumeric) && roundRows(c) {
+		return nil
+	}
+	c.out.Reset(c.to)
 	return c.each(func(i int) error {
 		x, err := fitRow(c.v, i, c.to)
 		if err != nil {
@@ -251,23 +265,31 @@ func castToDecimal(c *castArgs) error {
 	})
 }
 
+// roundRows is the fast path of fitRows. It returns false if pgtype.RoundToType does so for a selected row.
+func roundRows(c *castArgs) bool {
+	c.out.Resize(c.v.N)
+	scaled := c.to.IsScaled()
+	for i := range c.v.N {
+		var d column.Decimal
+		if c.live(i) {
+			var ok bool
+			if d, ok = pgtype.RoundToType(decimalAt(c.v, i), c.to); !ok {
+				return false
+			}
+		}
+		if scaled {
+			c.out.Int64s[i] = int64(d.Coef.Lo)
+		} else {
+			c.out.Decimals[i] = d
+		}
+	}
+	return true
+}
+
 func widenToDecimals[T int32 | int64](dst []column.Decimal, src []T, scale uint8) {
 	for i, x := range src[:len(dst)] {
 		dst[i].Coef, dst[i].Scale = column.Int128From(int64(x)), scale
 	}
-}
-
-// castToScaled converts to NUMERIC(p,s) with p <= 18, which is stored as a scaled int64.
-func castToScaled(c *castArgs) error {
-	return c.each(func(i int) error {
-		x, err := fitRow(c.v, i, c.to)
-		if err != nil {
-			return err
-		}
-		c.out.Int64s = append(c.out.Int64s, x.I)
-		c.out.N++
-		return nil
-	})
 }
 
 // castMoneyToNumeric converts cents to a numeric with scale 2.

@@ -50,29 +50,7 @@ func intArith(op ArithOp, lo, hi int64) fn.EvalFunc {
 		out.Reset(t)
 		out.Resize(n)
 		a, b, sa, sb := args[0].Int32s, args[1].Int32s, fn.Stride(args[0]), fn.Stride(args[1])
-		dst := out.Int32s
-		bad := false
-		switch op {
-		case OpAdd:
-			for i := range dst {
-				x := int64(a[i*sa]) + int64(b[i*sb])
-				dst[i] = int32(x)
-				bad = bad || x < lo || x > hi
-			}
-		case OpSub:
-			for i := range dst {
-				x := int64(a[i*sa]) - int64(b[i*sb])
-				dst[i] = int32(x)
-				bad = bad || x < lo || x > hi
-			}
-		case OpMul:
-			for i := range dst {
-				x := int64(a[i*sa]) * int64(b[i*sb])
-				dst[i] = int32(x)
-				bad = bad || x < lo || x > hi
-			}
-		}
-		if !bad {
+		if op.applyInt32s(out.Int32s, args[0], args[1], lo) <= uint64(hi-lo) {
 			return nil
 		}
 		return fn.ErrorIfLive(args, sel, n, pgtype.IntRangeError(t), func(i int) bool {
@@ -80,6 +58,36 @@ func intArith(op ArithOp, lo, hi int64) fn.EvalFunc {
 			return x < lo || x > hi
 		})
 	}
+}
+
+// applyInt32s sets dst to the truncated results. It returns the bitwise OR of their distances from lo, the
+// minimum of their type. The range of a type is a power of two, so the OR is within it if all results are.
+func (op ArithOp) applyInt32s(dst []int32, a, b *column.Vector, lo int64) (distances uint64) {
+	switch {
+	case b.Const && op == OpMul:
+		return linearInt32s(dst, a.Flatten().Int32s, int64(b.Int32s[0]), 0, lo)
+	case b.Const:
+		return linearInt32s(dst, a.Flatten().Int32s, 1, op.apply(0, int64(b.Int32s[0])), lo)
+	case a.Const && op == OpSub:
+		return linearInt32s(dst, b.Int32s, -1, int64(a.Int32s[0]), lo)
+	case a.Const:
+		return op.applyInt32s(dst, b, a, lo)
+	}
+	x, y := a.Int32s[:len(dst)], b.Int32s[:len(dst)]
+	for i := range dst {
+		z := op.apply(int64(x[i]), int64(y[i]))
+		dst[i], distances = int32(z), distances|uint64(z-lo)
+	}
+	return distances
+}
+
+// linearInt32s is like applyInt32s for the results factor·src[i] + offset.
+func linearInt32s(dst, src []int32, factor, offset, lo int64) (distances uint64) {
+	for i, x := range src[:len(dst)] {
+		z := factor*int64(x) + offset
+		dst[i], distances = int32(z), distances|uint64(z-lo)
+	}
+	return distances
 }
 
 // apply computes the result, wrapping on overflow.

@@ -34,6 +34,7 @@ func registerNumericMath(r *fn.Registry) {
 			}
 			return fallback(c, i)
 		})
+		overload.Scaled = scaledRound(mode)
 		fuseWithDivision(r, overload, mode, f)
 	}
 	rounding("round", column.RoundHalfAway, func(n column.Numeric) column.Numeric { return roundNumeric(n, 0) })
@@ -98,7 +99,7 @@ func registerNumericScale(r *fn.Registry) {
 				return c.PutNumeric(n, nil)
 			}
 			return c.PutNumeric(f(n, int(c.Int32(1, i))), nil)
-		})
+		}).Scaled = scaledRound(mode)
 	}
 	digits("round", column.RoundHalfAway, roundNumeric)
 	digits("trunc", column.RoundTowardZero, truncNumeric)

@@ -56,18 +56,44 @@ func scaledRoundedQuotient(x, y *column.Vector, mode column.Rounding, dst []int6
 	if y.Int64s[0] <= 0 || y.Int64s[0] > maxExactOperand/yFactor {
 		return false
 	}
-	d, limit := y.Int64s[0]*yFactor, maxExactOperand/xFactor
+	return roundQuotients(dst, x.Int64s, xFactor, y.Int64s[0]*yFactor, mode)
+}
+
+// scaledRound returns Func.Scaled for a function that rounds a numeric. Its optional second argument is
+// the scale of the result, which must be a constant that adds no digits.
+func scaledRound(mode column.Rounding) func(args []*column.Vector, n int, out *column.Vector) bool {
+	return func(args []*column.Vector, n int, out *column.Vector) bool {
+		x, scale := args[0], 0
+		if len(args) > 1 {
+			if !args[1].Const {
+				return false
+			}
+			scale = int(args[1].Int32s[0])
+		}
+		dropped := int(x.Type.Scale) - scale
+		if x.Const || !x.Type.IsScaled() || scale < 0 || dropped < 0 || dropped >= len(column.PowersOfTen) {
+			return false
+		}
+		dst := fn.ResetValues[int64](out, schema.ScaledNumeric(uint8(scale)), n)
+		return roundQuotients(dst, x.Int64s, 1, column.PowersOfTen[dropped], mode)
+	}
+}
+
+// roundQuotients sets dst[i] to src[i]·factor / d, rounded to an integer, for 0 < d ≤ 10^18. It returns false
+// if a dividend exceeds maxExactOperand.
+func roundQuotients(dst, src []int64, factor, d int64, mode column.Rounding) bool {
+	limit := maxExactOperand / factor
 	// The division below truncates toward zero. To round in another mode, first add a bias to the
 	// dividend: bias[0] if the dividend is non-negative, and bias[1] if it is negative.
 	bias := [...][2]int64{
 		column.RoundHalfAway: {d / 2, -d / 2}, column.RoundTowardZero: {},
 		column.RoundFloor: {0, 1 - d}, column.RoundCeiling: {d - 1, 0},
 	}[mode]
-	for i, n := range x.Int64s[:len(dst)] {
+	for i, n := range src[:len(dst)] {
 		if n < -limit || n > limit {
 			return false
 		}
-		dst[i] = n*xFactor + bias[uint64(n)>>63]
+		dst[i] = n*factor + bias[uint64(n)>>63]
 	}
 	if d > 1 {
 		divideByConstant(dst, dst, uint64(d), false)

@@ -20,6 +20,8 @@ type Call struct {
 	Memo any
 	// scratch is the buffer of ScratchInts.
 	scratch []int
+	// lists holds the last result of List for each argument.
+	lists []column.Vector
 	// stop caches the result of CancelCheck.
 	stop func() error
 	// reserved is the number of bytes that the current row has reserved in Ctx.Memory.
@@ -229,11 +231,15 @@ func (c *Call) Interval(k, i int) column.Interval {
 	return v.Intervals[RowIndex(v, i)]
 }
 
-// List returns the elements of an array argument, sharing its memory.
+// List returns the elements of an array argument, sharing its memory. The result is valid until List
+// is called for another row of that argument.
 func (c *Call) List(k, i int) *column.Vector {
-	v := c.Args[k]
-	i = RowIndex(v, i)
-	return v.Elems.Slice(int(v.Offsets[i]), int(v.Offsets[i+1]))
+	if len(c.lists) <= k {
+		c.lists = make([]column.Vector, len(c.Args))
+	}
+	elems, from, to := c.ElementRange(k, i)
+	c.lists[k] = *elems.Slice(from, to)
+	return &c.lists[k]
 }
 
 // constArgs reports whether the arguments at the indexes ks are all constant. It ignores optional

@@ -90,7 +90,7 @@ func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 // subscriptFunc returns the function that implements array[i]. An index out of bounds yields NULL.
 // Indexes start at 0 for int2vector and oidvector, and at 1 for other arrays.
 func subscriptFunc(array schema.Type) *fn.Func {
-	base := int32(1)
+	base := 1
 	if array.ID == schema.TypeInt2Vector || array.ID == schema.TypeOIDVector {
 		base = 0
 	}
@@ -98,14 +98,18 @@ func subscriptFunc(array schema.Type) *fn.Func {
 		Name: SubscriptName, Args: []schema.Type{array, schema.Int32}, Ret: array.Elem(), NullCall: true,
 		Eval: func(_ *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
 			out.Reset(array.Elem())
+			c := fn.Call{Args: args}
 			for i := range n {
-				a, k := args[0].Value(i), args[1].Value(i)
-				at := int(int32(k.I) - base)
-				if a.Null || k.Null || at < 0 || at >= a.List.N {
+				if c.IsNull(0, i) || c.IsNull(1, i) {
 					out.AppendNull()
 					continue
 				}
-				out.AppendFrom(a.List, at)
+				elems, from, to := c.ElementRange(0, i)
+				if at := from + int(c.Int32(1, i)) - base; at >= from && at < to {
+					out.AppendFrom(elems, at)
+				} else {
+					out.AppendNull()
+				}
 			}
 			return nil
 		},

@@ -362,6 +362,9 @@ func invalidIdent(s string) error {
 
 // dimensionLength returns the length of a dimension, numbered from 1, or 0 if there is no such dimension.
 func dimensionLength(l *column.Vector, dimension int32) int32 {
+	if dimension == 1 {
+		return int32(l.N)
+	}
 	d := pgtype.Lengths(l)
 	if dimension < 1 || int(dimension) > len(d) {
 		return 0

@@ -34,10 +34,20 @@ func TestNewPartitionPausesUpsertTable(t *testing.T) {
 		}
 		check("", 0, 1)
 		check("", 0, 1) // a second server proposes the same partitions
-		check(clusterstate.TableRepartitioned, 2)
-		if code, body := n.call(t, "POST", "/tables/events/resumeConsumption", ""); code != http.StatusOK {
-			t.Fatalf("resumeConsumption: %d %s", code, body)
+
+		post := func(call string, want int) {
+			t.Helper()
+			if code, body := n.call(t, "POST", "/tables/events/"+call, ""); code != want {
+				t.Fatalf("%s: got %d %s, want %d", call, code, body, want)
+			}
 		}
+		// An operator's own pause and resume, around the change or after it, leave the table paused.
+		for range 2 {
+			post("pauseConsumption", http.StatusOK)
+			check(clusterstate.TableRepartitioned, 2)
+			post("resumeConsumption", http.StatusConflict)
+		}
+		post("resumeConsumption?force=true", http.StatusOK)
 		check("", 2)
 	})
 }

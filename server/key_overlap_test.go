@@ -66,7 +66,7 @@ func testKeyOverlap(t *testing.T, replicas int, how string) {
 	})
 	c.awaitPaused()
 
-	c.callJSON("POST", "/tables/events/resumeConsumption", "", new(pauseStatus))
+	c.callJSON("POST", "/tables/events/resumeConsumption?force=true", "", new(pauseStatus))
 	produce(1, 50, 100)
 	checkNoPause("after an operator resumed it")
 }

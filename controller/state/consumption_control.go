@@ -33,9 +33,15 @@ const (
 	PauseByQuota = "STORAGE_QUOTA_EXCEEDED"
 )
 
+// GuardsKeys reports whether p keeps an upsert or dedup table from storing keys twice. p may be nil.
+func GuardsKeys(p *pb.TablePause) bool {
+	return p.GetCode() == clusterstate.TableRepartitioned || p.GetCode() == clusterstate.TableDuplicateKeys
+}
+
 // pauseTable pauses or resumes consumption. It is idempotent. Quota enforcement never replaces or
 // lifts a manual pause. A pause for duplicate keys replaces no other pause, and is ignored once an
-// operator has resumed the table from such a pause.
+// operator has resumed the table from such a pause. A manual pause does not replace a pause that guards
+// keys, because the operator would then lift both without knowing.
 func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
 	tab, err := t.realtimeTable(c.TableId)
 	if err != nil {
@@ -43,6 +49,9 @@ func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
 	}
 	old := tab.Pause
 	if c.Paused && old != nil && (c.Code == PauseByQuota || old.Code == c.Code) || !c.Paused && (old == nil || c.Code != "" && old.Code != c.Code) {
+		return nil, nil
+	}
+	if c.Paused && c.Code == PauseByHand && GuardsKeys(old) {
 		return nil, nil
 	}
 	if c.Paused && c.Code == clusterstate.TableDuplicateKeys && (old != nil || tab.DuplicateKeysAccepted) {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -25,6 +27,17 @@ func commitSegments(id uint32, partitions ...uint32) *pb.Command {
 
 func commitLoad(id, segments uint64) *pb.Command {
 	return &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: id, Segments: segments}}}
+}
+
+func TestCloneKeepsPauseThatGuardsKeys(t *testing.T) {
+	m := newMachine(t)
+	m.must(bareTable("t"))
+	manifest := proto.CloneOf(m.manifestOf(m.st.TableByName("t")))
+	manifest.Table.Pause = &pb.TablePause{Code: clusterstate.TableRepartitioned}
+	m.must(adoption("u", manifest))
+	if p := m.st.TableByName("u").Pause; !GuardsKeys(p) {
+		t.Errorf("the clone's pause is %v", p)
+	}
 }
 
 func TestPause(t *testing.T) {

@@ -302,7 +302,9 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	}
 	tab.Lineage, tab.Ancestors, tab.Horizon, tab.Boundary, tab.TaskWatermarks = from.Lineage, from.Ancestors, from.Horizon, from.Boundary, from.TaskWatermarks
 	tab.DuplicateKeysAccepted = from.DuplicateKeysAccepted
-	if c.Pause != "" && (tab.Type == "REALTIME" || c.Manifest.Offline == nil) {
+	if GuardsKeys(from.Pause) { // the manifest has the added partitions, so discovery would not pause the table again
+		tab.Pause = from.Pause
+	} else if c.Pause != "" && (tab.Type == "REALTIME" || c.Manifest.Offline == nil) {
 		tab.Pause = &pb.TablePause{Reason: c.Pause, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: PauseByHand}
 	}
 	t.define(tab, c.Change)

@@ -36,7 +36,7 @@ func (om *OffsetMover) PauseIfKeysOverlap(ctx context.Context) (err error) {
 		}
 		reason := fmt.Sprintf("partitions %s and %s have records with the same primary key, so queries can return duplicate or deleted rows; "+
 			"recreate the table on records that are partitioned by the key or, for an upsert table, with stream.writable = true and a comparison column, "+
-			"or call resumeConsumption to accept such rows", st.Partition(id, a).GetName(), st.Partition(id, b).GetName())
+			"or call resumeConsumption?force=true to accept such rows", st.Partition(id, a).GetName(), st.Partition(id, b).GetName())
 		om.Log.Error("pausing table", "table", tab.Name, "reason", reason)
 		pause := &pb.PauseTable{TableId: id, Paused: true, Code: clusterstate.TableDuplicateKeys, Reason: reason}
 		_, failure := om.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}})

@@ -41,7 +41,7 @@ func (om *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposePa
 		names += ", ..."
 	}
 	reason := fmt.Sprintf("the stream has new partitions (%s), and a key that moves to another partition would appear twice; "+
-		"if no existing key has moved, call POST /tables/%s/resumeConsumption; otherwise replace the table with an upsert table "+
+		"if no existing key has moved, call POST /tables/%s/resumeConsumption?force=true; otherwise replace the table with an upsert table "+
 		"that has stream.writable = true and a comparison column (see \"Adding partitions\" in docs/ingestion/upsert-dedup-cdc.md)", names, tab.Name)
 	om.Log.Error("pausing table", "table", tab.Name, "reason", reason)
 	pause := &pb.PauseTable{TableId: tab.Id, Paused: true, Code: clusterstate.TableRepartitioned, Reason: reason}

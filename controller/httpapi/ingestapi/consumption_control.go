@@ -32,11 +32,12 @@ func (h *Handlers) consumptionRoutes() []httpapi.Route {
 	topics := [2]string{"topicIndices", "accepted for Pinot compatibility; must be 0"}
 	from := [2]string{"consumeFrom", "lastConsumed (default), smallest, largest, a timestamp or offset:<position>; rewinding re-ingests and replaces rows"}
 	parts := [2]string{"partitions", "comma-separated list, such as 0,3; default: all"}
+	force := [2]string{"force", "if true, resume an upsert or dedup table although keys may then appear twice"}
 	return []httpapi.Route{
 		{Method: "POST", Path: one + "/pauseConsumption", Summary: "Seal the consuming segments and pause ingestion", Out: pauseStatus{},
 			Params: [][2]string{comment}, Handle: h.pauseConsumption},
 		{Method: "POST", Path: one + "/resumeConsumption", Summary: "Resume a paused table or stopped partitions", Out: pauseStatus{},
-			Params: [][2]string{from, parts}, Handle: h.resumeConsumption},
+			Params: [][2]string{from, parts, force}, Handle: h.resumeConsumption},
 		{Method: "POST", Path: one + "/pauseTopicConsumption", Summary: "Pause ingestion from the table's topic; same as pauseConsumption", Out: pauseStatus{},
 			Params: [][2]string{topics, comment}, Handle: h.ofTopic(h.pauseConsumption)},
 		{
@@ -173,6 +174,14 @@ func (h *Handlers) resumeConsumption(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	force, err := httpapi.BoolParam(r, "force", false)
+	if err != nil {
+		return nil, err
+	}
+	// The caller may only mean to end a pause of its own, during which the partitions were added.
+	if state.GuardsKeys(tab.Pause) && !force {
+		return nil, apierr.Conflict("%s", clusterstate.Paused(tab.Name, tab.Pause))
+	}
 	if tab.Pause != nil {
 		return h.resumeTable(r.Context(), tab, from, wanted)
 	}
@@ -221,9 +230,12 @@ func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, 
 	if _, err := h.resumeStopped(ctx, tab, from, nil); err != nil {
 		return nil, err
 	}
-	cmd := &pb.PauseTable{TableId: tab.Id}
+	cmd := &pb.PauseTable{TableId: tab.Id, Code: tab.Pause.Code} // a pause for another reason may have replaced this one
 	if _, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
 		return nil, err
+	}
+	if pause := h.Cluster.State().Table(tab.Id).GetPause(); state.GuardsKeys(pause) && pause.Code != cmd.Code {
+		return nil, apierr.Conflict("%s", clusterstate.Paused(tab.Name, pause))
 	}
 	h.Log.Info("consumption resumed", "table", tab.Name, "from", from)
 	out := h.pauseStatusOf(ctx, tab.Id)

@@ -1847,7 +1847,7 @@ export interface Operations {
   /** Replace one server with another */
   "POST /tables/{table}/replaceInstance": { path: "table"; query: "type" | "oldInstanceId" | "newInstanceId"; in: undefined; out: Record<string, PinotParts> };
   /** Resume a paused table or stopped partitions */
-  "POST /tables/{table}/resumeConsumption": { path: "table"; query: "consumeFrom" | "partitions"; in: undefined; out: PauseStatus };
+  "POST /tables/{table}/resumeConsumption": { path: "table"; query: "consumeFrom" | "partitions" | "force"; in: undefined; out: PauseStatus };
   /** Resume ingestion from the table's topic; same as resumeConsumption */
   "POST /tables/{table}/resumeTopicConsumption": { path: "table"; query: "topicIndices" | "consumeFrom"; in: undefined; out: PauseStatus };
   /** Get the schema of a table, using Pinot types */

@@ -56,9 +56,10 @@ func (inf *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) [
 		}
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
-	var filters, lookUps, alike, beyond []string
+	var filters, lookUps, alike, ordered, beyond []string
 	chosen, by := make([]bool, len(s.Fields)), map[uint64]string{}
 	budget := max(1, len(s.Fields)/columnsPerIndex)
+	keepsOrder := time < 0 || stats[time].descents == 0 // sorting by time moves no row
 	for _, c := range all {
 		name, st := s.Fields[c.field].Name, &stats[c.field]
 		other, same := by[st.firstRowsHash]
@@ -68,6 +69,10 @@ func (inf *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) [
 		scattered := st.runs >= minScatteredRuns && st.rows >= minLookupRows && inf.opt.Stream == nil
 		switch {
 		case scattered && len(st.distinct) <= maxScannedValues:
+			continue
+		case scattered && keepsOrder && s.Fields[c.field].Type.IsInteger() && st.descents == 0 && st.nulls == 0:
+			// The index and its dictionary would take up to 16 bytes per row, and the column takes a few bits.
+			ordered = append(ordered, name)
 			continue
 		case same && len(st.distinct) >= minCorrelatedValues:
 			alike = append(alike, name+" (correlated with "+other+")")
@@ -88,6 +93,7 @@ func (inf *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) [
 	inf.noteList("Inverted indexes on low-cardinality filter columns: %s.", filters)
 	inf.noteList("Inverted indexes for point lookups, at 2 to 5 bytes per row each: %s.", lookUps)
 	inf.noteList("Not indexed, because a correlated column already has an index: %s.", alike)
+	inf.noteList("Not indexed, because ascending values are found without an index: %s.", ordered)
 	inf.noteList("Not indexed; add these to invertedIndexColumns if your queries use them for point lookups: %s.", beyond)
 	names := []string{}
 	for i, ok := range chosen {

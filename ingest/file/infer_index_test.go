@@ -108,4 +108,13 @@ func TestIndexesOfScatteredColumns(t *testing.T) {
 		add(measure, schema.Int64, 50, 100)
 	}
 	check("tenant host user_id")
+
+	// An ascending key needs an index only if sorting by the time column moves the rows.
+	s, stats = &schema.Schema{}, nil
+	add("id", schema.Int64, rows, 1)
+	check("")
+	add("at", schema.Timestamp, 100, 1)
+	if got := new(inferrer).inverted(s, stats, 1); !slices.Equal(got, []string{"id"}) {
+		t.Errorf("with an unsorted time column: got %q", got)
+	}
 }

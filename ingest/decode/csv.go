@@ -102,8 +102,12 @@ func (r *csvRows) row(b []byte) (rest []byte, reason string) {
 		if cells++; cells > len(r.columns) {
 			return true
 		}
-		if root := &r.d.root; len(r.columns[cells-1]) == 0 && !r.isNull(cell.Text, cell.Quoted) && r.d.beginUnknown(root, r.names[cells-1]) {
-			root.at.unknown = AppendQuoted(root.at.unknown, cell.Text)
+		if root := &r.d.root; len(r.columns[cells-1]) == 0 && r.d.beginUnknown(root, r.names[cells-1]) {
+			if r.isNull(cell.Text, cell.Quoted) {
+				root.at.unknown = append(root.at.unknown, jsonNull...)
+			} else {
+				root.at.unknown = AppendQuoted(root.at.unknown, cell.Text)
+			}
 		}
 		for _, t := range r.columns[cells-1] {
 			misfit := r.put(t.beginValue(), cell.Text, cell.Quoted)

@@ -284,6 +284,8 @@ func (f *Filler) UUID(b []byte) string {
 func (f *Filler) Instant(micros int64) string {
 	t := f.e
 	switch {
+	case t.op == opInstant && !ValidInstant(micros):
+		return "the timestamp is out of range"
 	case t.op == opInstant:
 		t.putInt64(micros)
 		return f.done("")
@@ -313,6 +315,9 @@ func (f *Filler) Date(days int32) string {
 	t := f.e
 	switch t.op {
 	case opDate:
+		if !ValidDate(days) {
+			return "the date is out of range"
+		}
 		t.putDate(days)
 		return f.done("")
 	case opText, opJSON:

@@ -101,8 +101,7 @@ func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
 		}
 	}
 	d.root.seal()
-	// Rows that come from an unnested array have matched that array.
-	d.requireMatch = opt.RequireMatch && len(d.root.children) > 0 && len(d.levels) == 1
+	d.requireMatch = opt.RequireMatch && len(d.root.children) > 0
 	if opt.Runs {
 		d.runs = make([]column.Encoded, len(d.cols))
 	}
@@ -349,8 +348,7 @@ func (d *jsonDecoder) rowValue(b []byte, i, depth int) int {
 // fillMissing appends NULL, the default or the arrival time to the columns that have no value for
 // the current element. It returns false if the record must be rejected.
 func (d *jsonDecoder) fillMissing(l *level) bool {
-	// A TRUNCATE event is a row without values.
-	matched := !d.requireMatch || d.changes != nil && d.changes.current().Op == ingest.ChangeTruncate
+	matched := !d.needsValue(l)
 	for _, t := range l.targets {
 		switch {
 		case t.vec.N > l.row:
@@ -371,6 +369,17 @@ func (d *jsonDecoder) fillMissing(l *level) bool {
 		d.reject(wholeRecord, "no field of the record matches a column")
 	}
 	return matched
+}
+
+// needsValue reports whether the current element of l matches the table only if a column of l has a value.
+func (d *jsonDecoder) needsValue(l *level) bool {
+	switch {
+	case !d.requireMatch || l != d.root.at:
+		return false
+	case d.changes != nil: // a TRUNCATE event has no values, and a delete event may lack the unnested array
+		return l.next == nil && d.changes.current().Op != ingest.ChangeTruncate
+	}
+	return l.next == nil || l.next.array.row != l.stamp // the unnested array is a match, even if it is empty
 }
 
 // wholeRecord stands for the failed column if a well-formed record is rejected as a whole.

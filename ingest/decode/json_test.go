@@ -366,6 +366,9 @@ func TestRecordWithoutMatch(t *testing.T) {
 	d := newJSON(t, Options{RequireMatch: true}, schema.Field{Name: "a", Type: schema.Int32}, schema.Field{Name: "at", Type: schema.Date, FromArrival: true})
 	const reason = " no field of the record matches a column"
 	expect(t, decodeAll(d, `{"a":null}`, `{"b":1}`, `{}`), "NULL,2023-11-14", "#1"+reason, "#2"+reason)
+
+	d = newJSON(t, Options{RequireMatch: true}, schema.Field{Name: "a", Type: schema.Int32, Path: "$.items[*].a"})
+	expect(t, decodeAll(d, `{"items":[{"a":1}]}`, `{"lines":[{"a":2}]}`, `{"items":[]}`, `{"items":null}`), "1", "#1"+reason)
 }
 
 func TestJSONTimeFormats(t *testing.T) {

@@ -143,10 +143,13 @@ func (d *jsonDecoder) matchNames(n *node, names []string) []*node {
 // checkHeader returns an error if a column reads a name that appears twice among the columns of a file
 // or a CSV header, because the input does not say which of the two is meant.
 func (n *node) checkHeader(names []string) error {
-	for i, name := range names {
-		if n.find([]byte(name)) != nil && slices.Contains(names[:i], name) {
+	read := map[string]bool{}
+	for _, name := range names {
+		if read[name] {
 			return fmt.Errorf("column %q appears twice in the header", name)
 		}
+		// Spreadsheets often end with several empty columns that have no name.
+		read[name] = n.find([]byte(name)) != nil || n.at.unknownColumn != nil && name != ""
 	}
 	return nil
 }

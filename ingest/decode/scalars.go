@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // Scalars receives the single values of a format that has types, such as Avro or Parquet. A Filler
@@ -91,4 +92,14 @@ func TicksToMicros(x, nanos int64) (micros int64, ok bool) {
 	scale := nanos / 1000
 	micros = x * scale
 	return micros, micros/scale == x
+}
+
+// ValidDate reports whether a date, in days since 1970, is infinite or in the range that INSERT accepts.
+func ValidDate(days int32) bool {
+	return pgtime.MinDay <= days && days <= pgtime.MaxDay || days == pgtime.DateInfinity || days == pgtime.DateNegInfinity
+}
+
+// ValidInstant is like ValidDate for a timestamp in µs since 1970.
+func ValidInstant(micros int64) bool {
+	return pgtime.MinTimestamp <= micros && micros <= pgtime.MaxTimestamp || !pgtime.Finite(micros)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // op selects the conversion to a target's type.
@@ -304,7 +305,7 @@ func (t *target) putDate(days int32) {
 // putDays appends the date of a timestamp. It returns false if the date is out of range.
 func (t *target) putDays(micros int64) bool {
 	days := floorDiv(micros, microsPerDay)
-	if int64(int32(days)) != days {
+	if days < pgtime.MinDay || !pgtime.Finite(micros) {
 		return false
 	}
 	t.putDate(int32(days))

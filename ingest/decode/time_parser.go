@@ -133,9 +133,9 @@ func (t *target) isPlausible(millis int64) bool {
 
 // putInstant appends a timestamp, or only its date if the column has type DATE.
 func (t *target) putInstant(micros int64, raw []byte) string {
-	if t.op == opInstant {
+	if t.op == opInstant && ValidInstant(micros) {
 		t.putInt64(micros)
-	} else if !t.putDays(micros) {
+	} else if t.op == opInstant || !t.putDays(micros) {
 		return t.outOfRange(raw)
 	}
 	return ""

@@ -25,7 +25,7 @@ func TestUnknownFields(t *testing.T) {
 	}
 	f("json", schema.RecordFormat{}, `{"n":1}`, "")
 	f("json", schema.RecordFormat{}, `{"a\"" : [1], "n":1,"N":2,"extra":null}`, `{"a\"":[1],"extra":null}`)
-	f("csv", schema.RecordFormat{Delimiter: ',', Quote: '"'}, "n,N,a,b\n1,2,3,", `{"a":"3"}`)
+	f("csv", schema.RecordFormat{Delimiter: ',', Quote: '"'}, "n,N,a,b\n1,2,3,", `{"a":"3","b":null}`)
 	f("avro", schema.RecordFormat{Schema: `{"type":"record","name":"r","fields":[{"name":"n","type":"int"},
 		{"name":"N","type":"int"},{"name":"a","type":"int"}]}`}, string(avro(1, 2, 3)), `{"a":3}`)
 	f("protobuf", schema.RecordFormat{Schema: `syntax = "proto3"; message R { int32 n = 1; int32 a = 2; }`}, "\x08\x01\x10\x03", `{"a":3}`)

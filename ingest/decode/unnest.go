@@ -17,6 +17,7 @@ import (
 type level struct {
 	targets []*target
 	next    *level // the nested level, or nil
+	array   *node  // the array whose elements the level reads; nil for the first level
 
 	// row is the index, within the batch, of the element being decoded. A column has row+1 values
 	// if the element has set it, and row values otherwise.
@@ -46,7 +47,7 @@ func (d *jsonDecoder) items(n *node) (*node, error) {
 	if n.at.next != nil {
 		return nil, errTwoArrays
 	}
-	l := &level{}
+	l := &level{array: n}
 	n.at.next = l
 	d.levels = append(d.levels, l)
 	n.items = &node{at: l}
@@ -128,7 +129,7 @@ func (d *jsonDecoder) end(l *level) bool {
 	if len(l.unknown) > 0 && !d.storeUnknown(l) {
 		return false
 	}
-	if l.filled < len(l.targets) && !d.fillMissing(l) {
+	if (l.filled < len(l.targets) || len(l.targets) == 0) && !d.fillMissing(l) {
 		return false
 	}
 	if l.next != nil {

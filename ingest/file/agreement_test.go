@@ -9,12 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/apache/arrow/go/v17/parquet"
 	"github.com/apache/arrow/go/v17/parquet/compress"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // formatRows prints rows as "a|b", separated by spaces.
@@ -184,6 +186,9 @@ func TestRepeatedColumnsAgree(t *testing.T) {
 		if _, err := readEveryWay(t, name, data, schema.Field{Name: "v", Type: schema.Int32}); !errors.Is(err, ErrMismatch) {
 			t.Errorf("%s, reading the repeated column: %v", name, err)
 		}
+		if _, err := readEveryWay(t, name, data, schema.Field{Name: "rest", Type: schema.JSONB, Path: schema.UnknownFieldsPath}); !errors.Is(err, ErrMismatch) {
+			t.Errorf("%s, keeping the repeated column as an unknown field: %v", name, err)
+		}
 		if got, err := readEveryWay(t, name, data, schema.Field{Name: "id", Type: schema.Int32}); got != "1" || err != nil {
 			t.Errorf("%s, reading another column: %q (%v)", name, got, err)
 		}
@@ -352,4 +357,30 @@ func TestInferredColumns(t *testing.T) {
 	if inf, err := infer("a.json", `{"$alluvium":{"id":true},"id":1,"v":2}`); err != nil || len(inf.Schema.Fields) != 2 {
 		t.Errorf("an annotated row: %+v, %v", inf, err)
 	}
+}
+
+// A date or timestamp that INSERT rejects could not be loaded again from a dump.
+func TestTimesOutOfRange(t *testing.T) {
+	f := func(leaf parquetLeaf, typ schema.Type, valid, invalid int64) {
+		t.Helper()
+		var c parquetConverter
+		if err := c.Init(&leaf, &schema.Field{Type: typ}, decode.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		v := column.New(nativeType(leaf.Physical), 2)
+		v.Append(column.Value{I: valid})
+		v.Append(column.Value{I: invalid})
+		if _, bad, err := c.Convert(v); err != nil || bad.Get(0) || !bad.Get(1) {
+			t.Errorf("%d and %d as %s: the rejected values are %b (%v)", valid, invalid, typ, bad, err)
+		}
+	}
+	date := parquetLeaf{Physical: parquet.Types.Int32, Logical: logicalType{Kind: logicalDate}}
+	ticks := func(nanos int64) parquetLeaf {
+		return parquetLeaf{Physical: parquet.Types.Int64, Logical: logicalType{Kind: logicalTimestamp, Nanos: nanos}}
+	}
+	f(date, schema.Date, pgtime.MinDay, pgtime.MinDay-1)
+	f(date, schema.Date, int64(pgtime.DateInfinity), pgtime.MaxDay+1)
+	f(ticks(1e3), schema.Timestamp, pgtime.TimestampNegInfinity, pgtime.MinTimestamp-1)
+	f(ticks(1e6), schema.Timestamp, pgtime.MinTimestamp/1000, pgtime.MinTimestamp/1000-1)
+	f(ticks(1e3), schema.Date, pgtime.MinTimestamp, pgtime.MinTimestamp-1)
 }

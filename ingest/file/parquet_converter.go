@@ -3,7 +3,7 @@ package file
 import (
 	"bytes"
 	"encoding/binary"
-	"math"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/apache/arrow/go/v17/parquet"
@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // parquetConverter converts physical Parquet values to a field's type. A dictionary is converted once
@@ -99,7 +100,7 @@ func (c *parquetConverter) fastPath() func(*column.Vector) (*column.Vector, bool
 		}
 	case logicalDate:
 		if t.ID == schema.TypeDate && l.Physical == parquet.Types.Int32 {
-			return c.relabel
+			return c.dates
 		}
 	case logicalTimestamp:
 		if (t.ID == schema.TypeTimestamp || t.ID == schema.TypeTimestampTZ) && l.Physical == parquet.Types.Int64 {
@@ -175,18 +176,30 @@ func (c *parquetConverter) scaledFromBytes(v *column.Vector) (*column.Vector, bo
 	return out, true
 }
 
-// instants scales timestamps to microseconds in place. It returns false on overflow.
+// dates returns false if a date is out of range.
+func (c *parquetConverter) dates(v *column.Vector) (*column.Vector, bool) {
+	if slices.ContainsFunc(v.Int32s[:v.N], func(x int32) bool { return !decode.ValidDate(x) }) {
+		return nil, false
+	}
+	return c.relabel(v)
+}
+
+// instants scales timestamps to microseconds in place. It returns false if one is out of range.
 func (c *parquetConverter) instants(v *column.Vector) (*column.Vector, bool) {
 	in := v.Int64s[:v.N]
 	switch c.leaf.Logical.Nanos {
 	case 1_000_000:
 		for _, x := range in {
-			if x > math.MaxInt64/1000 || x < math.MinInt64/1000 {
+			if x > pgtime.MaxTimestamp/1000 || x < pgtime.MinTimestamp/1000 {
 				return nil, false
 			}
 		}
 		for i, x := range in {
 			in[i] = x * 1000
+		}
+	case 1000:
+		if slices.ContainsFunc(in, func(x int64) bool { return !decode.ValidInstant(x) }) {
+			return nil, false
 		}
 	case 1:
 		for i, x := range in {

@@ -109,7 +109,7 @@ var rules = []rule{
 	// Ingestion parses text with the input functions of SQL.
 	{"ingest/decode", []string{
 		"ingest", "ingest/...", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/csvtext",
-		"internal/json/ndjson", "internal/timetext", "query/fn/textio", "query/pgtype",
+		"internal/json/ndjson", "internal/timetext", "query/fn/textio", "query/pgtime", "query/pgtype",
 	}},
 	{"ingest/kpl", nil},
 	{"ingest/payload", []string{"ingest", "ingest/decode/jsonscan", "internal/schema", "internal/json/jsontext"}},
@@ -120,7 +120,7 @@ var rules = []rule{
 	{"ingest/file", []string{
 		"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "api/pinotconf",
 		"internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/objstore",
-		"internal/awsconf", "internal/json/ndjson", "internal/json/jsontext", "internal/vfs",
+		"internal/awsconf", "internal/json/ndjson", "internal/json/jsontext", "internal/vfs", "query/pgtime",
 	}},
 	{"ingest/", []string{
 		"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "security/redact",

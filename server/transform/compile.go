@@ -19,11 +19,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
-// rule is one ingestion expression of a table: a transform, an aggregation, a generated column or
-// the filter.
+// rule is one ingestion expression of a table: a transform, an aggregation, a generated column, a
+// CHECK constraint or the filter.
 type rule struct {
 	where   string // config path, for error messages
-	name    string // output name; "" for the filter
+	name    string // output name; "" for the filter and for constraints
 	expr    *sqlbind.RowExpr
 	dialect fn.Dialect
 	// always evaluates the rule even if the record has a value with the output name.
@@ -63,7 +63,7 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	c.opt.UncheckedJSONB = func(f *schema.Field) bool { return s.Index(f.Name) < 0 }
 	c.opt.VerbatimJSON = c.keepsWhitespace
 	c.opt.TypedJSON = func(f *schema.Field) bool { return strings.HasPrefix(f.Name, arrayField) && c.field(f.Name) == nil }
-	filter := c.readRules()
+	filter, checks := c.readRules(), c.readChecks()
 	c.opt.Strict = c.withInputs(opt.Strict)
 	c.p.readOptions, c.p.levels = c.opt, []*level{{}}
 	for _, r := range c.rules {
@@ -78,6 +78,11 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	}
 	if filter != nil {
 		c.p.filter = c.emit(filter, schema.Field{Name: "filterFunction", Type: schema.Bool}, nil)
+	}
+	for _, r := range checks {
+		s := c.stepOf(r, schema.Bool)
+		s.to, s.fill = &value{name: r.where, typ: schema.Bool}, c.filler(schema.Field{Name: r.where, Type: schema.Bool})
+		c.p.checks = append(c.p.checks, s)
 	}
 	c.finishLevels()
 	if slices.Contains(c.names, schema.RecordKey) {
@@ -119,7 +124,7 @@ func (c *compiler) readRules() *rule {
 		case c.byName[f.Name] != nil: // the config overrides the schema, as in Pinot
 		case f.Transform != "":
 			c.add(&rule{where: "transformFunction", name: f.Name, dialect: fn.Pinot}, f.Transform, c.schema.ExpressionNames)
-		case generates(c.cfg, f, c.streamed):
+		case isGenerated(*f):
 			c.add(&rule{where: "generated column", name: f.Name, dialect: fn.Postgres, always: true}, f.Computed, c.schema.ExpressionNames)
 		}
 	}
@@ -127,6 +132,18 @@ func (c *compiler) readRules() *rule {
 		return nil
 	}
 	return c.add(&rule{where: "ingestionConfig.filterConfig.filterFunction", dialect: fn.Pinot}, ing.Filter, ing.ExpressionNames)
+}
+
+// readChecks parses the CHECK constraints that the rows of a file must satisfy. Stream tables have none,
+// and brokers check the rows of HTTP requests.
+func (c *compiler) readChecks() (checks []*rule) {
+	if c.streamed {
+		return nil
+	}
+	for _, k := range c.schema.Checks {
+		checks = append(checks, c.add(&rule{where: fmt.Sprintf("check constraint %q", k.Name), dialect: fn.Postgres}, k.Expression, c.schema.ExpressionNames))
+	}
+	return checks
 }
 
 // add parses a rule. renames maps the column names in its text to the current ones.
@@ -207,7 +224,10 @@ func (c *compiler) typeRule(r *rule) {
 	if r.name == "" {
 		as = schema.Bool
 	} else if r.dialect == fn.Postgres {
-		as = to.Type
+		// A cast would truncate a value that is too long, whereas the column rejects it.
+		if as = to.Type; as.Elem().IsText() || as.Elem().IsBits() {
+			as.Length = 0
+		}
 	}
 	var err error
 	if r.bound, err = r.expr.Bind(types, as); err != nil {
@@ -283,7 +303,8 @@ func (c *compiler) spellings(name string) []string {
 
 // column compiles a table column with its default and NOT NULL handling.
 func (c *compiler) column(f *schema.Field, opt decode.Options) output {
-	out := output{value: c.named(f.Name), field: f}
+	out := output{value: c.named(f.Name)}
+	out.field = f
 	fill, err := decode.NewFiller(f, opt)
 	if err != nil {
 		c.errs = append(c.errs, err)
@@ -321,6 +342,9 @@ func (c *compiler) named(name string) *value {
 	case f == nil:
 		v = c.emit(r, schema.Field{Name: name, Type: r.bound.Type()}, nil)
 	case r.always:
+		if isGenerated(*f) && !c.streamed {
+			c.raw(name) // an export has the column, which must not count as an unknown field
+		}
 		v = c.emit(r, *f, nil)
 	default:
 		v = c.emit(r, *f, c.raw(name))
@@ -372,8 +396,15 @@ func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 		c.fail(r.describe(), errors.New("the expression has a circular dependency through an unnested array"))
 		return &value{}
 	}
+	s := c.stepOf(r, to.Type)
+	s.own = own
+	return c.computed(to, s)
+}
+
+// stepOf compiles the expression and the inputs of a rule whose result is converted to type to.
+func (c *compiler) stepOf(r *rule, to schema.Type) *step {
 	r.emitted = true
-	s := &step{own: own, ctx: fn.Context{Context: context.Background(), Dialect: r.dialect, UncheckedJSONB: true}}
+	s := &step{ctx: fn.Context{Context: context.Background(), Dialect: r.dialect, UncheckedJSONB: true}}
 	for _, id := range r.expr.Names {
 		if id.Name == r.name {
 			s.inputs = append(s.inputs, c.raw(id.Name))
@@ -387,14 +418,14 @@ func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 		}
 		return e
 	})
-	e, err := listAsJSON(e, to.Type)
+	e, err := listAsJSON(e, to)
 	if err == nil {
 		s.program, err = eval.Compile(e, nil)
 	}
 	if err != nil {
 		c.fail(r.describe(), err)
 	}
-	return c.computed(to, s)
+	return s
 }
 
 // listAsJSON converts an array expression to JSON if the target is scalar.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
@@ -34,6 +35,9 @@ func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Opti
 	if in.Format == file.Pinot && privacy.RedactsRejected(t.Config) {
 		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments cannot be loaded into a table with privacyConfigs", file.ErrUnsupported)}
 	}
+	if in.Format == file.Pinot && (len(t.Schema.Checks) > 0 || slices.ContainsFunc(t.Schema.Fields, isGenerated)) {
+		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments for a table with CHECK constraints or generated columns", file.ErrUnsupported)}
+	}
 	if err := t.Schema.CheckCSV(); err != nil && in.Format == file.CSV {
 		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: %w", file.ErrMismatch, err)}
 	}
@@ -47,6 +51,9 @@ func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Opti
 	r := &fileReader{path: in.Path, rejected: opt.Rejected}
 	var err error
 	if r.p, err = compileToRun(t.Config, s, opt.Decode, false); err != nil {
+		if len(s.Checks) > 0 {
+			err = fmt.Errorf("%w; if a constraint is the cause, load the file with COPY", err)
+		}
 		return nil, err
 	}
 	if opt.Decode = r.p.readOptions; r.rejected != nil {

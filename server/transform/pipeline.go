@@ -24,6 +24,7 @@ type pipeline struct {
 	levels         []*level
 	filter         *value // nil for none
 	columns        []output
+	checks         []*step // the CHECK constraints
 	privacyColumns []*privacy.Column
 	changes        *changeRules // nil unless the records are change events
 	// redactErrors is true if rejection reasons must not contain record data.
@@ -46,6 +47,7 @@ type pipeline struct {
 type value struct {
 	name  string
 	typ   schema.Type
+	field *schema.Field // the table column that stores the value, or nil
 	level int
 	vec   *column.Vector
 	// inputs are the arguments of the expression that computes this value, or the array if the
@@ -63,7 +65,6 @@ type value struct {
 // output is a column of the table.
 type output struct {
 	*value
-	field        *schema.Field
 	required     string         // rejection reason for NULL, or "" if NULL is allowed
 	defaultValue *column.Vector // single-row default value, or nil
 }
@@ -108,15 +109,24 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 	if p.changes != nil {
 		p.changes.finishMarkers(p)
 	}
+	p.checkConstraints()
 	p.drop(unwanted)
 	for _, c := range p.columns {
-		vec := c.vec
-		if c.field.RoundsTimes() {
-			vec = pgtime.RoundTimes(vec, c.field.TimeDigits())
-		}
-		p.cols = append(p.cols, vec)
+		p.cols = append(p.cols, c.stored())
 	}
 	p.report(count, out)
+}
+
+// checkConstraints fails the rows for which a CHECK constraint is false. The columns must have their defaults.
+func (p *pipeline) checkConstraints() {
+	for _, s := range p.checks {
+		s.run(p)
+		for row, holds := range s.to.vec.Bools[:len(p.origin)] {
+			if !holds && !s.to.vec.IsNull(row) {
+				p.fail(row, s.to, "the row violates the constraint")
+			}
+		}
+	}
 }
 
 func (p *pipeline) begin(count int, out *ingest.Decoded) {
@@ -153,6 +163,14 @@ func (v *value) next() *column.Vector {
 	}
 	to.Reset(v.typ)
 	return to
+}
+
+// stored returns the current vector with times rounded to the precision of the value's column.
+func (v *value) stored() *column.Vector {
+	if v.field != nil && v.field.RoundsTimes() {
+		return pgtime.RoundTimes(v.vec, v.field.TimeDigits())
+	}
+	return v.vec
 }
 
 // take makes vec the value's current vector.

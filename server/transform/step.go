@@ -39,10 +39,18 @@ type step struct {
 	text   []byte
 }
 
+// isSQL reports whether the step evaluates a generated column or a constraint. Its result must be that of
+// INSERT, so it reads the stored values, and a string in its result is never taken for JSON.
+func (s *step) isSQL() bool { return s.program != nil && s.ctx.Dialect == fn.Postgres }
+
 func (s *step) run(p *pipeline) {
 	s.in.N, s.in.Cols = len(p.origin), s.in.Cols[:0]
 	for _, v := range s.inputs {
-		s.in.Cols = append(s.in.Cols, v.vec)
+		vec := v.vec
+		if s.isSQL() {
+			vec = v.stored()
+		}
+		s.in.Cols = append(s.in.Cols, vec)
 	}
 	var own *column.Vector
 	if s.own != nil && s.own.vec.Nulls.Count() < s.in.N {
@@ -174,9 +182,12 @@ func (s *step) put(v *column.Vector, i int) string {
 		s.text = hex.AppendEncode(s.text[:0], v.Bytes(i))
 		return f.Text(s.text)
 	case schema.TypeJSON, schema.TypeJSONB:
+		if s.isSQL() {
+			return f.Untyped(v.Bytes(i))
+		}
 		return f.Document(v.Bytes(i))
 	case schema.TypeText, schema.TypeVarchar, schema.TypeSymbol:
-		if b := v.Bytes(i); f.List() && len(b) > 0 && b[0] == '[' {
+		if b := v.Bytes(i); f.List() && len(b) > 0 && b[0] == '[' && !s.isSQL() {
 			return f.Document(b)
 		}
 		return f.Cell(v.Bytes(i))

@@ -51,16 +51,25 @@ func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) de
 func needsPipeline(cfg *schema.TableConfig, s *schema.Schema, streamed bool) bool {
 	ing := &cfg.Ingestion
 	return len(ing.Transforms)+len(ing.Aggregations)+len(ing.Privacy) > 0 || ing.Filter != "" || ing.Complex != nil || streamed && cfg.ReadsChanges() ||
+		!streamed && len(s.Checks) > 0 ||
 		slices.ContainsFunc(s.Fields, func(f schema.Field) bool {
 			key, _ := recordKey(&f)
-			return f.Transform != "" || f.RoundsTimes() || generates(cfg, &f, streamed) || streamed && schema.IsRecordPart(key)
+			return f.Transform != "" || f.RoundsTimes() || isGenerated(f) || streamed && schema.IsRecordPart(key)
 		})
 }
 
-// generates reports whether the pipeline computes the generated column f. It does for stream
-// records and for files loaded into a stream table.
-func generates(cfg *schema.TableConfig, f *schema.Field, streamed bool) bool {
-	return f.Identity == schema.GeneratedStored && (streamed || cfg.Source() == schema.SourceStream)
+func isGenerated(f schema.Field) bool { return f.Identity == schema.GeneratedStored }
+
+// withoutSQLRules returns a copy of s without its CHECK constraints and generation expressions.
+func withoutSQLRules(s *schema.Schema) *schema.Schema {
+	s = s.Clone()
+	s.Checks = nil
+	for i, f := range s.Fields {
+		if isGenerated(f) {
+			s.Fields[i] = schema.Field{Name: f.Name, Type: f.Type}
+		}
+	}
+	return s
 }
 
 // Check validates the ingestion config of t.
@@ -79,6 +88,11 @@ func Check(t *schema.Table) error {
 		if _, err := avroschema.ParseReader(text); err != nil {
 			return fmt.Errorf("ingestionConfig.avroConfig.readerSchema: %w", err)
 		}
+	}
+	if !streamed {
+		// Brokers accept more expressions than a pipeline, such as now() in a CHECK constraint. These
+		// must fail only a file load, and not the table's definition.
+		s = withoutSQLRules(s)
 	}
 	if needsPipeline(cfg, s, streamed) {
 		p, err := compile(cfg, s, opt, streamed)

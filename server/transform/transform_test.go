@@ -366,6 +366,50 @@ func TestGeneratedColumnsOfFiles(t *testing.T) {
 	}
 }
 
+func TestFilesFollowSQLRules(t *testing.T) {
+	s := &schema.Schema{Name: "t", PostgresInput: true, Checks: []schema.Check{{Name: "small", Expression: "100 / twice > 1"}}, Fields: []schema.Field{
+		{Name: "n", Type: schema.Int32}, {Name: "twice", Type: schema.Int32, Identity: schema.GeneratedStored, Computed: "n * 2"},
+	}}
+	tab := schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{})
+	var rejected []int64
+	b, err := openText(t, "a.csv", "n,twice\n21,7\n50,7\n,7\n0,7\n", tab, func(e *file.Error) { rejected = append(rejected, e.Row) }).Next(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b.N != 2 || b.Cols[1].Int32s[0] != 42 || !b.Cols[1].IsNull(1) || !slices.Equal(rejected, []int64{2, 4}) {
+		t.Errorf("got the rows %v, and rejected %v", show(t, b), rejected)
+	}
+
+	tab.Schema.Checks[0].Expression = "n < extract(year FROM now())"
+	if err := Check(tab); err != nil {
+		t.Errorf("a constraint that only brokers can evaluate makes the table invalid: %v", err)
+	}
+	if _, err := OpenFile(t.Context(), file.Input{Format: file.CSV}, tab, file.Options{}); err == nil || !strings.Contains(err.Error(), `constraint "small"`) {
+		t.Errorf("loading a file with such a constraint: %v", err)
+	}
+}
+
+func TestGeneratedValuesAreThoseOfInsert(t *testing.T) {
+	f := func(typ schema.Type, expression, want string) {
+		t.Helper()
+		s := &schema.Schema{Name: "t", PostgresInput: true, Fields: []schema.Field{
+			{Name: "j", Type: schema.JSONB}, {Name: "g", Type: typ, Identity: schema.GeneratedStored, Computed: expression},
+		}}
+		tab, got := schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), "rejected"
+		if b, err := openText(t, "a.json", `{"s":"[1, 2]","n":null}`, tab, nil).Next(t.Context()); err == nil {
+			got = string(textio.FormatText(nil, nil, b.Cols[1], 0))
+		}
+		if got != want {
+			t.Errorf("%s as %s: got %s, want %s", expression, typ, got, want)
+		}
+	}
+	f(schema.JSONB, "j->'s'", `"[1, 2]"`)
+	f(schema.JSONB, "j->'n'", "null")
+	f(schema.Text.AsList(), "ARRAY[j->>'s']", `{"[1, 2]"}`)
+	f(schema.Type{ID: schema.TypeChar, Length: 7}, "j->>'s'", "[1, 2] ")
+	f(schema.Type{ID: schema.TypeVarchar, Length: 2}, "j->>'s'", "rejected")
+}
+
 func TestFiles(t *testing.T) {
 	var rejected func(*file.Error)
 	tab := table(t, "id:INT twice:LONG tag:STRING", transforms("twice", "n * 2")+","+filter("id = 2")+`,"complexTypeConfig":{"fieldsToUnnest":["tag"]}`)

@@ -87,11 +87,12 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 	return nil
 }
 
-// withoutGenerated returns t with only the columns that COPY accepts. The broker computes the others.
+// withoutGenerated returns t with only the columns that COPY accepts. The broker computes the others,
+// and checks the constraints, which may refer to them.
 func withoutGenerated(t *schema.Table) *schema.Table {
 	out, s := *t.Visible(), *t.Visible().Schema
 	s.Fields = slices.DeleteFunc(slices.Clone(s.Fields), func(f schema.Field) bool { return f.Identity == schema.GeneratedStored })
-	out.Schema = &s
+	out.Schema, s.Checks = &s, nil
 	return &out
 }
 

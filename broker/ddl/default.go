@@ -122,7 +122,7 @@ func (t *Table) checkRules() error {
 				"NOT NULL and length limits are not supported on this generated column, because it depends on the valid time or system time of a stream table").
 				WithDetail("Stream ingestion cannot check column %q when a new record splits the period of an existing row.", f.Name)
 		}
-		if f.Computed != "" && !Generated(f) {
+		if _, constant := f.ConstantDefault(); f.Computed != "" && !constant && !Generated(f) {
 			return sqlerr.Unsupported("a non-constant DEFAULT on a stream table").
 				WithHint("To compute column %s from other columns, use GENERATED ALWAYS AS (…) STORED.", f.Name)
 		}

@@ -88,6 +88,10 @@ func (s *changeSource) burst() {
 	for range 25 {
 		s.change()
 	}
+	s.deliver()
+}
+
+func (s *changeSource) deliver() {
 	for _, partition := range s.rng.Perm(s.partitions) {
 		for _, r := range s.unsent[uint32(partition)] {
 			s.stream.AddRecord(uint32(partition), r)
@@ -151,6 +155,21 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 		w.start(c)
 	}
 	check()
+
+	// After a crash, the connector resends a key change whose old key has been used again.
+	s.lsn++
+	s.put("c", 90, "moved", false)
+	lsn := s.lsn + 1
+	for range 2 {
+		s.lsn = lsn
+		s.remove(90)
+		s.put("c", 91, "moved", !flatten)
+		s.lsn++
+		s.put("c", 90, "reused", false)
+		s.deliver()
+		time.Sleep(5 * time.Second)
+		check()
+	}
 	awaitResult(t, w.conn, "SELECT reason FROM system.ingestion_errors", "")
 }
 

@@ -92,7 +92,9 @@ func (r *restorer) restore(p *feedPart) (rejected writelog.RejectedRecords) {
 		}
 		key := encodeKey(keys, row)
 		previous := r.current[key]
-		if o.keyChange && r.deleted.rows != nil { // if the key change is sent again, the new key has the values
+		// The new key of a key change has a row only if the connector has sent the change before. That row
+		// has the values, whereas the old key may belong to another row by now.
+		if o.keyChange && previous.rows == nil {
 			previous = r.deleted
 		}
 		if r.deleted = (version{}); len(omitted) > 0 && previous.rows == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // Filler builds one column from CSV, Parquet, Avro or Protobuf values, using the JSON decoder's
@@ -326,7 +327,7 @@ func (f *Filler) Date(days int32) string {
 	case opFloat64:
 		return t.cannotConvert("date", time.Unix(int64(days)*86400, 0).UTC().AppendFormat(nil, time.DateOnly))
 	}
-	return PutInstant(f, int64(days), microsPerDay*1000)
+	return PutInstant(f, int64(days), pgtime.MicrosPerDay*1000)
 }
 
 // TimeOfDay appends a time in µs since midnight, from 0 to 24 hours.

@@ -531,3 +531,15 @@ func TestJSONBArray(t *testing.T) {
 		t.Errorf("got %s", rows(out))
 	}
 }
+
+func TestValidText(t *testing.T) {
+	for list, want := range map[string]bool{"": true, "a|é|": true, "a|\x00": false, "a|\xff": false, "\xc3|\xa9": false} {
+		v := column.New(schema.Text, 0)
+		for s := range strings.SplitSeq(list, "|") {
+			v.AppendString(s)
+		}
+		if ValidText(v) != want {
+			t.Errorf("ValidText(%q) is not %v", list, want)
+		}
+	}
+}

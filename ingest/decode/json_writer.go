@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // Typed JSON carries values from other formats to the JSON decoder, which implements paths, unnesting and
@@ -111,7 +112,7 @@ func (w *JSONWriter) Date(days int32) string {
 	if !isISODay(int64(days)) {
 		return w.putAsPostgres(tagDate, schema.Date, int64(days))
 	}
-	return w.putTime(tagDate, int64(days)*microsPerDay, time.DateOnly)
+	return w.putTime(tagDate, int64(days)*pgtime.MicrosPerDay, time.DateOnly)
 }
 
 // TimeOfDay implements Scalars.
@@ -122,7 +123,7 @@ func (w *JSONWriter) TimeOfDay(micros int64) string {
 // Instant implements Scalars.
 func (w *JSONWriter) Instant(micros int64) string {
 	switch {
-	case w.Typed && isISODay(floorDiv(micros, microsPerDay)):
+	case w.Typed && isISODay(pgtime.FloorDiv(micros, pgtime.MicrosPerDay)):
 		return w.putTime(tagInstant, micros, time.RFC3339Nano)
 	case w.Typed, micros == math.MaxInt64, micros == math.MinInt64: // the infinities
 		return w.putAsPostgres(tagInstant, schema.Timestamp, micros)

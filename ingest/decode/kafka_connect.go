@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // The logical types of Kafka Connect and Debezium that are not integers.
@@ -230,7 +231,7 @@ func fillConnectInt(f *Filler, name string, v int64) (reason string, ok bool) {
 	case unit.kind == kindTimeOfDay && f.e.typ.ID != schema.TypeInterval:
 		return PutTimeOfDay(f, v, unit.nanos), true // MySQL's TIME can be negative or exceed 24 hours
 	}
-	return f.Text(fmt.Appendf(nil, "%d days %d microseconds", micros/microsPerDay, micros%microsPerDay)), true
+	return f.Text(fmt.Appendf(nil, "%d days %d microseconds", micros/pgtime.MicrosPerDay, micros%pgtime.MicrosPerDay)), true
 }
 
 func fillInfinity(f *Filler, positive bool) string {
@@ -296,9 +297,9 @@ func parseZonedTimestamp(s []byte) (micros int64, ok bool) {
 		return 0, false
 	}
 	const cycleYears, cycleDays = 400, 146_097 // the Gregorian calendar repeats every 400 years
-	cycles := floorDiv(year-2000, cycleYears)
+	cycles := pgtime.FloorDiv(year-2000, cycleYears)
 	micros, ok = timetext.ParseTimestamp(append(strconv.AppendInt(nil, year-cycles*cycleYears, 10), s[end:]...), nil)
-	return micros + cycles*cycleDays*microsPerDay, ok
+	return micros + cycles*cycleDays*pgtime.MicrosPerDay, ok
 }
 
 // maxDecimalBytes bounds the unscaled value of a decimal, whose conversion takes quadratic time.

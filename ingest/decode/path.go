@@ -101,3 +101,20 @@ func cutKey(path string) (key, rest string, err error) {
 	}
 	return key, rest, nil
 }
+
+// JoinPath appends keys to a JSON path such as "$". It returns false if a key cannot be quoted.
+func JoinPath(path string, keys ...string) (_ string, ok bool) {
+	ok = true
+	for _, k := range keys {
+		switch {
+		case k != "" && !strings.ContainsAny(k, ".[]'\"*"):
+			path += "." + k
+		case !strings.Contains(k, "']"):
+			path += "['" + k + "']"
+		default:
+			path += `["` + k + `"]`
+			ok = ok && !strings.Contains(k, `"]`)
+		}
+	}
+	return path, ok
+}

@@ -1,8 +1,11 @@
 package decode
 
 import (
+	"bytes"
 	"math"
+	"slices"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/pgtime"
@@ -58,7 +61,7 @@ func PutDate(to Scalars, days int64) string {
 
 // PutTimeOfDay appends a time that is x ticks after midnight. A tick has nanos nanoseconds.
 func PutTimeOfDay(to Scalars, x, nanos int64) string {
-	if micros, ok := TicksToMicros(x, nanos); ok && micros >= 0 && micros <= microsPerDay {
+	if micros, ok := TicksToMicros(x, nanos); ok && micros >= 0 && micros <= pgtime.MicrosPerDay {
 		return to.TimeOfDay(micros)
 	}
 	return putOutOfRange(to, x, "the time is out of range")
@@ -102,4 +105,12 @@ func ValidDate(days int32) bool {
 // ValidInstant is like ValidDate for a timestamp in µs since 1970.
 func ValidInstant(micros int64) bool {
 	return pgtime.MinTimestamp <= micros && micros <= pgtime.MaxTimestamp || !pgtime.Finite(micros)
+}
+
+// ValidText reports whether every string of v is valid UTF-8 without NUL, as a text column requires.
+func ValidText(v *column.Vector) bool {
+	end := v.Offsets[v.N]
+	all := v.Data[v.Offsets[0]:end]
+	splitsCharacter := func(start uint32) bool { return start < end && !utf8.RuneStart(v.Data[start]) }
+	return bytes.IndexByte(all, 0) < 0 && utf8.Valid(all) && !slices.ContainsFunc(v.Offsets[:v.N], splitsCharacter)
 }

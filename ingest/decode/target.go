@@ -304,7 +304,7 @@ func (t *target) putDate(days int32) {
 
 // putDays appends the date of a timestamp. It returns false if the date is out of range.
 func (t *target) putDays(micros int64) bool {
-	days := floorDiv(micros, microsPerDay)
+	days := pgtime.FloorDiv(micros, pgtime.MicrosPerDay)
 	if days < pgtime.MinDay || !pgtime.Finite(micros) {
 		return false
 	}

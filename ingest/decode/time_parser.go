@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // timeParser holds a field's time format. It caches the last text because consecutive events often
@@ -160,18 +161,7 @@ func (p *timeParser) micros(number []byte) (micros int64, ok bool) {
 // conversion that timeParser.micros applies.
 func (p *timeParser) ticks(micros int64) int64 {
 	if p.nanos%1000 == 0 {
-		return floorDiv(micros, p.nanos/1000)
+		return pgtime.FloorDiv(micros, p.nanos/1000)
 	}
-	return floorDiv(micros*1000, p.nanos)
-}
-
-// microsPerDay is the length of a day.
-const microsPerDay = int64(86_400_000_000)
-
-func floorDiv(a, b int64) int64 {
-	q := a / b
-	if a%b < 0 {
-		q--
-	}
-	return q
+	return pgtime.FloorDiv(micros*1000, p.nanos)
 }

@@ -192,7 +192,7 @@ func (d *jsonDecoder) repeatedBytes(latest bool) (size int) {
 		below = l.rowsIn(from, below)
 		for _, t := range l.targets {
 			for k, n := range below {
-				size += int(n) * ValueBytes(t.vec, from+k)
+				size += int(n) * RangeBytes(t.vec, from+k, from+k+1)
 			}
 		}
 	}
@@ -215,19 +215,15 @@ func (d *jsonDecoder) overflows(r *ingest.Record, rows int) bool {
 
 func vectorBytes(v *column.Vector) int { return 8*v.N + len(v.Data) }
 
-// ValueBytes estimates the memory size of value i of v.
-func ValueBytes(v *column.Vector, i int) int {
+// RangeBytes estimates the memory size of the values [from, to) of v.
+func RangeBytes(v *column.Vector, from, to int) int {
 	switch v.Kind() {
 	case schema.KindBytes:
-		return 4 + int(v.Offsets[i+1]-v.Offsets[i])
+		return 4*(to-from) + int(v.Offsets[to]-v.Offsets[from])
 	case schema.KindList:
-		n := 4
-		for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
-			n += ValueBytes(v.Elems, int(k))
-		}
-		return n
+		return 4*(to-from) + RangeBytes(v.Elems, int(v.Offsets[from]), int(v.Offsets[to]))
 	}
-	return 8
+	return 8 * (to - from)
 }
 
 // repeatOuterValues repeats the values outside the innermost unnested array, so that every column has one value

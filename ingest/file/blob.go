@@ -11,21 +11,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// blob provides random and sequential access to the bytes of an input.
+// blob is the opened content of an input.
 type blob interface {
-	// ReadAt is io.ReaderAt with a context; it is safe for concurrent use.
-	ReadAt(ctx context.Context, p []byte, off int64) error
-	// Stream reads from the start.
-	Stream(ctx context.Context) (io.ReadCloser, error)
+	Content
 	Close() error
 }
 
 func openBlob(ctx context.Context, in Input, opt Options) (blob, error) {
 	if opt.content != nil {
 		return opt.content, nil
-	}
-	if opt.Fetch != nil {
-		return fetchedBlob{in, opt.Fetch}, nil
 	}
 	if opt.Stores != nil && (opt.Stores.remote != nil || strings.HasPrefix(in.Path, "s3://")) {
 		return opt.Stores.blob(ctx, in)
@@ -47,18 +41,6 @@ func openBlob(ctx context.Context, in Input, opt Options) (blob, error) {
 	}
 	return &vfsFile{f}, nil
 }
-
-// fetchedBlob reads through Options.Fetch. It has no random access.
-type fetchedBlob struct {
-	in    Input
-	fetch func(context.Context, Input) (io.ReadCloser, error)
-}
-
-func (fetchedBlob) ReadAt(context.Context, []byte, int64) error { return ErrUnsupported }
-
-func (f fetchedBlob) Stream(ctx context.Context) (io.ReadCloser, error) { return f.fetch(ctx, f.in) }
-
-func (fetchedBlob) Close() error { return nil }
 
 func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {

@@ -11,7 +11,6 @@ package file
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -104,9 +103,6 @@ type Options struct {
 	// skipped. Calls are in row order and precede the batch with the following row. If Rejected is
 	// nil, such a row fails the read, as it always does in ParquetFile.ReadColumn.
 	Rejected func(*Error)
-	// Fetch, if set, supplies the content of all inputs, whose paths are then only labels. It does
-	// not support Parquet, which needs random access.
-	Fetch func(context.Context, Input) (io.ReadCloser, error)
 	// TempDir is where archives are unpacked; "" means the system's temporary directory.
 	TempDir string
 	// S3 configures access to s3:// paths.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -303,7 +304,7 @@ func (inf *inferrer) schema() *schema.Schema {
 		field := schema.Field{Name: names[i], Type: c.guess.typ()}
 		if field.Name != c.name {
 			var ok bool
-			if field.Path, ok = keyPath(c.keys); !ok {
+			if field.Path, ok = decode.JoinPath("$", c.keys...); !ok {
 				inf.skipColumn(c.name, "its name cannot be expressed as a path")
 				continue
 			}

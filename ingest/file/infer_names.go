@@ -8,25 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// keyPath formats keys as a JSON path. It returns false if a key cannot be quoted.
-func keyPath(keys []string) (string, bool) {
-	var b strings.Builder
-	b.WriteByte('$')
-	for _, k := range keys {
-		switch {
-		case k != "" && !strings.ContainsAny(k, ".[]'\"*"):
-			b.WriteString("." + k)
-		case !strings.Contains(k, "']"):
-			b.WriteString("['" + k + "']")
-		case !strings.Contains(k, `"]`):
-			b.WriteString(`["` + k + `"]`)
-		default:
-			return "", false
-		}
-	}
-	return b.String(), true
-}
-
 // maxInferredName is the length in bytes to which an inferred field name is truncated.
 const maxInferredName = 200
 

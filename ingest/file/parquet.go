@@ -108,7 +108,7 @@ func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
 	for i := range s.Fields {
 		if keys, err := decode.OuterKeys(&s.Fields[i]); err == nil && s.Fields[i].Path != "" {
 			has[i] = len(keys) == 0
-			s.Fields[i].Path, _ = keyPath(keys) // cannot fail: the keys were parsed from a path
+			s.Fields[i].Path, _ = decode.JoinPath("$", keys...) // cannot fail: the keys were parsed from a path
 		}
 	}
 	cols, _ := p.locate(s) // reading the file reports the error
@@ -161,9 +161,6 @@ func (c *parquetColumn) check(f *schema.Field) error {
 	}
 	return nil
 }
-
-// NumRows returns the number of rows.
-func (p *ParquetFile) NumRows() int64 { return p.file.Rows }
 
 // Groups returns the number of rows of each row group. Read-only.
 func (p *ParquetFile) Groups() []int64 { return p.file.Groups }

@@ -1,10 +1,7 @@
 package file
 
 import (
-	"bytes"
-	"encoding/binary"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/apache/arrow/go/v17/parquet"
 
@@ -212,31 +209,8 @@ func (c *parquetConverter) instants(v *column.Vector) (*column.Vector, bool) {
 // text is the zero-copy fast path for string columns. It returns false if any string contains NUL
 // or invalid UTF-8.
 func (c *parquetConverter) text(v *column.Vector) (*column.Vector, bool) {
-	if bytes.IndexByte(v.Data, 0) >= 0 {
+	if !decode.ValidText(v) {
 		return nil, false
 	}
-	if !isASCII(v.Data) {
-		for i := range v.N {
-			if !utf8.Valid(v.Bytes(i)) {
-				return nil, false
-			}
-		}
-	}
 	return c.relabel(v)
-}
-
-// isASCII reports whether b has only ASCII characters.
-func isASCII(b []byte) bool {
-	for len(b) >= 8 {
-		if binary.LittleEndian.Uint64(b)&0x8080808080808080 != 0 {
-			return false
-		}
-		b = b[8:]
-	}
-	for _, c := range b {
-		if c >= utf8.RuneSelf {
-			return false
-		}
-	}
-	return true
 }

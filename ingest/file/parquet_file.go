@@ -11,24 +11,19 @@ import (
 // The Arrow library's reader is not used because it neither verifies page checksums nor bounds the
 // sizes that a file declares, and rejects a whole file for one unknown column type.
 
-// readerAt is io.ReaderAt with a context. It fills p or fails, and is safe for concurrent use.
-type readerAt interface {
-	ReadAt(ctx context.Context, p []byte, off int64) error
-}
-
 // parquetFile is the metadata of a Parquet file. It is immutable.
 type parquetFile struct {
 	Root   *parquetNode
 	Groups []int64 // row count of each row group
 	Rows   int64
 
-	r      readerAt
+	r      Content
 	chunks [][]columnChunk // indexed by row group, then by leaf column
 }
 
 // openParquetFile reads the footer of a file of size bytes. The caller keeps r open while it reads
 // pages.
-func openParquetFile(ctx context.Context, r readerAt, size int64) (*parquetFile, error) {
+func openParquetFile(ctx context.Context, r Content, size int64) (*parquetFile, error) {
 	footer, err := readFooter(ctx, r, size)
 	if err != nil {
 		return nil, err

@@ -38,7 +38,7 @@ const (
 )
 
 // readFooter reads the metadata at the end of a file of the given size.
-func readFooter(ctx context.Context, b readerAt, size int64) (*parquetFooter, error) {
+func readFooter(ctx context.Context, b Content, size int64) (*parquetFooter, error) {
 	var tail [8]byte
 	if size <= int64(len(tail)) {
 		return nil, corruptf("file of %d bytes is too small to be a Parquet file", size)

@@ -23,7 +23,7 @@ func (p *ParquetFile) readNested(
 	// The caller handles defaults and rejected values, so here the field accepts NULL.
 	optional := p.schema.Fields[field]
 	optional.NotNull, optional.FromArrival = false, false
-	optional.Path, _ = keyPath(append([]string{nestedKey}, c.mapKeys...)) // cannot fail: the keys were parsed from a path
+	optional.Path, _ = decode.JoinPath("$."+nestedKey, c.mapKeys...) // cannot fail: the keys were parsed from a path
 	opt := p.opt.Decode
 	opt.TimeColumn, opt.FillDefault, opt.Lenient, opt.MaxRecordBytes = "", nil, false, 0
 	opt.DefaultsOmitted, opt.RequireMatch = nil, false

@@ -95,9 +95,7 @@ func appendPacked(dst []uint32, b []byte, width, n int) ([]uint32, uint32) {
 		bit += width
 	}
 	for ; i < len(out); i++ {
-		var last [8]byte
-		copy(last[:], b[min(bit>>3, len(b)):])
-		v := binary.LittleEndian.Uint64(last[:]) >> (bit & 7) & mask
+		v := bitsAt(b, bit, width)
 		out[i] = uint32(v)
 		top = max(top, v)
 		bit += width

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -167,25 +168,13 @@ func (r *parquetRows) step() int {
 	for n := largeBatch; n > batchRows; n /= 2 {
 		bytes, to := 0, min(r.at+n, r.n)
 		for _, v := range r.cols {
-			bytes += bytesOf(v, r.at, to)
+			bytes += decode.RangeBytes(v, r.at, to)
 		}
 		if bytes <= largeBatchBytes {
 			return n
 		}
 	}
 	return batchRows
-}
-
-// bytesOf estimates the memory size of rows [from, to).
-func bytesOf(v *column.Vector, from, to int) int {
-	n := 16 * (to - from)
-	switch v.Kind() {
-	case schema.KindBytes:
-		n += int(v.Offsets[to] - v.Offsets[from])
-	case schema.KindList:
-		n += bytesOf(v.Elems, int(v.Offsets[from]), int(v.Offsets[to]))
-	}
-	return n
 }
 
 // BytesRead implements Reader.

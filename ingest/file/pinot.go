@@ -24,7 +24,7 @@ import (
 // OpenSegment opens a Pinot input as a segment, which exposes its metadata. The caller must close
 // it.
 func OpenSegment(ctx context.Context, in Input, opt Options) (*pinotseg.Segment, error) {
-	if opt.Fetch == nil && isDir(in.Path) {
+	if isDir(in.Path) {
 		seg, err := pinotseg.OpenDir(in.Path)
 		return seg, segmentError(in, "", 0, err)
 	}

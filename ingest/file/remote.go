@@ -13,7 +13,7 @@ import (
 type RangeOpener func(ctx context.Context, path string, offset, length int64) (io.ReadCloser, error)
 
 // NewRemoteStores returns a Stores that reads both S3 objects and local files through open, for
-// inputs that only another process can access. That process serves them with CopyRange.
+// inputs that only another process can access. An Alluvium process serves them with CopyRange.
 func NewRemoteStores(open RangeOpener) *Stores {
 	s := NewStores(objstore.Options{})
 	s.remote = open

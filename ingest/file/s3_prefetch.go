@@ -75,31 +75,22 @@ func (s *Stores) store(ctx context.Context, base string) (objstore.Store, error)
 func (s *Stores) Prefetch(ctx context.Context, inputs []Input) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var small []*fetch
+	next := make(chan *fetch, len(inputs))
 	s.mu.Lock()
 	for _, in := range inputs {
 		if strings.HasPrefix(in.Path, "s3://") && in.Bytes <= smallBytes && s.prefetched[in.Path] == nil {
 			f := &fetch{in: in, done: make(chan struct{}), taken: make(chan struct{})}
 			s.prefetched[in.Path] = f
 			small = append(small, f)
+			next <- f
 		}
 	}
 	s.mu.Unlock()
-	next := make(chan *fetch)
+	close(next)
 	var readers sync.WaitGroup
 	for range min(prefetchFiles, len(small)) {
 		safego.Daemon(&readers, func() { s.readAhead(ctx, next) })
 	}
-	safego.Daemon(&readers, func() {
-		defer close(next)
-		for _, f := range small {
-			select {
-			case next <- f:
-			case <-ctx.Done():
-				f.err = ctx.Err()
-				close(f.done)
-			}
-		}
-	})
 	return func() {
 		cancel()
 		readers.Wait()

@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
-// Content supplies the bytes of a file to Records.
+// Content provides random and sequential access to the bytes of a file.
 type Content interface {
-	// ReadAt fills p with the bytes starting at offset off.
+	// ReadAt fills p with the bytes starting at offset off. It is safe for concurrent use.
 	ReadAt(ctx context.Context, p []byte, off int64) error
 	// Stream reads from the start.
 	Stream(ctx context.Context) (io.ReadCloser, error)

@@ -48,10 +48,10 @@ func TestUnusedColumnsAreReported(t *testing.T) {
 func TestCSVWithUnknownFieldsIsOpenedOnce(t *testing.T) {
 	const data = "id,b\n1,2\n"
 	opened := 0
-	opt := Options{Fetch: func(context.Context, Input) (io.ReadCloser, error) {
+	opt := Options{Stores: NewRemoteStores(func(context.Context, string, int64, int64) (io.ReadCloser, error) {
 		opened++
 		return io.NopCloser(strings.NewReader(data)), nil
-	}}
+	})}
 	s := &schema.Schema{Fields: []schema.Field{{Name: "id", Type: schema.Int32}, {Name: "rest", Type: schema.JSONB, Path: schema.UnknownFieldsPath}}}
 	b, err := readAll(writeTemp(t, "a.csv", []byte(data)), s, opt)
 	if err != nil {

@@ -378,11 +378,7 @@ func (rl *rowLoader) addTo(ctx context.Context, l *partitionWriter, batch *colum
 			return err
 		}
 		to := min(batch.N, from+rl.l.opt.RowsPerSegment-l.b.Rows())
-		part := column.Batch{N: to - from, Cols: make([]*column.Vector, len(batch.Cols))}
-		for k, v := range batch.Cols {
-			part.Cols[k] = v.Slice(from, to)
-		}
-		if err := l.b.Add(&part); err != nil {
+		if err := l.b.Add(batch.Slice(from, to)); err != nil {
 			return err
 		}
 		from = to

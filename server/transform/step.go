@@ -2,10 +2,8 @@ package transform
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/hex"
 	"math"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -89,18 +87,7 @@ func (s *step) tryUseVector(v *column.Vector) bool {
 	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindFloat32, schema.KindFloat64:
 		return v.Type == s.to.typ
 	}
-	return s.anyText && v.Type == schema.Text && plainText(v.Data[v.Offsets[0]:v.Offsets[v.N]])
-}
-
-// plainText reports whether b is ASCII without NUL.
-func plainText(b []byte) bool {
-	const ones, highs = 0x0101010101010101, 0x8080808080808080
-	for ; len(b) >= 8; b = b[8:] {
-		if w := binary.LittleEndian.Uint64(b); (w|(w-ones))&highs != 0 {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(b, func(c byte) bool { return c == 0 || c >= 0x80 })
+	return s.anyText && v.Type == schema.Text && decode.ValidText(v)
 }
 
 // eval evaluates the expression, converting panics to errors. Otherwise a poison record would crash

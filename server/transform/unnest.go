@@ -90,14 +90,7 @@ const arrayField = "the array "
 
 // withKeys returns f with a JSON path made of path and keys.
 func withKeys(f schema.Field, path string, keys ...string) schema.Field {
-	for _, k := range keys {
-		if strings.Contains(k, "']") {
-			path += `["` + k + `"]`
-		} else {
-			path += "['" + k + "']"
-		}
-	}
-	f.Path = path
+	f.Path, _ = decode.JoinPath(path, keys...) // the decoder reports a malformed path
 	return f
 }
 
@@ -282,7 +275,7 @@ func (p *pipeline) rejectOversized(at int, times []uint32) (some bool, total int
 		}
 		row := 0
 		for _, v := range held {
-			row += int(n) * decode.ValueBytes(v, i)
+			row += int(n) * decode.RangeBytes(v, i, i+1)
 		}
 		if size += row; size <= maxRepeatedBytes {
 			total += row

@@ -232,7 +232,7 @@ func (t *tableImport) copy(ctx context.Context, c segmentCopy) error {
 		inputs = append(inputs, file.Input{Path: pinotScheme + segmentPath(t.name, s.name), Format: file.Pinot,
 			Bytes: max(s.number("segment.size.in.bytes"), 1), Version: s.meta["segment.crc"], ModifiedMicros: 1000 * s.number("segment.creation.time")})
 	}
-	opt := file.Options{Format: file.Pinot, TempDir: t.tempDir, Fetch: t.fetch}
+	opt := file.Options{Format: file.Pinot, TempDir: t.tempDir, Stores: file.NewRemoteStores(t.fetch)}
 	skipped, err := loadcmd.Append(ctx, &t.ours, c.table, inputs, opt, t.out, t.progress)
 	t.skippedRows = t.skippedRows || skipped
 	return err
@@ -242,8 +242,9 @@ func (t *tableImport) copy(ctx context.Context, c segmentCopy) error {
 // omitted so that a load can be resumed after the address changes.
 const pinotScheme = "pinot:/"
 
-func (im *importer) fetch(ctx context.Context, in file.Input) (io.ReadCloser, error) {
+// fetch is a file.RangeOpener for Pinot segments, which are always read whole.
+func (im *importer) fetch(ctx context.Context, path string, _, _ int64) (io.ReadCloser, error) {
 	r, w := io.Pipe()
-	go func() { w.CloseWithError(im.pinot.Download(ctx, http.MethodGet, in.Path[len(pinotScheme):], w)) }()
+	go func() { w.CloseWithError(im.pinot.Download(ctx, http.MethodGet, path[len(pinotScheme):], w)) }()
 	return r, nil
 }

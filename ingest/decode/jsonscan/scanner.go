@@ -4,6 +4,7 @@ package jsonscan
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"math/bits"
 	"unicode/utf8"
@@ -158,28 +159,11 @@ func hex4(b []byte, i int) rune {
 	if i+4 > len(b) {
 		return -1
 	}
-	var r rune
-	for _, c := range b[i : i+4] {
-		v := HexValue(c)
-		if v < 0 {
-			return -1
-		}
-		r = r<<4 | rune(v)
+	var code [2]byte
+	if _, err := hex.Decode(code[:], b[i:i+4]); err != nil {
+		return -1
 	}
-	return r
-}
-
-// HexValue returns the value of a hexadecimal digit, or -1.
-func HexValue(c byte) int {
-	switch {
-	case '0' <= c && c <= '9':
-		return int(c - '0')
-	case 'a' <= c && c <= 'f':
-		return int(c-'a') + 10
-	case 'A' <= c && c <= 'F':
-		return int(c-'A') + 10
-	}
-	return -1
+	return rune(binary.BigEndian.Uint16(code[:]))
 }
 
 // Unescape appends the contents of a JSON string to dst, with its escape sequences decoded.

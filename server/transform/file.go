@@ -36,7 +36,7 @@ func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Opti
 		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments cannot be loaded into a table with privacyConfigs", file.ErrUnsupported)}
 	}
 	if in.Format == file.Pinot && (len(t.Schema.Checks) > 0 || slices.ContainsFunc(t.Schema.Fields, isGenerated)) {
-		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments for a table with CHECK constraints or generated columns", file.ErrUnsupported)}
+		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments with CHECK constraints or generated columns", file.ErrUnsupported)}
 	}
 	if err := t.Schema.CheckCSV(); err != nil && in.Format == file.CSV {
 		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: %w", file.ErrMismatch, err)}

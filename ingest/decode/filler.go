@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // Filler builds one column from CSV, Parquet, Avro or Protobuf values, using the JSON decoder's
@@ -284,6 +285,8 @@ func (f *Filler) UUID(b []byte) string {
 func (f *Filler) Instant(micros int64) string {
 	t := f.e
 	switch {
+	case t.op == opInstant && !ValidInstant(micros):
+		return "the timestamp is out of range"
 	case t.op == opInstant:
 		t.putInt64(micros)
 		return f.done("")
@@ -313,6 +316,9 @@ func (f *Filler) Date(days int32) string {
 	t := f.e
 	switch t.op {
 	case opDate:
+		if !ValidDate(days) {
+			return "the date is out of range"
+		}
 		t.putDate(days)
 		return f.done("")
 	case opText, opJSON:
@@ -321,7 +327,7 @@ func (f *Filler) Date(days int32) string {
 	case opFloat64:
 		return t.cannotConvert("date", time.Unix(int64(days)*86400, 0).UTC().AppendFormat(nil, time.DateOnly))
 	}
-	return PutInstant(f, int64(days), microsPerDay*1000)
+	return PutInstant(f, int64(days), pgtime.MicrosPerDay*1000)
 }
 
 // TimeOfDay appends a time in µs since midnight, from 0 to 24 hours.

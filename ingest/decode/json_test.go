@@ -366,6 +366,9 @@ func TestRecordWithoutMatch(t *testing.T) {
 	d := newJSON(t, Options{RequireMatch: true}, schema.Field{Name: "a", Type: schema.Int32}, schema.Field{Name: "at", Type: schema.Date, FromArrival: true})
 	const reason = " no field of the record matches a column"
 	expect(t, decodeAll(d, `{"a":null}`, `{"b":1}`, `{}`), "NULL,2023-11-14", "#1"+reason, "#2"+reason)
+
+	d = newJSON(t, Options{RequireMatch: true}, schema.Field{Name: "a", Type: schema.Int32, Path: "$.items[*].a"})
+	expect(t, decodeAll(d, `{"items":[{"a":1}]}`, `{"lines":[{"a":2}]}`, `{"items":[]}`, `{"items":null}`), "1", "#1"+reason)
 }
 
 func TestJSONTimeFormats(t *testing.T) {
@@ -526,5 +529,17 @@ func TestJSONBArray(t *testing.T) {
 	out := decodeAll(newJSON(t, Options{}, schema.Field{Name: "a", Type: schema.JSONB.AsList()}), `{"a":[{"b":1,"a":2},null]}`)
 	if v := out.Rows.Cols[0].Elems; v.N != 2 || string(v.Bytes(0)) != `{"a": 2, "b": 1}` || !v.IsNull(1) {
 		t.Errorf("got %s", rows(out))
+	}
+}
+
+func TestValidText(t *testing.T) {
+	for list, want := range map[string]bool{"": true, "a|é|": true, "a|\x00": false, "a|\xff": false, "\xc3|\xa9": false} {
+		v := column.New(schema.Text, 0)
+		for s := range strings.SplitSeq(list, "|") {
+			v.AppendString(s)
+		}
+		if ValidText(v) != want {
+			t.Errorf("ValidText(%q) is not %v", list, want)
+		}
 	}
 }

@@ -2,10 +2,8 @@ package transform
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/hex"
 	"math"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -39,10 +37,18 @@ type step struct {
 	text   []byte
 }
 
+// isSQL reports whether the step evaluates a generated column or a constraint. Its result must be that of
+// INSERT, so it reads the stored values, and a string in its result is never taken for JSON.
+func (s *step) isSQL() bool { return s.program != nil && s.ctx.Dialect == fn.Postgres }
+
 func (s *step) run(p *pipeline) {
 	s.in.N, s.in.Cols = len(p.origin), s.in.Cols[:0]
 	for _, v := range s.inputs {
-		s.in.Cols = append(s.in.Cols, v.vec)
+		vec := v.vec
+		if s.isSQL() {
+			vec = v.stored()
+		}
+		s.in.Cols = append(s.in.Cols, vec)
 	}
 	var own *column.Vector
 	if s.own != nil && s.own.vec.Nulls.Count() < s.in.N {
@@ -81,18 +87,7 @@ func (s *step) tryUseVector(v *column.Vector) bool {
 	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindFloat32, schema.KindFloat64:
 		return v.Type == s.to.typ
 	}
-	return s.anyText && v.Type == schema.Text && plainText(v.Data[v.Offsets[0]:v.Offsets[v.N]])
-}
-
-// plainText reports whether b is ASCII without NUL.
-func plainText(b []byte) bool {
-	const ones, highs = 0x0101010101010101, 0x8080808080808080
-	for ; len(b) >= 8; b = b[8:] {
-		if w := binary.LittleEndian.Uint64(b); (w|(w-ones))&highs != 0 {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(b, func(c byte) bool { return c == 0 || c >= 0x80 })
+	return s.anyText && v.Type == schema.Text && decode.ValidText(v)
 }
 
 // eval evaluates the expression, converting panics to errors. Otherwise a poison record would crash
@@ -174,9 +169,12 @@ func (s *step) put(v *column.Vector, i int) string {
 		s.text = hex.AppendEncode(s.text[:0], v.Bytes(i))
 		return f.Text(s.text)
 	case schema.TypeJSON, schema.TypeJSONB:
+		if s.isSQL() {
+			return f.Untyped(v.Bytes(i))
+		}
 		return f.Document(v.Bytes(i))
 	case schema.TypeText, schema.TypeVarchar, schema.TypeSymbol:
-		if b := v.Bytes(i); f.List() && len(b) > 0 && b[0] == '[' {
+		if b := v.Bytes(i); f.List() && len(b) > 0 && b[0] == '[' && !s.isSQL() {
 			return f.Document(b)
 		}
 		return f.Cell(v.Bytes(i))

@@ -242,7 +242,7 @@ func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 		resp = failed(err)
 	}
 	if resp.internalCause != "" {
-		h.cfg.Logger.Error("internal error", "sql", h.cfg.Engine.LoggedSQL(req.SQL), "cause", resp.internalCause)
+		h.cfg.Logger.Error("internal error", "user", h.cfg.User(r), "sql", h.cfg.Engine.LoggedSQL(req.SQL), "cause", resp.internalCause)
 	}
 	resp.TimeUsedMs = time.Since(start).Milliseconds()
 	resp.BrokerID = h.cfg.BrokerID

@@ -114,7 +114,7 @@ func (h *Handler) sendLines(out *streamWriter, res *session.Result, o *requestOp
 		f := failed(withCaret(err, sql))
 		resp.Exceptions = append(f.Exceptions, resp.Exceptions...)
 		if f.internalCause != "" {
-			h.cfg.Logger.Error("internal error", "sql", h.cfg.Engine.LoggedSQL(sql), "err", err, "cause", f.internalCause)
+			h.cfg.Logger.Error("internal error", "user", l.ctx.User, "sql", h.cfg.Engine.LoggedSQL(sql), "err", err, "cause", f.internalCause)
 		}
 	}
 	resp.NumRowsResultSet, resp.MoreRows, resp.Command = l.rows, !all, res.Tag(l.rows)

@@ -22,7 +22,7 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, req request, f 
 		return
 	}
 	if cause := sqlerr.Cause(err); cause != "" {
-		h.cfg.Logger.Error("internal error", "sql", h.cfg.Engine.LoggedSQL(req.SQL), "err", err, "cause", cause)
+		h.cfg.Logger.Error("internal error", "user", h.cfg.User(r), "sql", h.cfg.Engine.LoggedSQL(req.SQL), "err", err, "cause", cause)
 	}
 	if !out.begun {
 		w.Header().Del("Content-Type")

@@ -467,7 +467,7 @@ func (c *conn) statementError(err error, text string) {
 	c.session.Fail()
 	c.pipeline = stmt.Pipeline{}
 	if sqlerr.Code(err) == sqlerr.InternalError {
-		c.srv.cfg.Logger.Error("internal error", "sql", c.srv.cfg.Engine.LoggedSQL(text), "err", err, "cause", sqlerr.Cause(err))
+		c.srv.cfg.Logger.Error("internal error", "user", c.session.User(), "sql", c.srv.cfg.Engine.LoggedSQL(text), "err", err, "cause", sqlerr.Cause(err))
 	}
 	c.out.errorResponse("ERROR", err, text)
 }

@@ -43,7 +43,7 @@ func newLogger(out io.Writer, format string) *slog.Logger {
 		}
 		return slog.NewTextHandler(w, opt)
 	}
-	return slog.New(newHandler(&logWriter{out: out, newHandler: newHandler}))
+	return slog.New(rateLimitHandler{newHandler(&logWriter{out: out, newHandler: newHandler}), &recordCounts{}})
 }
 
 // logWriteTimeout is how long a goroutine waits for its record to be written.

@@ -35,3 +35,29 @@ func TestHangingLogDropsRecords(t *testing.T) {
 		expect("msg=second")
 	})
 }
+
+func TestLogLimitsEachUser(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		var out strings.Builder
+		log := newLogger(&out, "text")
+		for range 2 {
+			out.Reset()
+			for i := range maxClientRecords + 10 {
+				log.With("role", "broker").Error("failed", "user", "ann")
+				log.Error("handshake", "remote", i)
+				log.Error("sealed")
+			}
+			log.Error("failed", "user", "bob")
+			log.Error("slow", "user", "ann")
+			for text, want := range map[string]int{
+				"msg=failed role=broker user=ann": maxClientRecords, "message=failed user=ann": 1, "msg=handshake": maxClientRecords,
+				"msg=sealed": maxClientRecords + 10, "user=bob": 1, "msg=slow": 1,
+			} {
+				if got := strings.Count(out.String(), text); got != want {
+					t.Errorf("%d records with %s, want %d", got, text, want)
+				}
+			}
+			time.Sleep(logWindow)
+		}
+	})
+}

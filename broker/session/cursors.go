@@ -118,5 +118,5 @@ func (s *Session) StoreResult(ctx context.Context, p *stmt.Prepared, params []co
 	if err != nil {
 		return nil, err
 	}
-	return cursor.StoreResult(s.FnContext(context.WithoutCancel(ctx)), query.QueryID(), p.Columns, query, query.exec.Watch, s.eng.cfg.Spill)
+	return cursor.StoreResult(s.FnContext(context.WithoutCancel(ctx)), query.QueryID(), p.Columns, query, query.exec.Watch, s.eng.cfg.Spill.For(s.opt.User))
 }

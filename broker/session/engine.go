@@ -165,7 +165,7 @@ func (e *Engine) Open(o Options) (*Session, error) {
 	rand.Read(b[:]) // never fails (crypto/rand)
 	s := &Session{
 		eng: e, opt: o, secret: binary.BigEndian.Uint32(b[:]), opened: e.now(),
-		settings: settings.New(), stored: map[string]*stmt.Prepared{}, cursors: cursor.NewSet(e.cfg.Spill, e.now), changed: map[string]bool{},
+		settings: settings.New(), stored: map[string]*stmt.Prepared{}, cursors: cursor.NewSet(e.cfg.Spill.For(o.User), e.now), changed: map[string]bool{},
 		channels: map[string]struct{}{}, throttle: resource.Throttle{User: o.User},
 	}
 	s.assemble()

@@ -18,7 +18,7 @@ import (
 func (s *Session) assemble() {
 	cfg, o := &s.eng.cfg, &s.opt
 	s.txn = txn.New(txn.Config{
-		Writer: cfg.Writer, DDLApplier: cfg.DDLApplier, Shared: cfg.Catalog, Spill: cfg.Spill,
+		Writer: cfg.Writer, DDLApplier: cfg.DDLApplier, Shared: cfg.Catalog, Spill: cfg.Spill.For(o.User),
 		User: o.User, ReadsOnly: o.ReadsOnly, NewID: s.newID, Reserve: s.reserve,
 	}, s.settings)
 	s.authz = authz.NewChecker(authz.Login{

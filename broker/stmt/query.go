@@ -42,7 +42,7 @@ func (env *Env) RunPlan(ex *Execution, p *Prepared, root plan.Node, opts rel.Env
 			return nil, err
 		}
 	}
-	opts.Leaves, opts.Spill = ex.Runner, env.Spill
+	opts.Leaves, opts.Spill = ex.Runner, env.Spill.For(env.Authz.User)
 	return rel.Run(ex.FnCtx, root, opts)
 }
 
@@ -192,7 +192,7 @@ func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *sn
 		AllowPartial:   p.AllowPartial && !ex.Prepared.IsWrite() && ex.Prepared.Kind != KindDDL && !ex.Prepared.policyReads(),
 		NoExchange:     p.Exchange == "off",
 		MemoryLimit:    p.MemoryLimit,
-		Spill:          env.Spill,
+		Spill:          env.Spill.For(env.Authz.User),
 		Trace:          trace,
 		Settings:       p.Servers,
 		Writes:         writes,

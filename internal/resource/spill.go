@@ -17,14 +17,18 @@ import (
 // Files are unlinked right after creation, so the OS reclaims them even after a crash. If that
 // fails, Close or the next OpenSpill removes them.
 type Spill struct {
+	*spillDir
+	user string // "" if no user is responsible for the files
+}
+
+// spillDir is the state that a Spill shares with the results of For.
+type spillDir struct {
 	fs    vfs.FS
 	dir   string
-	limit int64
-	used  atomic.Int64
 	last  atomic.Uint64
-	// open counts the files up to maxOpen, which leaves file descriptors for connections and data.
-	open    atomic.Int64
-	maxOpen int64
+	bytes sharedLimit
+	// open counts the files. Its limit leaves file descriptors for connections and data.
+	open sharedLimit
 }
 
 // OpenSpill creates or empties dir. limit bounds the total size in bytes; 0 means half of the free
@@ -46,17 +50,25 @@ func OpenSpill(fsys vfs.FS, dir string, limit int64) (*Spill, error) {
 			limit = fallbackBytes
 		}
 	}
-	return &Spill{fs: fsys, dir: dir, limit: limit, maxOpen: fileLimit() / 2}, nil
+	return &Spill{spillDir: &spillDir{fs: fsys, dir: dir, bytes: sharedLimit{limit: limit}, open: sharedLimit{limit: fileLimit() / 2}}}, nil
+}
+
+// For returns the same directory, but charges new files to a user's share. It returns nil if s is nil.
+func (s *Spill) For(user string) *Spill {
+	if s == nil {
+		return nil
+	}
+	return &Spill{s.spillDir, user}
 }
 
 // Used returns the bytes of all files.
-func (s *Spill) Used() int64 { return s.used.Load() }
+func (s *Spill) Used() int64 { return s.bytes.total() }
 
 // Files returns the number of files created so far.
 func (s *Spill) Files() uint64 { return s.last.Load() }
 
 // Limit returns the maximum total size of the spill files, in bytes.
-func (s *Spill) Limit() int64 { return s.limit }
+func (s *Spill) Limit() int64 { return s.bytes.limit }
 
 // SpillFile is a temporary file. It is written by one goroutine, and read once it is
 // written. Close removes it.
@@ -70,15 +82,15 @@ type SpillFile struct {
 
 // Create creates a spill file. owner names the operator in error messages.
 func (s *Spill) Create(owner string) (*SpillFile, error) {
-	if s.open.Add(1) > s.maxOpen {
-		s.open.Add(-1)
-		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "could not spill the %s: all queries together can have %d temporary files", owner, s.maxOpen).
+	if !s.open.take(s.user, 1) {
+		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "could not spill the %s: all queries together can have %d temporary files", owner, s.open.limit).
+			WithDetail(shareDetail).
 			WithHint("Close cursors, or raise the process's limit on open files.")
 	}
 	name := filepath.Join(s.dir, strconv.FormatUint(s.last.Add(1), 10)+".tmp")
 	f, err := s.fs.Create(name)
 	if err != nil {
-		s.open.Add(-1)
+		s.open.release(s.user, 1)
 		return nil, s.failed(owner, err)
 	}
 	if s.fs.Remove(name) == nil {
@@ -98,12 +110,12 @@ func (s *Spill) failed(owner string, err error) error {
 // Size returns the bytes that were written.
 func (f *SpillFile) Size() int64 { return f.size }
 
-// Write appends p. It fails with SQLSTATE 53100 if the limit is exceeded or the disk is full.
+// Write appends p. It fails with SQLSTATE 53100 if the user's share is exhausted or the disk is full.
 func (f *SpillFile) Write(p []byte) (int, error) {
-	if now := f.s.used.Add(int64(len(p))); now > f.s.limit {
-		f.s.used.Add(-int64(len(p)))
+	if !f.s.bytes.take(f.s.user, int64(len(p))) {
 		return 0, sqlerr.New(sqlerr.DiskFull, "disk full: could not spill the %s to %s: the limit for all queries is %s (--spill-bytes)",
-			f.owner, f.s.dir, Bytes(f.s.limit)).
+			f.owner, f.s.dir, Bytes(f.s.Limit())).
+			WithDetail(shareDetail).
 			WithHint("Increase memory_limit or --spill-bytes, or reduce the number of rows that the query holds.")
 	}
 	f.size += int64(len(p))
@@ -132,7 +144,7 @@ func (f *SpillFile) Close() {
 	if f.name != "" {
 		f.s.fs.Remove(f.name) // if this fails, the next OpenSpill removes the file
 	}
-	f.s.used.Add(-f.size)
-	f.s.open.Add(-1)
+	f.s.bytes.release(f.s.user, f.size)
+	f.s.open.release(f.s.user, 1)
 	f.f, f.size = nil, 0
 }

@@ -121,7 +121,7 @@ func TestSpillLimitsOpenFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.maxOpen = 1
+	s.open.limit = 1
 	for range 2 {
 		f, err := s.Create("cursor")
 		if err != nil {
@@ -131,5 +131,37 @@ func TestSpillLimitsOpenFiles(t *testing.T) {
 			t.Errorf("a second file: %v", err)
 		}
 		f.Close()
+	}
+}
+
+func TestSpillLeavesRoomForOtherUsers(t *testing.T) {
+	for name, limits := range map[string]struct{ bytes, files int64 }{"bytes": {16, 100}, "files": {100, 16}} {
+		s, err := OpenSpill(vfs.OS, t.TempDir(), limits.bytes)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.open.limit = limits.files
+		var files []*SpillFile
+		// fill returns the number of one-byte files that a user can add.
+		fill := func(user string) int {
+			for n := 0; ; n++ {
+				f, err := s.For(user).Create("cursor")
+				if err != nil {
+					return n
+				}
+				files = append(files, f)
+				if _, err := f.Write([]byte{0}); err != nil {
+					return n
+				}
+			}
+		}
+		for range 2 {
+			if got, want := [...]int{fill("ann"), fill("bob"), fill("ann")}, [...]int{12, 3, 0}; got != want {
+				t.Errorf("limit on %s: got %v files, want %v", name, got, want)
+			}
+			for _, f := range files {
+				f.Close()
+			}
+		}
 	}
 }

@@ -34,7 +34,7 @@ func (s *Service) runStage(ctx context.Context, end context.CancelCauseFunc, f *
 	fctx.Context = ctx
 	fctx.Memory = s.cfg.Memory.OpenFor(f.User, ctx.Done(), f.MemoryLimit, end)
 	defer fctx.Memory.Close()
-	return s.Stages.Run(fctx, f, s.cfg.Spill, s.senderFactory(fctx), emit)
+	return s.Stages.Run(fctx, f, s.cfg.Spill.For(f.User), s.senderFactory(fctx), emit)
 }
 
 // openSender connects to a stage on another server.

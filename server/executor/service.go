@@ -191,7 +191,7 @@ func (s *Service) runLeaf(
 	}
 	if f.Inputs != nil {
 		leaf.Joins = slices.Clone(leaf.Joins)
-		if err := s.Stages.ReceiveBuildSides(fctx, f, leaf.Joins, s.cfg.Spill, emit); err != nil {
+		if err := s.Stages.ReceiveBuildSides(fctx, f, leaf.Joins, s.cfg.Spill.For(f.User), emit); err != nil {
 			return stats.Leaf{}, err
 		}
 	}

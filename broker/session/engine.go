@@ -123,6 +123,7 @@ type Engine struct {
 	nextID    atomic.Uint64
 	sequences sequenceCache
 	notifier  notifier
+	parsers   resource.UserSlots
 
 	mu       sync.Mutex // guards the fields below
 	lastPID  int32

@@ -1,7 +1,9 @@
 package session
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -16,20 +18,25 @@ const longText = 16 << 10
 const minPlanningBytes = 16 << 20
 
 // parse parses SQL. As in PostgreSQL, a pass of the grammar over the text cannot be interrupted. Its time
-// is bounded, and a canceled statement waits for it, so that no work outlives the statement.
-func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
+// is bounded, and a canceled statement waits for it, so that no work outlives the statement. A text that
+// may be slow first waits for one of its user's slots, and that wait can be interrupted.
+func (s *Session) parse(text string, pinot bool) (stmts []sql.Statement, err error) {
 	if len(text) < longText {
-		return sql.Parse(text, pinot)
+		if stmts, err := sql.ParseQuick(text, pinot, nil); !errors.Is(err, sql.ErrSlow) {
+			return stmts, err
+		}
 	}
 	ctx, done := s.beginPlanning(context.Background(), text)
 	defer done()
 	// The syntax tree has its own account, because minPlanningBytes does not apply to it.
 	memory := s.eng.cfg.Memory.OpenFor(s.opt.User, ctx.Done(), s.MemoryLimit(), *s.cancelPlanning.Load())
 	defer memory.Close()
-	if err := memory.Reserve(sql.ParseBytes(text)); err != nil {
-		return nil, err
-	}
-	return sql.ParseUntil(text, pinot, ctx.Canceled)
+	canceled := s.eng.parsers.Run(ctx.Context, s.opt.User, func() {
+		if err = memory.Reserve(sql.ParseBytes(text)); err == nil {
+			stmts, err = sql.ParseUntil(text, pinot, ctx.Canceled)
+		}
+	})
+	return stmts, cmp.Or(canceled, err)
 }
 
 // beginPlanning returns the context for parsing or planning the given SQL. The context is subject

@@ -58,12 +58,13 @@ type planCache = lruCache[planKey, *compiler.Query]
 // and rarely repeat.
 const maxCachedText = 32 << 10
 
-func putPlan(c *planCache, k planKey, q *compiler.Query) {
+// putPlan caches q. sharedBytes is the memory of the request that the names in q keep alive.
+func putPlan(c *planCache, k planKey, q *compiler.Query, sharedBytes int64) {
 	if len(k.text) > maxCachedText {
 		return
 	}
 	k.text = strings.Clone(k.text) // copy the substring, so that the cache does not retain the whole script
-	c.put(k, q, q.Bytes+int64(len(k.text)+len(k.types)+len(k.searchPath)+len(k.zone)+len(k.past)+len(k.privileges)))
+	c.put(k, q, q.Bytes+sharedBytes+int64(len(k.text)+len(k.types)+len(k.searchPath)+len(k.zone)+len(k.past)+len(k.privileges)))
 }
 
 // textKey is everything that parsing depends on.
@@ -75,7 +76,9 @@ type textKey struct {
 // textCache caches parsed statements, which are immutable.
 type textCache = lruCache[textKey, []sql.Statement]
 
-func putText(c *textCache, k textKey, stmts []sql.Statement) { c.put(k, stmts, sql.TreeBytes(k.text)) }
+func putText(c *textCache, k textKey, stmts []sql.Statement) {
+	c.put(k, stmts, parsedBytes(k.text, stmts))
+}
 
 // maxTexts is the capacity of the textCache.
 const maxTexts = 256

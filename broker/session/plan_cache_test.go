@@ -27,7 +27,7 @@ func TestPlanCacheEvictsLRU(t *testing.T) {
 		t.Error("a plan was not replaced")
 	}
 	long := key(strings.Repeat("x", maxCachedText+1))
-	if putPlan(c, long, a); c.get(long) != nil {
+	if putPlan(c, long, a, 0); c.get(long) != nil {
 		t.Error("a long text was cached")
 	}
 	if c.get(planKey{text: "a", zone: "Asia/Tokyo"}) != nil {

@@ -26,13 +26,22 @@ import (
 func (s *Session) Parse(text string) ([]sql.Statement, error) {
 	stmts, err := s.parseCached(text)
 	if err == nil && len(text) > maxUnchargedText { // even a cached tree, which can be evicted while it is in use
-		err = s.resize(&s.memory.tree, sql.TreeBytes(text))
+		err = s.resize(&s.memory.tree, parsedBytes(text, stmts))
 	}
 	if err != nil {
 		s.eng.metrics.failed(err)
 		return nil, err
 	}
 	return stmts, nil
+}
+
+// parsedBytes estimates the memory of the statements that were parsed from text.
+func parsedBytes(text string, stmts []sql.Statement) int64 {
+	n := sql.TreeBytes(text)
+	if len(stmts) > 0 {
+		n += stmts[0].ExtensionBytes
+	}
+	return n
 }
 
 // maxUnchargedText is the length in bytes up to which the syntax tree of a request is not charged.
@@ -220,7 +229,7 @@ func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.
 		if !s.txn.HasLocalCatalog() && !q.Uncacheable {
 			// Only shareable plans are cached. A plan that uses uncommitted DDL or temporary tables
 			// is specific to this session, and caching it could keep the temporary rows in memory.
-			putPlan(s.eng.plans, key, q)
+			putPlan(s.eng.plans, key, q, parsed.SharedBytes())
 		}
 		p.Query = q
 	}
@@ -261,7 +270,7 @@ func (s *Session) Store(ctx context.Context, name string, parsed *sql.Statement,
 	// the whole request alive.
 	tree := sql.TreeBytes(parsed.Text[parsed.Offset:parsed.End])
 	s.memory.tree, s.memory.plan = max(s.memory.tree-tree, 0), 0
-	p.TreeBytes = tree + int64(len(parsed.Text)-(parsed.End-parsed.Offset))
+	p.TreeBytes = tree + parsed.SharedBytes()
 	return s.store(name, p)
 }
 

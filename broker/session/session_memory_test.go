@@ -2,9 +2,12 @@ package session_test
 
 import (
 	"fmt"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
+	"unsafe"
+	"weak"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
@@ -31,6 +34,27 @@ func TestSessionBudget(t *testing.T) {
 				t.Errorf("%d bytes are still charged", pool.Used())
 			}
 		})
+	}
+}
+
+// A name is a substring of its request, so whatever keeps a name must copy it or be charged for the request.
+func TestRetainedRequestsAreCharged(t *testing.T) {
+	const padding = 1 << 20
+	for _, text := range []string{
+		"prepare p as select 1", "declare c cursor with hold for select 1", "create temp table t (x int constraint k unique)",
+		"create temp table t as select n, 1 x from numbers limit 1", "create temp view v as select 1 x", "set a.b = c", "set work_mem = 100", "listen c",
+		"create temp table t as select x from (select 1 x) s", "select 1 x into temp t",
+		"begin; savepoint s", "create temp table t (x int); create index i on t (x)",
+	} {
+		pool := resource.NewPool(256 << 20)
+		s := openSession(t, testengine.NewWritable(t, session.Config{Memory: pool}), session.Options{})
+		request := text + ";" + strings.Repeat(" ", padding)
+		alive := weak.Make(unsafe.StringData(request))
+		mustAsk(t, s, request)
+		mustAsk(t, s, "SELECT 1"+strings.Repeat(" ", 1000)) // replaces the session's current request
+		if runtime.GC(); alive.Value() != nil && pool.Used() < padding/2 {
+			t.Errorf("%s: the request is still in memory, but only %d bytes are charged", text, pool.Used())
+		}
 	}
 }
 

@@ -7,18 +7,28 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // BrokersOfQuery returns the live brokers that serve all tables of a query. If there are none, it
 // returns all live brokers, so that one of them can reject the query with a useful error.
 func (c *Client) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance {
 	live := c.LiveBrokers(ctx)
-	tables := c.TablesOfQuery(text)
+	var tables [][]*pb.Table
+	if c.RunParser(ctx, func() { tables = c.TablesOfQuery(text) }) != nil {
+		return live // the request has ended, so forwarding it fails
+	}
 	own := slices.DeleteFunc(slices.Clone(live), func(in *pb.Instance) bool { return !ServesAll(in, tables) })
 	if len(own) > 0 {
 		return own
 	}
 	return live
+}
+
+// RunParser calls parse, which parses the SQL of a request, in one of the slots of the request's user.
+// If ctx ends first, RunParser returns its cause instead.
+func (c *Client) RunParser(ctx context.Context, parse func()) error {
+	return c.parsers.Run(ctx, auth.User(ctx), parse)
 }
 
 // ServesAll reports whether a broker serves every table. Each element of tables holds one table, or

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/security/auth"
 	"github.com/alluviumdb/alluvium/security/certs"
 )
@@ -39,6 +40,7 @@ type Client struct {
 	// HTTP is the underlying client. It adds no credentials.
 	HTTP       *http.Client
 	nextBroker atomic.Uint32
+	parsers    resource.UserSlots
 }
 
 // New returns a Client for cfg. It starts no goroutines.

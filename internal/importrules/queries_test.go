@@ -45,9 +45,11 @@ func TestOneWayToRunAQuery(t *testing.T) {
 		"compiler.Prepare": {"Compile"},
 		"rel.Run":          {"RunPlan"},
 		// These parse the text of a client's statement, view, function, index or mask.
-		"sql.Parse":  {"SecurityLabel", "copyIndexes", "parse", "readSelect"},
-		"s.parse":    {"parseCached", "planParameterized", "reparse"},
-		"readSelect": {"createFunction", "defineView"},
+		"sql.Parse":      {"SecurityLabel", "copyIndexes"},
+		"sql.ParseQuick": {"parse"},
+		"sql.ParseUntil": {"parse"},
+		"s.parse":        {"parseCached", "planParameterized", "reparse"},
+		"readSelect":     {"createFunction", "defineView"},
 	}
 	got := map[string][]string{}
 	var files []*ast.File

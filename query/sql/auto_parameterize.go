@@ -198,7 +198,7 @@ func readConstant(text string, t token) (c Constant, ok bool) {
 // parameters. It returns false if the tree shows that a constant cannot be replaced. Use
 // Statement.With to reuse the tree for other queries.
 func ParsePattern(text string, pinot bool, p *Pattern) (st Statement, ok bool) {
-	stmts, err := Parse(text, pinot)
+	stmts, err := ParseQuick(text, pinot, nil)
 	if err != nil || len(stmts) != 1 || stmts[0].Options != nil || stmts[0].extensions != nil {
 		return st, false
 	}

@@ -16,6 +16,7 @@ import (
 //
 //	substring(x, 1)    is first read as substring(x FROM …), and likewise overlay and json_object
 //	((SELECT x) + 1)   is first read as ((SELECT x))
+//	(values)           is first read as (VALUES (…))
 //
 // Nested retries multiply, so 40 levels would take days, and the parser cannot be interrupted.
 //
@@ -28,9 +29,12 @@ type backtracking struct {
 	keyword   string // the previous token, if it is a keyword that affects the count
 	textBytes int64
 	work      int64
+	peak      int64 // the highest value that work has had
 	// plainCalls are the names in the calls of substring and overlay that have a list of arguments.
-	// work omits their failed attempts, which parseGrammar avoids.
+	// Their failed attempts, which parseMasked avoids, count in plainWork instead of work.
 	plainCalls []token
+	plainWork  int64
+	deepest    int // the highest argument of nest
 }
 
 type retryLevel struct {
@@ -43,8 +47,8 @@ type retryLevel struct {
 
 // Work is measured in bytes scanned, because a failed attempt counts the characters before its error.
 const (
-	slowPlainCalls  = 1 << 26 // about 15 ms
-	maxBacktracking = 1 << 32 // about a second
+	maxQuickWork    = 1 << 25 // tens of milliseconds
+	maxBacktracking = 1 << 32 // a few seconds
 	workPerToken    = 1 << 12
 	freePasses      = 4
 )
@@ -57,6 +61,9 @@ func newBacktracking(text string) backtracking {
 // chainCounter.next.
 func (b *backtracking) next(t token, keyword string) bool {
 	top := len(b.levels) - 1
+	if b.keyword == "values" && t.kind != '(' { // the word is a name
+		b.work += b.levels[top].passes * b.textBytes
+	}
 	switch level := &b.levels[top]; {
 	case t.kind == '(' || t.kind == '[':
 		b.levels = append(b.levels, retryLevel{passes: level.passes})
@@ -76,6 +83,7 @@ func (b *backtracking) next(t token, keyword string) bool {
 	case level.call == token{}:
 	case t.kind == ',':
 		b.plainCalls = append(b.plainCalls, level.call)
+		b.plainWork += level.attempt
 		fallthrough
 	case keyword == "from" && b.keyword != "distinct" || keyword == "for" && b.keyword != "collation" || keyword == "placing":
 		// With one of these keywords, the first attempt fails only if the second does too, which ends
@@ -83,17 +91,30 @@ func (b *backtracking) next(t token, keyword string) bool {
 		b.work -= level.attempt
 		level.call = token{}
 	}
+	if keyword == "values" && b.opened == 0 {
+		keyword = "" // only a parenthesis starts an attempt
+	}
 	if b.opened++; t.kind != '(' {
 		b.opened = 0
 	}
 	b.before, b.keyword = t, ""
-	for _, w := range [...]string{"substring", "overlay", "json_object", "distinct", "collation"} {
+	for _, w := range [...]string{"substring", "overlay", "json_object", "distinct", "collation", "values"} {
 		if keyword == w {
 			b.keyword = w // keeping keyword itself would allocate it
 		}
 	}
 	b.work += max(b.levels[len(b.levels)-1].passes-freePasses, 0) * workPerToken
+	b.peak = max(b.peak, b.work)
 	return b.work <= maxBacktracking
+}
+
+// nest counts a pass over the text for each level of nesting. An error fails the attempt of each
+// enclosing subquery, and the lexer scans to the end of +/**/+/**/… for each of those operators.
+func (b *backtracking) nest(depth int) {
+	if depth > b.deepest {
+		b.work += int64(depth-b.deepest) * b.textBytes
+		b.deepest = depth
+	}
 }
 
 // retry multiplies the passes over a level.
@@ -105,17 +126,39 @@ func (b *backtracking) retry(level int, factor int64) {
 }
 
 // parseGrammar runs PostgreSQL's parser on the text, or on a fragment of it that is padded to keep its
-// offsets. If the failed attempts of s.plainCalls would be slow, it hides the keywords from the parser:
+// offsets. All SQL that a client has written must reach the parser through this function.
+func (s *source) parseGrammar(text string) (_ *pg.ParseResult, err error) {
+	sum := s.summary
+	if text != s.text { // blanking an extension makes other tokens adjacent, as in substring OPTION() (
+		if sum, err = checkLimits(text); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.work.beginPass(sum.backtracking); err != nil {
+		return nil, err
+	}
+	tree, err := parseMasked(text, sum.slowCalls)
+	if err != nil {
+		return nil, err
+	}
+	if sum.assignsRows {
+		unshareAssignments(tree.ProtoReflect())
+	}
+	if sum.deepest > maxTreeDepth/treeDepthPerToken {
+		err = checkDepth(tree)
+	}
+	return tree, err
+}
+
+// parseMasked hides the keywords of calls from the parser, so that it reads them only once:
 // substring(x, 1) is parsed as the ordinary call substrin_(x, 1), and then gets its name back.
-func (s *source) parseGrammar(text string) (*pg.ParseResult, error) {
-	if int64(len(s.plainCalls))*int64(len(s.text)) <= slowPlainCalls {
+func parseMasked(text string, calls []token) (*pg.ParseResult, error) {
+	if len(calls) == 0 {
 		return pg.Parse(text)
 	}
 	masked, names := []byte(text), map[int]string{}
-	for _, t := range s.plainCalls {
-		if name := s.text[t.start:t.end]; t.end <= len(text) && text[t.start:t.end] == name {
-			masked[t.end-1], names[t.start] = '_', name
-		}
+	for _, t := range calls {
+		masked[t.end-1], names[t.start] = '_', text[t.start:t.end]
 	}
 	tree, err := pg.Parse(string(masked))
 	if pe := (*parser.Error)(nil); errors.As(err, &pe) {
@@ -126,6 +169,7 @@ func (s *source) parseGrammar(text string) (*pg.ParseResult, error) {
 	if err != nil {
 		return nil, err
 	}
+	unshareAssignments(tree.ProtoReflect()) // before the first walk
 	var restore func(m protoreflect.Message)
 	restore = func(m protoreflect.Message) {
 		if call, ok := m.Interface().(*pg.FuncCall); ok && names[int(call.Location)] != "" && call.Funcformat == pg.CoercionForm_COERCE_EXPLICIT_CALL {

@@ -26,8 +26,15 @@ const (
 
 // parseWork limits the work of parsing a text and the fragments in it that are parsed separately.
 type parseWork struct {
-	stop    func() error // may be nil
-	padding int          // total length of the results of pad
+	stop          func() error // may be nil
+	padding       int          // total length of the results of pad
+	fragmentBytes int64        // memory of those results and of their syntax trees
+	quick         bool         // see ParseQuick
+	backtracking  int64        // the work of the passes so far
+	// text is the whole text. expanded is the memory that expansions have added to its syntax tree, and
+	// maxExpanded is the limit, or 0 before the first expansion.
+	text                  string
+	expanded, maxExpanded int64
 }
 
 // maxPadding limits parseWork.padding. The syntax tree of a fragment can keep its padded text alive.
@@ -40,25 +47,68 @@ func (w *parseWork) canceled() error {
 	return w.stop()
 }
 
+// beginPass is called before a pass of the grammar that repeats the given work.
+func (w *parseWork) beginPass(backtracking int64) error {
+	if w.backtracking += backtracking; w.quick && w.backtracking > maxQuickWork {
+		return sqlerr.New(sqlerr.StatementTooComplex, "%w", ErrSlow)
+	}
+	if w.backtracking > 2*maxBacktracking { // parseText can parse a text twice
+		return tooComplexToParse()
+	}
+	return w.canceled()
+}
+
+func tooComplexToParse() *sqlerr.Error {
+	return sqlerr.New(sqlerr.StatementTooComplex, "statement is too complex to parse").
+		WithHint("Use fewer or less deeply nested calls of substring, overlay and json_object, and subqueries in double parentheses.")
+}
+
 // pad returns fragment after enough spaces that it starts at the given offset. Locations in its
 // syntax tree then refer to the whole text.
 func (w *parseWork) pad(offset int, fragment string) (string, error) {
 	if w.padding += offset + len(fragment); w.padding > maxPadding {
 		return "", sqlerr.New(sqlerr.StatementTooComplex, "statement has too many time clauses, QUALIFY clauses or stored expressions for its length")
 	}
+	w.fragmentBytes += int64(offset) + TreeBytes(fragment)
 	return strings.Repeat(" ", offset) + fragment, w.canceled()
 }
 
+// A name or an operator becomes four protobuf messages.
+const (
+	bytesPerMessage = 96
+	bytesPerToken   = 4 * bytesPerMessage
+)
+
 // TreeBytes estimates the memory of the syntax tree of text.
 func TreeBytes(text string) int64 {
-	const bytesPerToken = 384 // a name or an operator becomes four protobuf messages
-	n, s := 2*int64(len(text)), scanner{text: text}
-	for t := s.next(); t.kind != tokEnd; t = s.next() {
+	written, expanded := treeBytes(text)
+	return written + expanded
+}
+
+// treeBytes estimates the memory of the parser's syntax tree, and returns the most that expansions may
+// add to it.
+func treeBytes(text string) (written, expanded int64) {
+	var buf [longestKeyword]byte
+	s, expands := scanner{text: text}, false
+	var before token
+	for t := s.next(); t.kind != tokEnd; before, t = t, s.next() {
 		if t.kind != ',' && t.kind != ')' {
-			n += bytesPerToken * int64(1+attachedSigns(text, t))
+			written += bytesPerToken * int64(1+attachedSigns(text, t))
 		}
+		switch string(lowerWord(buf[:0], text, t)) {
+		case "valid_time", "contains", "overlaps", "equals", "precedes", "succeeds":
+			expands = true
+		case "every":
+			if s.is(before, "valid_time") {
+				expanded += bytesPerEvery
+			}
+		}
+		expands = expands || startsPeriod(text, before, t)
 	}
-	return n
+	if expands {
+		expanded += expansionFactor * written
+	}
+	return written + 2*int64(len(text)), min(expanded, maxExpansionBytes)
 }
 
 // ParseBytes estimates the memory that parsing text needs, including its syntax tree.
@@ -82,9 +132,11 @@ type summary struct {
 	extension bool // the text may use syntax that PostgreSQL's grammar lacks
 	lists     []integerList
 	runs      []comparisonRun
-	// plainCalls is as in backtracking.
-	plainCalls []token
-	deepest    int // upper bound on the tokens on any root-to-leaf path of the syntax tree
+	// backtracking bounds the work that the parser repeats, once slowCalls are hidden from it.
+	backtracking int64
+	slowCalls    []token
+	assignsRows  bool // the text may contain SET (a, b) = …
+	deepest      int  // upper bound on the tokens on any root-to-leaf path of the syntax tree
 }
 
 // nesting counts the open constructs that make the parser recurse, other than the parentheses,
@@ -109,18 +161,24 @@ func checkLimits(text string) (summary, error) {
 	s := scanner{text: text}
 	operand := false // the token before ended an operand
 	var before token
+	set := false // the word SET has occurred
 	for {
 		t := s.next()
 		word := string(lowerWord(buf[:0], text, t))
 		runs.next(text, t, word)
 		if t.kind == tokEnd {
-			sum.lists, sum.runs, sum.plainCalls, sum.deepest = lists.found, runs.found, retries.plainCalls, chains.deepest
+			sum.lists, sum.runs, sum.backtracking, sum.deepest = lists.found, runs.found, retries.peak, chains.deepest
+			if retries.plainWork > maxQuickWork {
+				sum.slowCalls = retries.plainCalls
+			}
 			return sum, nil
 		}
 		keyword := word
 		if before.kind == '.' || before.kind == tokWord && isWord(text, before, "as") && word == "case" {
 			keyword = "" // the word is an identifier here, as in t.end
 		}
+		set = set || word == "set"
+		sum.assignsRows = sum.assignsRows || set && before.kind == ')' && text[t.start] == '='
 		sum.extension, before = sum.extension || mayBePinotSyntax(text, before, t) || startsPeriod(text, before, t), t
 		lists.next(text, t, word)
 		chains.next(t, keyword)
@@ -157,9 +215,9 @@ func checkLimits(text string) (summary, error) {
 		if chains.deepest > maxChainTokens {
 			return sum, sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", maxTreeDepth).At(t.start)
 		}
+		retries.nest(chains.open() + n.signs + n.prefix)
 		if !retries.next(t, keyword) {
-			return sum, sqlerr.New(sqlerr.StatementTooComplex, "statement is too complex to parse").At(t.start).
-				WithHint("Use fewer or less deeply nested calls of substring, overlay and json_object, and subqueries in double parentheses.")
+			return sum, tooComplexToParse().At(t.start)
 		}
 	}
 }

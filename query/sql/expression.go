@@ -31,7 +31,8 @@ const expressionPrefix, expressionSuffix = "SELECT (", "\n)"
 
 // ParseExpression parses one expression. With pinot set it also accepts Pinot's syntax.
 func ParseExpression(text string, pinot bool) (*Expression, error) {
-	list, err := parseText(expressionPrefix+text+expressionSuffix, pinot, false, &parseWork{})
+	query := expressionPrefix + text + expressionSuffix
+	list, err := parseText(query, pinot, false, &parseWork{text: query})
 	if err != nil {
 		return nil, err
 	}

@@ -96,7 +96,7 @@ func (s *Statement) AliasSpelling(loc int, folded string) string {
 				return found
 			}
 			if id, ok := readIdent(text[t.start:t.end], t.kind); ok && strings.EqualFold(id.Name, folded) {
-				found = id.Name
+				found = strings.Clone(id.Name) // the column can outlive the text
 				if sc.endsTarget() {
 					return found
 				}

@@ -87,7 +87,7 @@ func (s *scanner) word(start int) token {
 func (s *scanner) dollar(start int) token {
 	i := start + 1
 	if i < len(s.text) && isDigit(s.text[i]) {
-		s.pos = skipWhile(s.text, i, isWordByte)
+		s.pos = skipWhile(s.text, i, isDigit) // the parser reads $1union as two tokens
 		return token{tokParam, start, s.pos}
 	}
 	i = skipWhile(s.text, i, func(c byte) bool { return isWordByte(c) && c != '$' })

@@ -150,7 +150,7 @@ func (s *source) expandPeriods(m protoreflect.Message) (err error) {
 		}
 	})
 	if sel, ok := m.Interface().(*pg.SelectStmt); ok && err == nil {
-		sel.TargetList = periodTargets(sel.TargetList)
+		sel.TargetList, err = s.periodTargets(sel.TargetList)
 	}
 	n, ok := m.Interface().(*pg.Node)
 	if !ok || err != nil || n.GetAExpr() == nil {
@@ -159,12 +159,12 @@ func (s *source) expandPeriods(m protoreflect.Message) (err error) {
 	x := n.GetAExpr()
 	if word := s.periods[int(x.Location)]; word != "" {
 		delete(s.periods, int(x.Location))
-		return comparePeriods(n, x, word)
+		return s.comparePeriods(n, x, word)
 	}
 	return nil
 }
 
-func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
+func (s *source) comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
 	// word may be the internal name "the nearest within". Error messages should show the keyword
 	// that the user wrote, WITHIN.
 	keyword := strings.ToUpper(strings.TrimPrefix(word, "the nearest "))
@@ -202,6 +202,9 @@ func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
 	}
 	all := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Location: x.Location}
 	for _, c := range periodPredicates[word] {
+		if err := s.work.expand(bytesPerToken, ends[c.left], ends[c.right]); err != nil {
+			return err
+		}
 		all.Args = append(all.Args, comparisonNode(proto.Clone(ends[c.left]).(*pg.Node), c.op, proto.Clone(ends[c.right]).(*pg.Node), x.Location))
 	}
 	if n.Node = all.Args[0].Node; len(all.Args) > 1 {
@@ -291,7 +294,7 @@ func factors(n *pg.Node, froms, tos []*pg.Node) (_, _ []*pg.Node) {
 }
 
 // periodTargets expands each period intersection in a select list to a _from and a _to column.
-func periodTargets(list []*pg.Node) (out []*pg.Node) {
+func (s *source) periodTargets(list []*pg.Node) (out []*pg.Node, _ error) {
 	for _, n := range list {
 		t := n.GetResTarget()
 		from, to := (*pg.Node)(nil), (*pg.Node)(nil)
@@ -302,6 +305,9 @@ func periodTargets(list []*pg.Node) (out []*pg.Node) {
 			out = append(out, n)
 			continue
 		}
+		if err := s.work.expand(bytesPerToken, from, to); err != nil {
+			return nil, err
+		}
 		name := t.Name
 		if name == "" {
 			name = "valid"
@@ -311,7 +317,7 @@ func periodTargets(list []*pg.Node) (out []*pg.Node) {
 			out = append(out, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: own}})
 		}
 	}
-	return out
+	return out, nil
 }
 
 func stringNode(text string) *pg.Node {

@@ -119,9 +119,6 @@ func (s *source) parseQualifies() error {
 		if err != nil {
 			return syntaxError(text, err)
 		}
-		if err := checkDepth(tree); err != nil {
-			return err
-		}
 		s.extend(q.target, extension{Kind: extQualify, Start: q.at, End: q.end, Condition: tree.Stmts[0].Stmt.GetSelectStmt().WhereClause})
 	}
 	return nil

@@ -62,8 +62,17 @@ type Statement struct {
 	Built bool
 	// Secret is true if any statement in Text contains a role password.
 	Secret bool
+	// ExtensionBytes estimates the memory of the side table and of the parser's modified copy of Text.
+	// All statements of Text share them.
+	ExtensionBytes int64
 	// located is the text that the tree's locations refer to; "" means Text.
 	located string
+}
+
+// SharedBytes estimates the memory that the statement keeps alive in addition to the TreeBytes of its own
+// text. Names in the syntax tree and in plans are substrings of Text, or of the parser's copy of it.
+func (s *Statement) SharedBytes() int64 {
+	return s.ExtensionBytes + int64(len(s.Text)-(s.End-s.Offset))
 }
 
 // source returns the text that the tree's locations refer to.
@@ -87,7 +96,16 @@ func Parse(text string, pinot bool) ([]Statement, error) {
 // ParseUntil is like Parse, but ends early with the error of stop, which may be nil. Syntax extensions
 // can take time quadratic in the length of the text.
 func ParseUntil(text string, pinot bool, stop func() error) ([]Statement, error) {
-	return parseText(text, pinot, true, &parseWork{stop: stop})
+	return parseText(text, pinot, true, &parseWork{text: text, stop: stop})
+}
+
+// ErrSlow is wrapped by the error of ParseQuick for a text that ParseUntil may accept.
+var ErrSlow = errors.New("statement is too complex to parse")
+
+// ParseQuick is like ParseUntil, but fails with ErrSlow if the grammar, which cannot be interrupted, may
+// need much longer than for other texts of the same length.
+func ParseQuick(text string, pinot bool, stop func() error) ([]Statement, error) {
+	return parseText(text, pinot, true, &parseWork{text: text, stop: stop, quick: true})
 }
 
 // parseText implements Parse. With compact set, long lists of constants are kept outside the tree
@@ -106,7 +124,7 @@ func parseText(text string, pinot, compact bool, work *parseWork) ([]Statement, 
 	if err != nil {
 		return nil, err
 	}
-	src, parse := source{text: text, pinot: pinot, work: work, plainCalls: sum.plainCalls}, text
+	src, parse := source{text: text, pinot: pinot, work: work, summary: sum}, text
 	if sum.extension {
 		if err := src.blankExtensions(); err != nil {
 			return nil, err
@@ -118,13 +136,10 @@ func parseText(text string, pinot, compact bool, work *parseWork) ([]Statement, 
 		src.blankConstants(&sum)
 		parse = string(src.parse)
 	}
-	if err := work.canceled(); err != nil {
-		return nil, err
-	}
 	tree, err := src.parseGrammar(parse)
 	if err != nil && src.markNamedPeriods(parse) {
-		if retried, again := src.parseGrammar(string(src.parse)); again == nil {
-			tree, err = retried, nil
+		if retried, again := src.parseGrammar(string(src.parse)); again == nil || errors.Is(again, ErrSlow) {
+			tree, err = retried, again
 		}
 	}
 	if err != nil {
@@ -132,11 +147,6 @@ func parseText(text string, pinot, compact bool, work *parseWork) ([]Statement, 
 	}
 	if compact && slices.ContainsFunc(tree.Stmts, storesExpressions) {
 		return parseText(text, pinot, false, work)
-	}
-	if sum.deepest > maxTreeDepth/treeDepthPerToken {
-		if err := checkDepth(tree); err != nil {
-			return nil, err
-		}
 	}
 	if err := src.expandPeriods(tree.ProtoReflect()); err != nil {
 		return nil, err
@@ -159,8 +169,8 @@ type source struct {
 	work  *parseWork
 	exts  map[int]extension
 	opts  []optionClause
-	// plainCalls is as in backtracking.
-	plainCalls []token
+	// summary describes text, as opposed to parse.
+	summary summary
 	// junctions are Pinot's AND(…) and OR(…), by offset.
 	junctions map[int]pg.BoolExprType
 	// minuses are the offsets of Pinot's MINUS operators.
@@ -189,11 +199,16 @@ type optionClause struct {
 func (s *source) statements(tree *pg.ParseResult) ([]Statement, error) {
 	out := make([]Statement, 0, len(tree.Stmts))
 	var pending map[string]string
+	extensionBytes := s.extensionBytes()
 	for i, raw := range tree.Stmts {
 		if err := s.work.canceled(); err != nil {
 			return nil, err
 		}
 		st := s.statement(raw)
+		st.ExtensionBytes = extensionBytes
+		if definesNames(raw.Stmt) {
+			cloneStrings(raw.ProtoReflect()) // a temporary object keeps its names, which must not keep the text alive
+		}
 		if s.pinot && i+1 < len(tree.Stmts) {
 			if k, v, ok := setOption(raw.Stmt); ok {
 				pending = putOption(pending, k, v)
@@ -207,6 +222,31 @@ func (s *source) statements(tree *pg.ParseResult) ([]Statement, error) {
 		out = append(out, st)
 	}
 	return out, nil
+}
+
+// definesNames reports whether a statement can name a temporary object or a part of one.
+func definesNames(n *pg.Node) bool {
+	switch n.GetNode().(type) {
+	case *pg.Node_CreateStmt, *pg.Node_CreateTableAsStmt, *pg.Node_AlterTableStmt, *pg.Node_RenameStmt, *pg.Node_IndexStmt, *pg.Node_ViewStmt:
+		return true
+	}
+	sel := n.GetSelectStmt()
+	for sel.GetLarg() != nil {
+		sel = sel.Larg
+	}
+	return sel.GetIntoClause() != nil
+}
+
+func (s *source) extensionBytes() int64 {
+	const bytesPerCharacter = 16 // for a list of one-letter names or one-digit constants
+	n := s.work.fragmentBytes
+	if s.parse != nil || s.summary.slowCalls != nil {
+		n += int64(len(s.text))
+	}
+	for _, e := range s.exts {
+		n += bytesPerToken + bytesPerCharacter*int64(e.End-e.Start) + bytesPerToken*int64(len(e.Insert.GetCols()))
+	}
+	return n
 }
 
 func (s *source) statement(raw *pg.RawStmt) Statement {
@@ -283,7 +323,7 @@ func ConstText(c *pg.A_Const) string {
 
 // syntaxError converts a parser error to a *sqlerr.Error with a position and hint.
 func syntaxError(text string, err error) error {
-	if sqlerr.Code(err) == sqlerr.StatementTooComplex {
+	if limit := (*sqlerr.Error)(nil); errors.As(err, &limit) {
 		return err
 	}
 	var pe *parser.Error

@@ -233,6 +233,11 @@ func TestParseLimits(t *testing.T) {
 	f("retried calls", "select "+strings.Repeat("substring(", 22)+"'a'"+strings.Repeat(", 1)", 22))
 	f("retried subqueries", "select "+strings.Repeat("((select ", 22)+"1"+strings.Repeat(") + 1)", 22))
 	f("many retries", "select 1"+strings.Repeat(", substring(a is distinct from b)", 20_000))
+	f("retried names", "select 1"+strings.Repeat(", (values)", 30_000))
+	f("keywords attached to parameters", "select "+strings.Repeat("1, $1union select ", 3000)+"1, 1")
+	f("nested periods", "select "+strings.Repeat("period (1, 2) contains (", 12)+"1"+strings.Repeat(")", 12))
+	f("nested intersections", "select "+strings.Repeat("valid_time * period (1, (select ", 6)+"1"+strings.Repeat("))", 6))
+	f("sampled tables", "select from t for valid_time from 1 to 2"+strings.Repeat(", t", 1000)+" group by valid_time every '1 day'")
 	f("minus", "select "+strings.Repeat("- ", n)+"1")
 	f("prefix operators", "select "+strings.Repeat("@ a + ", n)+"1")
 	f("joins", "select 1 from "+strings.Repeat("t join ", n)+"t")
@@ -243,6 +248,32 @@ func TestParseLimits(t *testing.T) {
 	f("time zones", "select x"+strings.Repeat(" at time zone 'a'", n))
 	f("union", "select 1"+strings.Repeat(" union select 1", 20_000))
 	f("size", "select '"+strings.Repeat("x", MaxTextBytes)+"'")
+}
+
+func TestParseQuick(t *testing.T) {
+	for open, slow := range map[string]bool{"concat(": false, "substring(": true, "substring option() (": true} {
+		text := "select " + strings.Repeat(open, 12) + "a" + strings.Repeat(", 1)", 12)
+		if _, err := ParseQuick(text, true, nil); errors.Is(err, ErrSlow) != slow {
+			t.Errorf("%s: got %v, want slow = %t", open, err, slow)
+		}
+		if _, err := Parse(text, true); err != nil {
+			t.Errorf("%s: %v", open, err)
+		}
+	}
+}
+
+func TestParseSharesNoNodes(t *testing.T) {
+	stmts, err := Parse("update t set x = 0, (a, b, c) = (1, 2, 3)", false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	seen := map[*pg.Node]bool{}
+	Walk(stmts[0].Node, func(n *pg.Node) {
+		if seen[n] {
+			t.Errorf("visited twice: %v", n)
+		}
+		seen[n] = true
+	})
 }
 
 // A long statement can have any number of calls that the parser would read twice, with the same result.

@@ -3,6 +3,7 @@ package sql
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -134,6 +135,10 @@ func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 		name := sqlquote.Ident(t.name)
 		from, to := name+"._valid_from", name+"._valid_to"
 		conds = append(conds, fmt.Sprintf("%q(%s, %s and %s, %t)", SampleFunc, from, e.compare(from, " <= "), e.compare(to, " > "), t.nullable))
+		written, _ := treeBytes(conds[len(conds)-1])
+		if err := s.work.expand(written); err != nil {
+			return err
+		}
 		if valid == nil || valid.Kind == TimeAll {
 			continue
 		}
@@ -149,6 +154,9 @@ func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 	if len(starts) == 0 {
 		return sqlerr.New(invalidRange, "VALID_TIME EVERY requires a finite valid-time range").At(e.at).
 			WithHint("Add FOR VALID_TIME FROM <start> TO <end> after the table name.")
+	}
+	if err := s.work.expand(0, slices.Repeat(args, 2)...); err != nil { // the query below uses each bound twice
+		return err
 	}
 	// Compute sample n as start + (n-1) * width, and use generate_series only for the numbers n.
 	// Its own values drift, because it adds the width repeatedly: a monthly series from January 31

@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -25,4 +27,16 @@ func EachChild(m protoreflect.Message, f func(protoreflect.Message)) {
 		}
 		return true
 	})
+}
+
+// cloneStrings replaces the strings of a tree, many of which are substrings of the parsed text, by copies.
+func cloneStrings(m protoreflect.Message) {
+	if _, wrapper := m.Interface().(*pg.Node); !wrapper {
+		for field, v := range m.Range {
+			if field.Kind() == protoreflect.StringKind && !field.IsList() {
+				m.Set(field, protoreflect.ValueOfString(strings.Clone(v.String())))
+			}
+		}
+	}
+	EachChild(m, cloneStrings)
 }

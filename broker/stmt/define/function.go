@@ -46,7 +46,7 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 		return tag, err
 	}
 	at.Raw = object.Signature(at.Raw, def.Args)
-	parsed, err := readSelect(def.SQL)
+	parsed, err := readSelect(env, def.SQL)
 	if err != nil {
 		return tag, err
 	}
@@ -107,6 +107,10 @@ func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Defin
 	def := &catalog.Definition{Language: "sql"}
 	if err := functionOptions(c, def); err != nil {
 		return nil, err
+	}
+	const maxParameters = 2000 // more than the 100 arguments and 1,600 columns that PostgreSQL allows
+	if len(c.Parameters) > maxParameters {
+		return nil, sqlerr.New("54023", "functions cannot have more than %d arguments and result columns", maxParameters)
 	}
 	for _, n := range c.Parameters {
 		a := n.GetFunctionParameter()

@@ -23,8 +23,8 @@ import (
 )
 
 // readSelect parses the SQL of a view or function definition, which must be a single query.
-func readSelect(text string) (*sql.Statement, error) {
-	list, err := sql.Parse(text, false)
+func readSelect(env *stmt.Env, text string) (*sql.Statement, error) {
+	list, err := env.ParseInner(text)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names
 // defineView parses and analyzes the query of a view, and records its dependencies.
 func defineView(ctx context.Context, env *stmt.Env, text string, names []string) (*viewDefinition, error) {
 	text = strings.TrimSpace(text)
-	parsed, err := readSelect(text)
+	parsed, err := readSelect(env, text)
 	if err != nil {
 		return nil, err
 	}
@@ -131,15 +131,16 @@ func namedColumns(cols []plan.OutCol, names []string) ([]catalog.Column, error) 
 	if len(names) > len(cols) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "CREATE VIEW specifies more column names than columns")
 	}
-	out := make([]catalog.Column, len(cols))
+	out, seen := make([]catalog.Column, len(cols)), map[string]bool{}
 	for i, c := range cols {
 		name := c.Name
 		if i < len(names) {
 			name = names[i]
 		}
-		if slices.ContainsFunc(out[:i], func(o catalog.Column) bool { return o.Name == name }) {
+		if seen[name] {
 			return nil, sqlerr.New(sqlerr.DuplicateColumn, "column %q specified more than once", name)
 		}
+		seen[name] = true
 		typ := c.Type
 		if typ.ID == schema.TypeUnknown {
 			typ = schema.Text

@@ -33,7 +33,7 @@ func (s bitmapStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*p
 		return nil, err
 	}
 	for i, c := range cols {
-		if values[c], err = assigned(set[i].GetResTarget().GetVal()); err != nil {
+		if values[c], err = assigned(set, i); err != nil {
 			return nil, err
 		}
 	}

@@ -33,7 +33,7 @@ func (s versionedStrategy) assign(parsed *sql.Statement, set, values []*pg.Node,
 		if err := check(c, int(set[i].GetResTarget().GetLocation())); err != nil {
 			return nil, err
 		}
-		if values[c], err = assigned(set[i].GetResTarget().GetVal()); err != nil {
+		if values[c], err = assigned(set, i); err != nil {
 			return nil, err
 		}
 		if err := checkAssignable(&s.table.Schema.Fields[c], values[c]); err != nil {

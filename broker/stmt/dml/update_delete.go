@@ -176,14 +176,16 @@ func checkAssignable(f *schema.Field, v *pg.Node) error {
 	return nil
 }
 
-// assigned returns the expression that a SET clause assigns to one column. It also handles the form
-// SET (a, b) = (1, 2).
-func assigned(n *pg.Node) (*pg.Node, error) {
+// assigned returns the expression that item i of a SET list assigns to its column. It also handles the
+// form SET (a, b) = (1, 2).
+func assigned(set []*pg.Node, i int) (*pg.Node, error) {
+	n := set[i].GetResTarget().GetVal()
 	m := n.GetMultiAssignRef()
 	if m == nil {
 		return n, nil
 	}
-	row := m.Source.GetRowExpr()
+	first := set[i-int(m.Colno-1)] // only the first column has the source
+	row := first.GetResTarget().GetVal().GetMultiAssignRef().GetSource().GetRowExpr()
 	if row == nil {
 		return nil, sqlerr.Unsupported("UPDATE ... SET (columns) = (subquery)").
 			WithHint("Use a separate subquery for each column, or join the query in a FROM clause.")

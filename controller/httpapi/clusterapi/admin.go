@@ -139,7 +139,11 @@ func (h *Handlers) queryTables(r *http.Request) (any, error) {
 	if h.TableNames == nil {
 		return nil, api.Errorf(http.StatusUnprocessableEntity, "cannot extract table names from the query: no SQL parser is configured on this controller")
 	}
-	names, err := h.TableNames(req.SQL)
+	var names []string
+	var err error
+	if ended := h.Proxy.RunParser(r.Context(), func() { names, err = h.TableNames(req.SQL) }); ended != nil {
+		return nil, ended
+	}
 	if err != nil {
 		return nil, apierr.Invalid("%v", err)
 	}

@@ -290,7 +290,7 @@ func (h *handlers) putDashboard(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("%v", err)
 	}
 	for i, p := range d.Panels {
-		if !h.isReadOnly(p.SQL) {
+		if !h.isReadOnly(r, p.SQL) {
 			return nil, apierr.Invalid("panel %d (%s): dashboard queries must be read-only", i+1, p.Title)
 		}
 	}
@@ -302,9 +302,13 @@ func (h *handlers) putDashboard(r *http.Request) (any, error) {
 }
 
 // isReadOnly reports whether a panel's query is known to be read-only.
-func (h *handlers) isReadOnly(sql string) bool {
+func (h *handlers) isReadOnly(r *http.Request, sql string) (readOnly bool) {
 	text, _, err := dashboard.Bind(sql)
-	return err == nil && h.ReadsOnly != nil && h.ReadsOnly(text)
+	if err != nil || h.ReadsOnly == nil {
+		return false
+	}
+	err = h.SQL.Proxy.RunParser(r.Context(), func() { readOnly = h.ReadsOnly(text) })
+	return err == nil && readOnly
 }
 
 func (h *handlers) listQueries(r *http.Request) (any, error) {

@@ -53,7 +53,7 @@ func (h *handlers) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *d
 	if err != nil {
 		return apierr.Invalid("%v", err)
 	}
-	if !h.isReadOnly(d.Panels[n].SQL) {
+	if !h.isReadOnly(r, d.Panels[n].SQL) {
 		return apierr.Invalid("dashboard queries must be read-only")
 	}
 	r.Body = io.NopCloser(bytes.NewReader(jsondoc.Encode(map[string]any{

@@ -23,7 +23,7 @@ func (x *exprBinder) filterMV(f *pg.FuncCall) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	keep, err := FilterMVFunc(plan.FilterMVPrefix+f.Args[1].GetAConst().GetSval().GetSval(), list.Type())
+	keep, err := filterMVFunc(x.Ctx, plan.FilterMVPrefix+f.Args[1].GetAConst().GetSval().GetSval(), list.Type())
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, int(f.Location))
 	}
@@ -31,12 +31,18 @@ func (x *exprBinder) filterMV(f *pg.FuncCall) (plan.Expr, error) {
 }
 
 // FilterMVFunc compiles the FILTERMV function whose name is plan.FilterMVPrefix followed by a
-// predicate.
+// predicate. It has no limits, because a broker has compiled the function within those of its statement.
 func FilterMVFunc(name string, list schema.Type) (*fn.Func, error) {
+	return filterMVFunc(&fn.Context{Context: context.Background()}, name, list)
+}
+
+// filterMVFunc uses only the cancellation and the memory account of limits, so that brokers and servers
+// compile the same function.
+func filterMVFunc(limits *fn.Context, name string, list schema.Type) (*fn.Func, error) {
 	if !list.List || list.More > 0 {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "the first argument of filterMv must be a multi-value column")
 	}
-	ctx := &fn.Context{Context: context.Background(), Dialect: fn.Pinot}
+	ctx := &fn.Context{Context: limits.Context, Memory: limits.Memory, Throttle: limits.Throttle, Dialect: fn.Pinot}
 	b := newBinder(ctx, &sql.Statement{}, plan.Options{Catalog: plan.EmptyCatalog{}, Dialect: fn.Pinot})
 	element := &scopeItem{Cols: []scopeColumn{{Name: "v", Expr: &plan.ColRef{Name: "v", Typ: list.Elem()}}}, ColsVisible: true}
 	x := &exprBinder{binder: b, sc: &scope{Items: []*scopeItem{element}}, clause: "filterMv"}

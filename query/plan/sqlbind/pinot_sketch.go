@@ -16,13 +16,21 @@ import (
 // quotedExpr parses a string argument as an expression and passes it to bind.
 func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (plan.Expr, error)) (e plan.Expr, err error) {
 	text := arg.GetAConst().GetSval().GetSval()
-	stmts, err := sql.Parse("SELECT "+text, true)
+	query := "SELECT " + text
+	// The statement has been charged for the string only as one token.
+	if err := x.Ctx.Memory.Reserve(sql.ParseBytes(query)); err != nil {
+		return nil, err
+	}
+	stmts, err := sql.ParseQuick(query, true, x.Ctx.Canceled)
+	if err != nil && sqlerr.Code(err) != sqlerr.SyntaxError {
+		return nil, typecheck.ErrorAt(err, sql.NodeLoc(arg))
+	}
 	if err != nil || len(stmts) != 1 || len(stmts[0].Node.GetSelectStmt().GetTargetList()) != 1 || stmts[0].Node.GetSelectStmt().FromClause != nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "the argument must be a string constant that contains an expression").At(sql.NodeLoc(arg))
 	}
 	// The check of whether a statement is read-only does not look inside string literals, so the
 	// expression must have no side effects.
-	if !sqltree.ReadsOnly("SELECT " + text) {
+	if !sqltree.StatementsReadOnly(stmts) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "side effects are not supported in an expression that is passed as a string").At(sql.NodeLoc(arg))
 	}
 	rules := x.PinotRules

@@ -16,17 +16,18 @@ func TableNames(text string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var names, defined []string
+	var names []string
+	defined := map[string]bool{}
 	for _, s := range statements {
 		Walk(s.Node.ProtoReflect(), func(m protoreflect.Message) {
 			switch n := m.Interface().(type) {
 			case *pg.RangeVar:
 				names = append(names, n.Relname)
 			case *pg.CommonTableExpr:
-				defined = append(defined, n.Ctename)
+				defined[n.Ctename] = true
 			}
 		})
 	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(n string) bool { return slices.Contains(defined, n) }), nil
+	return slices.DeleteFunc(slices.Compact(names), func(n string) bool { return defined[n] }), nil
 }

@@ -128,8 +128,7 @@ func (f *copyField) addBinary(c *CopyIn, raw []byte) error {
 			}
 			return err
 		}
-		v.Append(x)
-		return nil
+		return f.addParsed(c, x)
 	}
 	v.N++
 	return nil

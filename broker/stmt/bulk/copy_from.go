@@ -130,9 +130,11 @@ type CopyIn struct {
 	// Binary decodes a value. The caller must set it if IsBinary returns true.
 	Binary func(ctx *fn.Context, raw []byte, t schema.Type) (column.Value, error)
 
-	fields  []copyField      // parses and buffers the values of each input column
-	rest    []byte           // input after the last complete row
-	buffers resource.Buffers // charge for fields and rest
+	fields      []copyField      // parses and buffers the values of each input column
+	rest        []byte           // input after the last complete row
+	buffers     resource.Buffers // charge for fields and rest
+	partsBuffer resource.Buffers // charge for parts
+	parsedBytes int              // size of the buffered values that addParsed has added
 	// need is the length that rest must reach before it is searched again for a complete row.
 	need  int
 	n     int             // buffered rows
@@ -160,10 +162,11 @@ func (c *CopyIn) IsBinary() bool { return c.opt.Format == "binary" }
 // begin allocates the parser's buffers. It is called lazily, because LoadRecords does not use the
 // parser.
 func (c *CopyIn) begin() {
+	const initialValues = 16 << 10 // they are allocated before they are charged
 	c.fields = make([]copyField, len(c.cols))
 	for i, at := range c.cols {
 		f := &c.table.Schema.Fields[at]
-		c.fields[i] = newCopyField(f, c.opt)
+		c.fields[i] = newCopyField(f, c.opt, min(1024, initialValues/len(c.cols)))
 	}
 	c.parts = make([]csvtext.Field, 0, len(c.cols)+1)
 	c.csv = csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Postgres, Delimiter: c.opt.Delimiter, Quote: c.opt.Quote, Escape: c.opt.Escape})
@@ -176,7 +179,7 @@ func (c *CopyIn) Write(data []byte) error {
 	}
 	if len(c.rest) > 0 {
 		// The old and the new array coexist while rest grows.
-		if err := c.buffers.Cover(c.ex.Memory, int64(c.size()+2*(len(c.rest)+len(data)))); err != nil {
+		if err := c.chargeBuffers(2 * (len(c.rest) + len(data))); err != nil {
 			return err
 		}
 		c.rest = append(c.rest, data...)
@@ -189,7 +192,7 @@ func (c *CopyIn) Write(data []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := c.buffers.Cover(c.ex.Memory, int64(c.size()+len(data)-used)); err != nil {
+	if err := c.chargeBuffers(len(data) - used); err != nil {
 		return err
 	}
 	if c.need = 0; used == 0 {
@@ -236,15 +239,24 @@ func (c *CopyIn) Close() { c.writer.Close() }
 func (c *CopyIn) endRow() error {
 	c.n++
 	c.lines = append(c.lines, c.line)
-	if c.n < txn.BlockRows && (c.n%1024 != 0 || c.size() < txn.BlockBytes) {
+	if c.n < txn.BlockRows && c.parsedBytes < txn.BlockBytes && (c.n%1024 != 0 || c.size() < txn.BlockBytes) {
 		return nil
 	}
 	return c.flush()
 }
 
+// chargeBuffers charges the statement for the buffered rows, and for the given bytes of input.
+func (c *CopyIn) chargeBuffers(input int) error {
+	n := int64(input)
+	for i := range c.fields {
+		n += c.fields[i].v.MemoryBytes()
+	}
+	return c.buffers.Cover(c.ex.Memory, n)
+}
+
 func (c *CopyIn) size() (n int) {
 	for i := range c.fields {
-		n += len(c.fields[i].v.Data) + 8*c.n
+		n += fn.ResultBytes(c.fields[i].v) + 8*c.n
 	}
 	return n
 }
@@ -278,7 +290,7 @@ func (c *CopyIn) flush() error {
 	for i, at := range c.cols {
 		c.fields[i].v = dml.VectorFor(spare, at, constraint.UnboundedType(c.fields[i].field.Type), c.n)
 	}
-	c.n, c.lines = 0, c.lines[:0]
+	c.n, c.parsedBytes, c.lines = 0, 0, c.lines[:0]
 	return nil
 }
 

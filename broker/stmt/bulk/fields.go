@@ -17,19 +17,33 @@ type copyField struct {
 	forceNull, forceNotNull bool
 }
 
-func newCopyField(f *schema.Field, o *Options) copyField {
+func newCopyField(f *schema.Field, o *Options, rows int) copyField {
 	named := func(list []string) bool { return slices.Contains(list, "*") || slices.Contains(list, f.Name) }
-	return copyField{field: f, v: column.New(constraint.UnboundedType(f.Type), 1024), forceNull: named(o.ForceNull), forceNotNull: named(o.ForceNotNull)}
+	return copyField{field: f, v: column.New(constraint.UnboundedType(f.Type), rows), forceNull: named(o.ForceNull), forceNotNull: named(o.ForceNotNull)}
 }
 
 // add appends a value in its text form.
-func (f *copyField) add(ctx *fn.Context, text []byte) error {
-	if textio.AppendPlain(ctx, f.v, text) {
+func (f *copyField) add(c *CopyIn, text []byte) error {
+	if textio.AppendPlain(c.ex.FnCtx, f.v, text) {
 		return nil
 	}
-	x, err := textio.ParseText(ctx, text, f.v.Type)
-	if err == nil {
-		f.v.Append(x)
+	x, err := textio.ParseText(c.ex.FnCtx, text, f.v.Type)
+	if err != nil {
+		return err
 	}
-	return err
+	return f.addParsed(c, x)
+}
+
+// addParsed appends a value and checks the statement's limits. A value such as 9e131000 takes far more time
+// and memory than its text suggests, so a check for each chunk of input is not enough.
+func (f *copyField) addParsed(c *CopyIn, x column.Value) error {
+	const bytesPerCharge = 1 << 20
+	f.v.Append(x)
+	before := c.parsedBytes
+	if c.parsedBytes += fn.ValueBytes(x); c.parsedBytes/bytesPerCharge > before/bytesPerCharge {
+		if err := c.chargeBuffers(len(c.rest)); err != nil {
+			return err
+		}
+	}
+	return c.ex.FnCtx.Canceled()
 }

@@ -11,6 +11,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
+const (
+	// maxNullBytes limits the text of NULL, which the memory of an output row does not account for.
+	maxNullBytes = 128
+	// maxForcedColumns limits the FORCE options, whose names are compared with those of all columns.
+	maxForcedColumns = 10_000
+)
+
 // Options are the validated options of COPY, with defaults applied.
 type Options struct {
 	Format    string // text, csv or binary; for files also parquet or iceberg
@@ -193,6 +200,10 @@ func (p *optionParser) characters(o *Options) (err error) {
 	switch {
 	case o.Delimiter == '\r' || o.Delimiter == '\n':
 		return bad("COPY delimiter cannot be newline or carriage return")
+	case len(o.Null) > maxNullBytes:
+		return bad("COPY null representation cannot be longer than %d bytes", maxNullBytes)
+	case len(o.ForceQuote)+len(o.ForceNotNull)+len(o.ForceNull) > maxForcedColumns:
+		return bad("COPY options cannot name more than %d columns", maxForcedColumns)
 	case strings.ContainsAny(o.Null, "\r\n"):
 		return bad("COPY null representation cannot use newline or carriage return")
 	case !csv && strings.IndexByte(`\.abcdefghijklmnopqrstuvwxyz0123456789`, o.Delimiter) >= 0:

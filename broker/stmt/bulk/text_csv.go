@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // maxCopyLine bounds a line in bytes, because an incomplete line is buffered in memory.
@@ -75,6 +76,12 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 	if !c.valid && !utf8.Valid(line) {
 		return c.inputError("22021", "invalid byte sequence for encoding \"UTF8\"")
 	}
+	if len(line) > fn.SmallBytes { // the line is split before its fields are counted
+		const bytesPerField = 80 // the list grows by copying
+		if err := c.partsBuffer.Cover(c.ex.Memory, bytesPerField*int64(bytes.Count(line, []byte{c.opt.Delimiter}))); err != nil {
+			return err
+		}
+	}
 	if csv {
 		if _, status := c.csv.Split(line); status != csvtext.OK {
 			return c.inputError("22P04", "unterminated CSV quoted field")
@@ -108,7 +115,7 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 		}
 		if null {
 			f.v.AppendNull()
-		} else if err := f.add(c.ex.FnCtx, p.Text); err != nil {
+		} else if err := f.add(c, p.Text); err != nil {
 			return c.withInputPosition(err, c.line, f, p.Text)
 		}
 	}

@@ -151,7 +151,7 @@ func grantObjects(ctx context.Context, env *stmt.Env, parsed *sql.Statement, g *
 	case g.Targtype != pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA:
 		return objectsNamed(ctx, env, g.Objtype, g.Objects)
 	}
-	for _, name := range syntax.StringValues(g.Objects) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(syntax.StringValues(g.Objects)))) {
 		if _, err := protectedSchema(env, name); err != nil {
 			return nil, err
 		}
@@ -222,7 +222,7 @@ func Privileges(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.
 			list, err = grantable(env, ex, g, o, list)
 		}
 		if err == nil {
-			err = changeACL(env, edits.Of(o), g, list)
+			err = changeACL(ctx, env, edits.Of(o), g, list)
 		}
 		if err != nil {
 			return tag, err
@@ -259,12 +259,15 @@ func grantable(env *stmt.Env, ex *stmt.Execution, parsed *pg.GrantStmt, o access
 }
 
 // changeACL grants the privileges in list to each grantee of the statement, or revokes them.
-func changeACL(env *stmt.Env, acl *access.ACL, parsed *pg.GrantStmt, list []access.Grant) error {
+func changeACL(ctx context.Context, env *stmt.Env, acl *access.ACL, parsed *pg.GrantStmt, list []access.Grant) error {
 	roles, err := rolesNamed(env, parsed.Grantees, true)
 	if err != nil {
 		return err
 	}
 	for _, role := range roles {
+		if err := context.Cause(ctx); err != nil { // the lists of objects, roles and privileges multiply
+			return err
+		}
 		if env.Authz.Privileges().Model().Role(role).GetAdmin() && acl.Owner == "" || role != access.Public && !env.Authz.Privileges().Model().Exists(role) {
 			// An object without an owner belongs to the administrators, so they need no ACL entry.
 			// Roles that do not exist get no entry either.
@@ -317,7 +320,7 @@ func AlterDefaultPrivileges(ctx context.Context, env *stmt.Env, ex *stmt.Executi
 		for _, space := range spaces {
 			acl := edits.Of(access.Defaults(role, space, kind))
 			acl.For = role
-			if err := changeACL(env, acl, a.Action, list); err != nil {
+			if err := changeACL(ctx, env, acl, a.Action, list); err != nil {
 				return tag, err
 			}
 		}

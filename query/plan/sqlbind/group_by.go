@@ -34,7 +34,7 @@ func (sb *selectBinder) group() error {
 			return err
 		}
 		plain = plain && simple
-		if sets, err = crossSets(sets, s); err != nil {
+		if sets, err = sb.crossSets(sets, s); err != nil {
 			return err
 		}
 	}
@@ -113,9 +113,9 @@ func (sb *selectBinder) groupItem(n *pg.Node) (sets [][]int, simple bool, err er
 	}
 	switch g.Kind {
 	case pg.GroupingSetKind_GROUPING_SET_ROLLUP:
-		return rollup(parts), false, nil
+		return sb.rollup(parts), false, nil
 	case pg.GroupingSetKind_GROUPING_SET_CUBE:
-		sets, err := cube(parts)
+		sets, err := sb.cube(parts)
 		return sets, false, err
 	}
 	return nil, false, sqlerr.Unsupported("this form of GROUP BY").At(int(g.Location))
@@ -289,21 +289,37 @@ func (x *exprBinder) sharedKey(n *pg.Node) *sharedKey {
 // maxGroupingSets limits the number of grouping sets that a GROUP BY clause may expand to.
 const maxGroupingSets = 4096
 
+// groupKeyBytes is the memory of one key in a grouping set.
+const groupKeyBytes = 8
+
+// appendSet charges the statement for a grouping set. ROLLUP of n keys expands to n²/2 keys.
+func (sb *selectBinder) appendSet(sets [][]int, set []int) [][]int {
+	const sliceBytes = 48 // the list of sets grows by copying
+	plan.Charge(sb.Ctx, sliceBytes+groupKeyBytes*cap(set))
+	return append(sets, set)
+}
+
 // crossSets returns the cross product of the grouping sets of two GROUP BY items: the union of each
 // set in a with each set in b.
-func crossSets(a, b [][]int) ([][]int, error) {
+func (sb *selectBinder) crossSets(a, b [][]int) ([][]int, error) {
 	if len(a)*len(b) > maxGroupingSets {
 		return nil, sqlerr.New(sqlerr.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
 	}
 	var out [][]int
 	for _, x := range a {
-		for _, y := range b {
+		for k, y := range b {
 			set := slices.Clone(x)
 			for _, i := range y {
-				if !slices.Contains(set, i) {
+				if plan.Poll(); !slices.Contains(set, i) {
 					set = append(set, i)
 				}
 			}
+			// The new sets replace those of a, so only their growth is charged.
+			grown := len(set)
+			if k == 0 {
+				grown -= len(x)
+			}
+			plan.Charge(sb.Ctx, groupKeyBytes*grown)
 			out = append(out, set)
 		}
 	}
@@ -311,16 +327,16 @@ func crossSets(a, b [][]int) ([][]int, error) {
 }
 
 // rollup returns the grouping sets of ROLLUP: every prefix of parts, longest first.
-func rollup(parts [][]int) [][]int {
+func (sb *selectBinder) rollup(parts [][]int) [][]int {
 	var out [][]int
 	for n := len(parts); n >= 0; n-- {
-		out = append(out, slices.Concat(parts[:n]...))
+		out = sb.appendSet(out, slices.Concat(parts[:n]...))
 	}
 	return out
 }
 
 // cube returns the grouping sets of CUBE: every subset of parts.
-func cube(parts [][]int) ([][]int, error) {
+func (sb *selectBinder) cube(parts [][]int) ([][]int, error) {
 	if len(parts) > 12 {
 		return nil, sqlerr.New(sqlerr.StatementTooComplex, "CUBE is limited to 12 elements")
 	}
@@ -332,7 +348,7 @@ func cube(parts [][]int) ([][]int, error) {
 				set = append(set, p...)
 			}
 		}
-		out = append(out, set)
+		out = sb.appendSet(out, set)
 	}
 	return out, nil
 }

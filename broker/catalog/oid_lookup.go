@@ -150,7 +150,7 @@ func (c *Catalog) LookupRegproc(name string) (oid uint32, ok bool) {
 // hasParameterTypes reports whether the function's parameters match a comma-separated list of
 // types.
 func (o *object) hasParameterTypes(types string) bool {
-	list := strings.Split(types, ",")
+	list := strings.SplitN(types, ",", len(o.Args)+1)
 	if strings.TrimSpace(types) == "" {
 		list = nil
 	}

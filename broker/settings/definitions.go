@@ -62,8 +62,6 @@ type setting struct {
 	// report is true if clients receive the value in a ParameterStatus message at login and on
 	// every change, like GUC_REPORT in PostgreSQL.
 	report bool
-	// maxBytes limits a text that is copied for every statement; 0 means no limit.
-	maxBytes int
 	// follows names another setting that supplies this setting's value until it is set explicitly.
 	follows string
 	// supportedValues lists the values that Alluvium implements. Other valid values are rejected as
@@ -97,7 +95,7 @@ var ownSettings = []setting{
 		def:  "off",
 		doc:  "Whether a query returns partial results with a warning, instead of failing, when segments or servers are unavailable.",
 	},
-	{name: "application_name", report: true, maxBytes: 64 << 10, doc: "Name of the client application, shown in system.queries and the audit log."},
+	{name: "application_name", report: true, doc: "Name of the client application, shown in system.queries and the audit log."},
 	{name: "array_nulls", kind: settingFixed, def: "on", doc: "Whether an unquoted NULL in an array literal is a null element. Always on."},
 	{name: "bytea_output", kind: settingEnum, enum: []string{"hex", "escape"}, def: "hex", doc: "Output format of bytea values."},
 	{name: "client_encoding", kind: settingFixed, def: "UTF8", report: true, doc: "Character encoding of the connection. Only UTF8 is supported."},
@@ -262,7 +260,7 @@ var ownSettings = []setting{
 		def:  "on",
 		doc:  "Controls what happens when a row-level security policy applies to a statement. If on, the policy filters the rows. If off, the statement fails.",
 	},
-	{name: "search_path", def: `"$user", public`, maxBytes: 64 << 10, doc: "Schemas that are searched for unqualified names."},
+	{name: "search_path", def: `"$user", public`, doc: "Schemas that are searched for unqualified names."},
 	{name: "server_encoding", def: "UTF8", readOnly: true, report: true, doc: "Character encoding of stored strings."},
 	{name: "server_version", def: serverVersion, readOnly: true, report: true, doc: "PostgreSQL version that the protocol and catalogs are compatible with."},
 	{name: "server_version_num", kind: settingInt, def: serverVersionNum, readOnly: true, doc: "The value of server_version as an integer."},
@@ -359,10 +357,14 @@ func CanonicalName(name string) string {
 	return low
 }
 
+// maxValueBytes limits the value of a built-in setting. Such values are parsed without limits, and some are
+// copied for every statement.
+const maxValueBytes = 64 << 10
+
 // normalise checks a value and returns it in the form that SHOW prints.
 func (s *setting) normalise(v string) (string, error) {
-	if s.maxBytes > 0 && len(v) > s.maxBytes {
-		return "", sqlerr.New(sqlerr.InvalidParameter, "the value for parameter %q is longer than %d bytes", s.name, s.maxBytes)
+	if len(v) > maxValueBytes && s.kind != settingSnapshot { // a snapshot ID grows with the number of partitions
+		return "", sqlerr.New(sqlerr.InvalidParameter, "the value for parameter %q is longer than %d bytes", s.name, maxValueBytes)
 	}
 	norm, err := s.read(v)
 	if err == nil && s.supportedValues != nil && !slices.Contains(s.supportedValues, norm) {

@@ -104,7 +104,7 @@ func (vals *Values) Set(name, value, source string) error {
 		return err
 	}
 	norm, err := s.normalise(value)
-	if s.kind == settingStyle {
+	if err == nil && s.kind == settingStyle {
 		norm, err = vals.style(s, value)
 	}
 	if err == nil {

@@ -126,6 +126,10 @@ func (s *Snapshot) Check(cluster string) error {
 func Parse(name string) (*Snapshot, error) {
 	bad := sqlerr.New(sqlerr.InvalidParameter, "invalid snapshot identifier: %q", name).
 		WithHint("Use SHOW last_snapshot to get the snapshot of the most recent query.")
+	const maxBytes = 1 << 20 // enough for 100,000 partitions; decoding takes many times as much memory
+	if len(name) > maxBytes {
+		return nil, bad
+	}
 	raw, err := base64.RawURLEncoding.DecodeString(name)
 	if err != nil || len(raw) < 13 || raw[0] != version {
 		return nil, bad

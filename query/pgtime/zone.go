@@ -183,7 +183,7 @@ func ParseOffset(s string) (secs int, ok bool) {
 	if len(s) < 2 || s[0] != '+' && s[0] != '-' {
 		return 0, false
 	}
-	parts := strings.Split(strings.TrimSuffix(s[1:], ":"), ":")
+	parts := strings.SplitN(strings.TrimSuffix(s[1:], ":"), ":", 4)
 	if len(parts) == 1 && len(parts[0]) > 2 {
 		if len(parts[0]) == 3 {
 			parts[0] = "0" + parts[0]

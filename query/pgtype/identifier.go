@@ -6,24 +6,35 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
+// maxNameBytes limits the text of a qualified name or a type name, because its parts take many times the
+// memory of the text.
+const maxNameBytes = 64 << 10
+
 // SplitName splits a qualified name such as "Schema".table into identifiers. Unquoted identifiers
 // are folded to lower case.
 func SplitName(s string) (parts []string, ok bool) {
+	if parts, ok = LeadingName(s); !ok {
+		return nil, false
+	}
+	return parts, true
+}
+
+// LeadingName is like SplitName for the name at the start of s, and reports whether that is all of s.
+// It returns no parts if there is no such name, or if it is too long.
+func LeadingName(s string) (parts []string, whole bool) {
 	s = strings.TrimSpace(s)
-	for {
+	for total := len(s); total-len(s) <= maxNameBytes; {
 		part, rest, ok := nextPart(s)
 		if !ok {
-			return nil, false
+			return parts, false
 		}
 		parts = append(parts, part)
-		if rest == "" {
-			return parts, true
-		}
-		if rest[0] != '.' {
-			return nil, false
+		if rest == "" || rest[0] != '.' {
+			return parts, rest == ""
 		}
 		s = strings.TrimSpace(rest[1:])
 	}
+	return nil, false
 }
 
 func nextPart(s string) (part, rest string, ok bool) {

@@ -70,6 +70,9 @@ func typeByOID(oid uint32) (schema.Type, bool) {
 // ParseTypeName parses a SQL type name with modifiers and [], such as "numeric(10,2)", "text[]",
 // "pg_catalog.int4" or "timestamp with time zone". Unquoted names are taken in any case.
 func ParseTypeName(s string) (schema.Type, bool) {
+	if len(s) > maxNameBytes {
+		return schema.Type{}, false
+	}
 	s = strings.Join(strings.Fields(strings.ToLower(s)), " ")
 	s = strings.TrimPrefix(s, "pg_catalog.")
 	list := false

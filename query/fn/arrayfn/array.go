@@ -344,13 +344,8 @@ func reserveParts(c *fn.Call, s string, sep *column.Vector, i int) error {
 // parseIdent implements parse_ident. In non-strict mode, characters after the last identifier are
 // ignored.
 func parseIdent(c *fn.Call, i int) error {
-	text := c.Str(0, i)
-	parts, ok := pgtype.SplitName(text)
-	for strict := len(c.Args) < 2 || c.Bool(1, i); !ok && !strict && text != ""; {
-		text = text[:len(text)-1]
-		parts, ok = pgtype.SplitName(text)
-	}
-	if !ok {
+	parts, whole := pgtype.LeadingName(c.Str(0, i))
+	if strict := len(c.Args) < 2 || c.Bool(1, i); len(parts) == 0 || strict && !whole {
 		return invalidIdent(c.Str(0, i))
 	}
 	return c.PutStrings(parts)

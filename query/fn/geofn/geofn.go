@@ -48,7 +48,7 @@ func registerGeoConstructors(r *fn.Registry) {
 	r.Alias("st_geogfromtext", "st_geographyfromtext")
 	r.Alias("st_geomfromtext", "st_geometryfromtext")
 	r.Row("st_polygon(text) bytea", func(c *fn.Call, i int) error {
-		g, err := parseWKT(c.Str(0, i))
+		g, err := wktArg(c, i)
 		if err == nil && g.Kind != geo.KindPolygon {
 			err = sqlerr.New(sqlerr.InvalidParameter, "st_polygon requires a polygon, not a %s", g.Kind)
 		}
@@ -65,7 +65,7 @@ func registerGeoConstructors(r *fn.Registry) {
 
 func geoFromText(geography bool) fn.RowFunc {
 	return func(c *fn.Call, i int) error {
-		g, err := parseWKT(c.Str(0, i))
+		g, err := wktArg(c, i)
 		if err != nil {
 			return err
 		}
@@ -151,7 +151,13 @@ func SQLError(err error) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "%w", err)
 }
 
-func parseWKT(text string) (*geo.Geometry, error) {
+// wktArg parses row i of the first argument as WKT.
+func wktArg(c *fn.Call, i int) (*geo.Geometry, error) {
+	const bytesPerPoint = 512 // each point of a MULTIPOINT is a geometry, and is converted once
+	text := c.Str(0, i)
+	if err := c.Reserve(fn.MulSize(strings.Count(text, ","), bytesPerPoint)); err != nil {
+		return nil, err
+	}
 	g, err := geo.ParseWKT(text)
 	if err != nil {
 		return nil, SQLError(err)

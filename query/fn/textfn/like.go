@@ -26,6 +26,9 @@ type LikePattern struct {
 // cancellation.
 const longLikePart = 64
 
+// maxLikeWildcards limits the % wildcards of a pattern, because each takes about 100 bytes once compiled.
+const maxLikeWildcards = 4096
+
 // likePart is the part of a pattern between two % wildcards.
 type likePart struct {
 	text []byte
@@ -68,6 +71,9 @@ func CompileLike(pattern string, escape rune, fold bool) (*LikePattern, error) {
 			_, n = utf8.DecodeRuneInString(s)
 			add([]byte(s[:n]), false)
 		case r == '%':
+			if len(p.parts) == maxLikeWildcards {
+				return nil, sqlerr.New(sqlerr.StatementTooComplex, "LIKE pattern has more than %d %% wildcards", maxLikeWildcards)
+			}
 			flush()
 		case r == '_':
 			add([]byte{'_'}, true)

@@ -21,8 +21,14 @@ func ParseTextMatch(query string) (*fulltext.Query, error) {
 	return q, nil
 }
 
+// The bytes of memory for each byte of a query and of a text, if their words have one letter.
+const queryWorkFactor, wordsWorkFactor = 64, 16
+
 func textMatch(c *fn.Call, i int) error {
 	m, err := fn.Memoize(c, func() (*fulltext.Matcher, error) {
+		if err := c.Reserve(fn.MulSize(c.ArgSize(1, i), queryWorkFactor)); err != nil {
+			return nil, err
+		}
 		q, err := ParseTextMatch(c.Str(1, i))
 		if err != nil {
 			return nil, err
@@ -30,6 +36,9 @@ func textMatch(c *fn.Call, i int) error {
 		return fulltext.NewMatcher(q, c.CancelCheck()), nil
 	}, 1)
 	if err != nil {
+		return err
+	}
+	if err := c.Reserve(fn.MulSize(c.ArgSize(0, i), wordsWorkFactor)); err != nil {
 		return err
 	}
 	ok, err := m.Match(c.Bytes(0, i))

@@ -61,9 +61,9 @@ func parseInet(s string, t schema.Type) ([]byte, error) {
 // expandIPv4 expands an abbreviated cidr, for example 10.1 to 10.1.0.0/16. The default prefix length
 // covers the given octets, or the classful network if that is longer.
 func expandIPv4(text string, bits *string, has *bool) string {
-	parts := strings.Split(text, ".")
+	parts := strings.SplitN(text, ".", 4)
 	first, err := strconv.Atoi(parts[0])
-	if err != nil || len(parts) > 4 || len(parts) == 4 {
+	if err != nil || len(parts) == 4 {
 		return text
 	}
 	if !*has {

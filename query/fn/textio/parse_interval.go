@@ -67,6 +67,9 @@ func ParseInterval(s string) (column.Interval, error) {
 func parseInterval(s string, style pgtype.IntervalStyle) (column.Interval, error) {
 	p := intervalParser{text: s, standard: style == pgtype.IntervalSQL}
 	low := strings.ToLower(strings.TrimSpace(s))
+	if len(low) > maxTimeTextBytes {
+		return column.Interval{}, p.syntaxError()
+	}
 	var err error
 	if strings.HasPrefix(low, "p") {
 		err = p.iso(low[1:])

@@ -28,6 +28,10 @@ type timeWord struct {
 	text string
 }
 
+// maxTimeTextBytes limits a date, time or interval literal, because its tokens take many times the memory
+// of its text. PostgreSQL's limits are lower.
+const maxTimeTextBytes = 4 << 10
+
 // scanTimeWords tokenizes a literal, dropping the punctuation between tokens.
 func scanTimeWords(s string) ([]timeWord, bool) {
 	var out []timeWord
@@ -131,6 +135,9 @@ var labeledFields = regexp.MustCompile(`^\s*[yY]\d+[mM]\d+[dD]\d`)
 
 // words tokenizes a literal and parses each token.
 func (p *timeParser) words(s string) error {
+	if len(strings.TrimSpace(s)) > maxTimeTextBytes {
+		return p.syntaxError()
+	}
 	if labeledFields.MatchString(s) {
 		return sqlerr.Unsupported("date input with labeled fields, such as Y2001M02D03,")
 	}

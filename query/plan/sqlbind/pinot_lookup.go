@@ -32,7 +32,7 @@ func (x *exprBinder) lookUp(f *pg.FuncCall) (plan.Expr, error) {
 		case name == "":
 			return nil, bad
 		case i == 0:
-			parts := strings.Split(name, ".")
+			parts := strings.SplitN(name, ".", 4)
 			if len(parts) > 3 || slices.Contains(parts, "") {
 				return nil, bad
 			}

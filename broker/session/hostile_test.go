@@ -1,6 +1,7 @@
 package session_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -55,8 +56,8 @@ func TestHostileStatements(t *testing.T) {
 				size, timeout = shape.Size, "1s" // long enough to reach the later passes
 			}
 			mustAsk(t, s, "SET statement_timeout = '1s'") // the short timeout would end most shapes in the parser
-			stmts, err := s.Parse(shape.Text(size))
 			start := testutil.CPUTime()
+			stmts, err := s.Parse(shape.Text(size))
 			if mustAsk(t, s, "SET statement_timeout = '"+timeout+"'"); err == nil {
 				_, err = askParsed(s, stmts)
 			}
@@ -69,6 +70,57 @@ func TestHostileStatements(t *testing.T) {
 			t.Logf("%v of CPU time: %.100v", testutil.CPUTime()-start, err)
 		})
 	}
+}
+
+// Each of these inputs expands to many times its size, and must be rejected before it has.
+func TestExpansionsAreLimited(t *testing.T) {
+	e := testengine.NewWritable(t, session.Config{Memory: resource.NewPool(16 << 20)})
+	list := strings.Repeat("n+n,", 100_000) + "n"
+	for _, c := range []struct{ setup, text, copied, want string }{
+		{text: "SELECT 1 FROM numbers GROUP BY ROLLUP (n" + strings.Repeat(",n", 5000) + ")", want: sqlerr.OutOfMemory},
+		{text: "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT " + list + "'", want: sqlerr.OutOfMemory},
+		{setup: "SET dialect = pinot", text: "SELECT filterMv(ARRAY[1], 'v IN (" + list + ")')", want: sqlerr.OutOfMemory},
+		{text: "COPY numbers TO STDOUT (NULL '" + list + "')", want: sqlerr.InvalidParameter},
+		{text: "SELECT 'a' LIKE repeat('%', 1000000)", want: sqlerr.StatementTooComplex},
+		{text: "SELECT repeat('1 ', 1000000)::date", want: sqlerr.InvalidDatetime},
+		{text: "SELECT repeat('a.', 1000000)::regclass", want: sqlerr.UndefinedTable},
+		{text: "SELECT text_match(repeat('a ', 1000000), 'b')", want: sqlerr.OutOfMemory},
+		{text: "SELECT st_geomfromtext('MULTIPOINT(' || repeat('1 1,', 200000) || '1 1)')", want: sqlerr.OutOfMemory},
+		{setup: "CREATE TEMP TABLE t (c text)", text: "COPY t FROM STDIN", copied: strings.Repeat("\t", 1<<20) + "\n", want: sqlerr.OutOfMemory},
+	} {
+		s := openSession(t, e, session.Options{})
+		mustAsk(t, s, cmp.Or(c.setup, "SELECT 1"))
+		before := testutil.AllocatedBytes()
+		var err error
+		if c.copied != "" {
+			err = copyChunk(t.Context(), s, c.text, c.copied)
+		} else {
+			_, err = ask(s, c.text)
+		}
+		if allocated := testutil.AllocatedBytes() - before; sqlerr.Code(err) != c.want || allocated > 80<<20 && !testutil.RaceEnabled {
+			t.Errorf("%.50s: got %.100v after allocating %d MiB, want SQLSTATE %s", c.text, err, allocated>>20, c.want)
+		}
+		s.Close()
+	}
+}
+
+// copyChunk starts COPY FROM STDIN and sends one chunk of input.
+func copyChunk(ctx context.Context, s *session.Session, text, chunk string) error {
+	stmts, err := s.Parse(text)
+	if err != nil {
+		return err
+	}
+	p, err := s.Prepare(ctx, &stmts[0], nil)
+	if err != nil {
+		return err
+	}
+	r, err := s.Execute(ctx, p, nil, session.ExecuteOptions{})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	defer r.CopyIn().Close()
+	return r.CopyIn().Write([]byte(chunk))
 }
 
 // TestHostileSessionFunctions passes extreme arguments to the SQL functions that need a session.

@@ -113,9 +113,17 @@ func protocolFloods() []flood {
 				&pgproto3.Query{String: "CREATE TEMP TABLE t (n numeric); BEGIN"}, &pgproto3.Parse{Query: "INSERT INTO t VALUES ($1)"},
 			},
 			slices.Repeat([]pgproto3.FrontendMessage{&pgproto3.Bind{Parameters: [][]byte{[]byte("9e131000")}}, &pgproto3.Execute{}}, 3000))...),
+		copyFlood("COPY of slow values", "numeric", strings.Repeat("9e131000\n", 10_000)),
+		copyFlood("COPY of arrays", "numeric[]", strings.Repeat("{9e131000}\n", 10_000)),
+		copyFlood("COPY of empty fields", "text", strings.Repeat("\t", maxFloodText)+"\n"),
 		messages("short statements", 5000, &pgproto3.Query{String: "SELECT 1"}),
 		messages("password changes", 20, &pgproto3.Query{String: "ALTER ROLE guest PASSWORD '" + Password + "'"}),
 	}
+}
+
+// copyFlood returns a flood that starts to copy data into a column of the given type.
+func copyFlood(name, columnType, data string) flood {
+	return messages(name, 1, &pgproto3.Query{String: "CREATE TEMP TABLE t (c " + columnType + "); COPY t FROM STDIN"}, &pgproto3.CopyData{Data: []byte(data)})
 }
 
 // messages returns a flood that repeats a list of messages n times.

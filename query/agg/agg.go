@@ -10,6 +10,7 @@ package agg
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -28,12 +29,30 @@ type Spec struct {
 	Dialect fn.Dialect
 }
 
-// Final calls acc.Final, where acc is an accumulator of s, and ends early with the error of stop. The
-// result of one group can take many milliseconds if it divides numerics or takes their square root,
-// because a numeric can have 147,000 digits. All other results take time proportional to their states.
-func (s *Spec) Final(acc accum.Accumulator, from, to int, dst *column.Vector, stop func() error) error {
-	if d, ok := acc.(*distinct); ok {
-		return d.final(from, to, dst, stop)
+// Limits are the limits of the statement for which results are computed. The zero value has none.
+type Limits struct {
+	// Check returns an error if the statement was canceled. It must be safe for concurrent use.
+	Check  func() error
+	Memory *resource.Account
+}
+
+func (l Limits) check() error {
+	if l.Check == nil {
+		return nil
+	}
+	return l.Check()
+}
+
+// Final is like acc.Final, where acc is an accumulator of s, but observes limits. The result of one
+// group can take many milliseconds if it divides numerics or takes their square root, because a numeric
+// can have 147,000 digits, or if it comes from sortedRows. All other results take time proportional to
+// their states.
+func (s *Spec) Final(acc accum.Accumulator, from, to int, dst *column.Vector, limits Limits) error {
+	switch a := acc.(type) {
+	case *distinct:
+		return a.final(from, to, dst, limits)
+	case *sortedRows:
+		return a.final(from, to, dst, limits)
 	}
 	step := to - from
 	// A DISTINCT aggregate reads all of its sets for any range, and only once if they have spilled.
@@ -46,7 +65,7 @@ func (s *Spec) Final(acc accum.Accumulator, from, to int, dst *column.Vector, st
 		}
 	}
 	for ; from < to; from += step {
-		if err := stop(); err != nil {
+		if err := limits.check(); err != nil {
 			return err
 		}
 		if err := acc.Final(from, min(from+step, to), dst); err != nil {

@@ -91,6 +91,7 @@ var growing = []accum.ID{
 	idPercentileKLL, idPercentileEst, idApproxPercentile, idPercentileTDigest,
 	idRawTheta, idStoredTheta, // theta sketches buffer hashes and sort them whenever the buffer has doubled
 	idExprMin, idExprMax, // retain all tied rows
+	idFunnelCount, idIDSet, idGroupPercentileCont, idGroupPercentileDisc, // collect their input
 }
 
 // TestSteadyUpdateDoesNotAllocate checks that, after warm-up, aggregating the same batch again does

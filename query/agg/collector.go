@@ -8,7 +8,7 @@ import (
 
 // Collector is the part of an accumulator that holds input values although the result is small. The
 // values can be moved elsewhere when they outgrow memory. A Collector is a SetCollector or a
-// RankCollector. The state of any other accumulator is bounded, or no larger than its result.
+// SortCollector. The state of any other accumulator is bounded, or no larger than its result.
 type Collector interface {
 	accum.Grower
 	// Evict passes the values of all groups to f, at most batchRows at a time, and empties the
@@ -23,19 +23,21 @@ type SetCollector interface {
 	Plain() *Spec
 }
 
-// RankCollector holds the frequency tables of an exact percentile or of mode. It evicts a value and
-// its frequency (int64).
-type RankCollector interface {
+// SortCollector computes its results in one pass over the sorted values, as a percentile or a funnel
+// does. The value is the first column that it evicts.
+type SortCollector interface {
 	Collector
 	// FinalSorted appends the results of groups 0..n-1 to dst. All values must have been evicted. next
 	// returns the evicted rows in batches, sorted by group and value, with the group as first column.
-	FinalSorted(next func() (*column.Batch, error), n int, dst *column.Vector) error
+	FinalSorted(next func() (*column.Batch, error), n int, dst *column.Vector, limits Limits) error
 }
 
 // CollectorOf returns the Collector of acc, or nil if it has none.
 func CollectorOf(acc accum.Accumulator) Collector {
 	switch a := acc.(type) {
 	case *elements:
+		return CollectorOf(a.Accumulator)
+	case *groupPercentile:
 		return CollectorOf(a.Accumulator)
 	case *distinct:
 		if a.spec.OrderSensitive() { // the result, such as that of array_agg, is as large as the set
@@ -108,7 +110,7 @@ func (a *distinct) evictStrings(batchRows int, f func(groups []uint32, cols []*c
 	return err
 }
 
-// Evict implements Collector.
+// Evict implements Collector. The columns are a value and its frequency (int64).
 func (a *valueCounts) Evict(batchRows int, f func(groups []uint32, cols []*column.Vector) error) (err error) {
 	var groups []uint32
 	values, counts := column.New(a.cfg.Type, 0), column.New(schema.Int64, 0)

@@ -2,9 +2,11 @@ package agg
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/geo"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
@@ -18,6 +20,9 @@ func uniqueValue(t schema.Type, i int) (v column.Value, ok bool) {
 		return column.IntValue(t, int64(i)*7919), true
 	case schema.Float64:
 		return column.FloatValue(t, float64(i)), true
+	case schema.Bytea:
+		point := geo.Geometry{Kind: geo.KindPoint, Points: []geo.Point{{X: float64(i)}}}
+		return column.BytesValue(t, point.AppendBytes(nil)), true
 	case schema.Text:
 		return column.TextValue(fmt.Sprint(i)), true
 	}
@@ -73,8 +78,11 @@ func TestEveryAggregateCanSpill(t *testing.T) {
 	}
 	checked := map[string]bool{}
 	for _, c := range seedCalls(t, values) {
-		// This skips aggregates of booleans and of serialized sketches.
-		if _, ok := uniqueValue(c.spec.Args[0], 0); !ok || checked[c.spec.Name] {
+		v, ok := uniqueValue(c.spec.Args[0], 0)
+		if !ok || checked[c.spec.Name] {
+			continue
+		}
+		if _, err := c.run(append([]column.Value{v}, c.row[1:]...)); err != nil {
 			continue
 		}
 		checked[c.spec.Name] = true
@@ -82,6 +90,12 @@ func TestEveryAggregateCanSpill(t *testing.T) {
 		if def := byID(c.spec.ID); !def.orderedSet && !def.ignoresDistinct {
 			c.spec.Distinct = true
 			check(c.spec, c.row)
+		}
+	}
+	// Booleans and serialized sketches have no unique values, and their states have a fixed size.
+	for _, def := range definitions {
+		if !checked[def.names[0]] && def.id != idBoolAnd && def.id != idBoolOr && !slices.Contains(storedSketchDefs, def) {
+			t.Errorf("%s was not checked: extend uniqueValue", def.names[0])
 		}
 	}
 }

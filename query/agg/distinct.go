@@ -412,10 +412,10 @@ func (a *distinct) decode(b []byte, args []*column.Vector) error {
 }
 
 func (a *distinct) Final(from, to int, dst *column.Vector) error {
-	return a.final(from, to, dst, func() error { return nil })
+	return a.final(from, to, dst, Limits{})
 }
 
-func (a *distinct) final(from, to int, dst *column.Vector, stop func() error) error {
+func (a *distinct) final(from, to int, dst *column.Vector, limits Limits) error {
 	if a.spec.ID == idCount {
 		a.finalCount(from, to, dst)
 		return nil
@@ -437,7 +437,7 @@ func (a *distinct) final(from, to int, dst *column.Vector, stop func() error) er
 	if err := acc.Update(groups, len(words), vals); err != nil {
 		return err
 	}
-	return inner.Final(acc, 0, to-from, dst, stop)
+	return inner.Final(acc, 0, to-from, dst, limits)
 }
 
 func (a *distinct) finalCount(from, to int, dst *column.Vector) {

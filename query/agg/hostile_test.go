@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
@@ -29,6 +30,22 @@ var seedParams = []column.Value{
 	column.FloatValue(schema.Float64, 0.5), column.IntValue(schema.Int32, 1), column.IntValue(schema.Int32, 16), column.TextValue("nominalEntries=16"),
 	column.TextValue("INT"), column.BoolValue(true),
 	hostile.List(schema.Float64.AsList(), column.FloatValue(schema.Float64, 0.25), column.FloatValue(schema.Float64, 0.5)),
+}
+
+// knownArguments returns the parameters and the bytea argument of an aggregate for which a random search
+// would find none.
+func knownArguments(id accum.ID) (params, bytea []column.Value) {
+	switch {
+	case id >= idFunnelMaxStep && id <= idFunnelFields:
+		params = []column.Value{column.IntValue(schema.Int64, 16), column.IntValue(schema.Int32, 1), column.TextValue("durationFunctions=COUNT,MEDIAN")}
+		return params, []column.Value{column.BytesValue(schema.Bytea, []byte("12345678\x01"))}
+	case id == idIDSet:
+		return []column.Value{column.TextValue("expectedInsertions=100")}, nil
+	case id == idSTUnion:
+		point, _ := uniqueValue(schema.Bytea, 0)
+		return nil, []column.Value{point}
+	}
+	return nil, nil
 }
 
 // hostileCall is a test case for adversarial input: an aggregate and one row of arguments.
@@ -58,7 +75,9 @@ func (c hostileCall) run(rows ...[]column.Value) (*column.Vector, error) {
 		func() error { partial.Grow(2); return partial.Update(groups, len(rows), args) },
 		func() error { return partial.State(0, 2, states) },
 		func() error { merged.Grow(2); return merged.Merge([]uint32{0, 0}, 2, states) },
-		func() error { return merged.Final(0, 2, out) },
+		func() error {
+			return c.spec.Final(merged, 0, 2, out, Limits{Memory: resource.NewAccount(hostileMemoryLimit)})
+		},
 	} {
 		if accum.Growth(partial, 2, 2, len(rows))+partial.Bytes()+merged.Bytes() > hostileMemoryLimit {
 			return nil, sqlerr.New(sqlerr.OutOfMemory, "out of memory")
@@ -74,6 +93,10 @@ func (c hostileCall) run(rows ...[]column.Value) (*column.Vector, error) {
 // number of parameters. sketches are candidates for bytea arguments.
 func findCalls(def *definition, values *hostile.Generator, sketches []column.Value) (calls []hostileCall) {
 	rng, found := hostile.NewRand(0, def.names[0]), map[string]bool{}
+	known, bytea := knownArguments(def.id)
+	if bytea != nil {
+		sketches = bytea
+	}
 	for range 3000 {
 		types, params := make([]schema.Type, hostile.Pick(rng, []int{1, 1, 1, 2, 2, 3})), make([]column.Value, rng.IntN(4))
 		for i := range types {
@@ -81,6 +104,9 @@ func findCalls(def *definition, values *hostile.Generator, sketches []column.Val
 		}
 		for i := range params {
 			params[i] = hostile.Pick(rng, seedParams)
+		}
+		if known != nil {
+			params = known
 		}
 		c := hostileCall{spec: Spec{ID: def.id, Name: def.names[0], Dialect: fn.Dialect(rng.IntN(2))}}
 		var ok bool

@@ -58,7 +58,7 @@ func percentileDef(id accum.ID, name string, bind func([]schema.Type, fn.Dialect
 			cfg := s.rankConfig(true)
 			cfg.ManyRanks = result(s).List
 			return newRankAccumulator(cfg, func(dst *column.Vector, r ranking) error {
-				v, err := pickAll(s, result(s), r, pick)
+				v, err := pickAll(s.Params[0], result(s), r, pick)
 				if err == nil {
 					dst.Append(v)
 				}
@@ -158,10 +158,9 @@ func fractions(s *Spec, v column.Value, limit float64) (column.Value, error) {
 	return out, nil
 }
 
-// pickAll computes the percentile for the aggregate's fraction, or an array of percentiles for an
+// pickAll computes the percentile for the fraction p, or an array of percentiles for an
 // array of fractions.
-func pickAll(s *Spec, t schema.Type, r ranking, pick pickFunc) (column.Value, error) {
-	p := s.Params[0]
+func pickAll(p column.Value, t schema.Type, r ranking, pick pickFunc) (column.Value, error) {
 	switch {
 	case p.Null:
 		return column.NullValue(t), nil

@@ -47,7 +47,7 @@ func init() {
 		momentDef(idSkewness, "skewness", powerSums.skewness), momentDef(idKurtosis, "kurtosis", powerSums.kurtosis),
 		sumArrayDef(idSumArrayLong, "sumarraylong", schema.Int64, int64s), sumArrayDef(idSumArrayDouble, "sumarraydouble", schema.Float64, float64s),
 	)
-	definitions = append(definitions, storedSketchDefs...)
+	definitions = slices.Concat(definitions, storedSketchDefs, sortedDefs())
 }
 
 // ResolvePinotName returns the registered name of an aggregate in Pinot's dialect, which ignores
@@ -64,7 +64,9 @@ var pinotNames = sync.OnceValue(func() map[string]string {
 	m := map[string]string{}
 	for _, d := range definitions {
 		for _, name := range d.names {
-			m[fn.PinotName(name)] = name
+			if !d.internal {
+				m[fn.PinotName(name)] = name
+			}
 		}
 	}
 	return m

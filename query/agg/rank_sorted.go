@@ -9,25 +9,26 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// FinalSorted implements RankCollector. Of each group, it keeps only the values that the result needs.
-func (a *valueCounts) FinalSorted(next func() (*column.Batch, error), n int, dst *column.Vector) error {
+// FinalSorted implements SortCollector. Of each group, it keeps only the values that the result needs.
+func (a *valueCounts) FinalSorted(next func() (*column.Batch, error), n int, dst *column.Vector, _ Limits) error {
 	rows, result := &sortedValues{next: next, batch: &column.Batch{}}, a.sortedMode
 	if a.cfg.RanksOnly {
 		result = a.sortedRanks
 	}
-	for _, total := range a.evicted[:n] {
+	for g, total := range a.evicted[:n] {
 		if total == 0 {
 			dst.AppendNull()
-		} else if err := result(rows, total, dst); err != nil {
+		} else if err := result(rows, g, dst); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// sortedRanks appends the result of the next group, which has total values. It calls finish twice:
+// sortedRanks appends the result of group g, whose values are next in rows. It calls finish twice:
 // first to learn which ranks finish reads, and then with the values at those ranks.
-func (a *valueCounts) sortedRanks(rows *sortedValues, total int64, dst *column.Vector) error {
+func (a *valueCounts) sortedRanks(rows *sortedValues, g int, dst *column.Vector) error {
+	total := a.evicted[g]
 	ascending := func(rank int64) int64 {
 		if a.cfg.Descending {
 			return total - 1 - rank
@@ -35,7 +36,7 @@ func (a *valueCounts) sortedRanks(rows *sortedValues, total int64, dst *column.V
 		return rank
 	}
 	var ranks []int64
-	err := a.finish(column.New(dst.Type, 0), ranking{N: total, lookup: func(rank int64) column.Value {
+	err := a.finish(column.New(dst.Type, 0), ranking{group: g, N: total, lookup: func(rank int64) column.Value {
 		ranks = append(ranks, ascending(rank))
 		return column.NullValue(a.cfg.Type)
 	}})
@@ -57,14 +58,15 @@ func (a *valueCounts) sortedRanks(rows *sortedValues, total int64, dst *column.V
 	if err != nil {
 		return err
 	}
-	return a.finish(dst, ranking{N: total, lookup: func(rank int64) column.Value {
+	return a.finish(dst, ranking{group: g, N: total, lookup: func(rank int64) column.Value {
 		i, _ := slices.BinarySearch(ends, ascending(rank)+1)
 		return kept.Value(i)
 	}})
 }
 
-// sortedMode appends the most frequent value of the next group, which has total values.
-func (a *valueCounts) sortedMode(rows *sortedValues, total int64, dst *column.Vector) error {
+// sortedMode appends the most frequent value of group g, whose values are next in rows.
+func (a *valueCounts) sortedMode(rows *sortedValues, g int, dst *column.Vector) error {
+	total := a.evicted[g]
 	current, best := column.New(a.cfg.Type, 1), column.New(a.cfg.Type, 1)
 	var run, longest int64
 	endRun := func() {

@@ -375,6 +375,7 @@ func sortRuns(words []uint64, counts []int64, compare func(x, y uint64) int) ([]
 func (a *valueCounts) Final(from, to int, dst *column.Vector) error {
 	for g := from; g < to; g++ {
 		r := a.rank(g)
+		r.group = g
 		if r.N == 0 {
 			dst.AppendNull()
 			continue

@@ -11,13 +11,14 @@ import (
 // ranking gives access to a group's values by rank. The values are either sorted in words, or held
 // in unsorted, in which case a rank is found with a selection algorithm such as quickselect.
 type ranking struct {
+	group    int
 	value    func(word uint64) column.Value
 	words    []uint64
 	counts   []int64 // frequency of each word; nil if words lists duplicates individually
 	N        int64   // number of values, including duplicates
 	unsorted [][]uint64
 	desc     bool // if true, rank 0 is the largest value in unsorted instead of the smallest
-	// lookup, if set, returns the value of a rank, and replaces all other fields except N.
+	// lookup, if set, returns the value of a rank, and replaces all other fields except group and N.
 	lookup func(rank int64) column.Value
 }
 

@@ -124,6 +124,17 @@ const (
 	idRawEstMV          accum.ID = 100
 	idFrequentLongsMV   accum.ID = 101
 	idFrequentStringsMV accum.ID = 102
+
+	idFunnelMaxStep       accum.ID = 103
+	idFunnelMatchStep     accum.ID = 104
+	idFunnelCompleteCount accum.ID = 105
+	idFunnelDurations     accum.ID = 106
+	idFunnelFields        accum.ID = 107
+	idFunnelCount         accum.ID = 108
+	idIDSet               accum.ID = 109
+	idSTUnion             accum.ID = 110
+	idGroupPercentileCont accum.ID = 111
+	idGroupPercentileDisc accum.ID = 112
 )
 
 // definition describes an aggregate function: its names, its types and its accumulator. To add an
@@ -152,6 +163,8 @@ type definition struct {
 	params func(s *Spec, params []column.Value) ([]column.Value, error)
 	// pinotOnly marks an aggregate that exists only in Pinot's dialect.
 	pinotOnly bool
+	// internal marks an aggregate that only the planner calls.
+	internal bool
 	// inner, if not nil, returns the spec of the wrapped aggregate.
 	inner func(s *Spec) *Spec
 }
@@ -166,6 +179,8 @@ var definitions = []*definition{
 	&firstWithTimeDef, &lastWithTimeDef, &argMinDef, &argMaxDef, &hllDef, &histogramDef,
 	&approxPercentileDef, &percentileTDigestDef, &percentileKLLDef, &percentileEstDef, &thetaDef, &cpcDef,
 	&bitAndDef, &bitOrDef, &bitXorDef,
+	groupPercentileDef(idGroupPercentileCont, &percentileContDef, percentileCont),
+	groupPercentileDef(idGroupPercentileDisc, &percentileDiscDef, percentileDisc),
 }
 
 // distinctCounts are Pinot's aliases for count(DISTINCT x). All of them return an exact count.
@@ -206,14 +221,14 @@ func byID(id accum.ID) *definition {
 func Exists(name string) bool {
 	name = strings.ToLower(name)
 	def := byName(name)
-	return name == Median || slices.Contains(distinctCounts, name) || slices.Contains(unsupported, name) || def != nil && !def.pinotOnly
+	return name == Median || slices.Contains(distinctCounts, name) || slices.Contains(unsupported, name) || def != nil && !def.pinotOnly && !def.internal
 }
 
 // Names returns the sorted names of the aggregates, excluding Pinot-only aggregates.
 func Names() []string {
 	out := append([]string{Median}, distinctCounts...)
 	for _, d := range definitions {
-		if !d.pinotOnly {
+		if !d.pinotOnly && !d.internal {
 			out = append(out, d.names...)
 		}
 	}

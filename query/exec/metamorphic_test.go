@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
@@ -120,7 +121,7 @@ func mergedWith(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment
 			t.Fatal(err)
 		}
 	}
-	b, err := m.Finish(testutil.NeverStop)
+	b, err := m.Finish(agg.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
@@ -390,7 +391,7 @@ func (q *query) aggregateInWaves(segs []segment.Segment, parts []*cacheEntry, em
 	if err := mem.Set(merger.Bytes() + merger.ResultBytes()); err != nil {
 		return err
 	}
-	all, err := merger.Finish(q.Ctx.Canceled)
+	all, err := merger.Finish(agg.Limits{Check: q.Ctx.Canceled, Memory: q.Ctx.Memory})
 	for from := 0; err == nil && from < all.N; from += batchRows {
 		err = emit(all.Slice(from, min(from+batchRows, all.N)))
 	}

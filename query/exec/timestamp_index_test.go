@@ -119,7 +119,7 @@ func runTimes(t *testing.T, leaf *plan.Leaf, zone string, segs ...segment.Segmen
 				t.Fatal(err)
 			}
 		}
-		b, err := m.Finish(testutil.NeverStop)
+		b, err := m.Finish(agg.Limits{})
 		if err != nil {
 			t.Fatal(err)
 		}

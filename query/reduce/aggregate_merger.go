@@ -162,12 +162,12 @@ func (m *Merger) grow() {
 
 // Finish returns the groups with their results, in order of appearance. Without
 // group columns it is exactly one row. The merger must not be used afterwards. Finish ends early
-// with the error of stop.
-func (m *Merger) Finish(stop func() error) (*column.Batch, error) {
+// if it reaches one of the limits.
+func (m *Merger) Finish(limits agg.Limits) (*column.Batch, error) {
 	out := &column.Batch{N: m.n, Cols: m.table.Rows()}
 	for i, a := range m.accs {
 		v := column.New(m.specs[i].ResultType(), m.n)
-		if err := m.specs[i].Final(a, 0, m.n, v, stop); err != nil {
+		if err := m.specs[i].Final(a, 0, m.n, v, limits); err != nil {
 			return nil, err
 		}
 		out.Cols = append(out.Cols, v)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -134,10 +135,10 @@ func (m *SetsMerger) Add(b *column.Batch) error {
 // Finish returns the groups of all grouping sets. Each row has all group columns (NULL for columns
 // outside the row's set), then the aggregate results, and then, if number is true, the index of the
 // set as an int32. The merger must not be used afterwards.
-func (m *SetsMerger) Finish(number bool, stop func() error) (*column.Batch, error) {
+func (m *SetsMerger) Finish(number bool, limits agg.Limits) (*column.Batch, error) {
 	parts := make([]*column.Batch, len(m.sets))
 	for i, set := range m.sets {
-		b, err := m.mergers[i].Finish(stop)
+		b, err := m.mergers[i].Finish(limits)
 		if err != nil {
 			return nil, err
 		}

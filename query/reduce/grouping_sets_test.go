@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -42,7 +41,7 @@ func TestSetsMerger(t *testing.T) {
 	if m.Bytes() <= 0 {
 		t.Errorf("holds %d bytes", m.Bytes())
 	}
-	out, err := m.Finish(true, testutil.NeverStop)
+	out, err := m.Finish(true, agg.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,8 +88,8 @@ func TestRollupMatchesHashing(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got, err1 := derived.Finish(true, testutil.NeverStop)
-		want, err2 := hashed.Finish(true, testutil.NeverStop)
+		got, err1 := derived.Finish(true, agg.Limits{})
+		want, err2 := hashed.Finish(true, agg.Limits{})
 		if err1 != nil || err2 != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("sets %v differ: %v, %v", sets, err1, err2)
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -104,7 +103,7 @@ func TestMerger(t *testing.T) {
 	if m.n != 3 || m.Bytes() <= 0 {
 		t.Errorf("%d groups, %d bytes", m.n, m.Bytes())
 	}
-	b, err := m.Finish(testutil.NeverStop)
+	b, err := m.Finish(agg.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +114,7 @@ func TestMerger(t *testing.T) {
 
 func TestMergerWithoutGroups(t *testing.T) {
 	m := NewMerger(0, nil, aggs(t))
-	if b, err := m.Finish(testutil.NeverStop); err != nil || show(b) != "0,-" {
+	if b, err := m.Finish(agg.Limits{}); err != nil || show(b) != "0,-" {
 		t.Errorf("nothing merged: %s, %v", show(b), err)
 	}
 }

@@ -196,7 +196,7 @@ func (g *grouping) finish() (*column.Batch, error) {
 			continue
 		}
 		v := column.New(g.a.calls[i].spec.ResultType(), g.n)
-		if err := g.a.calls[i].spec.Final(acc, 0, g.n, v, g.a.rt.Check); err != nil {
+		if err := g.a.calls[i].spec.Final(acc, 0, g.n, v, g.a.rt.aggLimits()); err != nil {
 			return nil, err
 		}
 		out.Cols = append(out.Cols, v)

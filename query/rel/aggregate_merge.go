@@ -188,7 +188,7 @@ func (m *mergeAgg) merger() partialMerger {
 	if n.GroupingSets == nil {
 		x := reduce.NewMergerWith(n.Groups, m.types, n.Aggs, m.rt.newAccumulator)
 		p := partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes,
-			finish: func() (*column.Batch, error) { return x.Finish(m.rt.Check) }}
+			finish: func() (*column.Batch, error) { return x.Finish(m.rt.aggLimits()) }}
 		if n.Groups > 0 {
 			p.find = x.Find
 		}
@@ -196,5 +196,5 @@ func (m *mergeAgg) merger() partialMerger {
 	}
 	x := reduce.NewSetsMerger(n.GroupingSets, m.types[:n.Groups], n.Aggs)
 	return partialMerger{add: x.Add, bytes: x.Bytes, growth: x.Growth, results: x.ResultBytes,
-		finish: func() (*column.Batch, error) { return x.Finish(n.NumberSets, m.rt.Check) }}
+		finish: func() (*column.Batch, error) { return x.Finish(n.NumberSets, m.rt.aggLimits()) }}
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
@@ -33,7 +33,7 @@ func (l *partitionWiseLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *pla
 	if err != nil {
 		return err
 	}
-	all, err := m.Finish(testutil.NeverStop)
+	all, err := m.Finish(agg.Limits{})
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 // spillingAccumulator wraps an accumulator that collects its input values (agg.Collector). Spilling
 // whole groups does not help if one group has too many values, as without GROUP BY. So it moves the
 // values to hash partitions. Final deduplicates them for an aggregate with DISTINCT, and sorts them
-// for a percentile or mode.
+// for any other.
 //
 // Spill files that an error leaves open are closed with the query.
 type spillingAccumulator struct {
@@ -34,6 +34,10 @@ func (rt *queryRuntime) newAccumulator(spec *agg.Spec) accum.Accumulator {
 		return &spillingAccumulator{Accumulator: acc, values: values, rt: rt, spec: spec}
 	}
 	return acc
+}
+
+func (rt *queryRuntime) aggLimits() agg.Limits {
+	return agg.Limits{Check: rt.Check, Memory: rt.Ctx.Memory}
 }
 
 // minSpillBytes returns the size up to which a state stays in memory, because its partitions would
@@ -111,7 +115,7 @@ func (s *spillingAccumulator) evict() error {
 // Final implements accum.Accumulator. It may be called only once, and from must be 0.
 func (s *spillingAccumulator) Final(from, to int, dst *column.Vector) error {
 	if s.parts == nil {
-		return s.spec.Final(s.Accumulator, from, to, dst, s.rt.Check)
+		return s.spec.Final(s.Accumulator, from, to, dst, s.rt.aggLimits())
 	}
 	if err := s.evict(); err != nil {
 		return err
@@ -135,7 +139,7 @@ func (s *spillingAccumulator) Final(from, to int, dst *column.Vector) error {
 			return err
 		}
 	}
-	return s.values.(agg.RankCollector).FinalSorted(sorted.Next, to, dst)
+	return s.values.(agg.SortCollector).FinalSorted(sorted.Next, to, dst, s.rt.aggLimits())
 }
 
 // withGroups returns a batch whose first column is groups.
@@ -179,7 +183,7 @@ func (rt *queryRuntime) aggregateRows(spec *agg.Spec, rows operator, n int, dst 
 	if err != nil {
 		return err
 	}
-	return spec.Final(acc, 0, n, dst, rt.Check)
+	return spec.Final(acc, 0, n, dst, rt.aggLimits())
 }
 
 func collectsValues(c plan.AggCall) bool { return c.Spec.CollectsValues() }

@@ -86,17 +86,36 @@ var spillQueries = []string{
 	"select g % 20011, median(g), mode() within group (order by 'x' || g) from generate_series(1, 90000) g group by 1",
 	"select g % 2, string_agg(distinct 'x' || g % 7, ',' order by 'x' || g % 7 desc), sum(1 / g::float8 order by -g) from generate_series(1, 90000) g group by 1",
 	"select sum(distinct 1 / (g % 150000 + 1)::float8 order by 1 / (g % 150000 + 1)::float8 desc) from generate_series(1, 200000) g",
+	"select k, percentile_disc(k / 4.0) within group (order by 'x' || g desc), percentile_cont(array[k / 7.0, (select 0.5)]) within group (order by g) from generate_series(1, 40000) g, generate_series(1, 3) k group by k",
+}
+
+// pinotSpillQueries are like spillQueries. Group 1 of $rows is empty after $filter, and each m recurs in several evictions.
+var pinotSpillQueries = []string{
+	"select k, funnelMaxStep(m, 50, 3, g % 7 = 0, g % 5 = 0, k = 2) $filter, funnelMatchStep(m, 50, 2, g % 7 > 0, g = 7, 'keep_all') from $rows group by k",
+	"select funnelCompleteCount(m - 500, 20, 2, g % 2 = 0, g % 5 > 0), funnelStepDurationStats(m, 90, 2, g % 31 > 0, g > 0, 'durationFunctions=avg,median') from $rows",
+	"select funnelEventsFunctionEval(m, 9, 2, g % 1000 = 0, g > 0, 1, g) from $rows",
+	"select k, funnelCount(steps(g % 2 = 0, g > 70000, g % 5 = 0), correlate_by(m)) $filter from $rows group by rollup (k)",
+	"select k, idSet(m) $filter, idSet(array[m, -g], 'sizeThresholdInBytes=9;expectedInsertions=90000') from $rows group by k",
+	"select idSet(cast(m as varchar), 'expectedInsertions=90000') from $rows",
 }
 
 func TestSpillingPreservesResults(t *testing.T) {
-	for i := 0; i < len(spillQueries); i += testutil.Scale(4, 1) {
-		text := spillQueries[i]
-		want, err := queryLines(testContext(), text, Env{})
+	checkSpilling(t, spillQueries, fn.Postgres)
+	checkSpilling(t, pinotSpillQueries, fn.Pinot)
+}
+
+func checkSpilling(t *testing.T, queries []string, dialect fn.Dialect) {
+	expand := strings.NewReplacer("$filter", "filter (where k <> 1)",
+		"$rows", "(select g, g % 3 as k, cast(g % 50021 * 7 as int) as m from generate_series(1, 160000) g) s")
+	for i := 0; i < len(queries); i += testutil.Scale(4, 1) {
+		text, unlimited, small := expand.Replace(queries[i]), testContext(), limited(3<<20)
+		unlimited.Dialect, small.Dialect = dialect, dialect
+		want, err := queryLines(unlimited, text, Env{})
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
 		spill := newSpill(t, 1<<30)
-		got, err := queryLines(limited(3<<20), text, Env{Spill: spill})
+		got, err := queryLines(small, text, Env{Spill: spill})
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
 			continue

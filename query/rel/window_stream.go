@@ -280,7 +280,7 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 			ranks = w.ranks
 			v = ranks.evaluate(c.node.Func, peers, samePeers)
 		case streamedRunning:
-			v, err = c.running(w.rt.Ctx.Memory, peers, w.rt.Check)
+			v, err = c.running(peers, w.rt.aggLimits())
 		default:
 			err = c.fold(from, to)
 		}
@@ -331,7 +331,7 @@ func (w *windowStream) totals() (out []*column.Vector, err error) {
 	for i := range w.calls {
 		if c := &w.calls[i]; c.how == streamedTotal && err == nil {
 			v := column.New(c.node.Typ, 1)
-			err = c.node.Agg.Spec.Final(c.acc, 0, 1, v, w.rt.Check)
+			err = c.node.Agg.Spec.Final(c.acc, 0, 1, v, w.rt.aggLimits())
 			out = append(out, v)
 		}
 	}

@@ -2,8 +2,8 @@ package rel
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -39,9 +39,9 @@ func (r *streamedRanks) evaluate(function string, peers []uint32, samePeers bool
 
 // running computes a running aggregate. Each row's result covers the partition up to that row in
 // ROWS mode, and up to the row's last peer otherwise.
-func (c *streamedCall) running(memory *resource.Account, peers []uint32, stop func() error) (*column.Vector, error) {
+func (c *streamedCall) running(peers []uint32, limits agg.Limits) (*column.Vector, error) {
 	from, to := peers[0], peers[len(peers)-1]
-	out := column.NewCharged(memory, c.node.Typ, int(to-from))
+	out := column.NewCharged(limits.Memory, c.node.Typ, int(to-from))
 	for i := 1; from < to; i++ {
 		next := from + 1
 		if c.node.Frame.Mode != window.RowsMode {
@@ -50,7 +50,7 @@ func (c *streamedCall) running(memory *resource.Account, peers []uint32, stop fu
 		if err := c.fold(int(from), int(next)); err != nil {
 			return nil, err
 		}
-		if err := c.node.Agg.Spec.Final(c.acc, 0, 1, out, stop); err != nil {
+		if err := c.node.Agg.Spec.Final(c.acc, 0, 1, out, limits); err != nil {
 			return nil, err
 		}
 		for from++; from < next; from++ {

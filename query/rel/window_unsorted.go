@@ -65,7 +65,7 @@ func (c *windowCall) aggregatePartitions(w *windows, batches []*column.Batch, id
 		}
 	}
 	results := column.New(c.node.Typ, count)
-	return results, c.node.Agg.Spec.Final(acc, 0, count, results, w.rt.Check)
+	return results, c.node.Agg.Spec.Final(acc, 0, count, results, w.rt.aggLimits())
 }
 
 // accumulate adds a batch of rows to acc. ids[i] is the partition ID of row i.

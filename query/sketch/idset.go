@@ -57,49 +57,110 @@ func (o IDSetOptions) bits() float64 {
 // FilterBytes is the size of the Bloom filter.
 func (o IDSetOptions) FilterBytes() int { return 8 * max(1, int(math.Ceil(o.bits()/64))) }
 
-// AppendIDSet appends the encoded set of v's non-NULL values. It calls reserve before allocating a
-// Bloom filter.
-func AppendIDSet(dst []byte, v *column.Vector, o IDSetOptions, reserve func(bytes int) error) ([]byte, error) {
-	var rows []int
-	for i := range v.N {
-		if !v.IsNull(i) {
-			rows = append(rows, i)
-		}
-	}
-	if len(rows) == 0 {
-		return append(dst, idsNone), nil
-	}
-	if v.Type.IsInteger() {
-		if exact := appendBitmaps(dst, v, rows); len(exact)-len(dst) <= o.ThresholdBytes {
-			return exact, nil
-		}
-	}
-	size := o.FilterBytes()
-	if err := reserve(size); err != nil {
-		return nil, err
-	}
-	hashes := min(max(1, math.Round(o.bits()/float64(o.ExpectedInsertions)*math.Ln2)), 255)
-	dst = binary.BigEndian.AppendUint32(append(dst, idsFilter, funnelOf(v.Type), wideHashes, byte(hashes)), uint32(size/8))
-	dst = append(dst, make([]byte, size)...)
-	f := bloomFilter{hashes: int(hashes), words: dst[len(dst)-size:]}
-	for _, i := range rows {
-		f.probe(v.Value(i), true)
-	}
-	return dst, nil
+// IDSetBuilder encodes an IDSet. Its memory is bounded by Options, however many values it gets.
+type IDSetBuilder struct {
+	Options IDSetOptions
+	// Check is called regularly, with the memory that the builder needs. Its error is returned.
+	Check func(bytes int64) error
+
+	typ          schema.Type
+	n, nextCheck int
+	bitmaps      map[uint32]*roaring.Bitmap // integers, by their high word
+	filter       bloomFilter
+	encoded      []byte // the header and words of filter; nil while the set is exact
 }
 
-func appendBitmaps(dst []byte, v *column.Vector, rows []int) []byte {
-	wide, bitmaps := v.Kind() == schema.KindInt64, map[uint32]*roaring.Bitmap{}
-	for _, i := range rows {
-		x, high := v.Value(i).I, uint32(0)
-		if wide {
-			high = uint32(x >> 32)
-		}
-		if bitmaps[high] == nil {
-			bitmaps[high] = roaring.New()
-		}
-		bitmaps[high].Add(uint32(x))
+// Add adds a value that is not NULL. Integers must come in ascending order.
+func (b *IDSetBuilder) Add(x column.Value) error {
+	if b.n == 0 {
+		b.typ, b.bitmaps = x.Type, map[uint32]*roaring.Bitmap{}
 	}
+	if b.n++; b.n > b.nextCheck {
+		b.nextCheck += 1024 + len(b.bitmaps)/4 // checkSize visits every bitmap
+		if err := b.checkSize(); err != nil {
+			return err
+		}
+	}
+	if b.encoded != nil {
+		b.filter.probe(x, true)
+		return nil
+	}
+	high := uint32(0)
+	if b.typ.Kind() == schema.KindInt64 {
+		high = uint32(x.I >> 32)
+	}
+	if b.bitmaps[high] == nil {
+		b.bitmaps[high] = roaring.New()
+	}
+	b.bitmaps[high].Add(uint32(x.I))
+	return nil
+}
+
+// checkSize switches to the Bloom filter once the set is certain to need it.
+func (b *IDSetBuilder) checkSize() error {
+	const (
+		bitmapBytes = 256
+		// maxShrinkage allows for the last container, which becomes a run when it is full.
+		maxShrinkage = 16 << 10
+	)
+	if b.encoded != nil {
+		return b.Check(int64(len(b.encoded)))
+	}
+	var size int64
+	for _, bitmap := range b.bitmaps {
+		size += int64(bitmap.GetSerializedSizeInBytes())
+	}
+	if !b.typ.IsInteger() || size-maxShrinkage > int64(b.Options.ThresholdBytes) {
+		return b.useFilter()
+	}
+	return b.Check(6*size + bitmapBytes*int64(len(b.bitmaps))) // a container of one value takes six times its encoded size
+}
+
+// useFilter moves the values to a Bloom filter.
+func (b *IDSetBuilder) useFilter() error {
+	o, size := b.Options, b.Options.FilterBytes()
+	if err := b.Check(int64(size)); err != nil {
+		return err
+	}
+	hashes := min(max(1, math.Round(o.bits()/float64(o.ExpectedInsertions)*math.Ln2)), 255)
+	header := binary.BigEndian.AppendUint32([]byte{idsFilter, funnelOf(b.typ), wideHashes, byte(hashes)}, uint32(size/8))
+	b.encoded = make([]byte, len(header)+size)
+	b.filter = bloomFilter{hashes: int(hashes), words: b.encoded[copy(b.encoded, header):]}
+	moved := 0
+	for high, bitmap := range b.bitmaps {
+		for low := range roaring.Values(bitmap) {
+			x := int64(int32(low))
+			if b.typ.Kind() == schema.KindInt64 {
+				x = int64(high)<<32 | int64(low)
+			}
+			b.filter.probe(column.IntValue(b.typ, x), true)
+			if moved++; moved%1024 == 0 {
+				if err := b.Check(int64(size)); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	b.bitmaps = nil
+	return nil
+}
+
+// Encode returns the encoded set.
+func (b *IDSetBuilder) Encode() ([]byte, error) {
+	switch {
+	case b.n == 0:
+		return []byte{idsNone}, nil
+	case b.encoded != nil:
+		return b.encoded, nil
+	}
+	if exact := appendBitmaps(nil, b.bitmaps, b.typ.Kind() == schema.KindInt64); len(exact) <= b.Options.ThresholdBytes {
+		return exact, nil
+	}
+	err := b.useFilter()
+	return b.encoded, err
+}
+
+func appendBitmaps(dst []byte, bitmaps map[uint32]*roaring.Bitmap, wide bool) []byte {
 	if !wide {
 		dst = append(dst, idsInts)
 	} else {

@@ -104,7 +104,11 @@ func FuzzMerge(f *testing.F) {
 
 func FuzzIDSet(f *testing.F) {
 	for _, v := range []column.Value{column.IntValue(schema.Int32, 7), column.IntValue(schema.Int64, 7), column.TextValue("7")} {
-		b, _ := AppendIDSet(nil, column.NewConst(v, 1), IDSetOptions{100, 10, 0.1}, func(int) error { return nil })
+		set := IDSetBuilder{Options: IDSetOptions{100, 10, 0.1}, Check: func(int64) error { return nil }}
+		if err := set.Add(v); err != nil {
+			f.Fatal(err)
+		}
+		b, _ := set.Encode()
 		f.Add(b, int64(7))
 	}
 	f.Fuzz(func(t *testing.T, b []byte, x int64) {

@@ -90,7 +90,7 @@ var (
 )
 
 func (met *metric) prepare() error {
-	if met.call.Spec.OrderSensitive() || len(met.call.OrderBy) > 0 {
+	if met.call.Spec.OrderSensitive() || met.call.Spec.SortsRows() || len(met.call.OrderBy) > 0 {
 		return errNoStates
 	}
 	key, ok := metricKey(met.call, met.cols)

@@ -129,7 +129,7 @@ func (r *run) finish(states []*column.Vector, n int) (*column.Vector, error) {
 		return nil, err
 	}
 	out := r.emptyResult(n)
-	return out, r.Agg.Final(acc, 0, n, out, r.limits.Check)
+	return out, r.Agg.Final(acc, 0, n, out, r.aggLimits())
 }
 
 // exactSums computes sum and avg of integers and decimals from prefix sums.

@@ -27,7 +27,7 @@ func genericAggregate(r *run, f *frames, args []*column.Vector) (*column.Vector,
 	}
 	fa := frameAggregator{run: r, f: f, args: args, out: r.emptyResult(f.n)}
 	switch {
-	case total <= f.n*shortFrame, r.Agg.OrderSensitive() && !grows:
+	case total <= f.n*shortFrame, !grows && (r.Agg.OrderSensitive() || r.Agg.SortsRows()):
 		return fa.out, fa.all()
 	case grows:
 		return fa.out, fa.growing()
@@ -102,7 +102,7 @@ func (fa *frameAggregator) all() error {
 		if err := fa.checkLimits(acc); err != nil {
 			return err
 		}
-		if err := fa.Agg.Final(acc, 0, to-from, fa.out, fa.limits.Check); err != nil {
+		if err := fa.Agg.Final(acc, 0, to-from, fa.out, fa.aggLimits()); err != nil {
 			return err
 		}
 		from = to
@@ -137,7 +137,7 @@ func (fa *frameAggregator) growing() error {
 				return err
 			}
 		}
-		if err := fa.Agg.Final(acc, 0, 1, fa.out, fa.limits.Check); err != nil {
+		if err := fa.Agg.Final(acc, 0, 1, fa.out, fa.aggLimits()); err != nil {
 			return err
 		}
 	}

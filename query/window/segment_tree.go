@@ -41,7 +41,7 @@ func (fa *frameAggregator) segmentTree() error {
 		if err := fa.checkLimits(acc); err != nil {
 			return err
 		}
-		if err := fa.Agg.Final(acc, 0, to-from, fa.out, fa.limits.Check); err != nil {
+		if err := fa.Agg.Final(acc, 0, to-from, fa.out, fa.aggLimits()); err != nil {
 			return err
 		}
 	}

@@ -34,7 +34,7 @@ func (r *run) finishBatches(n int, fill func(from int, states []*column.Vector))
 		if err := acc.Merge(groups[:size], size, states); err != nil {
 			return nil, err
 		}
-		if err := r.Agg.Final(acc, 0, size, out, r.limits.Check); err != nil {
+		if err := r.Agg.Final(acc, 0, size, out, r.aggLimits()); err != nil {
 			return nil, err
 		}
 	}

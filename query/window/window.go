@@ -206,3 +206,5 @@ func parallelFor(n int, f func(i int) error) error {
 	wg.Wait()
 	return failed
 }
+
+func (r *run) aggLimits() agg.Limits { return agg.Limits{Check: r.limits.Check, Memory: r.Memory} }

@@ -174,7 +174,7 @@ func (a *aggState) final(n int, dst *column.Vector) error {
 
 // finalRange appends the results of groups [from, to).
 func (a *aggState) finalRange(from, to int, dst *column.Vector) error {
-	return a.call.Call.Spec.Final(a.acc, from, to, dst, a.inp.Ctx.Canceled)
+	return a.call.Call.Spec.Final(a.acc, from, to, dst, agg.Limits{Check: a.inp.Ctx.Canceled, Memory: a.inp.Ctx.Memory})
 }
 
 // finalTasks is the maximum number of tasks for parallel finalization.

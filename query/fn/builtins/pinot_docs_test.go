@@ -25,7 +25,7 @@ func TestPinotPage(t *testing.T) {
 		// Exclude operators and internal helper functions from the page.
 		part := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
 		return isOperator(name) || part("jsonextractas") || part("funnel") || part("datetimeconvert") && strings.HasSuffix(name, "long") ||
-			slices.Contains([]string{"extractfield", "toprecision", "idsetof", "stunionof", "fasthllbytes"}, name)
+			slices.Contains([]string{"extractfield", "toprecision", "fasthllbytes"}, name)
 	})
 	refused := "| Functions | Why, and what to do |\n|---|---|\n"
 	for _, r := range pinotfn.Unsupported {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"strconv"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textfn"
@@ -57,19 +58,19 @@ func appendFields(dst [][]byte, b []byte) [][]byte {
 	return dst
 }
 
-// roundFields implements FUNNELEVENTSFUNCTIONEVAL. It returns a header followed by the extra fields
+// RoundFields implements FUNNELEVENTSFUNCTIONEVAL. It appends a header followed by the extra fields
 // of every round, i.e. every completion of the funnel. The header lists the number of rounds and
 // the field count of each. As in Pinot, a round uses the first event of each step in its window.
-func roundFields(c *fn.Call, f *funnel) error {
-	if len(f.events) == 0 {
-		return c.EndList()
+func (f *Funnel) RoundFields(out *column.Vector) error {
+	if !f.hasEvents {
+		return endList(out)
 	}
 	var fields [][]byte
 	var counts []byte
-	rounds, size, charged := int64(0), 0, 0
+	rounds, size := int64(0), 0
 	for range f.rounds {
 		before, step := len(fields), int32(0)
-		for _, e := range f.events[f.from:f.to] {
+		for _, e := range f.window {
 			if e.step == step {
 				fields, size = appendFields(fields, e.fields), size+len(e.fields)
 				if step++; step == f.steps {
@@ -77,21 +78,16 @@ func roundFields(c *fn.Call, f *funnel) error {
 				}
 			}
 		}
-		if size > charged { // windows overlap, so the result can be far larger than the input
-			if err := c.Reserve(2*size - charged); err != nil {
-				return err
-			}
-			charged = 2 * size
-		}
-		if err := c.Ctx.Canceled(); err != nil {
+		// Windows overlap, so the result can be far larger than the input.
+		if err := f.group.Check(f.windowBytes + 2*int64(size+24*len(fields)+len(counts))); err != nil {
 			return err
 		}
 		counts = strconv.AppendInt(append(counts, ", "...), int64(len(fields)-before), 10)
 		rounds++
 	}
-	c.Out.Elems.AppendBytes(append(strconv.AppendInt(nil, rounds, 10), counts...))
+	out.Elems.AppendBytes(append(strconv.AppendInt(nil, rounds, 10), counts...))
 	for _, field := range fields {
-		c.Out.Elems.AppendBytes(field)
+		out.Elems.AppendBytes(field)
 	}
-	return c.EndList()
+	return endList(out)
 }

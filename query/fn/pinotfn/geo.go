@@ -23,7 +23,6 @@ func registerPinotGeo(r *fn.Registry) {
 			return c.PutBytes(g.AppendBytes(nil))
 		})
 	}
-	r.PinotRow("stunionof(bytea[]) bytea", unionOf)
 	r.PinotRow("encodegeohash(float8,float8,int4) text", encodeGeoHash)
 	decoded := func(sig string, put func(c *fn.Call, lat, lon float64) error, others ...string) {
 		r.PinotRow(sig, func(c *fn.Call, i int) error {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/peterstace/simplefeatures/geom"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/geo"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/geofn"
 )
 
@@ -30,46 +30,74 @@ const (
 	comparisonsPerVertex = 32
 )
 
-// unionOf is the final step of ST_UNION: the planar union of an array of geometries.
-func unionOf(c *fn.Call, i int) error {
-	var encoded [][]byte
-	for v, j, to := c.ElementRange(0, i); j < to; j++ {
-		if !v.IsNull(j) && len(v.Bytes(j)) > 0 {
-			encoded = append(encoded, v.Bytes(j))
+// Union is the finalizer of ST_UNION: the planar union of geometries. The rounding of intersection
+// points depends on their order, so sorted input also makes the result deterministic.
+func Union(group Group, out *column.Vector) error {
+	tree := unionTree{check: group.Check}
+	var previous []byte
+	for args, i := group.Next(); args != nil; args, i = group.Next() {
+		if bytes.Equal(args[0].Bytes(i), previous) { // also skips empty values, which come first
+			continue
 		}
-	}
-	// Sort for a deterministic result, because the rounding of intersection points depends on the
-	// input order.
-	slices.SortFunc(encoded, bytes.Compare)
-	parts := make([]geo.Geometry, len(encoded))
-	for k, b := range encoded {
-		g, err := geofn.ParseGeo(b)
+		previous = append(previous[:0], args[0].Bytes(i)...)
+		if err := group.Check(4 * int64(len(previous))); err != nil {
+			return err
+		}
+		g, err := geofn.ParseGeo(previous)
 		if err != nil {
 			return err
 		}
-		if parts[k] = *g; g.Geography != parts[0].Geography {
+		if len(tree.levels) > 0 && g.Geography != tree.levels[0][0].Geography {
 			return sqlerr.New(sqlerr.InvalidParameter, "cannot mix geometry and geography values in a union")
 		}
-	}
-	if len(parts) == 0 {
-		return c.PutNull()
-	}
-	for len(parts) > 1 {
-		var united []geo.Geometry
-		for some := range slices.Chunk(parts, unionFanIn) {
-			g, err := unite(c.Ctx, some)
-			if err != nil {
-				return err
-			}
-			united = append(united, *g)
+		if err := tree.add(0, g); err != nil {
+			return err
 		}
-		parts = united
 	}
-	return c.PutBytes(parts[0].AppendBytes(nil))
+	for level := 0; level < len(tree.levels); level++ {
+		if parts := tree.levels[level]; level == len(tree.levels)-1 && len(parts) == 1 {
+			out.AppendBytes(parts[0].AppendBytes(nil))
+			return nil
+		}
+		if err := tree.promote(level); err != nil {
+			return err
+		}
+	}
+	out.AppendNull()
+	return nil
 }
 
-func unite(ctx *fn.Context, parts []geo.Geometry) (*geo.Geometry, error) {
-	if err := checkOverlay(ctx, &geo.Geometry{Parts: parts}); err != nil {
+// unionTree holds the geometries that have not been merged yet, at most unionFanIn on each level.
+type unionTree struct {
+	check  func(bytes int64) error
+	levels [][]geo.Geometry
+}
+
+func (t *unionTree) add(level int, g *geo.Geometry) error {
+	if level == len(t.levels) {
+		t.levels = append(t.levels, nil)
+	}
+	if len(t.levels[level]) == unionFanIn {
+		if err := t.promote(level); err != nil {
+			return err
+		}
+	}
+	t.levels[level] = append(t.levels[level], *g)
+	return nil
+}
+
+// promote moves the union of a level to the next level.
+func (t *unionTree) promote(level int) error {
+	g, err := unite(t.check, t.levels[level])
+	if err != nil {
+		return err
+	}
+	t.levels[level] = nil
+	return t.add(level+1, g)
+}
+
+func unite(check func(bytes int64) error, parts []geo.Geometry) (*geo.Geometry, error) {
+	if err := checkOverlay(check, &geo.Geometry{Parts: parts}); err != nil {
 		return nil, err
 	}
 	shapes := make([]geom.Geometry, len(parts))
@@ -141,7 +169,7 @@ func (a box) isCollinear(b box) bool {
 // checkOverlay checks that an overlay is short and that its memory is available. The number of
 // intersections can be quadratic, and is estimated as the pairs of edges with overlapping bounding
 // boxes. Nested rings take quadratic time even without intersections, and collinear edges cubic time.
-func checkOverlay(ctx *fn.Context, g *geo.Geometry) error {
+func checkOverlay(checkLimits func(bytes int64) error, g *geo.Geometry) error {
 	var edges, lines []box
 	for line := range linesOf(g) {
 		for k, p := range line {
@@ -159,7 +187,7 @@ func checkOverlay(ctx *fn.Context, g *geo.Geometry) error {
 			return sqlerr.New("54000", "geometries are too complex for a union: the limit is about %d vertices and intersections", maxOverlayWork).
 				WithHint("Simplify the geometries, or compute the union of smaller groups.")
 		}
-		return cmp.Or(ctx.Canceled(), ctx.CheckMemory(n*crossingBytes))
+		return checkLimits(n * crossingBytes)
 	}
 	err := eachOverlap(edges, check, func(a box, others []box) {
 		var collinear int64

@@ -15,7 +15,7 @@ func TestSlowOverlaysAreRejected(t *testing.T) {
 		for i := range n {
 			g.Parts = append(g.Parts, geo.Geometry{Points: line(float64(i))})
 		}
-		if err := checkOverlay(nil, g); (err != nil) != rejected || rejected && sqlerr.Code(err) != "54000" {
+		if err := checkOverlay(func(int64) error { return nil }, g); (err != nil) != rejected || rejected && sqlerr.Code(err) != "54000" {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -14,39 +14,36 @@ import (
 	"github.com/alluviumdb/alluvium/query/sketch"
 )
 
-// registerPinotIDSets registers IN_ID_SET, and the helper that builds the result of IDSET from
-// distinct values.
+// registerPinotIDSets registers IN_ID_SET.
 func registerPinotIDSets(r *fn.Registry) {
-	r.PinotRow("idsetof(anyarray,text) text null", idSetOf)
 	for _, t := range []string{"int4", "int8", "float4", "float8", "text", "bytea"} {
 		r.PinotVec("inidset("+t+",text) bool", inIDSet)
 	}
 }
 
-func idSetOf(c *fn.Call, i int) error {
-	options, err := parseIDSetOptions(c.Str(1, i))
-	if err != nil {
-		return err
-	}
-	if t := c.Args[0].Type.Elem(); !SketchSupportsType(t) {
-		return sqlerr.Unsupported("an ID set of type " + t.String())
-	}
-	values := c.Args[0].Elems.Slice(0, 0)
-	if !c.IsNull(0, i) {
-		values = c.List(0, i)
-	}
-	if err := c.Reserve(128 * values.N); err != nil { // worst case: one roaring bitmap per value
-		return err
-	}
-	set, err := sketch.AppendIDSet(nil, values, options, c.Reserve)
-	if err == nil {
-		err = c.GrowOutput(base64.StdEncoding.EncodedLen(len(set)))
-	}
-	if err != nil {
-		return err
-	}
-	c.Out.Data = base64.StdEncoding.AppendEncode(c.Out.Data, set)
-	return c.EndRow()
+// IDSet returns the finalizer of IDSET.
+func IDSet(options string) (Finalizer, error) {
+	o, err := parseIDSetOptions(options)
+	return func(g Group, out *column.Vector) error {
+		b := sketch.IDSetBuilder{Options: o, Check: g.Check}
+		for args, i := g.Next(); args != nil; args, i = g.Next() {
+			if err := b.Add(args[0].Value(i)); err != nil {
+				return err
+			}
+		}
+		set, err := b.Encode()
+		if err == nil {
+			err = g.Check(3 * int64(len(set)))
+		}
+		if err != nil {
+			return err
+		}
+		out.Grow(1, base64.StdEncoding.EncodedLen(len(set)))
+		out.Data = base64.StdEncoding.AppendEncode(out.Data, set)
+		out.Offsets = append(out.Offsets, uint32(len(out.Data)))
+		out.N++
+		return nil
+	}, err
 }
 
 // parseIDSetOptions parses 'sizeThresholdInBytes=1000;expectedInsertions=10000;fpp=0.01'.

@@ -36,6 +36,5 @@ func TestFunctions(t *testing.T) {
 		urldomainwithoutwww(text) http://www.example.org/a => example.org
 		ipsubnetmax(text) 10.0.0.0/8 => 10.255.255.255
 		encodegeohash(float8,float8,int4) 42.6; -5.6; 5 => ezs42
-		funnelcountof(int4[],int4[]) {1,2,3}; {3,4} => {3,1}
 	`)
 }

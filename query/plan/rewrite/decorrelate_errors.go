@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -35,10 +36,13 @@ func (c *correlation) canDeferErrors() bool {
 }
 
 // aggregateCanFail reports whether an aggregate can reject an argument that was computed successfully:
-// a NULL key of a JSON object, arrays of different lengths, or an invalid sketch. Such an error cannot
-// be deferred.
+// a NULL key of a JSON object, arrays of different lengths, or an invalid sketch, geometry or fraction.
+// Such an error cannot be deferred.
 func aggregateCanFail(a *logical.AggExpr) bool {
 	name := a.Call.Spec.Name
+	if name == "stunion" || strings.HasSuffix(name, agg.PerGroupSuffix) {
+		return true
+	}
 	return strings.Contains(name, "object_agg") || slices.ContainsFunc(a.Call.Args, func(e plan.Expr) bool {
 		return name == "array_agg" && e.Type().List || strings.Contains(name, "sketch") && e.Type() == schema.Bytea
 	})

@@ -171,8 +171,7 @@ func (x *exprBinder) aggregate(f *pg.FuncCall, name string) (plan.Expr, error) {
 	return x.assignAggregate(&logical.AggExpr{Call: *call, Typ: t, Loc: loc})
 }
 
-// computedPercentile binds a percentile whose fraction can differ from group to group. It collects
-// the values of a group with array_agg, and computes the percentile from the array.
+// computedPercentile binds a percentile whose fraction can differ from group to group.
 func (x *exprBinder) computedPercentile(f *pg.FuncCall, name string, fraction plan.Expr) (plan.Expr, error) {
 	loc := int(f.Location)
 	t := schema.Float64
@@ -188,6 +187,10 @@ func (x *exprBinder) computedPercentile(f *pg.FuncCall, name string, fraction pl
 	if err != nil {
 		return nil, err
 	}
+	if x.isRowFraction(f.Args[0], fraction, call) {
+		return x.percentilePerGroup(f, call, fraction)
+	}
+	// The fraction is known only after the aggregation, so the values must fit in an array.
 	collect, _, err := agg.Resolve("array_agg", plan.ExprTypes(call.Args), false, fn.Postgres)
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
@@ -207,6 +210,54 @@ func (x *exprBinder) computedPercentile(f *pg.FuncCall, name string, fraction pl
 	}
 	overArray := call.Spec.OverArray(plan.ExprTypes(params))
 	return &plan.Call{Fn: overArray, Args: append([]plan.Expr{values}, params...), Typ: overArray.Ret}, nil
+}
+
+// isRowFraction reports whether the fraction of a percentile has the same value for each row of a group
+// as for the group. That is not so for a key that a grouping set replaces with NULL, for example.
+func (x *exprBinder) isRowFraction(n *pg.Node, fraction plan.Expr, call *plan.AggCall) bool {
+	same := x.sel != nil && !(x.sel.hasGroupingSets() && sqltree.HasColumnRef(n)) && !plan.Contains(fraction, logical.Immovable)
+	logical.WalkDeep(fraction, func(e plan.Expr) {
+		switch e := e.(type) {
+		case *logical.OuterAgg, *logical.GroupingExpr:
+			same = false
+		case *plan.Call:
+			same = same && e.Fn.Volatility != fn.Volatile
+		}
+	})
+	withFraction := plan.AggCall{Args: []plan.Expr{call.Args[0], fraction}, Filter: call.Filter}
+	return same && x.owningSelect(&logical.AggExpr{Call: *call}) == x.sel && x.owningSelect(&logical.AggExpr{Call: withFraction}) == x.sel
+}
+
+// percentilePerGroup replaces the placeholder fraction of call with an argument.
+func (x *exprBinder) percentilePerGroup(f *pg.FuncCall, call *plan.AggCall, fraction plan.Expr) (plan.Expr, error) {
+	loc := int(f.Location)
+	defer x.setRepeats(x.repeats)
+	if err := x.multiplyRepeats(2, loc); err != nil {
+		return nil, err
+	}
+	in := *x
+	in.inAgg, in.sets, in.windows, in.outputs = true, false, false, false
+	perRow, err := in.expr(f.Args[0])
+	if err == nil {
+		perRow, err = in.Coerce(perRow, fraction.Type(), false, loc)
+	}
+	if err != nil {
+		return nil, err
+	}
+	args := []plan.Expr{call.Args[0], perRow}
+	spec, _, err := agg.Resolve(call.Spec.Name+agg.PerGroupSuffix, plan.ExprTypes(args), false, x.Dialect)
+	if err == nil {
+		err = spec.SetParams(call.Spec.Params[1:])
+	}
+	if err != nil {
+		return nil, typecheck.ErrorAt(err, loc)
+	}
+	result, err := x.assignAggregate(&logical.AggExpr{Call: plan.AggCall{Spec: spec, Args: args, Filter: call.Filter}, Typ: spec.ResultType(), Loc: loc})
+	if err != nil {
+		return nil, err
+	}
+	// The condition does not change the result. It makes the binder check that the fraction reads only grouped columns.
+	return &plan.Case{Whens: []plan.When{{Cond: &plan.IsNull{Arg: fraction, Negated: true}, Then: result}}, Typ: result.Type()}, nil
 }
 
 // aggCall binds the arguments of a plain or windowed aggregate.

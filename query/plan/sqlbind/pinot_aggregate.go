@@ -108,8 +108,6 @@ func (x *exprBinder) composedPinotAgg(f *pg.FuncCall, name string) (plan.Expr, e
 		return plan.OrElse(sum, &plan.Const{Value: column.Value{Type: sum.Type()}}), nil
 	case name == "fasthll" && n == 1:
 		return x.pinotAgg(sqltree.CallOf(f, name, sqltree.CallNode(sqltree.ScalarCall("fasthllbytes", f.Location, f.Args[0]))), "distinctcounthll")
-	case name == "idset" && n <= 2:
-		return x.overDistinctValues(f, "idsetof", append(f.Args[1:n:n], sqltree.TextNode("", f.Location))[0])
 	case name == "stunion" && n == 1:
 		return x.stUnion(f)
 	case name == "sumprecision" && n <= 3:
@@ -132,7 +130,7 @@ const maxRepeats = 4 * pinotfn.MaxFunnelSteps
 // restores the count.
 func (b *binder) multiplyRepeats(n, loc int) error {
 	if b.repeats = max(b.repeats, 1) * n; b.repeats > maxRepeats {
-		return sqlerr.New(sqlerr.StatementTooComplex, "funnel and range aggregates are nested too deeply").At(loc).
+		return sqlerr.New(sqlerr.StatementTooComplex, "funnel, range and percentile aggregates are nested too deeply").At(loc).
 			WithHint("Compute the inner aggregates in a subquery or a WITH clause.")
 	}
 	return nil
@@ -140,17 +138,9 @@ func (b *binder) multiplyRepeats(n, loc int) error {
 
 func (b *binder) setRepeats(n int) { b.repeats = n }
 
-// overDistinctValues binds the aggregate f as function(array_agg(DISTINCT x), more...), where x is the
-// first argument of f.
-func (x *exprBinder) overDistinctValues(f *pg.FuncCall, function string, more ...*pg.Node) (plan.Expr, error) {
-	list := sqltree.CallOf(f, "array_agg", f.Args[0])
-	list.AggDistinct = true
-	return x.funcCall(sqltree.ScalarCall(function, f.Location, append([]*pg.Node{sqltree.CallNode(list)}, more...)...))
-}
-
 // stUnion binds ST_UNION. Without null handling, the result for no rows is an empty point.
 func (x *exprBinder) stUnion(f *pg.FuncCall) (plan.Expr, error) {
-	e, err := x.overDistinctValues(f, "stunionof")
+	e, err := x.pinotAgg(f, "stunion")
 	if err != nil || !x.ShowsDefaults() {
 		return e, err
 	}

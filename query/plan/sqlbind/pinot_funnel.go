@@ -17,7 +17,7 @@ import (
 var windowFunnels = []string{"funnelmaxstep", "funnelmatchstep", "funnelcompletecount", "funnelstepdurationstats", "funneleventsfunctioneval"}
 
 // windowFunnel binds FUNNELMAXSTEP(time, window, n, step 1, … step n, modes…) and related
-// aggregates, as a scalar function over array_agg of the events.
+// aggregates. It encodes the time and the steps of a row as one argument, the event.
 func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (plan.Expr, error) {
 	n := 0
 	if len(f.Args) > 3 {
@@ -50,11 +50,12 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (plan.Expr, error
 		}
 		all = all || strings.Contains(strings.ToUpper(text.Sval), "KEEP_ALL")
 	}
-	events := sqltree.CallOf(f, "array_agg", sqltree.CallNode(event))
+	window := sqltree.CastNode(f.Args[1], "int8", f.Location)
+	events := sqltree.CallOf(f, name, append([]*pg.Node{sqltree.CallNode(event), window, f.Args[2]}, modes...)...)
 	if !all {
 		events.AggFilter = sqltree.LogicNode(pg.BoolExprType_AND_EXPR, f.AggFilter, sqltree.LogicNode(pg.BoolExprType_OR_EXPR, steps...))
 	}
-	return x.funcCall(sqltree.ScalarCall(name+"of", f.Location, slices.Concat([]*pg.Node{sqltree.CallNode(events)}, f.Args[1:3], modes)...))
+	return x.pinotAgg(events, name)
 }
 
 // withFields consumes a count and that many extra fields from args, and attaches them to event. It
@@ -89,14 +90,10 @@ func (x *exprBinder) funnelCount(f *pg.FuncCall) (plan.Expr, error) {
 			"funnelCount requires STEPS(predicates) and CORRELATE_BY(column), optionally followed by SETTINGS(…)").At(int(f.Location))
 	}
 	defer x.setRepeats(x.repeats)
-	if err := x.multiplyRepeats(len(steps), int(f.Location)); err != nil {
+	if err := x.multiplyRepeats(2, int(f.Location)); err != nil { // as in windowFunnel
 		return nil, err
 	}
-	lists := make([]*pg.Node, len(steps))
-	for i, step := range steps {
-		c := sqltree.CallOf(f, "array_agg", by[0])
-		c.AggDistinct, c.AggFilter = true, sqltree.LogicNode(pg.BoolExprType_AND_EXPR, f.AggFilter, step)
-		lists[i] = sqltree.CallNode(c)
-	}
-	return x.funcCall(sqltree.ScalarCall("funnelcountof", f.Location, lists...))
+	c := sqltree.CallOf(f, "funnelcount", slices.Concat(by, steps)...)
+	c.AggFilter = sqltree.LogicNode(pg.BoolExprType_AND_EXPR, f.AggFilter, sqltree.LogicNode(pg.BoolExprType_OR_EXPR, steps...))
+	return x.pinotAgg(c, "funnelcount")
 }

@@ -41,8 +41,9 @@ type aggregate struct {
 	set      int
 	rest     operator
 
-	// A partial aggregation that collects values spills differently: it writes the states of all groups
-	// to flushed and starts over, so it may return a group several times.
+	// A partial aggregation whose states grow spills differently: it writes the states of all groups
+	// to flushed and starts over, so it may return a group several times. It also does so before the states
+	// of one group become too large for a message.
 	flushes bool
 	flushed *rowFile
 }
@@ -75,7 +76,7 @@ func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
 		sets:    n.GroupingSets,
 		number:  n.NumberSets,
 		partial: n.Partial,
-		flushes: n.Partial && b.Runtime().CanSpill() && slices.ContainsFunc(n.Aggs, collectsValues),
+		flushes: n.Partial && b.Runtime().CanSpill() && slices.ContainsFunc(n.Aggs, hasGrowingState),
 	}
 	if a.groupBy, err = b.CompileAll(n.GroupBy); err != nil {
 		return nil, err
@@ -238,7 +239,7 @@ func (a *aggregate) finish() error {
 		}
 		parts = append(parts, part)
 	}
-	a.out = batchScan{Batch: parts[0]}
+	a.out = batchScan{Batch: parts[0], MaxBytes: maxStateBytes}
 	if len(parts) > 1 {
 		a.out.Batch = reduce.Concat(parts)
 	}

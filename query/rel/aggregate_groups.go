@@ -23,6 +23,10 @@ type grouping struct {
 	ids          []uint32
 	sub          []uint32
 	cols         []*column.Vector // key columns of the current batch
+
+	// inputBytes is what countInput has counted for each group, and largestInput is its maximum.
+	inputBytes   []int64
+	largestInput int64
 }
 
 func newGrouping(a *aggregate, set []int) *grouping {
@@ -122,7 +126,10 @@ func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error 
 			return err
 		}
 	}
-	return g.hold(size)
+	if g.a.flushes && size > maxStateBytes {
+		g.countInput(inputs)
+	}
+	return g.hold(size + 8*int64(cap(g.inputBytes)))
 }
 
 // update passes the input of a batch of n rows to aggregate i.

@@ -155,7 +155,7 @@ func (m *mergeAgg) run() error {
 		return err
 	}
 	result, err := merger.finish()
-	m.out = batchScan{Batch: result}
+	m.out = batchScan{Batch: result, MaxBytes: maxStateBytes}
 	return err
 }
 

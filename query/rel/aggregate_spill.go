@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -111,7 +112,7 @@ func (a *aggregate) openSpilledPartition() (bool, error) {
 func (a *aggregate) add(b *column.Batch) error {
 	if a.flushes {
 		// Leave memory to encode the states.
-		if a.held > a.rt.minSpillBytes() && a.rt.Mem.UnderPressure(2*a.held) {
+		if slices.ContainsFunc(a.grouped, (*grouping).hasLargeGroup) || a.held > a.rt.minSpillBytes() && a.rt.Mem.UnderPressure(2*a.held) {
 			if err := a.flush(); err != nil {
 				return err
 			}
@@ -132,6 +133,30 @@ func (a *aggregate) add(b *column.Batch) error {
 	}
 	return a.fold(b, a.grouped)
 }
+
+// maxStateBytes keeps a batch of groups below the 64 MiB of a message between servers. A larger batch is
+// divided. A group has at most that many bytes before countInput starts to count, and about as many after.
+const maxStateBytes = 16 << 20
+
+// countInput adds the size of the arguments of the current batch to their groups. An encoded state is
+// not much larger than its input.
+func (g *grouping) countInput(inputs []aggInput) {
+	g.inputBytes = accum.Extend(g.inputBytes, g.n)
+	for _, in := range inputs {
+		ids := g.ids
+		if in.rows != nil {
+			ids = g.pick(in.rows)
+		}
+		for _, v := range in.vecs {
+			for i, id := range ids {
+				g.inputBytes[id] += rangeBytes(v, i, i+1)
+				g.largestInput = max(g.largestInput, g.inputBytes[id])
+			}
+		}
+	}
+}
+
+func (g *grouping) hasLargeGroup() bool { return g.largestInput > maxStateBytes }
 
 // flush moves the states of all groups to a.flushed.
 func (a *aggregate) flush() (err error) {

@@ -188,6 +188,8 @@ func (rt *queryRuntime) aggregateRows(spec *agg.Spec, rows operator, n int, dst 
 
 func collectsValues(c plan.AggCall) bool { return c.Spec.CollectsValues() }
 
+func hasGrowingState(c plan.AggCall) bool { return c.Spec.CollectsValues() || c.Spec.OrderSensitive() }
+
 // aggregateOnBroker returns a plan that is equivalent to n, but whose leaves return rows instead of
 // states. A leaf cannot spill the values that an aggregate collects. The result is nil if there is no
 // such plan, or if it would not need less memory.

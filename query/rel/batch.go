@@ -115,7 +115,9 @@ func nullColumns(types []schema.Type, n int) []*column.Vector {
 // batchScan iterates over a materialized batch in slices of batchRows.
 type batchScan struct {
 	Batch *column.Batch
-	pos   int
+	// MaxBytes, if positive, limits the size of a view that has more than one row.
+	MaxBytes int64
+	pos      int
 }
 
 // Next returns a view of the next rows, or nil at the end.
@@ -124,7 +126,17 @@ func (s *batchScan) Next() *column.Batch {
 		return nil
 	}
 	end := min(s.pos+batchRows, s.Batch.N)
+	for s.MaxBytes > 0 && end-s.pos > 1 && s.bytesUpTo(end) > s.MaxBytes {
+		end = (s.pos + end) / 2
+	}
 	out := s.Batch.Slice(s.pos, end)
 	s.pos = end
 	return out
+}
+
+func (s *batchScan) bytesUpTo(end int) (n int64) {
+	for _, v := range s.Batch.Cols {
+		n += rangeBytes(v, s.pos, end)
+	}
+	return n
 }

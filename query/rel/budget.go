@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
@@ -79,6 +80,24 @@ func vectorBytes(v *column.Vector) int64 {
 		}
 	}
 	return n
+}
+
+// rangeBytes estimates the encoded size of rows [from, to) of v.
+func rangeBytes(v *column.Vector, from, to int) int64 {
+	copies := int64(1)
+	if v.Const {
+		from, to, copies = 0, 1, int64(to-from)
+	}
+	switch rows := int64(to - from); {
+	case rows == 0:
+		return 0
+	case v.Kind() == schema.KindBytes:
+		return copies * (4*rows + int64(v.Offsets[to]-v.Offsets[from]))
+	case v.Kind() == schema.KindList:
+		return copies * (4*rows + rangeBytes(v.Elems, int(v.Offsets[from]), int(v.Offsets[to])))
+	default:
+		return copies * rows * kernel.ValueBytes(v.Type)
+	}
 }
 
 // nameOperator adds the operator's name to the detail of an out-of-memory error that has no detail

@@ -167,10 +167,10 @@ func TestSortSkipsOffset(t *testing.T) {
 	}
 }
 
-// A batch becomes one message between servers, so it must not hold all the groups of a flush.
-func TestFlushedStatesComeInSmallBatches(t *testing.T) {
-	ctx := limited(16 << 20)
-	root, err := bind(ctx, "select g, count(distinct g) from generate_series(1, 200000) g group by g")
+// runPartial runs the aggregation of a query with one grouping key as a partial one.
+func runPartial(t *testing.T, ctx *fn.Context, text string) (Rows, *resource.Spill) {
+	t.Helper()
+	root, err := bind(ctx, text)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +184,31 @@ func TestFlushedStatesComeInSmallBatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer rows.Close()
+	t.Cleanup(func() { rows.Close() })
+	return rows, spill
+}
+
+// A message between servers holds 64 MiB, however much memory they have.
+func TestLargeStatesFitInMessages(t *testing.T) {
+	testutil.Slow(t)
+	for _, groups := range []string{"g / 1000000", "g % 100"} {
+		rows, _ := runPartial(t, testContext(), "select "+groups+", count(distinct repeat('x', 1000) || g) from generate_series(1, 70000) g group by 1")
+		for total := 0; total < 70_000_000; {
+			b, err := rows.Next()
+			if err != nil || b == nil {
+				t.Fatalf("%s: the states have only %d bytes: %v", groups, total, err)
+			}
+			size := b.Cols[1].DataBytes()
+			if total += size; size > 48<<20 {
+				t.Fatalf("%s: a batch of %d groups has %d bytes", groups, b.N, size)
+			}
+		}
+	}
+}
+
+// A batch becomes one message between servers, so it must not hold all the groups of a flush.
+func TestFlushedStatesComeInSmallBatches(t *testing.T) {
+	rows, spill := runPartial(t, limited(16<<20), "select g, count(distinct g) from generate_series(1, 200000) g group by g")
 	for groups := 0; groups < 200000; {
 		b, err := rows.Next()
 		if err != nil || b == nil || spill.Files() == 0 {

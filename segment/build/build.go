@@ -44,7 +44,7 @@ type Config struct {
 	// block to throttle the build.
 	Yield func()
 	// ColumnMemory, if set, is called after each batch that FromColumns reads, with the memory that
-	// the current column uses so far. An error aborts the build.
+	// the rows of the current column need so far. An error aborts the build.
 	ColumnMemory func(bytes int64) error
 }
 

@@ -258,6 +258,11 @@ func scaledInts(d *data) (ints []int64, scale uint8, ok bool) {
 
 // elements returns the elements of all lists as a column.
 func elements(v *column.Vector) (*data, error) {
+	if all := v.Elems; v.Offsets[0] == 0 && int(v.Offsets[v.N]) == all.N && !all.HasNulls() { // no copy is needed
+		d := &data{typ: v.Type.Elem(), n: all.N, values: all}
+		d.normalise()
+		return d, nil
+	}
 	part := v.Elems.Slice(int(v.Offsets[0]), int(v.Offsets[v.N]))
 	d := &data{typ: v.Type.Elem(), n: part.N, values: column.New(v.Type.Elem(), part.N)}
 	d.addNulls(part, 0)

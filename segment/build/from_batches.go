@@ -99,6 +99,7 @@ type accumulator struct {
 	rows int          // final row count, 0 if unknown
 	// postponed is true once postponeDictionary has dropped dict, which it does at most once.
 	postponed bool
+	footprint columnFootprint // as of the last call of buildBytes
 
 	// Input batches can arrive with their own dictionary. last is the most recent such dictionary,
 	// and remap translates its ids to ids in dict.

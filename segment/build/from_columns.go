@@ -72,7 +72,7 @@ func (s *columnSource) column(i int) (*data, error) {
 			a.postponeDictionary()
 			return nil
 		}
-		return s.memory(a.memoryBytes())
+		return s.memory(a.buildBytes())
 	}
 	if err := s.src.Read(s.ctx, i, add); err != nil {
 		return nil, err

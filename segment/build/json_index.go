@@ -51,6 +51,7 @@ func (e *encodedColumn) json(d *data, p *plan) error {
 	if err != nil {
 		return err
 	}
+	p.yield()
 	buf, err := b.Append(nil)
 	if err == nil {
 		e.buffer(format.RoleJSON, buf)

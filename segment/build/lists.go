@@ -50,7 +50,7 @@ func (e *encodedColumn) list(d *data, p *plan) error {
 	}
 	field := schema.Field{Name: p.field.Name, Type: d.typ.Elem(), Role: p.field.Role}
 	child, err := encode(elems, &plan{
-		field: &field, dict: p.elements.dict, noDict: p.elements.noDict, codec: p.codec, hasCodec: p.hasCodec,
+		yielder: p.yielder, field: &field, dict: p.elements.dict, noDict: p.elements.noDict, codec: p.codec, hasCodec: p.hasCodec,
 	})
 	e.child, e.entry.ChildRows = child, uint32(elems.n)
 	if err != nil || !p.inverted || elems.dict == nil || elems.allNull {

@@ -260,17 +260,3 @@ func TestRollUpTypes(t *testing.T) {
 	f(schema.Int32, Max, "2000000000 2000000001", "2000000001")
 	f(schema.Int64, Sum, "5000000000000000000 1 5000000000000000000", "5000000000000000001 5000000000000000000")
 }
-
-// The size of shredded documents is that of their text, not of their sub-columns.
-func TestMeasurePlain(t *testing.T) {
-	def := &schema.Table{Name: "t", Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSONB}}}}
-	docs := column.New(schema.JSONB, 0)
-	for i := range 2000 {
-		docs.AppendString(fmt.Sprintf(`{"id": %d, "same": %q}`, i, strings.Repeat("a", 500)))
-	}
-	seg := buildStreamed(t, vfs.NewMem(), "docs", def, 1, &column.Batch{N: docs.N, Cols: []*column.Vector{docs}})
-	sizes, err := MeasurePlain(ctx, seg)
-	if want := int64(len(docs.Data)); err != nil || len(sizes) != 1 || sizes[1] < want || sizes[1] > want+want/10 {
-		t.Errorf("sizes are %v, want about %d: %v", sizes, want, err)
-	}
-}

@@ -32,6 +32,7 @@ func (e *encodedColumn) text(d *data, p *plan) error {
 			b.Add(uint32(i), b.Words(d.values.Bytes(i)))
 		}
 	}
+	p.yield()
 	buf, err := b.Append(nil)
 	if errors.Is(err, index.ErrIndexTooLarge) {
 		return nil

@@ -89,11 +89,11 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 
 // writeFile builds a file from src with memory from the process's pool.
 func (s *Service) writeFile(ctx context.Context, path string, src segment.Segment, cfg build.Config) error {
-	sizes, err := build.MeasurePlain(ctx, src)
+	footprint, err := build.Measure(ctx, src, cfg.Table)
 	if err != nil {
 		return err
 	}
-	defer s.env.Memory.Hold(ctx.Done(), sizes.BuildBytes(int64(src.NumDocs())))()
+	defer s.env.Memory.Hold(ctx.Done(), footprint.Bytes())()
 	_, err = build.Segment(ctx, s.env.FS, path, src, cfg)
 	return err
 }

@@ -30,7 +30,7 @@ type JobRunner struct {
 	named, unnamed *semaphore.Weighted
 }
 
-// NewJobRunner returns a runner that charges buffered rows to memory, which may be nil. File readers
+// NewJobRunner returns a runner that charges its builds to memory, which may be nil. File readers
 // use the process's decode pool instead.
 func NewJobRunner(memory *resource.Pool) *JobRunner {
 	return &JobRunner{memory: memory, named: semaphore.NewWeighted(1), unnamed: semaphore.NewWeighted(maxUnnamedJobs)}
@@ -51,7 +51,7 @@ func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Jo
 	defer cancel(nil)
 	held := resource.Reservation{Account: r.memory.Open(ctx.Done(), 0, func(error) { cancel(errJobMemory) })}
 	defer held.Account.Close()
-	return runJob(ctx, table, job, env, func(bytes int64) error {
+	return r.runJob(ctx, table, job, env, func(bytes int64) error {
 		if held.Set(bytes) != nil {
 			// Cancel the job with a cause instead of returning the memory error, which would be
 			// reported as a problem with the input file.
@@ -61,7 +61,9 @@ func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Jo
 	})
 }
 
-func runJob(ctx context.Context, table *pb.Table, job remotebuild.Job, env remotebuild.Env, reserve func(int64) error) (remotebuild.Result, error) {
+func (r *JobRunner) runJob(
+	ctx context.Context, table *pb.Table, job remotebuild.Job, env remotebuild.Env, reserve func(int64) error,
+) (remotebuild.Result, error) {
 	def, err := clusterstate.DecodeTable(table)
 	if err != nil {
 		return remotebuild.Result{}, err
@@ -76,7 +78,10 @@ func runJob(ctx context.Context, table *pb.Table, job remotebuild.Job, env remot
 			unused = append(unused, message)
 		}
 	}
-	sum, err := Build(ctx, Options{Table: def, Dir: env.Dir, FS: env.FS, Load: job.Load, Name: job.Name, Workers: 1, File: opt, reserve: reserve}, job.Inputs,
-		func(ctx context.Context, b Built) error { return env.Emit(ctx, b.Name, b.Path, b.CRC) })
+	load := Options{Table: def, Dir: env.Dir, FS: env.FS, Load: job.Load, Name: job.Name, Workers: 1, File: opt, reserve: reserve}
+	if job.Name == "" {
+		load.buildMemory = r.memory.Size() / (maxUnnamedJobs + 1) // leaves one share to statements
+	}
+	sum, err := Build(ctx, load, job.Inputs, func(ctx context.Context, b Built) error { return env.Emit(ctx, b.Name, b.Path, b.CRC) })
 	return remotebuild.Result{Segments: sum.Names, Warnings: append(unused, sum.Rejected.Messages()...)}, err
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
 var jobTable = &pb.Table{
@@ -35,6 +37,24 @@ func TestJobsChargeMemory(t *testing.T) {
 	f("", 1000, api.ErrUnavailable)
 	f("named", 1<<20, nil)
 	f("named", 1000, api.ErrUnavailable)
+}
+
+// The rows fit in one segment, but building it would exceed the pool.
+func TestJobsEndSegmentsAtTheirMemoryShare(t *testing.T) {
+	const rows = 200_000
+	var built uint32
+	env := remotebuild.Env{Dir: t.TempDir(), Emit: func(_ context.Context, _, path string, _ uint32) error {
+		seg, err := immutable.Open(vfs.OS, path, immutable.Options{})
+		if err == nil {
+			built += seg.NumDocs()
+			seg.Release()
+		}
+		return err
+	}}
+	res, err := NewJobRunner(resource.NewPool(12<<20)).Run(t.Context(), jobTable, remotebuild.Job{Inputs: mustFind(t, ssbFile(t, rows))}, env)
+	if err != nil || len(res.Segments) < 2 || built != rows {
+		t.Errorf("built %d rows in the segments %v: %v", built, res.Segments, err)
+	}
 }
 
 func TestJobsWaitForSlots(t *testing.T) {

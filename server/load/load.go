@@ -48,9 +48,16 @@ type Options struct {
 	// skipped. It may be called concurrently.
 	Done func(segment string) bool
 
-	// reserve, if set, receives the size of the buffered rows after each batch. An error aborts the
-	// load. It requires a single worker.
+	// reserve, if set, receives the memory that building the rows read so far will need, after each
+	// batch. An error aborts the load. It requires a single worker.
 	reserve func(bytes int64) error
+	// buildMemory, if positive, ends a segment once building it needs that many bytes. The segments then
+	// depend on the machine, so the load cannot be resumed.
+	buildMemory int64
+}
+
+func (o *Options) exceedsBuildMemory(bytes int64) bool {
+	return o.buildMemory > 0 && bytes > o.buildMemory
 }
 
 // Progress describes a running load.

@@ -132,8 +132,11 @@ func (l *loader) unit(ctx context.Context, i int) error {
 	name := path.Join(l.opt.Dir, u.name)
 	cfg := l.config(u.name, u, l.parquetWorkers)
 	cfg.LargestColumn = src.largestColumn()
+	if l.opt.reserve != nil {
+		cfg.ColumnMemory = l.reserveColumn
+	}
 	res, err := build.FromColumns(ctx, l.opt.FS, name, src, cfg)
-	if e := new(file.Error); !l.opt.Strict && errors.Is(err, file.ErrMismatch) && errors.As(err, &e) && e.Row > 0 {
+	if e := new(file.Error); errors.Is(err, errColumnTooLarge) || !l.opt.Strict && errors.Is(err, file.ErrMismatch) && errors.As(err, &e) && e.Row > 0 {
 		src.reportUpTo(0, 0)
 		return l.retryByRows(ctx, i, u)
 	}
@@ -142,6 +145,17 @@ func (l *loader) unit(ctx context.Context, i int) error {
 	}
 	src.finish()
 	return l.built(ctx, u, u.name, name, res)
+}
+
+// errColumnTooLarge means that the rows of a work unit must be divided among several segments.
+var errColumnTooLarge = errors.New("the column does not fit in memory")
+
+// reserveColumn implements build.Config.ColumnMemory.
+func (l *loader) reserveColumn(bytes int64) error {
+	if l.opt.exceedsBuildMemory(bytes) {
+		return errColumnTooLarge
+	}
+	return l.opt.reserve(bytes)
 }
 
 // skip records a segment name and reports whether an earlier attempt built the segment.
@@ -165,7 +179,7 @@ func (l *loader) config(name string, u *unit, workers build.Workers) build.Confi
 		m.CreatedMicros = max(m.CreatedMicros, in.ModifiedMicros)
 	}
 	m.SealedMicros = m.CreatedMicros
-	return build.Config{Table: l.opt.Table, Meta: m, StarTrees: startree.Compiler{}, Workers: workers, ColumnMemory: l.opt.reserve}
+	return build.Config{Table: l.opt.Table, Meta: m, StarTrees: startree.Compiler{}, Workers: workers}
 }
 
 // built emits a finished segment.
@@ -433,6 +447,9 @@ func (rl *rowLoader) finish(ctx context.Context) error {
 // flush builds a segment from the writer's buffered rows.
 func (rl *rowLoader) flush(ctx context.Context, l *partitionWriter) error {
 	if err := rl.begin(l); err != nil {
+		return err
+	}
+	if err := rl.reserve(); err != nil {
 		return err
 	}
 	b, name := l.b, rl.name(l)

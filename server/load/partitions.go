@@ -50,13 +50,31 @@ func (rl *rowLoader) add(ctx context.Context, batch *column.Batch) error {
 	if err := rl.route(ctx, batch); err != nil || rl.l.opt.reserve == nil {
 		return err
 	}
-	var bytes int64
-	for _, w := range rl.writers {
-		if w.b != nil {
-			bytes += w.b.MemoryBytes()
+	for buffered, peak := rl.memory(); buffered > 0 && rl.l.opt.exceedsBuildMemory(peak); buffered, peak = rl.memory() {
+		if err := rl.flushLargest(ctx, buffered); err != nil {
+			return err
 		}
 	}
-	return rl.l.opt.reserve(bytes)
+	return rl.reserve()
+}
+
+// memory returns the size of all buffered rows, and the peak if the writers are flushed one at a time.
+func (rl *rowLoader) memory() (buffered, peak int64) {
+	var working int64
+	for _, w := range rl.writers {
+		if w.b != nil {
+			buffered, working = buffered+w.b.MemoryBytes(), max(working, w.b.PeakBytes()-w.b.MemoryBytes())
+		}
+	}
+	return buffered, buffered + working
+}
+
+func (rl *rowLoader) reserve() error {
+	if rl.l.opt.reserve == nil {
+		return nil
+	}
+	_, peak := rl.memory()
+	return rl.l.opt.reserve(peak)
 }
 
 // route appends each row to its partition's writer.

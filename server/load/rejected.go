@@ -58,7 +58,8 @@ func LogEntry(in file.Input, e *file.Error) segment.RowError {
 }
 
 // retryByRows reloads a work unit's Parquet row groups row by row, so that invalid rows can be
-// skipped. The faster columnar path cannot skip rows, because it builds each column independently.
+// skipped and a segment can end early. The faster columnar path can do neither, because it builds each
+// column independently.
 func (l *loader) retryByRows(ctx context.Context, i int, u *unit) error {
 	l.mu.Lock()
 	l.names[i] = nil // loading row by row produces different segment names

@@ -22,24 +22,29 @@ import (
 // maxRowErrors limits the rejected-record samples in a merged segment.
 const maxRowErrors = 1000
 
-// mergeLimit returns the most that the merges of this process may load together, measured as in
-// build.PlainSizes. They need twice as much, which is the default limit of one statement. A column of
-// a segment cannot exceed 4 GiB however much memory there is.
-func mergeLimit() int64 { return min(resource.Process().Query/2, 2<<30) }
+// mergeLimit returns the memory that the merges of this process may use together, which is the default
+// limit of one statement. However much memory there is, a column must stay well below the 4 GiB that a
+// segment can store.
+func mergeLimit() int64 { return min(resource.Process().Query, 8<<30) }
 
-// reserve waits until pieces, whose values have the given sizes, fit in memory beside other merges,
-// and takes that memory from the process's pool. Callers release it before they upload the result, because
-// the deep store may hang. release may be called more than once.
-func (w *Work) reserve(ctx context.Context, pieces []build.MergeInput, sizes build.PlainSizes) (release func(), err error) {
-	share := min(sizes.LargestWith(nil), mergeLimit())
+// measure returns the footprint of an input for a build with the given schema version.
+func (w *Work) measure(ctx context.Context, input segment.Segment, version uint32) (build.Footprint, error) {
+	cfg, err := w.Config(version, &segment.Metadata{})
+	if err != nil {
+		return build.Footprint{}, err
+	}
+	return build.Measure(ctx, input, cfg.Table)
+}
+
+// reserve waits until a build fits in memory beside other merges, and takes that memory from the
+// process's pool. Callers release it before they upload the result, because the deep store may hang.
+// release may be called more than once.
+func (w *Work) reserve(ctx context.Context, size build.Footprint) (release func(), err error) {
+	share := min(size.Bytes(), mergeLimit())
 	if err := w.m.merging.Acquire(ctx, share); err != nil {
 		return nil, err
 	}
-	var rows int64
-	for _, p := range pieces {
-		rows += int64(p.NumDocs())
-	}
-	free := holdAfterStatements(ctx, w.m.cfg.Memory, sizes.BuildBytes(rows))
+	free := holdAfterStatements(ctx, w.m.cfg.Memory, size.Bytes())
 	return sync.OnceFunc(func() {
 		free()
 		w.m.merging.Release(share)
@@ -85,9 +90,9 @@ func merge(ctx context.Context, w *Work) error {
 	if err := w.dropReplaced(pieces); err != nil {
 		return err
 	}
-	sizes := make([]build.PlainSizes, len(pieces))
+	sizes := make([]build.Footprint, len(pieces))
 	for i, p := range pieces {
-		if sizes[i], err = build.MeasurePlain(ctx, p.Segment); err != nil {
+		if sizes[i], err = w.measure(ctx, p.Segment, w.Attempt.Replaces[i].SchemaVersion); err != nil {
 			return fmt.Errorf("segment %s: %w", w.Attempt.Replaces[i].Name, err)
 		}
 	}
@@ -103,24 +108,23 @@ func merge(ctx context.Context, w *Work) error {
 
 // mergeableInputs returns how many leading inputs fit within limit, which is at least one, and their
 // total sizes.
-func mergeableInputs(inputs []build.PlainSizes, limit int64) (n int, total build.PlainSizes) {
-	total = build.PlainSizes{}
-	for ; n < len(inputs) && (n == 0 || total.LargestWith(inputs[n]) <= limit); n++ {
-		total.Add(inputs[n])
+func mergeableInputs(inputs []build.Footprint, limit int64) (n int, total build.Footprint) {
+	for ; n < len(inputs) && (n == 0 || total.Plus(inputs[n]).Bytes() <= limit); n++ {
+		total = total.Plus(inputs[n])
 	}
 	return n, total
 }
 
 // mergeInto merges consecutive inputs, whose values have the given sizes, into one segment.
-func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build.MergeInput, sizes build.PlainSizes, how mergeSettings) error {
-	free, err := w.reserve(ctx, pieces, sizes)
+func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build.MergeInput, sizes build.Footprint, how mergeSettings) error {
+	free, err := w.reserve(ctx, sizes)
 	if err != nil {
 		return err
 	}
 	defer free()
 	seg, meta := w.mergedMetadata(segs, pieces)
 	// Of two neighbors that did not fit together, one is full, so they are not tried again.
-	seg.MergeLevel, seg.Full = how.Level, sizes.LargestWith(nil) > mergeLimit()/2
+	seg.MergeLevel, seg.Full = how.Level, sizes.Bytes() > mergeLimit()/2
 	if len(how.Round) > 0 {
 		extendMaxTime(seg, segs)
 	}

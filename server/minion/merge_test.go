@@ -1,14 +1,19 @@
 package minion
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
 type emptyMetadataSegment struct{ segment.Segment }
@@ -25,19 +30,46 @@ func TestMergeKeepsRereadOfLastInput(t *testing.T) {
 	}
 }
 
+// footprintOf measures a segment with one row, whose two strings have the given sizes in kB.
+func footprintOf(t *testing.T, sizes [2]int) build.Footprint {
+	t.Helper()
+	def := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "a", Type: schema.Text}, {ID: 2, Name: "b", Type: schema.Text}}}}
+	row, fs := &column.Batch{N: 1}, vfs.NewMem()
+	for _, size := range sizes {
+		row.Cols = append(row.Cols, column.NewConst(column.TextValue(strings.Repeat("x", 1000*size)), 1))
+	}
+	if _, err := build.FromBatches(t.Context(), fs, "/s", []*column.Batch{row}, build.Config{Table: def}); err != nil {
+		t.Fatal(err)
+	}
+	seg, err := immutable.Open(fs, "/s", immutable.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer seg.Release()
+	f, err := build.Measure(t.Context(), seg, def)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
 func TestMergeableInputs(t *testing.T) {
-	f := func(wantInputs int, wantSize int64, inputs ...build.PlainSizes) {
+	limit := footprintOf(t, [2]int{100, 0}).Bytes()
+	f := func(want int, sizes ...[2]int) {
 		t.Helper()
-		n, total := mergeableInputs(inputs, 100)
-		if size := total.LargestWith(nil); n != wantInputs || size != wantSize {
-			t.Errorf("%v: %d inputs of size %d, want %d of size %d", inputs, n, size, wantInputs, wantSize)
+		var inputs []build.Footprint
+		for _, s := range sizes {
+			inputs = append(inputs, footprintOf(t, s))
+		}
+		if n, total := mergeableInputs(inputs, limit); n != want || total.Bytes() < inputs[0].Bytes() {
+			t.Errorf("%v: %d inputs that need %d bytes, want %d inputs", sizes, n, total.Bytes(), want)
 		}
 	}
-	f(2, 100, build.PlainSizes{1: 40}, build.PlainSizes{1: 60}, build.PlainSizes{1: 1})
-	f(2, 90, build.PlainSizes{1: 80}, build.PlainSizes{1: 5, 2: 90}) // columns are loaded one at a time
-	f(1, 500, build.PlainSizes{1: 500}, build.PlainSizes{1: 1})
-	f(1, 1, build.PlainSizes{1: 1}, build.PlainSizes{2: 500})
-	f(2, 0, build.PlainSizes{}, build.PlainSizes{})
+	f(2, [2]int{40, 0}, [2]int{59, 0}, [2]int{2, 0})
+	f(2, [2]int{80, 0}, [2]int{5, 90}) // columns are loaded one at a time
+	f(1, [2]int{500, 0}, [2]int{1, 0})
+	f(1, [2]int{1, 0}, [2]int{0, 500})
+	f(2, [2]int{}, [2]int{})
 }
 
 func TestMergeWaitsForStatements(t *testing.T) {

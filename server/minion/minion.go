@@ -80,7 +80,7 @@ type Minion struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 	wake    chan struct{}       // signaled when a subtask finishes
-	merging *semaphore.Weighted // the memory that running merges may still load; see mergeLimit
+	merging *semaphore.Weighted // the memory that running merges may still take; see mergeLimit
 
 	mu       sync.Mutex // guards the fields below
 	working  map[uint64]*Work

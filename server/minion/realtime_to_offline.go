@@ -30,7 +30,7 @@ func move(ctx context.Context, w *Work) error {
 	if err != nil {
 		return fmt.Errorf("could not compile the time bucket predicate: %w", err)
 	}
-	m := &mover{w: w, how: how, sizes: build.PlainSizes{}}
+	m := &mover{w: w, how: how}
 	defer func() { release(m.pieces) }()
 	var moved uint64
 	for i, seg := range w.Attempt.Reads {
@@ -76,7 +76,7 @@ type mover struct {
 	how    *moveSettings
 	pieces []build.MergeInput
 	rows   int
-	sizes  build.PlainSizes // of the whole files of pieces, because a merge loads dropped rows too
+	sizes  build.Footprint // of the whole files of pieces, because a merge loads dropped rows too
 }
 
 // take adds the rows of file that are not in drop. It takes ownership of the file reference.
@@ -89,8 +89,8 @@ func (m *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 	if rows == 0 {
 		return 0, nil
 	}
-	sizes, err := build.MeasurePlain(ctx, file)
-	if err == nil && m.sizes.LargestWith(sizes) > mergeLimit() {
+	sizes, err := m.w.measure(ctx, file, 0)
+	if err == nil && m.sizes.Plus(sizes).Bytes() > mergeLimit() {
 		err = m.flush(ctx)
 	}
 	if err != nil {
@@ -105,7 +105,7 @@ func (m *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 			return 0, segment.Corruptf("the segment file was closed while it was still in use")
 		}
 		m.pieces, m.rows, left = append(m.pieces, build.MergeInput{Segment: file, Drop: part}), m.rows+n, left[n:]
-		if m.sizes.Add(sizes); m.rows == m.how.Rows {
+		if m.sizes = m.sizes.Plus(sizes); m.rows == m.how.Rows {
 			if err := m.flush(ctx); err != nil {
 				return 0, err
 			}
@@ -126,7 +126,7 @@ func (m *mover) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	free, err := w.reserve(ctx, m.pieces, m.sizes)
+	free, err := w.reserve(ctx, m.sizes)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (m *mover) flush(ctx context.Context) error {
 		seg.MaxTime = min(seg.MaxTime, m.how.Newest)
 	}
 	release(m.pieces)
-	m.pieces, m.rows, m.sizes = nil, 0, build.PlainSizes{}
+	m.pieces, m.rows, m.sizes = nil, 0, build.Footprint{}
 	free()
 	return w.Add(ctx, path, res, cfg.Table, seg)
 }

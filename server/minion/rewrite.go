@@ -72,11 +72,11 @@ func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece buil
 	if err != nil {
 		return err
 	}
-	sizes, err := build.MeasurePlain(ctx, piece.Segment)
+	sizes, err := build.Measure(ctx, piece.Segment, cfg.Table)
 	if err != nil {
 		return fmt.Errorf("segment %s: %w", seg.Name, err)
 	}
-	free, err := w.reserve(ctx, []build.MergeInput{piece}, sizes)
+	free, err := w.reserve(ctx, sizes)
 	if err != nil {
 		return err
 	}

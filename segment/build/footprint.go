@@ -1,0 +1,244 @@
+package build
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"unicode"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/shred"
+)
+
+// Footprint predicts the memory of a build from the uncompressed size of its input. That can be
+// thousands of times the size of the files, in which JSON documents are shredded and strings are
+// compressed. The zero value describes no input.
+type Footprint struct {
+	rows    int64
+	columns map[uint32]columnFootprint // by column ID
+}
+
+// Plus returns the footprint of a merge of both inputs.
+func (f Footprint) Plus(other Footprint) Footprint {
+	sum := Footprint{rows: f.rows + other.rows, columns: map[uint32]columnFootprint{}}
+	for _, input := range []Footprint{f, other} {
+		for id, c := range input.columns {
+			sum.columns[id] = c.plus(sum.columns[id])
+		}
+	}
+	return sum
+}
+
+// Bytes returns the peak memory of a sequential build, which holds one column at a time.
+func (f Footprint) Bytes() int64 {
+	var largest int64
+	for _, c := range f.columns {
+		largest = max(largest, c.buildBytes())
+	}
+	return rowBytes*f.rows + largest
+}
+
+// These weights come from TestBuildMemory, which compares them with the heap.
+const (
+	// rowBytes covers a row's checksum, position, sequence number and dictionary IDs.
+	rowBytes = 48
+	// stringCopies is how often a build holds a string: as loaded, in a sorted and in a packed dictionary,
+	// and compressed without a dictionary. Numbers have fewer encodings to compare.
+	stringCopies, numberCopies = 5, 3
+	// entryBytes covers the hashing and sorting of a dictionary entry.
+	entryBytes = 48
+	// A text or JSON index takes wordBytes for each occurrence of a word, and termBytes for each distinct word.
+	wordBytes, termBytes = 24, 128
+)
+
+// columnFootprint is the size of one column.
+type columnFootprint struct {
+	plan *plan
+	// values counts the rows, or the elements of arrays. plainBytes is their size without a dictionary.
+	values, plainBytes int64
+	// entries and dictBytes describe the dictionary. Without one, each value counts as an entry.
+	entries, dictBytes int64
+	// For a text or JSON index, the first sampleBytes of the values have that many words and distinct words.
+	sampleBytes, words, terms int64
+}
+
+func (c columnFootprint) plus(o columnFootprint) columnFootprint {
+	c.values, c.plainBytes = c.values+o.values, c.plainBytes+o.plainBytes
+	c.entries, c.dictBytes = c.entries+o.entries, c.dictBytes+o.dictBytes
+	c.sampleBytes, c.words, c.terms = c.sampleBytes+o.sampleBytes, c.words+o.words, c.terms+o.terms
+	return c
+}
+
+// buildBytes returns the peak memory of loading, encoding and indexing the column.
+func (c columnFootprint) buildBytes() int64 {
+	p, t := c.plan, c.plan.field.Type
+	if t.Elem().Kind() != schema.KindBytes {
+		if p.dict || p.lookedUp || p.sorted || p.elements.dict {
+			return numberCopies*c.plainBytes + entryBytes*c.entries
+		}
+		return numberCopies*c.plainBytes + 4*c.entries
+	}
+	// A dictionary is decoded to compare the sizes of both encodings, and to shred JSON (see needsDictionary).
+	size := c.dictBytes
+	if p.noDict || c.entries > c.values/2 || shred.Supports(t) && (c.plainBytes <= repetitiveBytes || c.entries > c.values/minRepeats) {
+		size = c.plainBytes
+	}
+	if t == schema.JSON { // the text is stored beside the sub-columns
+		size += size * 3 / 5
+	}
+	index := (wordBytes*float64(c.words)*float64(c.plainBytes) + termBytes*float64(c.terms)*float64(c.dictBytes)) / float64(max(c.sampleBytes, 1))
+	return stringCopies*size + entryBytes*c.entries + int64(index)
+}
+
+// plainFootprint returns the size of values that have no dictionary.
+func plainFootprint(p *plan, v *column.Vector) columnFootprint {
+	n, size := int64(v.N), vectorBytes(v)
+	if v.Kind() == schema.KindList {
+		n = int64(v.Elems.N)
+	}
+	return columnFootprint{plan: p, values: n, plainBytes: size, entries: n, dictBytes: size}
+}
+
+// maxSampleBytes limits the text in which sample counts words.
+const maxSampleBytes = 256 << 10
+
+// sample estimates the column's text or JSON index from the first strings of v, unless it has seen a
+// larger sample. Words repeat less in a sample than in the whole column, so the estimate tends to be high.
+func (c *columnFootprint) sample(v *column.Vector) {
+	if !c.plan.text && c.plan.json == nil || v.Kind() != schema.KindBytes || v.N == 0 {
+		return
+	}
+	text := v.Data[v.Offsets[0]:v.Offsets[v.N]]
+	if text = text[:min(len(text), maxSampleBytes)]; int64(len(text)) <= c.sampleBytes {
+		return
+	}
+	words, terms := 0, map[uint64]struct{}{}
+	for word := range bytes.FieldsFuncSeq(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+		words++
+		terms[xxhash.Sum64(word)] = struct{}{}
+	}
+	c.sampleBytes, c.words, c.terms = int64(len(text)), int64(words), int64(len(terms))
+}
+
+// Measure returns the footprint of a build of seg with the indexes of table. It decodes the
+// variable-length columns, a few rows at a time.
+func Measure(ctx context.Context, seg segment.Segment, table *schema.Table) (Footprint, error) {
+	plans, err := planColumns(table)
+	if err != nil {
+		return Footprint{}, err
+	}
+	f := Footprint{rows: int64(seg.NumDocs()), columns: map[uint32]columnFootprint{}}
+	for i := range plans {
+		id := plans[i].field.ID
+		c, err := seg.Column(id)
+		if err == nil && c != nil {
+			f.columns[id], err = measureColumn(ctx, &plans[i], c, int(f.rows))
+		}
+		if err != nil {
+			return Footprint{}, err
+		}
+	}
+	return f, nil
+}
+
+func measureColumn(ctx context.Context, p *plan, c segment.Column, rows int) (columnFootprint, error) {
+	f := columnFootprint{plan: p}
+	if k := c.Meta().Type.Kind(); k != schema.KindBytes && k != schema.KindList {
+		f.values, f.entries, f.plainBytes = int64(rows), int64(rows), int64(rows)*valueBytes(p.field.Type)
+		if dict := c.Dictionary(); dict != nil {
+			f.entries = int64(dict.Len())
+		}
+		return f, nil
+	}
+	if c.Dictionary() != nil {
+		return measureDictionary(p, c, rows)
+	}
+	var block column.Vector
+	for from, step := 0, 16; from < rows; from += block.N {
+		if err := c.Read(uint32(from), min(step, rows-from), &block); err != nil {
+			return f, err
+		}
+		if err := ctx.Err(); err != nil {
+			return f, err
+		}
+		v := block.Flatten()
+		f = f.plus(plainFootprint(p, v))
+		f.sample(v)
+		if vectorBytes(v) < maxSampleBytes {
+			step = min(2*step, 1024)
+		}
+	}
+	return f, nil
+}
+
+// measureDictionary measures a dictionary-encoded column of strings.
+func measureDictionary(p *plan, c segment.Column, rows int) (columnFootprint, error) {
+	values := c.Dictionary().Values()
+	f := columnFootprint{plan: p, values: int64(rows), entries: int64(values.N)}
+	sizes := make([]uint32, 0, values.N)
+	err := values.Each(0, values.N, func(_ int, v *column.Vector) error {
+		for i := range v.N {
+			sizes = append(sizes, 4+uint32(len(v.Bytes(i))))
+		}
+		f.dictBytes += int64(4*v.N + v.DataBytes())
+		f.sample(v)
+		return nil
+	})
+	if err != nil {
+		return f, err
+	}
+	var ids []uint32
+	nulls := c.Nulls()
+	for from := 0; from < rows; from += len(ids) {
+		n := min(segment.BlockRows, rows-from)
+		ids = slices.Grow(ids[:0], n)[:n]
+		c.ReadIDs(uint32(from), ids)
+		for i, id := range ids {
+			if int(id) < len(sizes) && (id > 0 || nulls == nil || !nulls.ContainsInt(from+i)) { // NULL has ID 0
+				f.plainBytes += int64(sizes[id])
+			}
+		}
+	}
+	return f, nil
+}
+
+// valueBytes returns the size of a fixed-width value.
+func valueBytes(t schema.Type) int64 { return column.BufferBytes(t, 1) - column.BufferBytes(t, 0) }
+
+// buildBytes returns the peak memory of writing the rows that the accumulator has collected. It visits
+// only the rows that were added since the last call.
+func (a *accumulator) buildBytes() int64 {
+	f, values := &a.footprint, a.data.values
+	if a.dict != nil {
+		values = a.dict.values
+	}
+	held := plainFootprint(a.plan, values)
+	switch {
+	case a.dict == nil:
+		f.plainBytes = held.plainBytes
+	case values.Kind() != schema.KindBytes:
+		f.plainBytes = int64(a.data.n) * valueBytes(values.Type)
+	default:
+		for row := int(f.values); row < a.data.n; row++ {
+			if id := a.data.ids[row]; id > 0 || a.data.nulls == nil || !a.data.nulls.ContainsInt(row) {
+				f.plainBytes += 4 + int64(len(values.Bytes(int(id))))
+			}
+		}
+	}
+	f.plan, f.values, f.entries, f.dictBytes = a.plan, max(held.values, int64(a.data.n)), held.entries, held.dictBytes
+	f.sample(values)
+	return rowBytes*int64(a.data.n) + f.buildBytes()
+}
+
+// PeakBytes estimates the peak memory of a sequential Write, including the buffered rows.
+func (b *Builder) PeakBytes() int64 {
+	var largest int64
+	for _, a := range b.cols {
+		largest = max(largest, a.buildBytes())
+	}
+	return b.MemoryBytes() + largest
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
@@ -97,5 +98,35 @@ func TestEveryAggregateCanSpill(t *testing.T) {
 		if !checked[def.names[0]] && def.id != idBoolAnd && def.id != idBoolOr && !slices.Contains(storedSketchDefs, def) {
 			t.Errorf("%s was not checked: extend uniqueValue", def.names[0])
 		}
+	}
+}
+
+// Each eviction removes only its own duplicates.
+func TestUnionOfEvictedRows(t *testing.T) {
+	spec := resolve(t, "stunion", false, fn.Pinot, schema.Bytea)
+	points := column.New(schema.Bytea, 0)
+	for i := range 150 {
+		point, _ := uniqueValue(schema.Bytea, i%75)
+		points.Append(point)
+	}
+	acc := spec.New()
+	acc.Grow(3)
+	groups := slices.Repeat([]uint32{1}, points.N)
+	if err := acc.Update(groups, points.N, []*column.Vector{points}); err != nil {
+		t.Fatal(err)
+	}
+	want, got := column.New(schema.Bytea, 0), column.New(schema.Bytea, 0)
+	if err := acc.Final(0, 3, want); err != nil {
+		t.Fatal(err)
+	}
+	ids := column.NewConst(column.IntValue(schema.Int64, 1), points.N).Flatten()
+	rows := &column.Batch{N: points.N, Cols: append([]*column.Vector{ids}, sorted([]*column.Vector{points}, groups)...)}
+	batches := []*column.Batch{rows.Slice(0, 33), rows.Slice(33, rows.N), nil}
+	err := CollectorOf(spec.New()).(SortCollector).FinalSorted(func() (b *column.Batch, _ error) {
+		b, batches = batches[0], batches[1:]
+		return b, nil
+	}, 3, got, Limits{})
+	if err != nil || !got.IsNull(0) || !got.IsNull(2) || len(want.Bytes(1)) < 75*16 || !slices.Equal(got.Bytes(1), want.Bytes(1)) {
+		t.Errorf("got %x, want %x; error: %v", got.Data, want.Data, err)
 	}
 }

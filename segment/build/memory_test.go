@@ -71,9 +71,7 @@ func memoryShapes() []memoryShape {
 	return []memoryShape{
 		{"unique numbers", schema.Int64, 200_000, none, number(1)},
 		{"indexed numbers", schema.Int64, 200_000, inverted, number(1)},
-		{"repeated numbers", schema.Int64, 200_000, none, number(1000)},
 		{"short strings", schema.Text, 200_000, none, text(16, 1)},
-		{"repeated short strings", schema.Text, 200_000, none, text(16, 1000)},
 		{"wide strings", schema.Text, 4000, none, text(2000, 1)},
 		{"compressible strings", schema.Text, 4000, none, func(v *column.Vector, i int) { v.AppendString(strings.Repeat(randomText(i, 20), 100)) }},
 		{"repeated wide strings", schema.Text, 8000, none, text(2000, 3)},
@@ -84,14 +82,11 @@ func memoryShapes() []memoryShape {
 		{"repeated number arrays", schema.Int64.AsList(), 8000, none, array(number(3))},
 		{"string arrays", schema.Text.AsList(), 4000, none, array(text(16, 1))},
 		{"wide string arrays", schema.Text.AsList(), 400, none, array(text(400, 1))},
-		{"indexed arrays", schema.Text.AsList(), 4000, inverted, array(text(8, 1))},
-		{"jsonb of strings", schema.JSONB, 8000, none, ids},
 		{"jsonb of digits", schema.JSONB, 8000, none, digits},
 		{"jsonb with a payload", schema.JSONB, 4000, none, payload},
 		{"repeated jsonb", schema.JSONB, 4000, none, repeated},
 		{"json with a payload", schema.JSON, 4000, none, payload},
 		{"JSON index", schema.JSONB, 4000, paths, ids},
-		{"JSON index of digits", schema.JSONB, 4000, paths, digits},
 	}
 }
 

@@ -117,6 +117,7 @@ type Segment struct {
 	sealed      atomic.Bool
 	bytes       atomic.Int64
 	packedBytes atomic.Int64
+	columnBytes atomic.Int64
 }
 
 // New returns an empty consuming segment. It returns segment.ErrUnsupported if the table's segments
@@ -289,14 +290,16 @@ func (s *Segment) check(rows int, cols []column.Encoded) error {
 
 // account brings Bytes and PackedBytes up to date.
 func (s *Segment) account() {
-	held, packed := int64(cap(s.scratch))*4, int64(0)
+	held, packed, largest := int64(cap(s.scratch))*4, int64(0), int64(0)
 	open := int(s.rows % segment.BlockRows)
 	for _, w := range s.cols {
 		held += w.heldBytes()
-		packed += w.packedSize(open)
+		size := w.packedSize(open)
+		packed, largest = packed+size, max(largest, size)
 	}
 	s.bytes.Store(held)
 	s.packedBytes.Store(packed)
+	s.columnBytes.Store(largest)
 }
 
 // Commit atomically publishes all appended rows and the stream position in c.
@@ -386,6 +389,9 @@ func (s *Segment) Bytes() int64 {
 // PackedBytes estimates the size of the sealed segment without sort or
 // compression.
 func (s *Segment) PackedBytes() int64 { return s.packedBytes.Load() }
+
+// LargestColumnBytes returns the part of PackedBytes that the largest column takes.
+func (s *Segment) LargestColumnBytes() int64 { return s.columnBytes.Load() }
 
 // Stats returns the state as of the last commit.
 func (s *Segment) Stats() Stats {

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
@@ -116,6 +117,19 @@ func TestCanceledConsumerReportsNoGap(t *testing.T) {
 		c.stop(ctx, c.table, errors.New("rows are missing"))
 		if status, ok := c.env.Health.Snapshot()[c.gapKey()]; ok {
 			t.Errorf("health reports %q", status)
+		}
+	})
+}
+
+func TestSegmentEndsBeforeItsBuildOutgrowsMemory(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startReplica(t, "a", "", 1000)
+		c.svc.StopConsumer(c.Name())
+		for columns, want := range map[int64]string{5: "memory", 20: ""} {
+			c.env.Memory = resource.NewPool(columns * c.live.LargestColumnBytes())
+			if got := c.flushReason(); got != want {
+				t.Errorf("with memory for %d columns, the reason is %q, want %q", columns, got, want)
+			}
 		}
 	})
 }

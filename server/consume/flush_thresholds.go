@@ -48,7 +48,7 @@ func (c *Consumer) flushReason() string {
 		return ""
 	case c.paused():
 		return "pause"
-	case c.forced.Load():
+	case c.forced.Load() || c.exceedsBuildMemory(1):
 		return "memory"
 	case c.live.Rows() >= uint32(flushRows(cfg)):
 		return "rows"
@@ -87,5 +87,13 @@ func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
 // exceedsThreshold reports whether the segment has reached the given multiple of its row or size threshold.
 func (c *Consumer) exceedsThreshold(times int) bool {
 	cfg := c.streamConfig()
-	return c.full || int64(c.live.Rows()) >= int64(times)*int64(flushRows(cfg)) || c.live.PackedBytes() >= int64(times)*flushBytes(cfg, c.seg.Partition)
+	return c.full || c.exceedsBuildMemory(times) ||
+		int64(c.live.Rows()) >= int64(times)*int64(flushRows(cfg)) || c.live.PackedBytes() >= int64(times)*flushBytes(cfg, c.seg.Partition)
+}
+
+// exceedsBuildMemory reports whether the segment's build would need that many times half of the memory
+// pool. A build holds up to five copies of a column (see build.Footprint). The limit on consuming
+// segments does not bound that, because they keep JSON compressed.
+func (c *Consumer) exceedsBuildMemory(times int) bool {
+	return c.env.Memory != nil && c.live.LargestColumnBytes() > int64(times)*c.env.Memory.Size()/10
 }

@@ -23,6 +23,10 @@ type grouping struct {
 	ids          []uint32
 	sub          []uint32
 	cols         []*column.Vector // key columns of the current batch
+
+	// inputBytes is what countInput has counted for each group, and largestInput is its maximum.
+	inputBytes   []int64
+	largestInput int64
 }
 
 func newGrouping(a *aggregate, set []int) *grouping {
@@ -122,7 +126,10 @@ func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error 
 			return err
 		}
 	}
-	return g.hold(size)
+	if g.a.flushes && size > maxStateBytes {
+		g.countInput(inputs)
+	}
+	return g.hold(size + 8*int64(cap(g.inputBytes)))
 }
 
 // update passes the input of a batch of n rows to aggregate i.
@@ -196,7 +203,7 @@ func (g *grouping) finish() (*column.Batch, error) {
 			continue
 		}
 		v := column.New(g.a.calls[i].spec.ResultType(), g.n)
-		if err := g.a.calls[i].spec.Final(acc, 0, g.n, v, g.a.rt.Check); err != nil {
+		if err := g.a.calls[i].spec.Final(acc, 0, g.n, v, g.a.rt.aggLimits()); err != nil {
 			return nil, err
 		}
 		out.Cols = append(out.Cols, v)

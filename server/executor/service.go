@@ -115,10 +115,6 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	}
 	memory := s.cfg.Memory.OpenFor(f.User, ctx.Done(), f.MemoryLimit, end)
 	defer memory.Close()
-	if err := s.segments.OpenAcquired(ctx, segs, memory); err != nil {
-		segstore.ReleaseAll(segs)
-		return stats.Leaf{}, s.openFailure(ctx, f, err)
-	}
 	reportStart(f, positions, watermarks)
 	if len(f.UncommittedBlocks) > 0 {
 		own, err := s.uncommitted.Segments(ctx, f)
@@ -127,6 +123,24 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 			return stats.Leaf{}, err
 		}
 		segs = append(segs, own...)
+	}
+	var st stats.Leaf
+	if waves := planWaves(s.env.View.State(), f, segs); waves != nil {
+		st, err = s.runWaves(ctx, memory, f, waves, segs, emit)
+	} else {
+		st, err = s.runSegments(ctx, memory, f, segs, emit)
+	}
+	st.ReadWatermarks = watermarks
+	return st, err
+}
+
+// runSegments opens acquired segments, runs the fragment's leaf on them, and releases them.
+func (s *Service) runSegments(
+	ctx context.Context, memory *resource.Account, f *plan.Fragment, segs []segment.Segment, emit func(*column.Batch) error,
+) (stats.Leaf, error) {
+	if err := s.segments.OpenAcquired(ctx, segs, memory); err != nil {
+		segstore.ReleaseAll(segs)
+		return stats.Leaf{}, s.openFailure(ctx, f, err)
 	}
 	remote := s.sealed.ViewRemote(ctx, segs)
 	defer s.sealed.EndRemote(remote)
@@ -137,11 +151,11 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	s.env.RunningLeaves.Add(1)
 	defer s.env.RunningLeaves.Add(-1)
 	var st stats.Leaf
-	err = segment.Guard(func() (err error) {
+	err := segment.Guard(func() (err error) {
 		st, err = s.runLeaf(ctx, memory, f, segs, emit)
 		return err
 	})
-	st.MinConsumingFreshnessMillis, st.ReadWatermarks, st.Remote = s.consumers.Freshness(segs), watermarks, remote.Stats()
+	st.MinConsumingFreshnessMillis, st.Remote = s.consumers.Freshness(segs), remote.Stats()
 	if remote.Used() {
 		if failure := s.sealed.RemoteFailure(ctx, f.Leaf.Table.ID, err); failure != nil {
 			return st, failure

@@ -47,9 +47,9 @@ const (
 // IdleTime is how long a segment must be unused to count as idle.
 const IdleTime = time.Minute
 
-// concurrentOpens limits the segments that one fragment opens at a time. Opening a remote segment
+// ConcurrentOpens limits the segments that one fragment opens at a time. Opening a remote segment
 // can take a request to the deep store.
-const concurrentOpens = 16
+const ConcurrentOpens = 32
 
 // openSet tracks the handles whose file or object is open.
 type openSet struct {
@@ -142,16 +142,22 @@ func (c *closedSegment) Retain() bool { return true }
 // Release implements segment.Segment.
 func (c *closedSegment) Release() {}
 
+// IsClosed reports whether a segment from Set.Acquire is a placeholder that OpenAcquired must replace.
+func IsClosed(seg segment.Segment) bool {
+	_, closed := seg.(*closedSegment)
+	return closed
+}
+
 // OpenAcquired opens the closed segments in a result of Acquire, in place. Those that do not stay open
 // afterwards are charged to memory, which may be nil. If one cannot be opened, the error is that of
 // Open. In any case the caller must still release segs.
 func (s *Set) OpenAcquired(ctx context.Context, segs []segment.Segment, memory *resource.Account) error {
-	if !slices.ContainsFunc(segs, func(seg segment.Segment) bool { _, closed := seg.(*closedSegment); return closed }) {
+	if !slices.ContainsFunc(segs, IsClosed) {
 		return nil
 	}
 	group, gctx := safego.NewGroup(ctx)
 	var next atomic.Int64
-	for range min(concurrentOpens, len(segs)) {
+	for range min(ConcurrentOpens, len(segs)) {
 		group.Start(func() error {
 			for i := next.Add(1) - 1; i < int64(len(segs)) && gctx.Err() == nil; i = next.Add(1) - 1 {
 				if c, closed := segs[i].(*closedSegment); closed {

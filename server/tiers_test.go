@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // tieredStore is a deep store that knows storage classes, and whose ranged reads can be stopped.
@@ -86,13 +87,18 @@ func (tc *tiered) awaitTier(remote bool) {
 	tc.t.Helper()
 	eventually(tc.t, fmt.Sprint("remote: ", remote), func() bool {
 		segs := tc.segments(pb.SegmentStatus_SEGMENT_DURABLE)
+		var want segstore.RemoteTotals
 		for _, seg := range segs {
+			if remote {
+				want.Segments++
+				want.Bytes += int64(seg.Bytes)
+			}
 			h := tc.srv.segments.Get(seg.Name)
 			if _, err := os.Stat(tc.srv.env.SegmentPath(seg.TableId, seg.Name)); h == nil || (h.RemoteObject() != nil) != remote || (err != nil) != remote {
 				return false
 			}
 		}
-		return len(segs) > 0
+		return len(segs) > 0 && tc.srv.segments.RemoteTotals(segs[0].TableId) == want
 	})
 }
 

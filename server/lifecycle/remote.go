@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // remoteReads counts the reads of remote segments by table. It is safe for concurrent use.
@@ -214,34 +215,38 @@ func (s *Service) sweepCache(st *clusterview.State) {
 // remoteTable summarizes a table's remote segments on this server.
 type remoteTable struct {
 	*tableReads
-	table                         *clusterview.Table
-	segments, bytes, memory, disk int64
+	segstore.RemoteTotals
+	table *clusterview.Table
 }
 
-// remoteTables summarizes the tables that have or had remote segments here.
-func (s *Service) remoteTables() []*remoteTable {
-	st, byID := s.env.View.State(), map[uint32]*remoteTable{}
+// remoteTables summarizes the tables that have or had remote segments here. Each scrape of the metrics
+// calls it, so it must not visit the segments.
+func (s *Service) remoteTables() (out []remoteTable) {
+	st := s.env.View.State()
 	s.reads.mu.Lock()
-	for id, reads := range s.reads.tables {
-		if t := st.Tables[id]; t != nil && t.Def != nil {
-			byID[id] = &remoteTable{tableReads: reads, table: t}
-		}
-	}
+	reads := maps.Clone(s.reads.tables)
 	s.reads.mu.Unlock()
-	if len(byID) == 0 {
-		return nil
-	}
-	for _, h := range s.segments.All() {
-		if object, t := h.RemoteObject(), byID[h.TableID]; object != nil && t != nil {
-			memory, disk := s.cache.CachedBytes(object)
-			t.segments, t.bytes, t.memory, t.disk = t.segments+1, t.bytes+int64(h.Info().Bytes), t.memory+memory, t.disk+disk
+	for _, id := range slices.Sorted(maps.Keys(reads)) {
+		if t := st.Tables[id]; t != nil && t.Def != nil {
+			out = append(out, remoteTable{reads[id], s.segments.RemoteTotals(id), t})
 		}
-	}
-	out := make([]*remoteTable, 0, len(byID))
-	for _, id := range slices.Sorted(maps.Keys(byID)) {
-		out = append(out, byID[id])
 	}
 	return out
+}
+
+// cachedBytes returns how much of a table's remote segments the block cache holds.
+func (s *Service) cachedBytes(t *clusterview.Table) (memory, disk int64) {
+	for name := range t.Segments {
+		h := s.segments.Get(name)
+		if h == nil {
+			continue
+		}
+		if object := h.RemoteObject(); object != nil {
+			inMemory, onDisk := s.cache.CachedBytes(object)
+			memory, disk = memory+inMemory, disk+onDisk
+		}
+	}
+	return memory, disk
 }
 
 // RemoteRows returns this server's rows of clusterstate.SystemRemoteReads.
@@ -252,7 +257,8 @@ func (s *Service) RemoteRows() *column.Batch {
 		if text := t.failure.Load(); text != nil {
 			failure = *text
 		}
-		instance.AppendRow(b, t.table.Def.NameWithType(), t.segments, t.bytes, t.memory, t.disk,
+		memory, disk := s.cachedBytes(t.table)
+		instance.AppendRow(b, t.table.Def.NameWithType(), t.Segments, t.Bytes, memory, disk,
 			t.Requests.Load(), t.Failures.Load(), t.Fetched.Load(), t.FromDisk.Load(), t.FromMemory.Load(), failure)
 	}
 	return b

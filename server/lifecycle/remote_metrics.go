@@ -49,8 +49,8 @@ func (m *remoteMetrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	for _, t := range m.s.remoteTables() {
 		name, typ := t.table.Name, string(t.table.Def.Type) // the OFFLINE and REALTIME tables of a hybrid table share a name
-		gauge(m.segments, t.segments, name, typ)
-		gauge(m.stored, t.bytes, name, typ)
+		gauge(m.segments, t.Segments, name, typ)
+		gauge(m.stored, t.Bytes, name, typ)
 		counter(m.requests, t.Requests.Load(), name, typ)
 		counter(m.failures, t.Failures.Load(), name, typ)
 		counter(m.read, t.Fetched.Load(), name, typ, "store")

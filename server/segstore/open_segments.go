@@ -51,13 +51,17 @@ const IdleTime = time.Minute
 // can take a request to the deep store.
 const ConcurrentOpens = 32
 
-// openSet tracks the handles whose file or object is open.
+// RemoteTotals holds the number and the size of a table's remote segments, open or closed.
+type RemoteTotals struct{ Segments, Bytes int64 }
+
+// openSet tracks the handles whose file or object is open, and keeps totals over all stored forms.
 type openSet struct {
 	bytes     atomic.Int64 // estimated heap memory
 	fileBytes atomic.Int64 // size of the local files, open or closed
 
 	mu      sync.Mutex
 	handles map[*Handle]struct{}
+	remote  map[uint32]RemoteTotals // by table ID
 }
 
 // account records that h changes from one stored form to another. The caller holds h.mu.
@@ -71,6 +75,28 @@ func (o *openSet) account(h *Handle, was, is *storedForm) {
 	} else {
 		delete(o.handles, h)
 	}
+	o.addRemote(h.TableID, was, -1)
+	o.addRemote(h.TableID, is, +1)
+}
+
+// addRemote adds a remote form to its table's totals if sign is +1, and removes it if sign is -1.
+func (o *openSet) addRemote(table uint32, form *storedForm, sign int64) {
+	if form.object == nil {
+		return
+	}
+	sum := o.remote[table]
+	sum.Segments += sign
+	sum.Bytes += sign * int64(form.Bytes)
+	if o.remote[table] = sum; sum.Segments == 0 {
+		delete(o.remote, table)
+	}
+}
+
+// RemoteTotals returns the totals of a table, without visiting its segments.
+func (s *Set) RemoteTotals(table uint32) RemoteTotals {
+	s.open.mu.Lock()
+	defer s.open.mu.Unlock()
+	return s.open.remote[table]
 }
 
 // FileBytes returns the total size of the segments' local files.

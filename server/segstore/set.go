@@ -58,7 +58,7 @@ type Set struct {
 func NewSet() *Set {
 	return &Set{
 		Limits: OpenLimits{Bytes: math.MaxInt64, Mappings: vfs.Mappings}, OnChange: func(instance.SegmentID) {},
-		open: openSet{handles: map[*Handle]struct{}{}},
+		open: openSet{handles: map[*Handle]struct{}{}, remote: map[uint32]RemoteTotals{}},
 		m:    map[string]*Handle{}, byPartition: map[instance.PartitionID]map[string]*Handle{}, changed: make(chan struct{}),
 	}
 }

@@ -51,6 +51,8 @@ type registration struct {
 }
 
 func (s *Server) sendHeartbeat(registered *registration) error {
+	// The timeout starts afterwards, because computing the reports of many unsettled segments can take seconds.
+	beat := s.heartbeat()
 	ctx, cancel := context.WithTimeout(s.env.Ctx, 5*time.Second)
 	defer cancel()
 	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load() || s.env.Disk.Err() != nil}); *registered != now {
@@ -61,12 +63,12 @@ func (s *Server) sendHeartbeat(registered *registration) error {
 		}
 		*registered = now
 	}
-	res, err := s.env.Controller.Heartbeat(ctx, s.reports.encode(s.withDirIdentity(s.heartbeat())))
+	res, err := s.env.Controller.Heartbeat(ctx, s.reports.encode(s.withDirIdentity(beat)))
 	if err != nil {
 		return s.notifyIfFenced(err)
 	}
 	registered.known = !res.UnknownInstance
-	if s.reports.acknowledge(res.Acknowledged) {
+	if s.reports.acknowledge(res.Acknowledged); s.reports.hasBacklog() {
 		s.env.RequestHeartbeat()
 	}
 	s.scrubber.Suspect(res.SuspectObjects)
@@ -85,7 +87,9 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	r.Usage.DiskUsed, r.Usage.DiskTotal = resource.DiskBytes(s.env.DataDir)
 	r.Usage.SegmentBytes = uint64(s.segments.FileBytes())
 	s.env.Metrics.DiskBytes.Set(float64(r.Usage.SegmentBytes))
-	s.env.Metrics.PendingUploads.Set(float64(s.updateReports()))
+	if !s.reports.hasBacklog() { // otherwise each part of a backlog would visit all unsettled segments
+		s.env.Metrics.PendingUploads.Set(float64(s.updateReports()))
+	}
 	s.env.Metrics.MemoryHeld.Set(float64(s.segments.Memory.Held.Load()))
 	for _, c := range s.consumers.All() {
 		r.Consumers = append(r.Consumers, c.Describe())

@@ -11,8 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// maxReportsPerHeartbeat bounds the size of a heartbeat to a few megabytes.
-const maxReportsPerHeartbeat = 20_000
+// maxReportsPerHeartbeat bounds the leader's work for one heartbeat. A new leader gets all reports of all
+// servers at once, and a server whose heartbeat times out must start over.
+const maxReportsPerHeartbeat = 2000
 
 // segmentReports holds the report of each segment, so that a heartbeat computes and sends only those
 // that may have changed. It is safe for concurrent use.
@@ -106,12 +107,17 @@ func (r *segmentReports) encode(beat *pb.HeartbeatRequest) *pb.HeartbeatRequest 
 	return beat
 }
 
-// acknowledge makes the last heartbeat the base of the next delta if the leader applied it. It reports
-// whether that delta should follow at once, with the reports that did not fit.
-func (r *segmentReports) acknowledge(heard uint64) (more bool) {
+// acknowledge makes the last heartbeat the base of the next delta if the leader applied it.
+func (r *segmentReports) acknowledge(heard uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.acknowledged = heard == r.number
+}
+
+// hasBacklog reports whether the leader applied the last heartbeat, and some reports did not fit in it.
+func (r *segmentReports) hasBacklog() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return r.acknowledged && r.truncated
 }
 

@@ -42,7 +42,8 @@ func TestHeartbeatsAreBounded(t *testing.T) {
 	sent := map[string]bool{}
 	for i, want := range []int{maxReportsPerHeartbeat, 1} {
 		r := d.encode(&pb.HeartbeatRequest{})
-		if more := d.acknowledge(r.Number); len(r.Segments) != want || r.Delta != (i > 0) || more != (i == 0) {
+		d.acknowledge(r.Number)
+		if more := d.hasBacklog(); len(r.Segments) != want || r.Delta != (i > 0) || more != (i == 0) {
 			t.Fatalf("heartbeat %d has %d reports; delta: %v, more: %v", i, len(r.Segments), r.Delta, more)
 		}
 		for _, s := range r.Segments {

@@ -52,6 +52,9 @@ const (
 	day, month                = 24 * 3600, 30 * day  // in seconds
 )
 
+// keyMemoryShare is the part of a server's memory that keys can use: three quarters of the default --max-consuming-bytes.
+const keyMemoryShare = 0.75 / 8
+
 // Prices of S3 Standard in us-east-1, in dollars. A LIST costs as much as a PUT, and a HEAD as much as a GET.
 const pricePerGB, pricePerMillionPuts, pricePerMillionGets = 0.023, 5, 0.4
 
@@ -73,7 +76,7 @@ func newSize() *cobra.Command {
 		Long: `Estimate the size of a cluster from benchmark results, and show the calculation.
 
 Your data and queries will differ from the benchmarks. Once a small cluster runs your workload,
-take the values for --stored-bytes and --query-ms from system.usage.`,
+take --stored-bytes from system.tables and --query-ms from system.usage.`,
 		Example: "  alluvium size --rows-per-second 28000 --record-bytes 1200 --retention 30d --queries-per-second 200",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return w.size(cmd.OutOrStdout()) },
 	}
@@ -182,8 +185,9 @@ func (w *workload) size(out io.Writer) error {
 	brokerCores := ws.step("cores per broker", max(math.Ceil(w.queries*brokerQueryMs/1000/w.busy), 2),
 		"", "%s queries/s × %s ms / %s utilization, at least 2; either broker can carry the full load",
 		w.queries, brokerQueryMs, w.busy)
+	keyGB := w.keys * keyBytes * copies / servers / 1e9
 	if w.keys > 0 {
-		ws.step("key memory per server", w.keys*keyBytes*copies/servers/1e9, "GB", "%s keys × %s B × %s / %s servers", w.keys, keyBytes, copies, servers)
+		ws.step("key memory per server", keyGB, "GB", "%s keys × %s B × %s / %s servers", w.keys, keyBytes, copies, servers)
 	}
 	fmt.Fprintln(ws, "S3 per month")
 	w.bill(ws, deep, retention, segments, servers)
@@ -192,6 +196,10 @@ func (w *workload) size(out io.Writer) error {
 		rounded(servers), rounded(w.cores), rounded(w.cores*memoryPerCore), rounded(w.diskGB), rounded(brokerCores), rounded(deep))
 	if byDisks > byCores {
 		fmt.Fprintln(ws, "Storage is the limit: larger disks (--server-disk-gb) would reduce the number of servers.")
+	}
+	if room := w.cores * memoryPerCore * keyMemoryShare; keyGB > room {
+		fmt.Fprintf(ws, "The keys would spill to disk, because by default they can use %s GB of each server's memory. "+
+			"Add servers or memory, or raise --max-consuming-bytes.\n", rounded(room))
 	}
 	return ws.Flush()
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -280,4 +281,25 @@ func TestDurableSegmentsSettle(t *testing.T) {
 				c.srv.segments.FileBytes() == 0
 		})
 	})
+}
+
+func TestFullPassAdvancesInSteps(t *testing.T) {
+	table := &clusterview.Table{}
+	for i := range fullPassStep + 1 {
+		table = table.With(&pb.Segment{Name: fmt.Sprint(i)})
+	}
+	st, start := &clusterview.State{Tables: map[uint32]*clusterview.Table{1: table}}, time.Now()
+	var p reconcileProgress
+	for _, step := range []struct {
+		at   time.Duration
+		want int
+	}{
+		{0, fullPassStep}, {time.Second, 1}, {2 * time.Second, 0},
+		{fullPassInterval, fullPassStep}, {3 * fullPassInterval, 1}, // a slow pass ends before the next one starts
+		{3 * fullPassInterval, fullPassStep},
+	} {
+		if got := len(p.advanceFullPass(st, start.Add(step.at))); got != step.want {
+			t.Errorf("after %v: got %d segments, want %d", step.at, got, step.want)
+		}
+	}
 }

@@ -21,6 +21,9 @@ const (
 	reconcileInterval = time.Second
 	// fullPassInterval is how often the loop also examines the settled segments.
 	fullPassInterval = 5 * time.Minute
+	// fullPassStep is how many settled segments it examines at a time. Each heartbeat visits the unsettled
+	// segments, so unsettling all at once would delay the renewal of the server's lease by seconds.
+	fullPassStep = 5000
 	// After a pass, the loop pauses for pausePerSegment for each unsettled segment beyond the first
 	// unpacedSegments. Otherwise it would take a whole core while it loads or moves many segments,
 	// because each finished task asks for a pass.
@@ -33,9 +36,27 @@ type reconcileProgress struct {
 	last         instance.Worklist // without its state and segments
 	nextPeriodic time.Time
 	nextFull     time.Time
+	unvisited    []instance.SegmentID // the rest of the current full pass
 	// steady holds the consuming segments that needed nothing when they were last examined. Unless they
 	// are marked, only periodic passes examine them, so that a seal does not visit the other partitions.
 	steady map[instance.SegmentID]bool
+}
+
+// advanceFullPass returns the next segments of the current full pass. It starts a pass over st if one is due.
+func (p *reconcileProgress) advanceFullPass(st *clusterview.State, now time.Time) (next []instance.SegmentID) {
+	if p.unvisited == nil && !now.Before(p.nextFull) {
+		p.nextFull = now.Add(fullPassInterval)
+		for _, t := range st.Tables {
+			for _, seg := range t.Sorted() { // by partition, so that a step makes few key indexes rescan
+				p.unvisited = append(p.unvisited, instance.IDOf(seg))
+			}
+		}
+	}
+	next, p.unvisited = p.unvisited, nil
+	if len(next) > fullPassStep {
+		next, p.unvisited = next[:fullPassStep], next[fullPassStep:]
+	}
+	return next
 }
 
 // runReconcileLoop reconciles the server with the cluster state until it closes.
@@ -46,9 +67,8 @@ func (s *Server) runReconcileLoop() {
 	defer tick.Stop()
 	s.progress.steady = map[instance.SegmentID]bool{}
 	for {
-		if now := time.Now(); !now.Before(s.progress.nextFull) {
-			s.progress.nextFull = now.Add(fullPassInterval)
-			s.env.Unsettled.MarkAll()
+		for _, id := range s.progress.advanceFullPass(s.env.View.State(), time.Now()) {
+			s.env.Unsettled.Mark(id)
 		}
 		list := s.env.Unsettled.List()
 		st := list.State

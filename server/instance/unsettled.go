@@ -64,15 +64,6 @@ func (u *Unsettled) Mark(id SegmentID) {
 	u.marked[id] = u.clock
 }
 
-// MarkAll adds every segment of the cluster state to the set.
-func (u *Unsettled) MarkAll() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for _, t := range u.seen.Tables {
-		u.markTable(t)
-	}
-}
-
 func (u *Unsettled) markTable(t *clusterview.Table) {
 	for _, seg := range t.Segments {
 		u.marked[IDOf(seg)] = u.clock

@@ -24,7 +24,4 @@ func TestMarkDuringPassKeepsSegmentUnsettled(t *testing.T) {
 	if n := u.Settle(second, ids); n != 0 || len(u.List().Segments) != 0 {
 		t.Error("the segment did not settle")
 	}
-	if u.MarkAll(); len(u.List().Segments) != 1 {
-		t.Error("a full pass misses the segment")
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -88,17 +90,32 @@ func (s *store) restart(ctx context.Context) error {
 	return s.launch(ctx, s.cmd.Path)
 }
 
+// The ports of benchmarked processes are below the ephemeral range and above those of the tests. A process
+// may bind its ports minutes after they were chosen, and meanwhile the kernel could give an ephemeral port to
+// any outgoing connection.
+const firstPort, numPorts = 31_000, 1768
+
+// Ports are tried in turn, so that two calls do not return one that is not bound yet. The random start
+// separates concurrent benchmarks.
+var (
+	portOffset = rand.Int64N(numPorts)
+	portsTried atomic.Int64
+)
+
+// freePorts returns n distinct loopback addresses on which nothing listens.
 func freePorts(n int) ([]string, error) {
 	var out []string
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+	for range numPorts {
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", firstPort+(portOffset+portsTried.Add(1))%numPorts))
 		if err != nil {
-			return nil, err
+			continue
 		}
-		defer l.Close()
-		out = append(out, l.Addr().String())
+		l.Close()
+		if out = append(out, l.Addr().String()); len(out) == n {
+			return out, nil
+		}
 	}
-	return out, nil
+	return nil, fmt.Errorf("fewer than %d ports are free on loopback", n)
 }
 
 // ready waits until the controller is healthy and the broker answers queries.

@@ -263,7 +263,7 @@ func (c *segmentCluster) start(ctx context.Context, role string) (err error) {
 func (c *segmentCluster) await(ctx context.Context, check func() error) error {
 	for start := time.Now(); ; {
 		err := check()
-		if err == nil || time.Since(start) > time.Minute+time.Duration(c.segments)*time.Millisecond || !retry.Sleep(ctx, 5*time.Millisecond+time.Since(start)/20) {
+		if err == nil || time.Since(start) > time.Minute+time.Duration(c.segments)*5*time.Millisecond || !retry.Sleep(ctx, 5*time.Millisecond+time.Since(start)/20) {
 			return err
 		}
 	}

@@ -117,7 +117,8 @@ test_clusters() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./test/clustertes
 
 # Checks that CPU times do not grow with the number of segments. It mostly waits. With 100 times as many
 # segments, work per segment multiplies a figure by 10 or more, and the tests that run beside it by less than 3.
-check_segment_growth() { bin/alluvium-bench segments --segments 200,20000 --local 5000 --idle 4s --runs 9 --tables 0 --max-growth 3; }
+# Each figure is the lower quartile of half a minute of samples, so a burst of background work does not change it.
+check_segment_growth() { bin/alluvium-bench segments --segments 200,20000 --local 5000 --idle 30s --runs 21 --tables 0 --max-growth 3; }
 
 [ $# -gt 0 ] || set -- "${all_suites[@]}"
 for suite; do

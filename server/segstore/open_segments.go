@@ -47,17 +47,21 @@ const (
 // IdleTime is how long a segment must be unused to count as idle.
 const IdleTime = time.Minute
 
-// concurrentOpens limits the segments that one fragment opens at a time. Opening a remote segment
+// ConcurrentOpens limits the segments that one fragment opens at a time. Opening a remote segment
 // can take a request to the deep store.
-const concurrentOpens = 16
+const ConcurrentOpens = 32
 
-// openSet tracks the handles whose file or object is open.
+// RemoteTotals holds the number and the size of a table's remote segments, open or closed.
+type RemoteTotals struct{ Segments, Bytes int64 }
+
+// openSet tracks the handles whose file or object is open, and keeps totals over all stored forms.
 type openSet struct {
 	bytes     atomic.Int64 // estimated heap memory
 	fileBytes atomic.Int64 // size of the local files, open or closed
 
 	mu      sync.Mutex
 	handles map[*Handle]struct{}
+	remote  map[uint32]RemoteTotals // by table ID
 }
 
 // account records that h changes from one stored form to another. The caller holds h.mu.
@@ -71,6 +75,28 @@ func (o *openSet) account(h *Handle, was, is *storedForm) {
 	} else {
 		delete(o.handles, h)
 	}
+	o.addRemote(h.TableID, was, -1)
+	o.addRemote(h.TableID, is, +1)
+}
+
+// addRemote adds a remote form to its table's totals if sign is +1, and removes it if sign is -1.
+func (o *openSet) addRemote(table uint32, form *storedForm, sign int64) {
+	if form.object == nil {
+		return
+	}
+	sum := o.remote[table]
+	sum.Segments += sign
+	sum.Bytes += sign * int64(form.Bytes)
+	if o.remote[table] = sum; sum.Segments == 0 {
+		delete(o.remote, table)
+	}
+}
+
+// RemoteTotals returns the totals of a table, without visiting its segments.
+func (s *Set) RemoteTotals(table uint32) RemoteTotals {
+	s.open.mu.Lock()
+	defer s.open.mu.Unlock()
+	return s.open.remote[table]
 }
 
 // FileBytes returns the total size of the segments' local files.
@@ -142,16 +168,22 @@ func (c *closedSegment) Retain() bool { return true }
 // Release implements segment.Segment.
 func (c *closedSegment) Release() {}
 
+// IsClosed reports whether a segment from Set.Acquire is a placeholder that OpenAcquired must replace.
+func IsClosed(seg segment.Segment) bool {
+	_, closed := seg.(*closedSegment)
+	return closed
+}
+
 // OpenAcquired opens the closed segments in a result of Acquire, in place. Those that do not stay open
 // afterwards are charged to memory, which may be nil. If one cannot be opened, the error is that of
 // Open. In any case the caller must still release segs.
 func (s *Set) OpenAcquired(ctx context.Context, segs []segment.Segment, memory *resource.Account) error {
-	if !slices.ContainsFunc(segs, func(seg segment.Segment) bool { _, closed := seg.(*closedSegment); return closed }) {
+	if !slices.ContainsFunc(segs, IsClosed) {
 		return nil
 	}
 	group, gctx := safego.NewGroup(ctx)
 	var next atomic.Int64
-	for range min(concurrentOpens, len(segs)) {
+	for range min(ConcurrentOpens, len(segs)) {
 		group.Start(func() error {
 			for i := next.Add(1) - 1; i < int64(len(segs)) && gctx.Err() == nil; i = next.Add(1) - 1 {
 				if c, closed := segs[i].(*closedSegment); closed {

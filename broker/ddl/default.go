@@ -92,20 +92,6 @@ func redundantCast(ctx *fn.Context, literal string, cast *pg.TypeName, typ schem
 	return err == nil && textio.FormatValue(ctx, v) == textio.FormatValue(ctx, direct)
 }
 
-// ExpressionText writes an expression as SQL.
-func ExpressionText(n *pg.Node) (string, error) {
-	sel := &pg.SelectStmt{
-		TargetList:  []*pg.Node{{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: n}}}},
-		LimitOption: pg.LimitOption_LIMIT_OPTION_DEFAULT, Op: pg.SetOperation_SETOP_NONE,
-	}
-	out, err := pg.Deparse(&pg.ParseResult{Stmts: []*pg.RawStmt{{Stmt: &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}}}})
-	text, ok := strings.CutPrefix(out, "SELECT ")
-	if err != nil || !ok {
-		return "", sqlerr.New(sqlerr.FeatureNotSupported, "could not store expression: %v", err)
-	}
-	return text, nil
-}
-
 // checkRules validates generated columns, and rejects defaults and constraints that a stream table
 // cannot enforce.
 func (t *Table) checkRules() error {

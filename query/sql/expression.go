@@ -10,15 +10,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// storesExpressions reports whether a statement can define expressions, such as CHECK constraints,
-// that are stored by deparsing their syntax trees. Long constant lists must stay in such a tree, or
-// they would be missing from the stored text.
+// storesExpressions reports whether a statement can have expressions, such as CHECK constraints or the
+// filter of COPY, that are kept as the deparsed text of their syntax trees. Long constant lists must stay
+// in such a tree, or they would be missing from that text.
 func storesExpressions(raw *pg.RawStmt) bool {
 	switch raw.Stmt.GetNode().(type) {
-	case *pg.Node_CreateStmt, *pg.Node_AlterTableStmt, *pg.Node_IndexStmt:
+	case *pg.Node_CreateStmt, *pg.Node_AlterTableStmt, *pg.Node_IndexStmt, *pg.Node_CreateFunctionStmt:
 		return true
 	}
-	return false
+	return raw.Stmt.GetCopyStmt().GetWhereClause() != nil || raw.Stmt.GetInsertStmt().GetOnConflictClause().GetInfer().GetWhereClause() != nil
 }
 
 // Expression is a stored expression, such as a CHECK constraint, with its complete syntax tree.

@@ -60,7 +60,7 @@ func (env *Env) Query(ex *Execution, p *Prepared, params []column.Value) (rel.Ro
 	inner.Ctx, inner.Stop = context.WithCancel(ex.Ctx)
 	ctx.Context = inner.Ctx
 	inner.FnCtx = &ctx
-	rows, err := env.startWithFallback(&inner, p, root, params, rel.Env{})
+	rows, err := env.startPlan(inner.Ctx, &inner, p, root, params, false)
 	if err != nil {
 		inner.Stop()
 	} else if p.locking != nil {
@@ -158,7 +158,7 @@ func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params
 		return err
 	}
 	ex.Tag = "SELECT"
-	if ex.Rows, err = env.startAdaptive(ctx, ex, p, root, params); err != nil {
+	if ex.Rows, err = env.startPlan(ctx, ex, p, root, params, true); err != nil {
 		return err
 	}
 	if p.locking != nil {

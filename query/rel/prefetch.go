@@ -28,9 +28,10 @@ type prefetcher struct {
 	err     error
 }
 
-// prefetch builds n, wrapped in a prefetcher if n is independent of the rest of the plan.
+// prefetch builds n, wrapped in a prefetcher if n is independent of the rest of the plan. A stage
+// prefetches nothing, because it must read its ports in sequence.
 func (b *builder) prefetch(n plan.Node) (operator, error) {
-	if !b.independent(n) {
+	if len(b.q.env.Ports) > 0 || !b.independent(n) {
 		return b.Build(n)
 	}
 	q := b.q.fork()

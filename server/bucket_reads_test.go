@@ -64,7 +64,7 @@ func (s *bucketServer) Execute(ctx context.Context, id string, f *plan.Fragment,
 	if s.c.failing.Load() == s.id {
 		return stats.Leaf{}, errors.New("connection refused")
 	}
-	if f.Send != nil {
+	if f.Sends != nil {
 		if interrupt := s.c.interrupt.Swap(nil); interrupt != nil {
 			(*interrupt)()
 			return stats.Leaf{}, errors.New("connection refused")

@@ -66,7 +66,7 @@ func (g grpcServer) Execute(r *pb.QueryRequest, stream grpc.ServerStreamingServe
 			CRC:           b.Location.GetCrc(),
 		})
 	}
-	out := &resultStream{ServerStreamingServer: stream, immediate: f.Send != nil, groups: f.Leaf != nil && f.Leaf.Aggregate}
+	out := &resultStream{ServerStreamingServer: stream, immediate: f.Sends != nil, groups: f.Leaf != nil && f.Leaf.Aggregate}
 	f.OnStart = out.start
 	st, err := g.s.Execute(out.Context(), r.QueryId, f, out.put)
 	raw, bad := json.Marshal(&st)

@@ -120,8 +120,7 @@ func readsWholeBuckets(parts []routing.Assignment) bool {
 	return !slices.ContainsFunc(parts, func(asg routing.Assignment) bool { return asg.Buckets.Empty() })
 }
 
-// send returns the destination of the rows of one of the scan's assignments, or nil if they go to
-// the broker.
+// send returns the destination of the rows of one of the scan's assignments. s.to must be set.
 func (s *scan) send(part int) *plan.Send {
 	all := s.to.send()
 	if s.receivers == nil {

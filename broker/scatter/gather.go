@@ -41,8 +41,8 @@ func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.
 	rs := r.newResumer(ctx, nil, func(b *column.Batch, _ bool) error { return emit(b) })
 	defer rs.close()
 	return r.runExchange(ctx, leaves, rs, func(run *gatherRun) error {
-		run.done = g.Done
-		return run.stage(ctx, g, g.Node.Input, nil, nil)
+		run.done, run.ordered = g.Done, g.Node.Ordered
+		return run.stage(ctx, g, g.Node.Input)
 	})
 }
 

@@ -39,6 +39,10 @@ type gatherRun struct {
 	stages  []*stage
 	scans   []*scan
 	servers []string
+	// If ordered is set, the result has the rows of each server in turn. delivered[i] is closed after
+	// the last row of servers[i].
+	ordered   bool
+	delivered []chan struct{}
 
 	ctx    *fn.Context
 	cancel context.CancelFunc
@@ -58,9 +62,11 @@ type gatherRun struct {
 
 // stage is the part of a plan between exchanges.
 type stage struct {
-	root  plan.Node
-	to    *stage             // the parent stage, which receives the output; nil if the broker does
-	by    *plan.Redistribute // how rows are distributed to the parent stage
+	root plan.Node
+	// to lists the inputs of other stages that receive the output. It is empty if the broker does, and
+	// has an entry for each scan of a shared CTE.
+	to    []*target
+	level int // caches the result of depth
 	at    []plan.Receiver
 	split *plan.Split      // key ranges for range partitioning; nil for hash partitioning
 	stats []stats.Operator // per-operator statistics, merged over all servers
@@ -72,6 +78,9 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 		return nil // no segments to read
 	}
 	slices.Sort(r.servers)
+	for r.ordered && len(r.delivered) < len(r.servers) {
+		r.delivered = append(r.delivered, make(chan struct{}))
+	}
 	for i, s := range r.stages {
 		for k, instance := range r.servers {
 			s.at = append(s.at, plan.Receiver{Instance: instance, Stage: fmt.Sprintf("%s.%d.%d", r.id, i, k)})
@@ -108,18 +117,21 @@ func (r *gatherRun) run(ctx *fn.Context) error {
 	return r.flushBuffered()
 }
 
-// stage adds the stage that computes root, and recursively the stages and scans that feed it. The
-// arguments "to" and "by" are the parent stage and the exchange that leads to it. Both are nil for
-// the top stage.
-func (r *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to *stage, by *plan.Redistribute) error {
-	s := &stage{root: root, to: to, by: by}
+// stage adds the stage that computes root, and recursively the stages and scans that feed it. to
+// receives its output, and is empty for the top stage.
+func (r *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to ...*target) error {
+	if i := slices.IndexFunc(r.stages, func(s *stage) bool { return s.root == root }); i >= 0 {
+		r.stages[i].to = append(r.stages[i].to, to...)
+		return nil
+	}
+	s := &stage{root: root, to: to}
 	r.stages = append(r.stages, s)
 	for _, p := range plan.Ports(root) {
 		var err error
 		if leaf, ok := p.Input.(*plan.Leaf); ok {
 			err = r.leaf(ctx, g.Leaves[leaf], nil, &target{stage: s, by: p})
 		} else {
-			err = r.stage(ctx, g, p.Input, s, p)
+			err = r.stage(ctx, g, p.Source(), &target{stage: s, by: p})
 		}
 		if err != nil {
 			return err
@@ -175,8 +187,8 @@ func (r *gatherRun) begin() {
 // assignment for each table scan.
 func (r *gatherRun) launches() (list []launch) {
 	for i, s := range r.stages {
-		for k, at := range s.at {
-			list = append(list, launch{s.depth(), i == 0, func(began func()) { r.runStage(s, at.Instance, r.fragment(s, k), began) }})
+		for k := range s.at {
+			list = append(list, launch{s.depth(), i == 0, func(began func()) { r.runStage(s, k, began) }})
 		}
 	}
 	for _, s := range r.scans {
@@ -191,12 +203,14 @@ func (r *gatherRun) launches() (list []launch) {
 	return list
 }
 
-// depth returns the number of exchanges between the stage and the root stage.
+// depth returns the largest number of exchanges between the stage and the root stage.
 func (s *stage) depth() int {
-	if s.to == nil {
-		return 0
+	if s.level == 0 {
+		for _, t := range s.to {
+			s.level = max(s.level, t.stage.depth()+1)
+		}
 	}
-	return s.to.depth() + 1
+	return s.level
 }
 
 // statsGracePeriod is how long the remaining fragments may take to report statistics after the
@@ -214,18 +228,38 @@ func (r *gatherRun) finish(work *sync.WaitGroup) {
 	r.cancel()
 }
 
-// runStage runs a stage on a server. The server signals readiness with an empty first batch.
-func (r *gatherRun) runStage(s *stage, instance string, f *plan.Fragment, ready func()) {
-	st, err := r.execute(instance, f, func(b *column.Batch) error {
+// runStage runs a stage on r.servers[server]. The server signals readiness with an empty first batch.
+func (r *gatherRun) runStage(s *stage, server int, ready func()) {
+	st, err := r.execute(r.servers[server], r.fragment(s, server), func(b *column.Batch) error {
 		if len(b.Cols) == 0 {
 			ready()
 			return nil
 		}
+		if err := r.awaitTurn(server); err != nil {
+			return err
+		}
 		return r.put(b, false)
 	})
-	if err == nil {
-		r.mergeOperatorStats(s, st.Operators)
+	if err != nil {
+		return
 	}
+	r.mergeOperatorStats(s, st.Operators)
+	if r.ordered && s == r.stages[0] {
+		close(r.delivered[server])
+	}
+}
+
+// awaitTurn waits, if the result is ordered, until all earlier servers have delivered their rows. That
+// holds up no other fragment, because a sort has read all its input before it returns a row.
+func (r *gatherRun) awaitTurn(server int) error {
+	for i := 0; r.ordered && i < server; i++ {
+		select {
+		case <-r.delivered[i]:
+		case <-r.ctx.Done():
+			return r.ctx.Err()
+		}
+	}
+	return nil
 }
 
 // fragment returns the fragment of a stage for one of its receivers.
@@ -236,11 +270,17 @@ func (r *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 		senders := len(r.servers)
 		if _, ok := p.Input.(*plan.Leaf); ok {
 			senders = r.senders(receiver, func(t *target) bool { return t.stage == s && t.by == p })
+		} else if p.Mode == plan.Local {
+			senders = 1
 		}
 		f.Stage.Senders = append(f.Stage.Senders, senders)
 	}
-	if s.to != nil {
-		f.Send = s.to.send(s.by)
+	for _, t := range s.to {
+		send := t.stage.send(t.by)
+		if t.by.Mode == plan.Local {
+			send.To = send.To[receiver : receiver+1]
+		}
+		f.Sends = append(f.Sends, send)
 	}
 	return f
 }
@@ -248,8 +288,8 @@ func (r *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 // send returns the plan.Send that instructs a producer to deliver its rows to this stage through
 // the given exchange.
 func (s *stage) send(by *plan.Redistribute) *plan.Send {
-	send := &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split}
-	if by.Mode == plan.Broadcast {
+	send := &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split, SampleKeys: by.SampleKeys}
+	if by.IsBroadcast() {
 		send.Filters = make([]*plan.RangeFilter, len(s.at))
 	}
 	return send

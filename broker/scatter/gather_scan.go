@@ -32,7 +32,7 @@ type scan struct {
 	rows   int64
 }
 
-// target is the destination to which servers send the rows of a table scan. It is either an input
+// target is the destination to which servers send the rows of a scan or stage. It is either an input
 // of an exchange stage (stage and by), or the build side of a join that other scans execute (scans
 // and port).
 type target struct {
@@ -141,10 +141,7 @@ func (s *scan) depth() int {
 
 // send returns the instructions for sending rows to the target.
 func (t *target) send() *plan.Send {
-	switch {
-	case t == nil:
-		return nil
-	case t.stage != nil:
+	if t.stage != nil {
 		return t.stage.send(t.by)
 	}
 	t.once.Do(func() {
@@ -182,7 +179,9 @@ func (r *gatherRun) runScan(s *scan, part int, ready func()) {
 	f := s.run.fragment(r.ctx, r.st, asg, s.pushdown)
 	var shared int
 	f.ReadWatermarks, shared = s.run.marks(r.st, asg)
-	f.Send = s.send(part)
+	if s.to != nil {
+		f.Sends = []*plan.Send{s.send(part)}
+	}
 	f.OnStart = func(positions []plan.ReadPosition) {
 		if err := s.run.recordStart(positions); err != nil {
 			r.fail(err, false)
@@ -220,7 +219,7 @@ func (r *gatherRun) runScan(s *scan, part int, ready func()) {
 	if r.r.opt.Trace {
 		a.choice = s.run.choice(r.st, asg, "")
 		if s.receivers != nil && (s.to.by == nil || s.to.by.Mode != plan.Local) {
-			a.choice += "; buckets sent to " + f.Send.To[0].Instance
+			a.choice += "; buckets sent to " + f.Sends[0].To[0].Instance
 		}
 	}
 	s.run.recordReply(&a)

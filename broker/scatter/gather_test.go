@@ -43,7 +43,7 @@ func (g *rig) exchangers() map[string]*exchange.Hub {
 					return stats.Leaf{}, err
 				}
 			}
-			to, err := exchange.NewSink(fctx, f.Send, ways, emit)
+			to, err := exchange.NewSink(fctx, f.Sends, ways, emit)
 			if err != nil {
 				return stats.Leaf{}, err
 			}
@@ -187,7 +187,7 @@ func TestGatherWithEmptyStage(t *testing.T) {
 		for _, s := range g.servers {
 			well := s.execute
 			s.execute = func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-				if f.Stage != nil && f.Send == nil {
+				if f.Stage != nil && f.Sends == nil {
 					time.Sleep(time.Second)
 				}
 				return well(ctx, f, emit)

@@ -14,6 +14,9 @@ import (
 // ranges keeps most rows on the server that reads them.
 func (r *gatherRun) split(s *stage) *plan.Split {
 	ports := plan.Ports(s.root)
+	if ports[0].Mode == plan.Range { // such a stage has no other input
+		return evenSplit(ports[0].Ranges, len(r.servers))
+	}
 	var spans []routing.Span
 	key := 0
 	for k := range ports[0].Keys {
@@ -27,6 +30,15 @@ func (r *gatherRun) split(s *stage) *plan.Split {
 		}
 	}
 	return splitOf(key, spans, r.servers)
+}
+
+// evenSplit assigns the numbers below ranges to the servers, in ascending order.
+func evenSplit(ranges, servers int) *plan.Split {
+	s := &plan.Split{Owners: []int{0}}
+	for i := 1; i < ranges; i++ {
+		s.Bounds, s.Owners = append(s.Bounds, int64(i)), append(s.Owners, i*servers/ranges)
+	}
+	return s
 }
 
 func isIntegerExpr(e plan.Expr) bool { return isIntegerType(e.Type()) }

@@ -64,12 +64,7 @@ func (env *Env) BindAndAdmit(ex *Execution, p *Prepared, params []column.Value) 
 
 // estimate returns the number of rows that the leaves below n will scan.
 func (ex *Execution) estimate(n plan.Node) (rows int64) {
-	if leaf, ok := n.(*plan.Leaf); ok {
-		rows = ex.Runner.Rows(leaf)
-	}
-	for _, in := range n.Inputs() {
-		rows += ex.estimate(in)
-	}
+	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(l *plan.Leaf) { rows += ex.Runner.Rows(l) })
 	return rows
 }
 

@@ -361,7 +361,7 @@ func TestReusedBuffersKeepRowsAndOrder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		sink, rows := &Sink{partitioner: p}, 0
+		sink, rows := &Sink{partitioners: []*Partitioner{p}}, 0
 		for i := range 40 {
 			b := numbers(rows, rows+[]int{1500, 10, 1500, 1500, 3000}[i%5])
 			text := column.New(schema.Text, b.N)
@@ -369,7 +369,7 @@ func TestReusedBuffersKeepRowsAndOrder(t *testing.T) {
 				text.AppendString(strconv.FormatInt(x, 10))
 			}
 			b.Cols, rows = append(b.Cols, text), rows+b.N
-			if err := sink.putCopy(b); err != nil {
+			if err := sink.put(b, false); err != nil {
 				t.Fatal(err)
 			}
 			clear(b.Cols[0].Int64s)

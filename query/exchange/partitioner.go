@@ -42,6 +42,7 @@ type Partitioner struct {
 	keys         []*eval.Program
 	split        *plan.Split
 	rangeFilters []*plan.RangeFilter
+	sampler      *keySampler // if not nil, takes the rows, and End sends its sample instead
 	to           []receiver
 	left         int // number of receivers that are not done
 
@@ -63,6 +64,11 @@ func NewPartitioner(ctx *fn.Context, send *plan.Send, to []Outlet) (*Partitioner
 		return nil, err
 	}
 	p := &Partitioner{ctx: ctx, keys: keys, split: send.Split, rangeFilters: send.Filters, left: len(to)}
+	if len(send.SampleKeys) > 0 {
+		if p.sampler, err = newKeySampler(ctx, send.SampleKeys); err != nil {
+			return nil, err
+		}
+	}
 	for _, o := range to {
 		p.to = append(p.to, receiver{out: o})
 	}
@@ -75,10 +81,14 @@ func (p *Partitioner) Add(b *column.Batch) error { return p.distribute(b, true) 
 
 // distribute is Add for a batch that the caller reuses unless owned is true.
 func (p *Partitioner) distribute(b *column.Batch, owned bool) error {
-	if b.N == 0 {
+	switch {
+	case p.left == 0:
+		return ErrReceiverDone
+	case b.N == 0:
 		return nil
-	}
-	if len(p.to) == 1 && p.rangeFilters == nil {
+	case p.sampler != nil:
+		return p.sampler.add(b)
+	case len(p.to) == 1 && p.rangeFilters == nil:
 		return p.putAll(&p.to[0], b, owned)
 	}
 	for i := range p.to {
@@ -250,6 +260,10 @@ func (p *Partitioner) put(r *receiver, b *column.Batch) error {
 // End flushes the buffers, unless the sender failed with err, and ends all outlets. It returns err
 // or else the first new error. ErrReceiverDone counts as success.
 func (p *Partitioner) End(err error) error {
+	if sampler := p.sampler; sampler != nil && err == nil {
+		p.sampler = nil
+		err = p.Add(sampler.batch())
+	}
 	if errors.Is(err, ErrReceiverDone) {
 		err = nil
 	}

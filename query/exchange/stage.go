@@ -18,63 +18,77 @@ type Dialer func(to plan.Receiver, port int) (Outlet, error)
 
 // Sink sends a fragment's output to the broker or partitions it among servers.
 type Sink struct {
-	emit        func(*column.Batch) error
-	partitioner *Partitioner // sends the rows to other servers; if nil, they go to emit
-	rows        int64
+	emit         func(*column.Batch) error
+	partitioners []*Partitioner // one for each destination; if there is none, the rows go to emit
+	rows         int64
 }
 
-// NewSink returns a fragment's sink. If send is nil, batches go to emit, which takes ownership. The
+// NewSink returns a fragment's sink. If sends is empty, batches go to emit, which takes ownership. The
 // caller must call End.
-func NewSink(ctx *fn.Context, send *plan.Send, ways Dialer, emit func(*column.Batch) error) (*Sink, error) {
-	if send == nil {
-		return &Sink{emit: emit}, nil
-	}
-	var to []Outlet
-	fail := func(err error) (*Sink, error) {
-		for _, o := range to {
-			o.End(err)
+func NewSink(ctx *fn.Context, sends []*plan.Send, ways Dialer, emit func(*column.Batch) error) (*Sink, error) {
+	s := &Sink{emit: emit}
+	for _, send := range sends {
+		p, err := connect(ctx, send, ways)
+		if err != nil {
+			s.End(err)
+			return nil, err
 		}
-		return nil, err
+		s.partitioners = append(s.partitioners, p)
 	}
+	return s, nil
+}
+
+// connect opens an outlet to each receiver of send.
+func connect(ctx *fn.Context, send *plan.Send, ways Dialer) (_ *Partitioner, err error) {
+	var to []Outlet
+	defer func() {
+		if err != nil {
+			for _, o := range to {
+				o.End(err)
+			}
+		}
+	}()
 	for _, r := range send.To {
 		o, err := ways(r, send.Port)
 		if err != nil {
-			return fail(err)
+			return nil, err
 		}
 		to = append(to, o)
 	}
-	p, err := NewPartitioner(ctx, send, to)
-	if err != nil {
-		return fail(err)
-	}
-	return &Sink{partitioner: p}, nil
+	return NewPartitioner(ctx, send, to)
 }
 
-// Put sends b and takes ownership of it.
-func (s *Sink) Put(b *column.Batch) error {
+// Put sends b and takes ownership of it. It returns ErrReceiverDone once no destination needs more rows.
+func (s *Sink) Put(b *column.Batch) error { return s.put(b, true) }
+
+// put is Put for a batch that the caller reuses unless owned is true.
+func (s *Sink) put(b *column.Batch, owned bool) error {
 	s.rows += int64(b.N)
-	if s.partitioner == nil {
+	if s.partitioners == nil {
+		if !owned {
+			b = reduce.Concat([]*column.Batch{b})
+		}
 		return s.emit(b)
 	}
-	return s.partitioner.Add(b)
-}
-
-// putCopy sends b, which the caller may reuse afterwards.
-func (s *Sink) putCopy(b *column.Batch) error {
-	if s.partitioner == nil {
-		return s.Put(reduce.Concat([]*column.Batch{b}))
+	result := ErrReceiverDone
+	for _, p := range s.partitioners {
+		switch err := p.distribute(b, owned && len(s.partitioners) == 1); {
+		case err == nil:
+			result = nil
+		case !errors.Is(err, ErrReceiverDone):
+			return err
+		}
 	}
-	s.rows += int64(b.N)
-	return s.partitioner.distribute(b, false)
+	return result
 }
 
 // End closes the sink with the fragment's error, if any, and returns the error to report to the
 // broker.
 func (s *Sink) End(err error) error {
-	if s.partitioner == nil {
-		return err
+	for _, p := range s.partitioners {
+		err = p.End(err)
 	}
-	return s.partitioner.End(err)
+	return err
 }
 
 // Rows returns the number of rows passed to Put.
@@ -119,7 +133,7 @@ func send(ctx *fn.Context, f *plan.Fragment, rows rel.Rows, ways Dialer, emit fu
 	if err != nil {
 		return err
 	}
-	to, err := NewSink(ctx, f.Send, ways, emit)
+	to, err := NewSink(ctx, f.Sends, ways, emit)
 	if err != nil {
 		return err
 	}
@@ -129,7 +143,7 @@ func send(ctx *fn.Context, f *plan.Fragment, rows rel.Rows, ways Dialer, emit fu
 // copyToSink sends copies of b and the remaining batches, because rows reuses its buffers.
 func copyToSink(b *column.Batch, rows rel.Rows, to *Sink) (err error) {
 	for ; b != nil && err == nil; b, err = rows.Next() {
-		if err := to.putCopy(b); err != nil {
+		if err := to.put(b, false); err != nil {
 			return err
 		}
 	}

@@ -3,19 +3,31 @@ package plan
 import (
 	"maps"
 	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Gather runs its input on several servers, each over one partition, and returns their rows in any
-// order. Every path below it leads to a Redistribute, or to Values that each server computes.
-type Gather struct{ Input Node }
+// order unless Ordered is set. Every path below it leads to a Redistribute, or to Values that each
+// server computes.
+type Gather struct {
+	Input Node
+	// Ordered returns the rows of one server after those of another, in the order of their ranges. Input
+	// is then a Sort of rows that were redistributed by Range.
+	Ordered bool
+}
 
 // Redistribute sends its input to the servers that run the stage above it, which extends to the
-// next Redistribute or Gather. The input is a Leaf or another stage.
+// next Redistribute or Gather. The input is a Leaf, another stage, or a CTEScan. The plan of that CTE
+// is a stage, which runs once for the Gather and sends its rows to each of its scans.
 type Redistribute struct {
 	Input Node // produces the rows to shuffle; nil in the plan sent to a receiving server
 	Mode  ExchangeMode
-	// Keys are the partitioning keys of a Shuffle.
-	Keys []Expr
+	// Keys are the partitioning keys of a Shuffle. For Range, the only key is a number below Ranges.
+	Keys   []Expr
+	Ranges int
+	// SampleKeys are the sort keys of a KeySample.
+	SampleKeys []SortKey
 	// Port is the zero-based index of this input in its stage.
 	Port int
 	Out  []OutCol
@@ -28,8 +40,49 @@ type ExchangeMode uint8
 const (
 	Shuffle   ExchangeMode = iota // rows with equal keys reach the same server
 	Broadcast                     // every server receives every row
-	Local                         // the rows of a Leaf stay on the server that reads them
+	Local                         // the rows stay on the server that produces them
+	Range                         // each server receives consecutive ranges of a RangePartition
+	KeySample                     // every server receives a sample of the sort keys, with KeySampleColumns
 )
+
+// IsBroadcast reports whether all servers receive the same rows.
+func (n *Redistribute) IsBroadcast() bool { return n.Mode == Broadcast || n.Mode == KeySample }
+
+// Source returns the Leaf or the root of the stage that sends the rows.
+func (n *Redistribute) Source() Node {
+	if s, ok := n.Input.(*CTEScan); ok {
+		return s.CTE.Plan
+	}
+	return n.Input
+}
+
+// KeySampleRows is the largest number of rows that one sender contributes to a KeySample.
+const KeySampleRows = 2048
+
+// KeySampleColumns returns the columns of a KeySample: a prefix of a row's byte-comparable sort key,
+// and the number of rows that it stands for.
+func KeySampleColumns() []OutCol {
+	return []OutCol{{Name: "sort key", Type: schema.Bytea}, {Name: "weight", Type: schema.Int64}}
+}
+
+// RangePartition divides the order of Keys into ranges with about equally many rows, and appends the
+// zero-based number of its range to each row of Input. Rows with equal keys get the same number.
+//
+// INVARIANT: all servers read the same Sample, a KeySample, so they agree on the bounds. Its quality
+// affects only the sizes of the ranges.
+type RangePartition struct {
+	Input, Sample Node
+	Keys          []SortKey
+	Ranges        int
+}
+
+// Columns implements Node.
+func (n *RangePartition) Columns() []OutCol {
+	return append(slices.Clip(n.Input.Columns()), OutCol{Name: "range", Type: schema.Int32})
+}
+
+// Inputs implements Node.
+func (n *RangePartition) Inputs() []Node { return []Node{n.Input, n.Sample} }
 
 // Columns implements Node.
 func (n *Gather) Columns() []OutCol { return n.Input.Columns() }

@@ -42,10 +42,10 @@ type Fragment struct {
 	// Snapshot holds, per table partition, the row sequence number at which the scan stops. All
 	// rows of a partition without an entry are visible.
 	Snapshot []SnapshotMark
-	// Stage, if set, is executed instead of Leaf. Send, if set, directs the output to other servers
-	// instead of the broker. Both were added in wire version 6.
+	// Stage, if set, is executed instead of Leaf. Sends, if set, directs the output to other servers
+	// instead of the broker. Each of its destinations gets the whole output.
 	Stage *Stage
-	Send  *Send
+	Sends []*Send
 	// Inputs, if set, lists the join build sides that other servers send to this fragment. Added in
 	// wire version 7.
 	Inputs *Inputs

@@ -13,6 +13,7 @@
 package plan
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -27,6 +28,11 @@ type OutCol struct {
 	// TableOID and AttNum identify the source table column. They are 0 for expressions.
 	TableOID uint32
 	AttNum   int16
+}
+
+// SameTypes reports whether two lists of columns have the same types.
+func SameTypes(a, b []OutCol) bool {
+	return slices.EqualFunc(a, b, func(x, y OutCol) bool { return x.Type == y.Type })
 }
 
 // Node is a plan operator. All implementations are in this package.
@@ -300,7 +306,7 @@ type CTE struct {
 }
 
 // Identity returns the same pointer for a CTE and all its copies. A plan may contain several, because
-// distribute.AddExchanges does not rewrite subqueries, and they must share one result.
+// distribute.AddExchanges does not rewrite correlated subqueries, and they must share one result.
 func (c *CTE) Identity() *CTE {
 	if c.Original != nil {
 		return c.Original

@@ -81,6 +81,10 @@ func CopyNode(n Node) Node {
 		return &c
 	case *Redistribute:
 		c := *n
+		c.Keys, c.SampleKeys = slices.Clone(n.Keys), slices.Clone(n.SampleKeys)
+		return &c
+	case *RangePartition:
+		c := *n
 		c.Keys = slices.Clone(n.Keys)
 		return &c
 	case *Window:

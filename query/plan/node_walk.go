@@ -89,6 +89,9 @@ func eachExprSlot(n Node, f func(*Expr)) {
 		list(n.Call.Args)
 	case *Redistribute:
 		list(n.Keys)
+		keys(n.SampleKeys)
+	case *RangePartition:
+		keys(n.Keys)
 	case *GapFill:
 		one(&n.Width)
 		one(&n.From)
@@ -142,6 +145,8 @@ func EachInput(n Node, f func(in *Node) error) error {
 		}
 	case *Join:
 		return two(&n.Left, &n.Right)
+	case *RangePartition:
+		return two(&n.Input, &n.Sample)
 	case *SetOp:
 		return two(&n.Left, &n.Right)
 	}

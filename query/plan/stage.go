@@ -32,6 +32,8 @@ type Send struct {
 	// Filters, if set, selects a filtered broadcast: To[i] gets all rows that match Filters[i]. A
 	// nil entry matches every row.
 	Filters []*RangeFilter
+	// SampleKeys, if set, replaces the rows by a KeySample.
+	SampleKeys []SortKey
 }
 
 // Split is a range partitioning of an integer key. Owners[i] receives [Bounds[i-1], Bounds[i]), and

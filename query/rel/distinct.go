@@ -166,6 +166,9 @@ type sortedDistinct struct {
 
 // sortedBy reports whether n is a Sort whose leading keys are the expressions in on, in any order.
 func sortedBy(n plan.Node, on []plan.Expr) bool {
+	if g, ok := n.(*plan.Gather); ok && g.Ordered {
+		n = g.Input
+	}
 	s, ok := n.(*plan.Sort)
 	if !ok || len(s.Keys) < len(on) {
 		return false

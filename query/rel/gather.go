@@ -31,7 +31,7 @@ type gather struct {
 
 func (b *builder) gather(n *plan.Gather) (operator, error) {
 	g := &gather{q: b.q, node: n, leaves: map[*plan.Leaf]*leaf{}}
-	if err := b.collectLeaves(n.Input, g.leaves); err != nil {
+	if err := b.collectLeaves(n.Input, g.leaves, map[plan.Node]bool{}); err != nil {
 		return nil, err
 	}
 	for l := range g.leaves {
@@ -59,7 +59,7 @@ func (g *gatherOrMerge) Next() (*column.Batch, error) {
 	if w.node(n, 1); w.volatile { // the input must be safe to run twice
 		return nil, err
 	}
-	local, err := g.builder.Build(withoutExchanges(n.Input))
+	local, err := g.builder.Build(withoutExchanges(n.Input, map[*plan.CTE]*plan.CTE{}))
 	if err != nil {
 		return nil, err
 	}
@@ -71,16 +71,24 @@ func (g *gatherOrMerge) Next() (*column.Batch, error) {
 }
 
 // withoutExchanges returns a copy of a stage and those below it that runs in one process.
-func withoutExchanges(n plan.Node) plan.Node {
+func withoutExchanges(n plan.Node, ctes map[*plan.CTE]*plan.CTE) plan.Node {
 	switch n := n.(type) {
 	case *plan.Leaf:
 		return n
 	case *plan.Redistribute:
-		return withoutExchanges(n.Input)
+		if n.Mode == plan.KeySample {
+			return &plan.Values{Out: n.Out} // all rows are then in one range
+		}
+		return withoutExchanges(n.Input, ctes)
+	case *plan.CTEScan:
+		if ctes[n.CTE] == nil {
+			ctes[n.CTE] = &plan.CTE{Name: n.CTE.Name, Plan: withoutExchanges(n.CTE.Plan, ctes), Out: n.CTE.Out}
+		}
+		return &plan.CTEScan{CTE: ctes[n.CTE], Out: n.Out}
 	}
 	out := plan.CopyWithHints(n)
 	plan.EachInput(out, func(in *plan.Node) error {
-		*in = withoutExchanges(*in)
+		*in = withoutExchanges(*in, ctes)
 		return nil
 	})
 	return out
@@ -88,11 +96,15 @@ func withoutExchanges(n plan.Node) plan.Node {
 
 // collectLeaves builds operators for the leaves below n. The leaves run on servers, but their
 // subqueries and build sides run on the broker.
-func (b *builder) collectLeaves(n plan.Node, leaves map[*plan.Leaf]*leaf) error {
+func (b *builder) collectLeaves(n plan.Node, leaves map[*plan.Leaf]*leaf, seen map[plan.Node]bool) error {
+	if seen[n] { // a stage with several consumers
+		return nil
+	}
+	seen[n] = true
 	for _, p := range plan.Ports(n) {
 		l, ok := p.Input.(*plan.Leaf)
 		if !ok {
-			if err := b.collectLeaves(p.Input, leaves); err != nil {
+			if err := b.collectLeaves(p.Source(), leaves, seen); err != nil {
 				return err
 			}
 			continue
@@ -185,7 +197,7 @@ func (b *builder) receive(n *plan.Redistribute) (operator, error) {
 	if n.Port >= len(b.q.env.Ports) {
 		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", n.Port, len(b.q.env.Ports))
 	}
-	return &receive{b.q, b.q.env.Ports[n.Port], n.Mode == plan.Broadcast}, nil
+	return &receive{b.q, b.q.env.Ports[n.Port], n.IsBroadcast()}, nil
 }
 
 func (r *receive) Open() error { return nil }

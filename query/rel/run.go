@@ -199,6 +199,8 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 		return b.gather(n)
 	case *plan.Redistribute:
 		return b.receive(n)
+	case *plan.RangePartition:
+		return b.rangePartition(n)
 	}
 	return nil, fmt.Errorf("rel: unknown node %T", n)
 }

@@ -195,7 +195,7 @@ func (s *Service) runLeaf(
 			return stats.Leaf{}, err
 		}
 	}
-	to, err := exchange.NewSink(fctx, f.Send, s.senderFactory(fctx), emit)
+	to, err := exchange.NewSink(fctx, f.Sends, s.senderFactory(fctx), emit)
 	if err != nil {
 		return stats.Leaf{}, err
 	}
@@ -223,7 +223,7 @@ func (s *Service) runLeaf(
 	}))
 	st.ResultBytes = resultBytes
 	s.env.Meter.AddFor(table, resource.Principal{User: f.User}, usageOf(&st, time.Since(begun)))
-	if f.Trace && f.Send != nil {
+	if f.Trace && f.Sends != nil {
 		st.Operators = []stats.Operator{{Rows: to.Rows()}}
 	}
 	return st, err

@@ -237,7 +237,7 @@ func (n *node) Execute(ctx context.Context, _ string, sent *plan.Fragment, emit 
 			return stats.Leaf{}, err
 		}
 	}
-	to, err := exchange.NewSink(fctx, f.Send, ways, emit)
+	to, err := exchange.NewSink(fctx, f.Sends, ways, emit)
 	if err != nil {
 		return stats.Leaf{}, err
 	}

@@ -89,6 +89,10 @@ func TestExchangesMatchSingleServer(t *testing.T) {
 		"SELECT count(*) FROM a WHERE k NOT IN (SELECT k FROM b)",
 		"SELECT b.k, count(*) FROM a JOIN b ON a.k BETWEEN b.k - 2 AND b.k GROUP BY b.k",
 		"SELECT lo, count(*) FROM a LEFT JOIN (VALUES (0, 10), (5, 700)) v (lo, hi) ON k >= lo AND k < hi GROUP BY lo",
+		"SELECT array_agg(k) FROM (SELECT k FROM a ORDER BY s DESC, d * n, k) x",
+		"SELECT k, ntile(7) OVER (ORDER BY sum(d), k), dense_rank() OVER (ORDER BY min(s)) FROM a GROUP BY k",
+		"SELECT k, sum(d) OVER (ORDER BY k), avg(n) OVER () FROM a",
+		"SELECT (SELECT count(DISTINCT s) FROM a), (SELECT count(DISTINCT k) FROM b)",
 	}
 	want := make([][]string, len(statements))
 	for i, sql := range statements {

@@ -138,9 +138,16 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 	case *plan.Gather:
 		return e.Cardinality(n.Input)
 	case *plan.Redistribute:
+		if n.Mode == plan.KeySample {
+			return &Cardinality{Rows: plan.KeySampleRows}
+		}
 		if n.Input != nil {
 			return e.Cardinality(n.Input)
 		}
+	case *plan.RangePartition:
+		card := e.copyOf(n.Input)
+		card.Cols = append(card.Cols[:len(n.Input.Columns())], columnEstimate{Distinct: float64(n.Ranges)})
+		return card
 	case *plan.Window, *plan.GapFill:
 		return e.copyOf(n.Inputs()[0])
 	case *plan.VirtualScan:

@@ -22,6 +22,11 @@ const (
 	hashCost      = 10  // finding a row in a hash table, in addition to 1 per byte of its key
 	cacheMissCost = 80  // the same in a table with more than cachedKeys keys, in addition
 	sortCost      = 100 // sorting a row
+	rangeCost     = 130 // keeping a row until the bounds of the ranges are known, and finding its range
+	// In addition to sortCost: a Sort by keys of more than 16 bytes, and reordering a window's input if
+	// it cannot be divided into partitions that fit in the cache.
+	wideKeyCost       = 300
+	unpartitionedCost = 200
 	// Adding a value to the set or the frequency table of an aggregate, if the value fits in 64 bits and
 	// if it does not.
 	wordValueCost = 20
@@ -64,9 +69,22 @@ func work(n plan.Node, rows float64, in []*placement) float64 {
 		}
 		return (first.rows + in[1].rows) * lookupCost(rowWidth(n.Out), rows)
 	case *plan.Sort:
-		return first.rows*exprCost + rows*sortCost
+		return first.rows*exprCost + rows*sortingCost(n.Keys)
 	case *plan.Window:
-		return first.rows * (sortCost + exprCost*float64(len(n.Calls)))
+		each := exprCost * float64(len(n.Calls))
+		for _, group := range callsByOrder(n) {
+			switch c := &n.Calls[group[0]]; {
+			case len(c.PartitionBy) > 0:
+				each += sortCost
+			case len(c.OrderBy) > 0:
+				each += sortCost + unpartitionedCost
+			default:
+				each += partitionCost // the rows are only buffered
+			}
+		}
+		return first.rows * each
+	case *plan.RangePartition:
+		return first.rows * rangeCost
 	case *plan.Join:
 		return joinWork(n, rows, in)
 	}
@@ -85,6 +103,14 @@ func joinWork(n *plan.Join, rows float64, in []*placement) float64 {
 		return (left+right)*sortCost + output
 	}
 	return left*right*exprCost + output
+}
+
+// sortingCost returns the cost of sorting one row.
+func sortingCost(keys []plan.SortKey) float64 {
+	if exprsWidth(keyExprs(keys)) > 16 {
+		return sortCost + wideKeyCost
+	}
+	return sortCost
 }
 
 // lookupCost returns the cost of finding a row in a hash table with the given number of keys.
@@ -137,6 +163,11 @@ func (d *distributor) busiestShare(keys float64) float64 {
 
 // transferCost returns the cost of sending all rows of p, which is also the cost of receiving them.
 func (p *placement) transferCost() float64 { return p.rows * rowWidth(p.node.Columns()) * byteCost }
+
+// shuffleCost returns the cost of partitioning the rows of p, if the busiest receiver gets the given share.
+func (p *placement) shuffleCost(share float64) float64 {
+	return (p.rows*partitionCost+p.transferCost())*p.share + p.transferCost()*share
+}
 
 func exprsWidth(exprs []plan.Expr) (n float64) {
 	for _, e := range exprs {

@@ -36,8 +36,10 @@ func (d *distributor) splitDistinct(m *plan.MergeAgg, partial *placement, keys [
 	var plain []plan.AggCall
 	for _, c := range aggs {
 		if !c.Spec.Distinct {
-			// Sketches and lists are too large to keep one for each distinct value.
-			if valueCost(&c) > 0 || slices.ContainsFunc(c.Spec.StateTypes(), func(t schema.Type) bool { return t == schema.Bytea || t.List }) {
+			// Sketches and lists are too large to keep one for each distinct value. Step 2 could also
+			// flush them under memory pressure, and would then return a value twice.
+			if valueCost(&c) > 0 || c.Spec.OrderSensitive() ||
+				slices.ContainsFunc(c.Spec.StateTypes(), func(t schema.Type) bool { return t == schema.Bytea || t.List }) {
 				return nil
 			}
 			plain = append(plain, c)

@@ -28,7 +28,10 @@ type Options struct {
 
 // AddExchanges returns the cheapest equivalent plan, in which servers run the operators below Gather
 // nodes. root must be bound, and is not modified.
-func AddExchanges(root plan.Node, opt Options) plan.Node { return newDistributor(opt).node(root) }
+func AddExchanges(root plan.Node, opt Options) plan.Node {
+	out, _ := newDistributor(opt).plan(root)
+	return out
+}
 
 // assumedServers is the cluster size for which NeedsExchanges plans. The more servers there are, the
 // more plans gain from an exchange.
@@ -41,23 +44,31 @@ func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSize
 		return false, nil
 	}
 	d := newDistributor(Options{Statistics: opt.Statistics, Dialect: opt.Dialect, Servers: assumedServers})
-	d.node(root)
-	return d.gathers > 0, d.est.Sizes
+	_, gathers := d.plan(root)
+	return gathers > 0, d.est.Sizes
 }
 
 // hasWorkToMove is a cheap test that spares simple plans the search.
 func hasWorkToMove(n plan.Node) bool {
+	found := false
+	eachSubquery(n, func(q *plan.Subquery) { found = found || runsOnce(q) && hasWorkToMove(q.Plan) })
+	if found {
+		return true
+	}
 	switch n := n.(type) {
 	case *plan.Leaf:
 		return len(n.Joins) > 0
-	case *plan.Limit, *plan.Sort, *plan.Project, *plan.Filter:
+	case *plan.Sort:
+		if n.Limit >= 0 {
+			return hasWorkToMove(n.Input)
+		}
+	case *plan.Limit, *plan.Project, *plan.Filter:
 		return slices.ContainsFunc(n.Inputs(), hasWorkToMove)
 	case *plan.MergeAgg:
 		if n.Groups == 0 && !slices.ContainsFunc(n.Aggs, func(c plan.AggCall) bool { return c.Spec.Distinct }) {
 			return hasWorkToMove(n.Input)
 		}
 	}
-	found := false
 	plan.EachLeaf(n, map[*plan.CTE]bool{}, func(*plan.Leaf) { found = true })
 	return found
 }
@@ -68,44 +79,32 @@ type distributor struct {
 	opt     Options
 	servers float64
 	est     *costmodel.Estimator
-	ctes    map[*plan.CTE]*plan.CTE
 	memo    map[plan.Node][]*placement
-	gathers int
+	ctes    map[*plan.CTE]*sharedCTE // by plan.CTE.Identity
 }
 
 func newDistributor(opt Options) *distributor {
-	return &distributor{
-		opt: opt, servers: float64(max(opt.Servers, 2)), est: costmodel.NewEstimator(opt.Statistics, nil),
-		ctes: map[*plan.CTE]*plan.CTE{}, memo: map[plan.Node][]*placement{},
-	}
+	return &distributor{opt: opt, servers: float64(max(opt.Servers, 2)), est: costmodel.NewEstimator(opt.Statistics, nil)}
 }
 
 func (d *distributor) rows(n plan.Node) float64 { return d.est.Cardinality(n).Rows }
 
-// node returns the cheapest plan that delivers the rows of n to the broker.
-func (d *distributor) node(n plan.Node) plan.Node {
-	out := d.placements(n)[0].node
-	d.numberPorts(out)
-	return out
-}
-
-// numberPorts numbers the inputs of each stage below n.
-func (d *distributor) numberPorts(n plan.Node) {
-	var stage plan.Node
-	switch n := n.(type) {
-	case *plan.Gather:
-		d.gathers++
-		stage = n.Input
-	case *plan.Redistribute:
-		stage = n.Input
-	}
-	if _, isLeaf := stage.(*plan.Leaf); stage != nil && !isLeaf {
-		for i, r := range plan.Ports(stage) {
-			r.Port = i
+// plan returns the cheapest plan that delivers the rows of root to the broker, and its number of Gather
+// nodes. The search places each scan of a CTE on its own, so it is repeated if the scans disagree.
+func (d *distributor) plan(root plan.Node) (_ plan.Node, gathers int) {
+	d.ctes = findCTEs(root)
+	for search := 1; ; search++ {
+		d.memo = map[plan.Node][]*placement{}
+		a := assembler{d: d, ctes: map[*plan.CTE]*plan.CTE{}, subqueries: map[*plan.Subquery]*plan.Subquery{}}
+		out := a.node(d.placements(root)[0].node)
+		repeated := d.repeatedCTEs(out)
+		if len(repeated) == 0 {
+			return out, a.gathers
 		}
-	}
-	for _, in := range n.Inputs() {
-		d.numberPorts(in)
+		for id, c := range d.ctes {
+			// The third search is the last, because it leaves all CTEs to the broker.
+			c.scans, c.brokerOnly = nil, c.brokerOnly || repeated[id] || search == 2
+		}
 	}
 }
 
@@ -153,8 +152,11 @@ func prune(list []*placement) []*placement {
 
 // enumerate returns the placements of n, beginning with the one in which the broker runs it.
 func (d *distributor) enumerate(n plan.Node) []*placement {
-	if l, ok := n.(*plan.Leaf); ok {
-		return d.leaf(l)
+	switch n := n.(type) {
+	case *plan.Leaf:
+		return d.leaf(n)
+	case *plan.CTEScan:
+		return d.cteScan(n)
 	}
 	list := []*placement{d.onBroker(n)}
 	// A stage signals that it is ready with a batch without columns, so its rows must have some.
@@ -197,10 +199,7 @@ func (d *distributor) distribute(n plan.Node) []*placement {
 	case *plan.Window:
 		return d.window(n)
 	case *plan.Sort:
-		if in := d.onServers(n.Input); n.Limit >= 0 && len(in) > 0 {
-			top := d.place(n, min(d.rows(n)*d.servers, in[0].rows), in[0])
-			return []*placement{d.place(n, d.rows(n), d.gather(top))}
-		}
+		return d.sort(n)
 	}
 	return nil
 }
@@ -217,27 +216,10 @@ func (d *distributor) onBroker(n plan.Node) *placement {
 		}
 	}
 	p := d.place(n, d.rows(n), in...)
-	switch out := p.node.(type) {
-	case *plan.CTEScan:
-		out.CTE = d.cte(out.CTE)
-	case *plan.MergeAgg:
-		if in[0].finished && out.GroupingSets == nil {
-			p.cost = d.finishedCost(n.(*plan.MergeAgg))
-		}
+	if m, ok := n.(*plan.MergeAgg); ok && in[0].finished && m.GroupingSets == nil {
+		p.cost = d.finishedCost(m)
 	}
 	return p
-}
-
-func (d *distributor) cte(c *plan.CTE) *plan.CTE {
-	if c.Recursive || c.Correlated {
-		return c
-	}
-	if d.ctes[c] == nil {
-		out := *c
-		out.Plan = d.node(c.Plan)
-		d.ctes[c] = &out
-	}
-	return d.ctes[c]
 }
 
 // leaf returns the placement in which a leaf sends its rows to the broker and, if it can send them to a

@@ -92,8 +92,20 @@ func TestDistributeByCost(t *testing.T) {
 	f("select sum(x) over (partition by l_suppkey, l_partkey) from ("+lagged+") s", 1, 1)
 	f("select sum(x) over (partition by l_suppkey) from ("+lagged+") s", 1, 2)
 	f("select rank() over (order by l_tax) from lineitem", 0, 0)
+	const spent = "select o_orderkey k, sum(o_totalprice) x from orders group by 1"
+	f("select t, sum(x) from (select x, ntile(10) over (order by x, k) t from ("+spent+") s) u group by 1", 1, 7)
+	f("select max(r) from (select rank() over (order by n_name) r from nation) s", 0, 0)
+	f("select max(r) from (select lag(l_tax) over (order by l_orderkey) r from lineitem) s", 0, 0)
+	f("select max(r) from (select l_tax / sum(l_tax) over () r from lineitem) s", 1, 5)
+	f("select l_orderkey from lineitem order by l_comment", 1, 4)
+	f("select l_orderkey from lineitem order by l_partkey", 0, 0)
+	f("select n_name from nation order by 1", 0, 0)
+	f("select (select count(distinct o_comment) from orders)", 1, 1)
+	f("with c as ("+spent+") select count(*) from c a join c b on a.k = b.k + 1", 1, 3)
+	// The subquery needs the rows of the CTE on the broker, so servers must not compute them again.
+	f("with c as ("+spent+") select count(*), (select max(x) from c) from c a join c b on a.k = b.k + 1", 1, 1)
 	f("select rank() over (partition by l_returnflag order by l_tax) from lineitem where l_returnflag = 'A'", 0, 0)
-	f("select count(*) over (partition by l_partkey), count(*) over (partition by l_suppkey) from lineitem", 0, 0)
+	f("select count(*) over (partition by l_partkey), count(*) over (partition by l_suppkey) from lineitem", 1, 2)
 	f("select count(*) over (partition by l_partkey rows -1 preceding) from lineitem", 0, 0)
 	f("select row_number() over (partition by l_partkey) from (select * from lineitem order by l_tax) s", 0, 0)
 	f("select * from (select row_number() over (partition by l_suppkey order by l_tax) n from lineitem) s where n = 1", 0, 0)
@@ -132,5 +144,19 @@ func TestFinishedGroupsAreNotShuffled(t *testing.T) {
 		if text := plantest.ExplainText(root); strings.Contains(text, "Redistribute") == finished {
 			t.Errorf("finished = %v:\n%s", finished, text)
 		}
+	}
+}
+
+// Semi-join reduction can make one subplan the input of several operators. Each use needs its own port.
+func TestSharedSubplansGetSeparatePorts(t *testing.T) {
+	c, s := plantest.TPCH()
+	q, err := plantest.PrepareSQL(t, "select l_partkey, count(*) from lineitem group by 1", plan.Options{Catalog: c, Statistics: s})
+	if err != nil {
+		t.Fatal(err)
+	}
+	both := &plan.SetOp{Kind: plan.SetIntersect, Left: q.Root, Right: q.Root, Out: q.Root.Columns()}
+	root := distribute.AddExchanges(both, distribute.Options{Statistics: s, Servers: 4, Always: true})
+	if ports := plan.Ports(root); len(ports) != 2 || ports[0].Port != 0 || ports[1].Port != 1 {
+		t.Errorf("the inputs do not have the ports 0 and 1:\n%s", plantest.ExplainText(root))
 	}
 }

@@ -152,6 +152,7 @@ func firstJoins(l *plan.Leaf, keep int) (*plan.Leaf, []int) {
 		Filter:   l.Filter,
 		Joins:    slices.Clone(l.Joins[:keep]),
 		Limit:    -1,
+		Rules:    l.Rules,
 	}
 	read, place, at := columnsReadFrom(l, keep), make([]int, len(l.Cols)), make([]int, len(l.Cols))
 	for i, c := range l.Cols {

@@ -63,9 +63,8 @@ func shiftKeys(by [][]plan.Expr, leftCols, rightCols int) (out [][]plan.Expr) {
 // partitioning, and leaves it to the operator above to connect its branches.
 func (d *distributor) setOp(n *plan.SetOp) (out []*placement) {
 	// Equal values of different types may have different hashes.
-	sameType := func(a, b plan.OutCol) bool { return a.Type == b.Type }
 	left, right := d.onServers(n.Left), d.onServers(n.Right)
-	if len(left) == 0 || len(right) == 0 || !slices.EqualFunc(n.Left.Columns(), n.Out, sameType) || !slices.EqualFunc(n.Right.Columns(), n.Out, sameType) {
+	if len(left) == 0 || len(right) == 0 || !plan.SameTypes(n.Left.Columns(), n.Out) || !plan.SameTypes(n.Right.Columns(), n.Out) {
 		return nil
 	}
 	if isUnionAll(n) {

@@ -21,8 +21,8 @@ type placement struct {
 	by [][]plan.Expr
 	// replicated is true if every server has all rows.
 	replicated bool
-	// open is true if node is a leaf, or a UNION ALL with a leaf. A leaf is not part of a stage, so an
-	// operator can read it only through an exchange.
+	// open is true if node is a leaf, a scan of a CTE, or a UNION ALL with one of them. These are not
+	// part of a stage, so an operator can read them only through an exchange.
 	open bool
 	// finished is true for an aggregating leaf for which Options.Finished holds.
 	finished bool
@@ -165,7 +165,7 @@ func (d *distributor) partitioned(inputs []*placement, keys []plan.Expr) (out []
 func (d *distributor) shuffle(p *placement, keys []plan.Expr) *placement {
 	out := d.exchange(p, plan.Shuffle, keys)
 	out.by, out.share = [][]plan.Expr{keys}, d.busiestShare(costmodel.GroupCount(d.est.Cardinality(p.node), keys))
-	out.cost += (p.rows*partitionCost+p.transferCost())*p.share + p.transferCost()*out.share
+	out.cost += p.shuffleCost(out.share)
 	return out
 }
 
@@ -179,7 +179,12 @@ func (d *distributor) broadcast(n plan.Node) *placement {
 	if len(in) == 0 || !d.opt.Always && in[0].rows*rowWidth(n.Columns()) > maxBroadcastBytes {
 		return nil
 	}
-	out := d.exchange(in[0], plan.Broadcast, nil)
+	return d.replicate(in[0])
+}
+
+// replicate sends the rows of p to every server.
+func (d *distributor) replicate(p *placement) *placement {
+	out := d.exchange(p, plan.Broadcast, nil)
 	out.replicated = true
 	out.cost += out.transferCost()*(d.servers*out.share+1) + out.buildCost()
 	return out
@@ -195,7 +200,7 @@ func (d *distributor) isConstant(n plan.Node) bool {
 }
 
 // exchange sends the rows of p to a new stage, and charges the fixed cost of that. Each branch of a
-// UNION ALL sends its own rows. With plan.Local, only the leaves need to.
+// UNION ALL sends its own rows. With plan.Local, only leaves and CTEs need to.
 func (d *distributor) exchange(p *placement, mode plan.ExchangeMode, keys []plan.Expr) *placement {
 	out := &placement{share: p.share, depth: p.depth, rows: p.rows, valuesCost: p.valuesCost, cost: p.cost}
 	var connect func(n plan.Node) plan.Node
@@ -205,7 +210,8 @@ func (d *distributor) exchange(p *placement, mode plan.ExchangeMode, keys []plan
 			union.Left, union.Right = connect(union.Left), connect(union.Right)
 			return &union
 		}
-		if _, isLeaf := n.(*plan.Leaf); !isLeaf && mode == plan.Local {
+		_, isLeaf := n.(*plan.Leaf)
+		if _, isCTE := n.(*plan.CTEScan); !isLeaf && !isCTE && mode == plan.Local {
 			return n
 		}
 		if !d.opt.Always {

@@ -7,12 +7,104 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// window partitions a Window by the PARTITION BY keys that all its calls share.
+// window partitions a Window by the PARTITION BY keys that all its calls share. If there are none, it
+// places the calls of each OVER clause separately.
 func (d *distributor) window(n *plan.Window) []*placement {
 	if slices.ContainsFunc(n.Calls, mayFailWithoutRows) {
 		return nil
 	}
-	return d.placeEach(n, d.rows(n), d.partitioned(d.onServers(n.Input), sharedPartitionKeys(n)))
+	in := d.onServers(n.Input)
+	if keys := sharedPartitionKeys(n); len(keys) > 0 {
+		return d.placeEach(n, d.rows(n), d.partitioned(in, keys))
+	}
+	switch groups := callsByOrder(n); {
+	case len(in) == 0 || d.isSmall(in[0]) || n.Top != nil || len(groups) > maxWindowSteps:
+		return nil
+	case len(groups) > 1:
+		return d.placements(splitWindow(n, groups))
+	case len(n.Calls[0].OrderBy) == 0:
+		return d.grandTotals(n, in[0])
+	case d.hasFewKeys(in[0], n.Calls[0].OrderBy):
+		return nil
+	}
+	return d.windowByRange(n, in[0])
+}
+
+// maxWindowSteps limits the OVER clauses that are placed separately, because each needs its own stages.
+const maxWindowSteps = 4
+
+// callsByOrder groups the indexes of the calls that have the same PARTITION BY and ORDER BY.
+func callsByOrder(n *plan.Window) (groups [][]int) {
+	for i := range n.Calls {
+		at := slices.IndexFunc(groups, func(g []int) bool { return n.Calls[g[0]].SameOrder(&n.Calls[i]) })
+		if at < 0 {
+			at, groups = len(groups), append(groups, nil)
+		}
+		groups[at] = append(groups[at], i)
+	}
+	return groups
+}
+
+// splitWindow returns an equivalent of n with a Window for each group of calls.
+func splitWindow(n *plan.Window, groups [][]int) plan.Node {
+	out, width := &plan.Project{Input: n.Input, Exprs: plan.ColumnRefs(n), Out: n.Out}, len(n.Input.Columns())
+	for _, group := range groups {
+		step := newWindow(out.Input)
+		for _, i := range group {
+			out.Exprs[width+i] = addCall(step, n.Calls[i])
+		}
+		out.Input = step
+	}
+	return out
+}
+
+func newWindow(input plan.Node) *plan.Window {
+	return &plan.Window{Input: input, Out: slices.Clone(input.Columns())}
+}
+
+// addCall adds c to w, and returns its column.
+func addCall(w *plan.Window, c plan.WindowCall) *plan.ColRef {
+	w.Calls, w.Out = append(w.Calls, c), append(w.Out, plan.OutCol{Name: c.Func, Type: c.Typ})
+	return plan.ColumnRef(w, len(w.Out)-1)
+}
+
+// grandTotals places a Window whose calls aggregate all rows, like sum(x) OVER (), as a join of the rows
+// with their aggregates. One server computes these, so that all rows get the same floating-point sum.
+func (d *distributor) grandTotals(n *plan.Window, in *placement) []*placement {
+	var aggs []plan.AggCall
+	for _, c := range n.Calls {
+		end := c.Frame.End.Kind
+		whole := end == window.UnboundedFollowing || end == window.CurrentRow && c.Frame.Mode == window.Range
+		if !whole || !aggregatesFromStart(&c, "count", "sum", "avg", "min", "max") {
+			return nil
+		}
+		aggs = append(aggs, *c.Agg)
+	}
+	rows, width := d.share(plan.CTE{Name: "window input"}, in), len(n.Input.Columns())
+	// Without a key, the servers that receive no states would return a group too.
+	key := plan.Int32Const(0)
+	cols := append([]plan.OutCol{{Name: "all rows", Type: key.Type()}}, n.Out[width:]...)
+	partial := d.partial(rows.node, rows.readAgain(), []plan.Expr{key}, aggs, cols)
+	merge := &plan.MergeAgg{Groups: 1, Aggs: aggs, Pushdown: plan.AllGroups(), Out: cols}
+	totals := d.place(merge, 1, d.shuffle(partial, plan.ColumnRefs(partial.node)[:1]))
+	joined := d.lookUp(rows, key, d.replicate(totals))
+	return []*placement{d.place(&plan.Project{Exprs: slices.Delete(plan.ColumnRefs(joined.node), width, width+1), Out: n.Out}, in.rows, joined)}
+}
+
+// aggregatesFromStart reports whether c is one of the named aggregates, over a frame without gaps that
+// begins with the partition's first row.
+func aggregatesFromStart(c *plan.WindowCall, names ...string) bool {
+	return c.Agg != nil && slices.Contains(names, c.Agg.Spec.Name) && !c.Agg.Spec.Distinct && len(c.Agg.OrderBy) == 0 &&
+		c.Typ == c.Agg.Spec.ResultType() && c.Frame.Start.Kind == window.UnboundedPreceding && c.Frame.Exclude == window.ExcludeNothing
+}
+
+// lookUp extends each of rows by the one row of the replicated table whose first column equals key.
+func (d *distributor) lookUp(rows *placement, key plan.Expr, table *placement) *placement {
+	join := &plan.Join{
+		Kind: plan.JoinInner, LeftKeys: []plan.Expr{key}, RightKeys: plan.ColumnRefs(table.node)[:1],
+		Out: slices.Concat(rows.node.Columns(), table.node.Columns()),
+	}
+	return d.place(join, rows.rows, rows, table)
 }
 
 // sharedPartitionKeys returns the expressions that are in the PARTITION BY of every call.

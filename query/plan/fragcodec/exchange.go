@@ -17,16 +17,25 @@ func (enc *encoder) exchange(f *plan.Fragment) {
 			enc.uvarint(uint64(n))
 		}
 	}
-	enc.bool(f.Send != nil)
-	if s := f.Send; s != nil {
-		enc.uvarint(uint64(s.Port))
-		enc.exprs(s.Keys)
-		enc.uvarint(uint64(len(s.To)))
-		for _, r := range s.To {
-			enc.string(r.Instance)
-			enc.string(r.Stage)
-		}
-		enc.split(s.Split)
+	enc.uvarint(uint64(len(f.Sends)))
+	for _, s := range f.Sends {
+		enc.send(s)
+	}
+}
+
+func (enc *encoder) send(s *plan.Send) {
+	enc.uvarint(uint64(s.Port))
+	enc.exprs(s.Keys)
+	enc.keys(s.SampleKeys)
+	enc.uvarint(uint64(len(s.To)))
+	for _, r := range s.To {
+		enc.string(r.Instance)
+		enc.string(r.Stage)
+	}
+	enc.split(s.Split)
+	enc.uvarint(uint64(len(s.Filters)))
+	for _, n := range s.Filters {
+		enc.rangeFilter(n)
 	}
 }
 
@@ -43,22 +52,37 @@ func (d *decoder) exchange(f *plan.Fragment) {
 	if d.err == nil && (f.Leaf == nil) == (f.Stage == nil) {
 		d.fail("a fragment must contain either a table scan or a stage, but not both")
 	}
-	if !d.bool() || d.err != nil {
-		return
-	}
+	var from plan.Node = f.Leaf
 	if f.Stage != nil {
-		d.cols = inputCols(f.Stage.Root)
-	} else {
-		d.cols = inputCols(f.Leaf)
+		from = f.Stage.Root
 	}
-	s := &plan.Send{Port: int(d.uint32()), Keys: d.exprs()}
+	for n := d.length(1); n > 0 && d.err == nil; n-- {
+		f.Sends = append(f.Sends, d.send(from))
+	}
+}
+
+// send decodes a destination of the rows of from.
+func (d *decoder) send(from plan.Node) *plan.Send {
+	d.cols = inputCols(from)
+	s := &plan.Send{Port: int(d.uint32()), Keys: d.exprs(), SampleKeys: d.keys()}
 	for range d.length(2) {
 		s.To = append(s.To, plan.Receiver{Instance: d.string(), Stage: d.string()})
 	}
-	if f.Send = s; len(s.To) == 0 {
+	if len(s.To) == 0 {
 		d.fail("the fragment's output has no receivers")
 	}
 	s.Split = d.split(s)
+	sent := from.Columns()
+	if len(s.SampleKeys) > 0 {
+		sent = plan.KeySampleColumns()
+	}
+	for range d.length(1) {
+		s.Filters = append(s.Filters, d.rangeFilter(sent))
+	}
+	if (s.Filters != nil || len(s.SampleKeys) > 0) && len(s.Filters) != len(s.To) {
+		d.fail("a broadcast has %d filters for %d receivers", len(s.Filters), len(s.To))
+	}
+	return s
 }
 
 func (enc *encoder) split(s *plan.Split) {
@@ -106,13 +130,8 @@ func inputCols(of ...plan.Node) []plan.LeafCol {
 	return out
 }
 
-// inputs encodes f.Inputs, which describes the join build sides that other servers will send,
-// followed by the per-receiver range filters in f.Send.
+// inputs encodes f.Inputs, which describes the join build sides that other servers will send.
 func (enc *encoder) inputs(f *plan.Fragment) {
-	var near []*plan.RangeFilter
-	if f.Send != nil {
-		near = f.Send.Filters
-	}
 	enc.bool(f.Inputs != nil)
 	if in := f.Inputs; in != nil {
 		enc.string(in.ID)
@@ -124,19 +143,6 @@ func (enc *encoder) inputs(f *plan.Fragment) {
 			for _, t := range s.Types {
 				enc.typ(t)
 			}
-		}
-	}
-	enc.uvarint(uint64(len(near)))
-	for _, n := range near {
-		enc.bool(n != nil)
-		if n == nil {
-			continue
-		}
-		enc.uvarint(uint64(n.Col))
-		enc.uvarint(uint64(len(n.In)))
-		for _, r := range n.In {
-			enc.varint(r.Min)
-			enc.varint(r.Max)
 		}
 	}
 }
@@ -157,20 +163,17 @@ func (d *decoder) inputs(f *plan.Fragment) {
 			f.Inputs.BuildSides = append(f.Inputs.BuildSides, s)
 		}
 	}
-	n := d.length(1)
-	if n == 0 || d.err != nil {
+}
+
+func (enc *encoder) rangeFilter(n *plan.RangeFilter) {
+	if enc.bool(n != nil); n == nil {
 		return
 	}
-	if f.Send == nil || n != len(f.Send.To) {
-		d.fail("invalid local receiver count %d", n)
-		return
-	}
-	var from plan.Node = f.Leaf
-	if f.Stage != nil {
-		from = f.Stage.Root
-	}
-	for range n {
-		f.Send.Filters = append(f.Send.Filters, d.rangeFilter(from.Columns()))
+	enc.uvarint(uint64(n.Col))
+	enc.uvarint(uint64(len(n.In)))
+	for _, r := range n.In {
+		enc.varint(r.Min)
+		enc.varint(r.Max)
 	}
 }
 

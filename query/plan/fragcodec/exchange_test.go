@@ -22,16 +22,18 @@ func stagesOf(root plan.Node) (out []*plan.Fragment) {
 		id++
 		f := &plan.Fragment{Stage: &plan.Stage{ID: "stage " + strconv.Itoa(id), Root: n}}
 		if by != nil {
-			f.Send = &plan.Send{
-				Port: by.Port,
-				Keys: by.Keys,
-				To:   []plan.Receiver{{Instance: "server", Stage: "stage 1"}, {Instance: "other", Stage: "stage 2"}},
+			send := &plan.Send{
+				Port:       by.Port,
+				Keys:       by.Keys,
+				SampleKeys: by.SampleKeys,
+				To:         []plan.Receiver{{Instance: "server", Stage: "stage 1"}, {Instance: "other", Stage: "stage 2"}},
 			}
-			if by.Mode == plan.Broadcast {
-				f.Send.Filters = make([]*plan.RangeFilter, 2)
-			} else {
-				f.Send.Split = &plan.Split{Bounds: []int64{-5, 1 << 40}, Owners: []int{1, 0, 1}}
+			if by.IsBroadcast() {
+				send.Filters = make([]*plan.RangeFilter, 2)
+			} else if by.Mode != plan.Local {
+				send.Split = &plan.Split{Bounds: []int64{-5, 1 << 40}, Owners: []int{1, 0, 1}}
 			}
+			f.Sends = []*plan.Send{send}
 		}
 		out = append(out, f)
 		for _, p := range plan.Ports(n) {
@@ -40,10 +42,10 @@ func stagesOf(root plan.Node) (out []*plan.Fragment) {
 				out = append(out, &plan.Fragment{
 					Leaf:     l,
 					Segments: []string{"s"},
-					Send:     &plan.Send{Port: p.Port, Keys: p.Keys, To: []plan.Receiver{{Instance: "server", Stage: "stage 1"}}},
+					Sends:    []*plan.Send{{Port: p.Port, Keys: p.Keys, To: []plan.Receiver{{Instance: "server", Stage: "stage 1"}}}},
 				})
 			} else {
-				add(p.Input, p)
+				add(p.Source(), p)
 			}
 		}
 	}
@@ -69,6 +71,7 @@ var exchangedSQL = []string{
 	"select distinct on (o_custkey) o_custkey, o_comment from orders order by 1, 2",
 	"select count(*) from orders where o_custkey not in (select c_custkey from customer)",
 	"select count(*) from orders join (values (1, 5)) v (lo, hi) on o_custkey between lo and hi",
+	"select o_comment from orders order by o_totalprice desc, 1",
 }
 
 const windowSQL = `select lag(o_totalprice, 2, 0) over w, count(*) filter (where o_totalprice > 5) over (w range interval '2 days' preceding exclude ties)
@@ -159,9 +162,9 @@ func sideFragments(t *testing.T) []*plan.Fragment {
 		{
 			Leaf:     from,
 			Segments: []string{"s"},
-			Send: &plan.Send{To: to, Filters: []*plan.RangeFilter{
+			Sends: []*plan.Send{{To: to, Filters: []*plan.RangeFilter{
 				nil, {In: []plan.Interval{{Min: -5, Max: 7}, {Min: 9, Max: 1 << 40}}},
-			}},
+			}}},
 		},
 	}
 }
@@ -176,8 +179,8 @@ func TestInputsAreWritten(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !reflect.DeepEqual(got.Inputs, f.Inputs) || f.Send != nil && !reflect.DeepEqual(got.Send.Filters, f.Send.Filters) {
-			t.Errorf("got %+v %+v, want %+v %+v", got.Inputs, got.Send, f.Inputs, f.Send)
+		if !reflect.DeepEqual(got.Inputs, f.Inputs) || f.Sends != nil && !reflect.DeepEqual(got.Sends[0].Filters, f.Sends[0].Filters) {
+			t.Errorf("got %+v %+v, want %+v %+v", got.Inputs, got.Sends, f.Inputs, f.Sends)
 		}
 	}
 }
@@ -200,9 +203,9 @@ func TestInputsAreChecked(t *testing.T) {
 	}
 	f("no such join", func(gets, _ *plan.Fragment) { gets.Inputs.BuildSides[0].Join = 1 })
 	f("the key is missing", func(gets, _ *plan.Fragment) { gets.Inputs.BuildSides[0].Types = nil })
-	f("too few receivers", func(_, gives *plan.Fragment) { gives.Send.To = gives.Send.To[:1] })
-	f("no such column", func(_, gives *plan.Fragment) { gives.Send.Filters[1].Col = 1 })
+	f("too few receivers", func(_, gives *plan.Fragment) { gives.Sends[0].To = gives.Sends[0].To[:1] })
+	f("no such column", func(_, gives *plan.Fragment) { gives.Sends[0].Filters[1].Col = 1 })
 	f("ranges in disorder", func(_, gives *plan.Fragment) {
-		gives.Send.Filters[1].In = []plan.Interval{{Min: 5, Max: 9}, {Min: 9, Max: 10}}
+		gives.Sends[0].Filters[1].In = []plan.Interval{{Min: 5, Max: 9}, {Min: 9, Max: 10}}
 	})
 }

@@ -25,6 +25,7 @@ const (
 	tagValues
 	tagDistinctOn
 	tagRegroup // an Aggregate with grouping sets or with calls that merge states
+	tagRangePartition
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -35,7 +36,7 @@ const maxNodeDepth = 500
 func (enc *encoder) node(n plan.Node) {
 	switch n := n.(type) {
 	case *plan.Redistribute:
-		enc.tag(n.Mode == plan.Broadcast, tagBroadcast, tagRedistribute)
+		enc.tag(n.IsBroadcast(), tagBroadcast, tagRedistribute)
 		enc.uvarint(uint64(n.Port))
 		enc.columns(n.Out)
 	case *plan.MergeAgg:
@@ -80,6 +81,12 @@ func (enc *encoder) node(n plan.Node) {
 		enc.join(n)
 	case *plan.Window:
 		enc.window(n)
+	case *plan.RangePartition:
+		enc.byte(tagRangePartition)
+		enc.node(n.Sample)
+		enc.node(n.Input)
+		enc.keys(n.Keys)
+		enc.uvarint(uint64(n.Ranges))
 	default:
 		enc.err = fmt.Errorf("plan: cannot encode operator %T in a stage", n)
 	}
@@ -199,6 +206,8 @@ func (d *decoder) node() plan.Node {
 		return d.joinNode(tag == tagNotInJoin)
 	case tagWindow:
 		return d.window()
+	case tagRangePartition:
+		return d.rangePartition()
 	default:
 		d.fail("unknown operator tag %d", tag)
 		return invalidNode
@@ -226,6 +235,18 @@ func (d *decoder) setOp() plan.Node {
 	n := &plan.SetOp{Left: d.node(), Right: d.node(), Kind: plan.SetOpKind(d.byte()), All: d.bool()}
 	if n.Out = n.Left.Columns(); n.Kind > plan.SetExcept || !slices.Equal(n.Out, n.Right.Columns()) {
 		d.fail("invalid set operation of kind %d", n.Kind)
+		return invalidNode
+	}
+	return n
+}
+
+// maxRanges bounds the memory for the bounds of a decoded RangePartition.
+const maxRanges = 1 << 16
+
+func (d *decoder) rangePartition() plan.Node {
+	n := &plan.RangePartition{Sample: d.node(), Input: d.input(), Keys: d.keys(), Ranges: int(d.uint32())}
+	if d.err != nil || n.Ranges < 1 || n.Ranges > maxRanges || !plan.SameTypes(n.Sample.Columns(), plan.KeySampleColumns()) {
+		d.fail("invalid partitioning into %d ranges", n.Ranges)
 		return invalidNode
 	}
 	return n

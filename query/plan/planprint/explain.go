@@ -207,9 +207,14 @@ func describe(n plan.Node) string {
 	case *plan.GapFill:
 		return "Gap Fill"
 	case *plan.Gather:
+		if n.Ordered {
+			return "Ordered Gather"
+		}
 		return "Gather"
+	case *plan.RangePartition:
+		return "Range Partition"
 	case *plan.Redistribute:
-		return [...]string{"Redistribute", "Broadcast", "Local Exchange"}[n.Mode]
+		return [...]string{"Redistribute", "Broadcast", "Local Exchange", "Redistribute Ranges", "Broadcast Sample"}[n.Mode]
 	}
 	return fmt.Sprintf("%T", n)
 }
@@ -278,7 +283,11 @@ func detailLines(n plan.Node) []string {
 		}
 		d.expr("Join Filter", n.Residual)
 	case *plan.Redistribute:
-		d.list("Hash Key", n.Keys)
+		if n.Mode == plan.Shuffle {
+			d.list("Hash Key", n.Keys)
+		}
+	case *plan.RangePartition:
+		d.add("Sort Key: %s", plan.KeysString(n.Keys))
 	case *plan.VirtualScan:
 		d.expr("Filter", n.Filter)
 	case *plan.FunctionScan:

@@ -1,0 +1,83 @@
+package distribute
+
+import "github.com/alluviumdb/alluvium/query/plan"
+
+// assembler turns the chosen placement into a plan. It copies every operator, because placements share
+// their inputs, whereas each use of an exchange needs a port and senders of its own.
+type assembler struct {
+	d *distributor
+	// The copies of CTEs and subqueries, which remain shared.
+	ctes       map[*plan.CTE]*plan.CTE
+	subqueries map[*plan.Subquery]*plan.Subquery
+	gathers    int
+}
+
+func (a *assembler) node(n plan.Node) plan.Node {
+	out := plan.CopyWithHints(n)
+	plan.EachInput(out, func(in *plan.Node) error {
+		*in = a.node(*in)
+		return nil
+	})
+	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr { return plan.RewriteUp(e, a.subquery) })
+	switch out := out.(type) {
+	case *plan.CTEScan:
+		out.CTE = a.cte(out.CTE)
+	case *plan.Gather:
+		a.gathers++
+		numberPorts(out.Input)
+	case *plan.Redistribute:
+		if _, isLeaf := out.Input.(*plan.Leaf); !isLeaf {
+			numberPorts(out.Source())
+		}
+	}
+	return out
+}
+
+func numberPorts(stage plan.Node) {
+	for i, r := range plan.Ports(stage) {
+		r.Port = i
+	}
+}
+
+func (a *assembler) cte(c *plan.CTE) *plan.CTE {
+	if c.Recursive || c.Correlated {
+		return c
+	}
+	if a.ctes[c] == nil {
+		out := *c
+		out.Plan, out.Original = a.node(c.Plan), c.Identity()
+		a.ctes[c] = &out
+	}
+	return a.ctes[c]
+}
+
+// subquery gives e its cheapest plan if it is a subquery that runs once.
+func (a *assembler) subquery(e plan.Expr) plan.Expr {
+	q, ok := e.(*plan.Subquery)
+	if !ok || !runsOnce(q) {
+		return e
+	}
+	if a.subqueries[q] == nil {
+		out := *q
+		out.Plan = a.node(a.d.placements(q.Plan)[0].node)
+		a.subqueries[q] = &out
+	}
+	return a.subqueries[q]
+}
+
+// runsOnce reports whether the result of q is independent of the row for which it is needed.
+func runsOnce(q *plan.Subquery) bool {
+	return !q.Correlated && !q.PerCall && !plan.IsCorrelated(q.Plan)
+}
+
+// eachSubquery calls f for the subqueries in the expressions of one operator.
+func eachSubquery(n plan.Node, f func(*plan.Subquery)) {
+	plan.EachExpr(n, func(e plan.Expr) {
+		plan.Walk(e, func(x plan.Expr) bool {
+			if q, ok := x.(*plan.Subquery); ok {
+				f(q)
+			}
+			return true
+		})
+	})
+}

@@ -1,0 +1,113 @@
+package distribute
+
+import "github.com/alluviumdb/alluvium/query/plan"
+
+// sharedCTE is the state of the search for one CTE of the statement.
+//
+// INVARIANT: a CTE runs once, because two runs could return different rows. Either the broker
+// materializes it, or it is a stage of a Gather that contains all its scans.
+type sharedCTE struct {
+	references float64
+	brokerOnly bool
+	scans      []*placement // the placements of a scan, each with the whole cost of the CTE
+}
+
+func findCTEs(root plan.Node) map[*plan.CTE]*sharedCTE {
+	ctes := map[*plan.CTE]*sharedCTE{}
+	eachCTEScan(root, func(id *plan.CTE, _ *plan.Gather) {
+		if ctes[id] == nil {
+			ctes[id] = &sharedCTE{}
+		}
+		ctes[id].references++
+	})
+	return ctes
+}
+
+// cteScan returns the placements of a scan, which bears an equal part of the cost of its CTE.
+func (d *distributor) cteScan(n *plan.CTEScan) (out []*placement) {
+	if n.CTE.Recursive || n.CTE.Correlated {
+		return []*placement{d.onBroker(n)}
+	}
+	c := d.ctes[n.CTE.Identity()]
+	if c.scans == nil {
+		def, in := *n.CTE, d.placements(n.CTE.Plan)
+		def.Original = n.CTE.Identity()
+		c.scans = []*placement{d.share(def, in[0])}
+		if len(in) > 1 && !c.brokerOnly && plan.SameTypes(n.Out, def.Plan.Columns()) {
+			c.scans = append(c.scans, d.share(def, in[1]))
+		}
+	}
+	for _, whole := range c.scans {
+		p, scan := whole.readAgain(), *n
+		scan.CTE = whole.node.(*plan.CTEScan).CTE
+		p.node, p.cost = &scan, p.cost+whole.cost/c.references
+		out = append(out, p)
+	}
+	return out
+}
+
+// share makes p the plan of a CTE, and returns a scan of it. On the servers, that ends the stage of p.
+func (d *distributor) share(c plan.CTE, p *placement) *placement {
+	if p.open {
+		p = d.exchange(p, plan.Local, nil)
+	}
+	if c.Plan = p.node; c.Out == nil {
+		c.Out = p.node.Columns()
+	}
+	return &placement{
+		node: &plan.CTEScan{CTE: &c, Out: c.Out}, share: p.share, open: !p.onBroker(), depth: p.depth,
+		rows: p.rows, cost: p.cost + p.rows*partitionCost*p.share,
+	}
+}
+
+// readAgain returns another scan of the CTE that p scans. It costs only a copy of the rows.
+func (p *placement) readAgain() *placement {
+	again := *p
+	again.cost = p.transferCost() * p.share
+	return &again
+}
+
+// repeatedCTEs returns the identities of the statement's CTEs that root would run in several places.
+func (d *distributor) repeatedCTEs(root plan.Node) map[*plan.CTE]bool {
+	if len(d.ctes) == 0 {
+		return nil
+	}
+	places, repeated := map[*plan.CTE]*plan.Gather{}, map[*plan.CTE]bool{}
+	eachCTEScan(root, func(id *plan.CTE, g *plan.Gather) {
+		if other, known := places[id]; known && other != g && d.ctes[id] != nil {
+			repeated[id] = true
+		}
+		places[id] = g
+	})
+	return repeated
+}
+
+// eachCTEScan calls f for each scan of a CTE, including those in subqueries and other CTEs. It passes
+// the identity of the CTE, and the Gather that runs the scan, or nil if the broker does.
+func eachCTEScan(root plan.Node, f func(id *plan.CTE, g *plan.Gather)) {
+	type run struct {
+		cte    *plan.CTE
+		gather *plan.Gather
+	}
+	seen := map[run]bool{}
+	var visit func(n plan.Node, g *plan.Gather)
+	visit = func(n plan.Node, g *plan.Gather) {
+		switch n := n.(type) {
+		case *plan.Gather:
+			g = &plan.Gather{Input: n.Input} // each occurrence of a shared subquery may run separately
+		case *plan.Leaf:
+			g = nil // the broker runs its build sides
+		case *plan.CTEScan:
+			f(n.CTE.Identity(), g)
+			if r := (run{n.CTE, g}); !seen[r] {
+				seen[r] = true
+				visit(n.CTE, g)
+			}
+		}
+		eachSubquery(n, func(q *plan.Subquery) { visit(q.Plan, nil) })
+		for _, in := range n.Inputs() {
+			visit(in, g)
+		}
+	}
+	visit(root, nil)
+}

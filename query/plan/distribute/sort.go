@@ -1,0 +1,69 @@
+package distribute
+
+import (
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+)
+
+// sort places a Sort. Its rows always end on the broker, because an exchange would lose their order.
+func (d *distributor) sort(n *plan.Sort) []*placement {
+	in := d.onServers(n.Input)
+	switch {
+	case len(in) == 0:
+		return nil
+	case n.Limit >= 0:
+		top := d.place(n, min(d.rows(n)*d.servers, in[0].rows), in[0])
+		return []*placement{d.place(n, d.rows(n), d.gather(top))}
+	case len(n.Keys) == 0 || d.isSmall(in[0]) || d.hasFewKeys(in[0], n.Keys):
+		return nil
+	}
+	withoutRange := &plan.Project{Exprs: plan.ColumnRefs(n), Out: n.Columns()}
+	out := d.gather(d.place(n, d.rows(n), d.place(withoutRange, d.rows(n), d.byRange(in[0], n.Keys))))
+	out.node.(*plan.Gather).Ordered = true
+	return []*placement{out}
+}
+
+// isSmall reports whether the broker sorts the rows of p in less time than one exchange takes.
+func (d *distributor) isSmall(p *placement) bool {
+	return !d.opt.Always && p.rows*sortCost < exchangeCost
+}
+
+// rangesPerServer keeps the servers about equally busy if pruning leaves fewer of them than planned.
+const rangesPerServer = 4
+
+func (d *distributor) ranges() int { return rangesPerServer * int(d.servers) }
+
+// hasFewKeys reports whether some ranges would stay empty. So few keys are also cheap to sort.
+func (d *distributor) hasFewKeys(p *placement, keys []plan.SortKey) bool {
+	return !d.opt.Always && d.distinctKeys(p, keys) < float64(d.ranges())
+}
+
+func (d *distributor) distinctKeys(p *placement, keys []plan.SortKey) float64 {
+	return costmodel.GroupCount(d.est.Cardinality(p.node), keyExprs(keys))
+}
+
+// byRange partitions the rows of p by ranges of keys, and appends the number of the range. The bounds
+// come from a sample of the actual rows, which wait on their servers until it is complete (DeWitt,
+// Naughton and Schneider, "Parallel Sorting on a Shared-Nothing Architecture using Probabilistic
+// Splitting", 1991). The stage that reads the result must have no other input.
+func (d *distributor) byRange(p *placement, keys []plan.SortKey) *placement {
+	rows := d.share(plan.CTE{Name: "unsorted rows"}, p)
+	sample := d.exchange(rows.readAgain(), plan.KeySample, nil)
+	sampling := sample.node.(*plan.Redistribute)
+	sampling.SampleKeys, sampling.Out = keys, plan.KeySampleColumns()
+	numbered := d.place(&plan.RangePartition{Keys: keys, Ranges: d.ranges()}, p.rows, rows, sample)
+
+	out := d.exchange(numbered, plan.Range, plan.ColumnRefs(numbered.node)[len(p.node.Columns()):])
+	out.node.(*plan.Redistribute).Ranges = d.ranges()
+	out.share = d.busiestShare(d.distinctKeys(p, keys))
+	out.cost += numbered.shuffleCost(out.share)
+	return out
+}
+
+func keyExprs(keys []plan.SortKey) []plan.Expr {
+	out := make([]plan.Expr, len(keys))
+	for i, k := range keys {
+		out[i] = k.Expr
+	}
+	return out
+}

@@ -74,16 +74,101 @@ func TestOracleExchanges(t *testing.T) {
 		o.load(t, localEngine{s, c}, d)
 		o.exchanges = true
 		for i := range uint64(100) {
-			if i%4 == 3 {
-				o.check(t, d.distinctQuery(seed<<16+i), "", seed<<16+i)
-			} else {
-				o.check(t, d.Query(seed<<16+i), "", seed<<16+i)
-			}
+			o.check(t, d.exchangeQuery(seed<<16+i), "", seed<<16+i)
 		}
 		if c.Exchanged() < 50 {
 			t.Errorf("only %d plans had exchanges", c.Exchanged())
 		}
 	})
+}
+
+// TestOracleCluster is like TestOracleExchanges, but on real servers, and with writes. One server is in
+// the broker's node, and two are reached through gRPC.
+func TestOracleCluster(t *testing.T) {
+	testutil.Slow(t)
+	n, ours := startCluster(t, 3)
+	runOracle(t, 1, func(t *testing.T, o *oracle, seed uint64) {
+		d := NewDataset(seed, 0)
+		space := fmt.Sprint("s", seed)
+		mustRun(t, ours, "CREATE SCHEMA "+space, "SET search_path = "+space)
+		for _, table := range d.Tables {
+			mustRun(t, ours, table.statements()[0]+" WITH (buckets = 3)")
+			for i := range table.Rows { // each INSERT chooses a bucket
+				row := Table{Name: table.Name, Cols: table.Cols, Rows: table.Rows[i : i+1]}
+				if mustRun(t, ours, row.statements()[1]); i == len(table.Rows)/2 {
+					seal(t, n, space+"."+table.Name)
+				}
+			}
+		}
+		o.load(t, ours, d)
+		o.exchanges = true
+		for i := range uint64(100) {
+			statement, written := d.exchangeQuery(seed<<16+i), ""
+			if i%8 == 0 {
+				statement, written = d.Write(seed<<16 + i)
+			}
+			o.check(t, statement, written, seed<<16+i)
+		}
+		mustRun(t, ours, "SET exchange = on")
+		explained := ours.query("EXPLAIN TABLE ta UNION TABLE tb UNION TABLE tc UNION TABLE td")
+		if !slices.ContainsFunc(explained.Rows, func(row []string) bool {
+			return strings.Contains(row[0], "Servers: ") && strings.Contains(row[0], ", ")
+		}) {
+			t.Errorf("the tables do not span servers:\n%s", explained)
+		}
+		mustRun(t, ours, "DROP SCHEMA "+space+" CASCADE")
+	})
+}
+
+// exchangeQuery generates a query, often of a kind that has a special distributed plan.
+func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
+	switch seed % 8 {
+	case 3, 7:
+		return d.distinctQuery(seed)
+	case 1:
+		return d.rankingQuery(seed)
+	case 5:
+		return d.sharedCTEQuery(seed)
+	}
+	return d.Query(seed)
+}
+
+// rankingQuery generates window functions that share no partition key.
+func (d *Dataset) rankingQuery(seed uint64) *Syntax {
+	r := rand.New(rand.NewPCG(seed, 47))
+	order := func() string {
+		return "ORDER BY " + oneOf(r, "k", "s", "n * v", "j", "f", "ts", "(v - 2) * 0::float8", "ARRAY[k, v]") + oneOf(r, "", " DESC", " NULLS FIRST", ", n DESC")
+	}
+	// Some functions distinguish peers. They share one order, in which peers are identical rows.
+	const columns = "k, v, n, s, j, f, ts"
+	strict := order() + ", " + columns
+	var calls []*Syntax
+	for range 1 + r.IntN(3) {
+		aggregate := oneOf(r, "count(*)", "count(s)", "sum(v)", "sum(n)", "sum(k::bigint)", "max(s)") + oneOf(r, "", "", " FILTER (WHERE f)")
+		calls = append(calls, oneOf(r,
+			seq(oneOf(r, "rank", "dense_rank", "percent_rank", "cume_dist"), "() OVER (", order(), ")"),
+			seq(oneOf(r, "row_number()", "ntile(1)", "ntile(3)", "ntile(4)", "ntile(50)"), " OVER (", strict, ")"),
+			seq(aggregate, " OVER (", oneOf(r, order(), order()+" GROUPS UNBOUNDED PRECEDING", strict+" ROWS UNBOUNDED PRECEDING"), ")"),
+			seq(aggregate, " OVER (", oneOf(r, "", "", "PARTITION BY s", "PARTITION BY k"), ")")))
+	}
+	from := oneOf(r, "ta", "tb WHERE k + v > 9", "tc WHERE k + v = 3", "ta JOIN (SELECT k FROM tb) b USING (k)",
+		"(SELECT DISTINCT "+columns+" FROM td) g", "(SELECT * FROM ta UNION ALL SELECT * FROM td) u")
+	return seq("SELECT k, v, n, s, ", commaList(calls), " FROM ", from)
+}
+
+// sharedCTEQuery generates a query that reads its CTEs in several places.
+func (d *Dataset) sharedCTEQuery(seed uint64) *Syntax {
+	r := rand.New(rand.NewPCG(seed, 53))
+	read := func(tables ...string) *Syntax {
+		a, b := oneOf(r, tables...), oneOf(r, tables...)
+		return oneOf(r,
+			seq("SELECT k, count(*)::int v FROM ", a, " GROUP BY k"),
+			seq("SELECT b.k, a.v FROM ", a, " a ", oneOf(r, "", "LEFT", "FULL"), " JOIN ", b, " b ON a.k = b.", oneOf(r, "k", "v")),
+			seq("SELECT b.k, a.v FROM ", a, " a JOIN (SELECT k, min(v) v FROM ", b, " GROUP BY k) b ON a.v ", oneOf(r, "=", ">"), " b.v"),
+			seq("SELECT k, v FROM ", a, oneOf(r, " UNION ALL", " UNION", " EXCEPT"), " SELECT v, k FROM ", b),
+			seq("SELECT k, v FROM ", a, " WHERE v ", oneOf(r, "IN (SELECT k", "NOT IN (SELECT k", "< (SELECT count(DISTINCT k)"), " FROM ", b, ")"))
+	}
+	return seq("WITH c AS MATERIALIZED (", read("ta", "tb"), "), e AS MATERIALIZED (", read("c", "c", "tc"), ") ", read("c", "e", "e"))
 }
 
 // distinctQuery generates an aggregation with DISTINCT calls, which Dataset.Query rarely does.
@@ -114,23 +199,7 @@ func (d *Dataset) distinctQuery(seed uint64) *Syntax {
 // test views, INSERT, UPDATE and DELETE.
 func TestOracleStatements(t *testing.T) {
 	testutil.Slow(t)
-	const anyPort = "127.0.0.1:0"
-	n, err := node.StartStandalone(context.Background(), node.Config{
-		DataDir: t.TempDir(), ControllerAddr: anyPort, ControllerGRPCAddr: anyPort, RaftAddr: anyPort, BrokerAddr: anyPort,
-		PGAddr: anyPort, ServerAddr: anyPort, ServerHTTPAddr: anyPort, MinionAddr: anyPort, Demo: true,
-		DrainTime: 5 * time.Second, Logger: slog.New(slog.DiscardHandler),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
-	var ours postgres
-	testutil.Eventually(t, func() (err error) {
-		ours.conn, err = pgconn.Connect(t.Context(), "postgres://admin@"+n.Addr("pg-addr")+"/alluvium?sslmode=disable")
-		return err
-	})
-	defer ours.conn.Close(context.Background())
-
+	n, ours := startCluster(t, 1)
 	runOracle(t, 2, func(t *testing.T, o *oracle, seed uint64) {
 		d := NewDataset(seed, 3)
 		space := fmt.Sprint("s", seed)
@@ -176,9 +245,47 @@ func TestOracleStatements(t *testing.T) {
 	})
 }
 
+const adminPassword = "the-password-of-a-test"
+
+// startCluster starts a standalone node and, if servers is more than 1, further servers that join it.
+func startCluster(t *testing.T, servers int) (first *node.Node, ours postgres) {
+	t.Helper()
+	const anyPort = "127.0.0.1:0"
+	cfg := node.Config{
+		ControllerAddr: anyPort, ControllerGRPCAddr: anyPort, RaftAddr: anyPort, BrokerAddr: anyPort,
+		PGAddr: anyPort, ServerAddr: anyPort, ServerHTTPAddr: anyPort, MinionAddr: anyPort,
+		AdminPassword: adminPassword, Secret: "the secret of a cluster under test", DeepStore: "file://" + t.TempDir(),
+		DrainTime: 5 * time.Second, Logger: slog.New(slog.DiscardHandler),
+	}
+	start := node.StartStandalone
+	for range servers {
+		cfg.DataDir = t.TempDir()
+		n, err := start(context.Background(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(n.Close)
+		testutil.Eventually(t, func() error {
+			if components, ready := n.Health(); !ready {
+				return fmt.Errorf("the node is not ready: %v", components)
+			}
+			return nil
+		})
+		if first == nil {
+			first, start, cfg.Controllers = n, node.StartServer, []string{n.Addr("controller-grpc-addr")}
+		}
+	}
+	testutil.Eventually(t, func() (err error) {
+		ours.conn, err = pgconn.Connect(t.Context(), "postgres://admin:"+adminPassword+"@"+first.Addr("pg-addr")+"/alluvium?sslmode=disable")
+		return err
+	})
+	t.Cleanup(func() { ours.conn.Close(context.Background()) })
+	return first, ours
+}
+
 func seal(t *testing.T, n *node.Node, table string) {
 	t.Helper()
-	resp, err := http.Post(n.URL("controller-addr")+"/tables/"+table+"/forceCommit", "", nil)
+	resp, err := http.Post("http://admin:"+adminPassword+"@"+n.Addr("controller-addr")+"/tables/"+table+"/forceCommit", "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

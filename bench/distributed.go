@@ -153,7 +153,7 @@ func measureCluster(ctx context.Context, s *suite, sets []*dataset, servers int,
 			err = answer.Same(got, want)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", q.Name, err)
+			return nil, fmt.Errorf("%s: %w\n%s", q.Name, err, q.SQL)
 		}
 	}
 	costs := make([]queryCost, len(s.Queries))

@@ -81,14 +81,23 @@ func (o *Options) openFamily(ctx context.Context, name string) (*bench.Testbed, 
 	return t, f, err
 }
 
-// Family returns the tables of a family, and the name and SQL of one instance of each query.
-func Family(name string, scale float64) (tables []data.Table, queries [][2]string, err error) {
-	f, err := findFamily(name, scale)
+// Family returns the tables of a family, and the name and SQL of one instance of each query. If
+// o.Queries is positive, that many queries of the fuzzer replace the family's own.
+func (o *Options) Family(name string) (tables []data.Table, queries [][2]string, err error) {
+	f, err := findFamily(name, o.Scale)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, t := range f.Templates() {
-		queries = append(queries, [2]string{t.Name, t.Instances(1, 1)[0]})
+	templates := f.Templates()
+	if o.Queries > 0 {
+		templates = make([]template, o.Queries)
+		for i := range templates {
+			templates[i] = f.RandomTemplate(o.Seed, i)
+			templates[i].Name += fmt.Sprintf(" (seed %d)", o.Seed)
+		}
+	}
+	for _, t := range templates {
+		queries = append(queries, [2]string{t.Name, t.Instances(o.Seed, 1)[0]})
 	}
 	return f.Tables(), queries, nil
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench"
 	"github.com/alluviumdb/alluvium/bench/adhoc"
-	"github.com/alluviumdb/alluvium/bench/data"
 )
 
 // benchAll is the command behind `make bench`.
@@ -92,8 +91,11 @@ func addWorkloadFlags(f *pflag.FlagSet, o *bench.AllOptions) {
 	f.IntSliceVar(&o.Distributed.Servers, "servers", []int{1, 4, 8}, "cluster sizes to measure")
 	f.StringSliceVar(&o.Distributed.Workloads, "workloads", []string{"tpch", "flat", "product"},
 		"workloads to run on clusters: tpch, flat, ssb-joined, hits, tpcds, or a workload family")
-	scale := f.Float64("family-sf", 1, "scale factor of the workload families; 1 is 2 to 6 million rows")
-	o.Distributed.Family = func(name string) ([]data.Table, [][2]string, error) { return adhoc.Family(name, *scale) }
+	var families adhoc.Options
+	f.Float64Var(&families.Scale, "family-sf", 1, "scale factor of the workload families; 1 is 2 to 6 million rows")
+	f.IntVar(&families.Queries, "fuzz", 0, "run this many random queries of each workload family on the clusters, instead of its own")
+	f.Uint64Var(&families.Seed, "seed", 1, "seed of the workload families' constants and random queries")
+	o.Distributed.Family = families.Family
 }
 
 // useQuickSizes sets small values for the size flags that were not given.

@@ -73,7 +73,7 @@ suite postgres
 run "comparison with PostgreSQL (100,000 random statements)" scripts/compat/compare-postgres.sh 100000
 run "change data capture with the Debezium connector" scripts/services/debezium.sh
 run "PostgreSQL's regression suite" scripts/compat/pg-regress.sh
-run "optimizer oracle (30 minutes, fresh seeds)" scripts/compat/compare-postgres.sh oracle 15m
+run "optimizer oracle, also on a cluster (40 minutes, fresh seeds)" scripts/compat/compare-postgres.sh oracle 10m
 
 suite cluster
 run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
@@ -102,6 +102,7 @@ suite bench
 run "published benchmarks (dist/nightly-bench.md)" bench/scripts/bench.sh --page dist/nightly-bench.md
 
 suite microbench
+run "performance fuzzer on clusters (dist/nightly-bench-fuzz.md)" sh -c "bin/alluvium-bench distributed --workloads product,orders --servers 1,4 --runs 1 --fuzz 70 --seed $RANDOM > dist/nightly-bench-fuzz.md"
 benchmarks=(levels latest wide kernels segments)
 if [ "$(id -u)" = 0 ]; then
   benchmarks+=(scale)

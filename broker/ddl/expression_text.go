@@ -48,8 +48,12 @@ func ExpressionText(n *pg.Node) (string, error) {
 func wrapOperations(root *pg.Node, function string) *pg.Node {
 	root = proto.CloneOf(root)
 	var operations []*pg.Node
+	exempt := map[*pg.Node]bool{root: true}
 	sql.Walk(root, func(n *pg.Node) {
-		if n != root && hasPrecedence(n) {
+		for _, modifier := range n.GetTypeCast().GetTypeName().GetTypmods() {
+			exempt[modifier] = true // the deparser prints only constants here
+		}
+		if !exempt[n] && hasPrecedence(n) {
 			operations = append(operations, n)
 		}
 		if subscripted := n.GetAIndirection().GetArg(); subscripted != nil && !hasPrecedence(subscripted) {

@@ -18,6 +18,7 @@ func TestExpressionTextKeepsPrecedence(t *testing.T) {
 		"_ IN (a, b)", "_ NOT BETWEEN _ AND _", "_ BETWEEN SYMMETRIC _ AND _", "_ LIKE _", "_ ILIKE _ ESCAPE _", "_ SIMILAR TO _", "_ = ANY (_)", "_ < ALL (_)",
 		"_::text", "_::numeric(5, -2)", `_ COLLATE "C"`, "_ AT TIME ZONE _", "_[1]", "_[1:2]", "position(_ IN _)", "substring(_ FROM _)", "nullif(_, _)",
 		"coalesce(_, _)", "greatest(_, _)", "CASE WHEN _ THEN _ END", "ARRAY[_]", "ROW(_, _)", "f(_)", "-1", "-1.5", "'x'", "NULL", "localtime",
+		"a OR a::numeric(5, -2) > 0",
 	}
 	parse := func(text string) *pg.Node {
 		tree, err := pg.Parse("SELECT " + text)

@@ -18,7 +18,11 @@ func storesExpressions(raw *pg.RawStmt) bool {
 	case *pg.Node_CreateStmt, *pg.Node_AlterTableStmt, *pg.Node_IndexStmt, *pg.Node_CreateFunctionStmt:
 		return true
 	}
-	return raw.Stmt.GetCopyStmt().GetWhereClause() != nil || raw.Stmt.GetInsertStmt().GetOnConflictClause().GetInfer().GetWhereClause() != nil
+	found := raw.Stmt.GetCopyStmt().GetWhereClause() != nil
+	Walk(raw.Stmt, func(n *pg.Node) {
+		found = found || n.GetInsertStmt().GetOnConflictClause().GetInfer().GetWhereClause() != nil
+	})
+	return found
 }
 
 // Expression is a stored expression, such as a CHECK constraint, with its complete syntax tree.

@@ -480,7 +480,7 @@ func TestPinotForms(t *testing.T) {
 func TestDeparsedExpressionsKeepLongLists(t *testing.T) {
 	for _, statement := range []string{
 		"create table t (a int check (_))", "copy t from stdin where _", "create function f(x bool default _) returns int as ''",
-		"insert into t values (1) on conflict (a) where _ do nothing",
+		"prepare p as insert into t values (1) on conflict (a) where _ do nothing",
 	} {
 		stmts, err := Parse(strings.Replace(statement, "_", "a in ("+strings.Repeat("1, ", 3000)+"4711)", 1), false)
 		if err != nil {

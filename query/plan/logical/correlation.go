@@ -66,13 +66,20 @@ func (s RelSet) isForeign(e plan.Expr) bool {
 func (s RelSet) UnusedBy(e plan.Expr) bool { return len(s.Used(e)) == 0 }
 
 // IsClosed reports whether a query, including the CTEs that it reads, has no outer references.
-func IsClosed(q *Query) bool {
+func IsClosed(q *Query) bool { return isClosed(q, map[*Query]bool{}) }
+
+// isClosed visits each CTE once, because a chain of CTEs has exponentially many paths.
+func isClosed(q *Query, visited map[*Query]bool) bool {
+	if visited[q] {
+		return true // otherwise the first visit would have ended the search
+	}
+	visited[q] = true
 	inside := DefinedIn(q)
 	if !inside.CoversQuery(q) {
 		return false
 	}
 	for r := range inside {
-		if r.CTE != nil && (r.CTE.Recursive || !IsClosed(r.CTE.Query)) {
+		if r.CTE != nil && (r.CTE.Recursive || !isClosed(r.CTE.Query, visited)) {
 			return false
 		}
 	}

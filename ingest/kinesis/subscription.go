@@ -16,7 +16,7 @@ import (
 // arrive. A reader at or after that position can therefore join without an API call: it starts at
 // the first buffered event and skips the records that it has already consumed.
 //
-// The buffer advances with the fastest reader. A reader whose next event has been evicted polls
+// The buffer advances with the fastest reader. A reader whose unread records have been evicted polls
 // with GetRecords until it has caught up.
 type subscription struct {
 	mu        *sync.Mutex // guards the subscription; belongs to its fanOut or, for a tailer, its shard
@@ -31,6 +31,7 @@ type subscription struct {
 
 	events []event
 	first  int   // index of events[0] among all events of the subscription
+	intact int   // index after the last evicted event that had records or ended the shard
 	taken  int   // index of the first event that no reader has read; only earlier ones may be evicted
 	bytes  int64 // total size of events
 	base   position
@@ -154,6 +155,9 @@ func (s *subscription) trim() (full bool) {
 			at, _ := positionAfter(&e.records[n-1]) // cannot fail: s.add validated the sequence number
 			s.base = at.whole()
 		}
+		if len(e.records) > 0 || e.last {
+			s.intact = s.first + 1
+		}
 		s.bytes -= e.bytes
 		*e = event{}
 		s.events, s.first = s.events[1:], s.first+1
@@ -173,21 +177,22 @@ func (s *subscription) attach(p *poller, next int) *cursor {
 	return &cursor{sub: s, next: next}
 }
 
-// read waits for events and merges all available ones into one response. ok is false if the
-// cursor's next event was evicted or the subscription has ended.
+// read waits for events and merges all available ones into one response. ok is false if unread
+// records were evicted or the subscription has ended. Evicted empty events do not count: a reader that
+// returns to polling uses up reads of the shard, which delays all other readers.
 func (c *cursor) read(ctx context.Context) (a response, ok bool, err error) {
 	s := c.sub
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for c.next == s.first+len(s.events) && !s.ended {
+	for c.next >= s.intact && len(c.unread()) == 0 && !s.ended {
 		if err := s.wait(ctx); err != nil {
 			return a, false, err
 		}
 	}
-	if c.next < s.first {
+	if c.next < s.intact {
 		return a, false, nil
 	}
-	for _, e := range s.events[c.next-s.first:] {
+	for _, e := range c.unread() {
 		a = response{records: append(a.records, e.records...), lagMillis: e.lagMillis, last: e.last, requested: e.requested}
 	}
 	c.next = s.first + len(s.events)
@@ -198,6 +203,9 @@ func (c *cursor) read(ctx context.Context) (a response, ok bool, err error) {
 	// stale, and the reader would take them as proof that it has caught up.
 	return a, !s.ended || len(a.records) > 0 || a.last, nil
 }
+
+// unread returns the buffered events from the cursor's position on. The caller holds the subscription's mutex.
+func (c *cursor) unread() []event { return c.sub.events[max(c.next-c.sub.first, 0):] }
 
 // detach removes a reader and reports whether the subscription failed.
 func (s *subscription) detach(p *poller) (failed bool) {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -95,6 +96,22 @@ func TestTablesShareTheReadsOfAShard(t *testing.T) {
 			t.Errorf("%d reads", n)
 		}
 		expect(t, "throttled", fx.usage().Throttled, 0)
+	})
+}
+
+// A reader that was busy while the shard was idle has missed nothing, and must stay with the tailer.
+func TestEvictedEmptyResponsesCostNoCalls(t *testing.T) {
+	inBubble(t, 1, func(fx *fixture) {
+		fast := fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon})
+		slow := fx.from(fx.table(nil), 0, ingest.Position{Offset: trimHorizon})
+		var reading sync.WaitGroup
+		reading.Go(func() { fx.read(fast, 1) })
+		time.Sleep(4 * keepFor)
+		fx.putOne("x")
+		reading.Wait()
+		values, _ := fx.read(slow, 1)
+		expect(t, "values", values, "[x]")
+		expect(t, "iterators", fx.fake.Calls("GetShardIterator"), 2)
 	})
 }
 

@@ -17,9 +17,13 @@ type Period struct {
 // Forever is true if the period never ends.
 func (p Period) Forever() bool { return p == Period{} }
 
-// Before returns t minus the period.
+// Before returns t minus the period. As in SQL, a month before March 31 is the last day of February.
 func (p Period) Before(t time.Time) time.Time {
-	return t.AddDate(0, -p.Months, -p.Days).Add(-p.Time)
+	earlier := t.AddDate(0, -p.Months, 0)
+	if earlier.Day() != t.Day() { // AddDate has carried the missing days into the next month
+		earlier = earlier.AddDate(0, 0, -earlier.Day())
+	}
+	return earlier.AddDate(0, 0, -p.Days).Add(-p.Time)
 }
 
 // retainUnits maps singular unit names, such as "year", to their Period.

@@ -2,6 +2,7 @@ package define
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,7 +50,14 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 	}
 	if kind != "manual" {
 		table, tree, why := startree.Rollup(env.FnContext(ctx), v.query.Root)
-		if why == nil && env.Catalog().ByID(table.ID) != nil && len(options) == 0 {
+		switch {
+		case why != nil:
+		case env.Catalog().ByID(table.ID) == nil:
+			why = errors.New("it does not read a stored table")
+		case len(options) > 0:
+			// An option must not turn a view that is always current into one that is not.
+			kind, why = "live", fmt.Errorf("a live view does not support the option %q", options[0].GetDefElem().Defname)
+		default:
 			v.def.Rollup = table.ID
 			return tag, createRollup(ctx, env, ex, at, v, tree)
 		}
@@ -57,9 +65,7 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot be maintained incrementally: %v", at.Base, why).
 				WithHint("Use WITH (refresh = manual) and update the view with REFRESH MATERIALIZED VIEW.")
 		}
-		if why != nil {
-			ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the view will be updated only by REFRESH MATERIALIZED VIEW: "+why.Error())
-		}
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the view will be updated only by REFRESH MATERIALIZED VIEW: "+why.Error())
 	}
 	return createStored(ctx, env, ex, at, v, options)
 }

@@ -520,6 +520,22 @@ var retentionUnits = map[string]time.Duration{
 	"minute": time.Minute, "min": time.Minute, "hour": time.Hour, "h": time.Hour, "day": 24 * time.Hour, "d": 24 * time.Hour, "week": 7 * 24 * time.Hour,
 }
 
+// monthsPerUnit lists the calendar units that the retention option accepts, in the singular.
+var monthsPerUnit = map[string]int{"month": 1, "year": 12}
+
+// maxRetentionMonths is about the range of a time.Duration.
+const maxRetentionMonths = 290 * 12
+
+// mostDaysIn returns the largest number of days in n consecutive months. Pinot's table config has no
+// calendar units, so they are stored as days, and rounding up ensures that no row expires early.
+func mostDaysIn(n int) (days int) {
+	for month := range time.Month(48) { // one cycle of leap years
+		from := time.Date(1901, 1+month, 1, 0, 0, 0, 0, time.UTC)
+		days = max(days, int(from.AddDate(0, n, 0).Sub(from)/(24*time.Hour)))
+	}
+	return days
+}
+
 // snapshotUnits lists the units of snapshot_retention, without a trailing s.
 var snapshotUnits = map[string]time.Duration{
 	"": time.Second, "sec": time.Second, "second": time.Second, "m": time.Minute, "min": time.Minute, "minute": time.Minute,
@@ -552,9 +568,13 @@ func (t *Table) setRetention(text string) error {
 		n, unit = text[:digits], strings.TrimSpace(text[digits:])
 	}
 	count, err := strconv.Atoi(n)
-	size := retentionUnits[strings.TrimSuffix(unit, "s")]
+	unit = strings.TrimSuffix(unit, "s")
+	if months := monthsPerUnit[unit]; months > 0 && count <= maxRetentionMonths/months {
+		count, unit = mostDaysIn(count*months), "day"
+	}
+	size := retentionUnits[unit]
 	if err != nil || count < 1 || size == 0 || int64(count) > math.MaxInt64/int64(size) {
-		return badOption("retention", text, "a duration in minutes, hours, days or weeks, such as '30 days'")
+		return badOption("retention", text, "a duration in minutes, hours, days, weeks, months or years, such as '30 days'")
 	}
 	t.config.Retention = time.Duration(count) * size
 	return nil

@@ -266,3 +266,7 @@ func (z *ZoneCursor) At(ts int64) int64 {
 	}
 	return z.off
 }
+
+// PeriodStart returns an instant since which the offset that At last returned has applied. It is
+// MinTimestamp if the offset has always applied.
+func (z *ZoneCursor) PeriodStart() int64 { return z.lo }

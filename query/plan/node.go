@@ -353,16 +353,22 @@ func (s *Sample) String() string {
 // series columns and the time, and NULL elsewhere. The output is ordered by series and time.
 type GapFill struct {
 	Input Node
-	// Time is the index of the input column that holds the start of each time bucket. Width is the
-	// length of a bucket.
-	Time  int
-	Width Expr
+	// Time is the index of the input column that holds the start of each time bucket.
+	Time int
+	// Width, Zone and Origin define the buckets; see timefn.NewBuckets. Zone and Origin may be nil.
+	Width, Zone, Origin Expr
 	// Series lists the columns that identify a series. If it is empty, there is one series.
 	Series []int
-	// From and To bound the time range; nil means the range of the input. To is exclusive unless
-	// ToLast is set.
+	// From and To, which is exclusive, bound the time range. If one of them is nil or NULL, the
+	// tightest of Bounds on that side takes its place, or else the range of the input.
 	From, To Expr
-	ToLast   bool
+	Bounds   []TimeBound
+}
+
+// TimeBound is the predicate "time Op Value", where Op is <, <=, > or >=.
+type TimeBound struct {
+	Op    string
+	Value Expr
 }
 
 // Columns implements Node.

@@ -75,6 +75,7 @@ func CopyNode(n Node) Node {
 		return &c
 	case *GapFill:
 		c := *n
+		c.Bounds = slices.Clone(n.Bounds)
 		return &c
 	case *Gather:
 		c := *n

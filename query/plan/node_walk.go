@@ -94,8 +94,13 @@ func eachExprSlot(n Node, f func(*Expr)) {
 		keys(n.Keys)
 	case *GapFill:
 		one(&n.Width)
+		one(&n.Zone)
+		one(&n.Origin)
 		one(&n.From)
 		one(&n.To)
+		for i := range n.Bounds {
+			one(&n.Bounds[i].Value)
+		}
 	case *Window:
 		for i := range n.Calls {
 			n.Calls[i].eachSlot(one)

@@ -1,8 +1,11 @@
 package rel
 
 import (
+	"math"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/order"
@@ -12,14 +15,15 @@ import (
 
 // gapFill adds a row for each empty time bucket of each series.
 type gapFill struct {
-	rt              *queryRuntime
-	input           operator
-	node            *plan.GapFill
-	types           []schema.Type
-	width, from, to *eval.Program
-	rows            batchAccumulator
-	out             batchScan
-	ready           bool
+	rt    *queryRuntime
+	input operator
+	node  *plan.GapFill
+	types []schema.Type
+	// constants evaluates the node's Width, Zone, Origin, From, To and Bounds, in that order.
+	constants []*eval.Program
+	rows      batchAccumulator
+	out       batchScan
+	ready     bool
 }
 
 // newGapFill returns an operator that adds rows for the missing time buckets of each series.
@@ -30,14 +34,18 @@ func newGapFill(b operatorBuilder, n *plan.GapFill) (operator, error) {
 	}
 	g := &gapFill{rt: b.Runtime(), input: input, node: n, types: typesOf(n.Columns())}
 	g.rows = newBatchAccumulator(b.Runtime(), g.types)
-	if g.width, err = b.Compile(n.Width); err != nil {
-		return nil, err
+	constants := []plan.Expr{n.Width, n.Zone, n.Origin, n.From, n.To}
+	for _, bound := range n.Bounds {
+		constants = append(constants, bound.Value)
 	}
-	if g.from, err = b.Compile(n.From); err != nil {
-		return nil, err
+	for _, e := range constants {
+		p, err := b.Compile(e)
+		if err != nil {
+			return nil, err
+		}
+		g.constants = append(g.constants, p)
 	}
-	g.to, err = b.Compile(n.To)
-	return g, err
+	return g, nil
 }
 
 func (g *gapFill) Open() error {
@@ -103,8 +111,7 @@ type filler struct {
 	time    *column.Vector
 	buckets timefn.Buckets
 	from    int64 // the first bucket
-	to      int64 // exclusive bound on bucket starts
-	empty   bool  // nothing to fill: a bound was omitted and no input row has a time to infer it from
+	to      int64 // exclusive bound on bucket starts; equal to from if there is nothing to fill
 
 	rows       []uint32 // input row of each output row, or missing
 	seriesRows []uint32 // for each output row, the input row from which its series key is copied
@@ -114,37 +121,84 @@ type filler struct {
 // missing stands in for the input row index of a row that was generated to fill a gap.
 const missing = ^uint32(0)
 
-func (g *gapFill) filler(in *column.Batch) (*filler, error) {
-	f := &filler{rt: g.rt, in: in, time: in.Cols[g.node.Time]}
-	width, err := g.value(g.width)
-	if err != nil {
+func (g *gapFill) filler(in *column.Batch) (_ *filler, err error) {
+	values := make([]column.Value, len(g.constants))
+	for i, p := range g.constants {
+		if values[i], err = g.value(p); err != nil {
+			return nil, err
+		}
+	}
+	width, zone, origin, from, to := values[0], values[1], values[2], values[3], values[4]
+	if width.Null || g.node.Zone != nil && zone.Null || g.node.Origin != nil && origin.Null {
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "the width, time zone and origin of %s must not be NULL", timefn.GapBucket)
+	}
+	f, t := &filler{rt: g.rt, in: in, time: in.Cols[g.node.Time]}, g.types[g.node.Time]
+	if f.buckets, err = timefn.NewBuckets(t, width, zone, origin); err != nil {
 		return nil, err
 	}
-	if f.buckets, err = timefn.NewBuckets(width, g.types[g.node.Time]); err != nil {
-		return nil, err
+	explicit := f.rangeOf([]plan.TimeBound{{Op: ">="}, {Op: "<"}}, []column.Value{from, to})
+	r := explicit.or(f.rangeOf(g.node.Bounds, values[5:])).or(f.inputRange())
+	if r.hasFrom && r.hasTo && r.from < r.to {
+		f.to = r.to
+		f.from, err = f.buckets.CheckedStart(r.from, t)
 	}
-	from, err := g.value(g.from)
-	if err != nil {
-		return nil, err
-	}
-	to, err := g.value(g.to)
-	if err != nil {
-		return nil, err
-	}
-	low, high, any := bounds(f.time)
-	f.from, f.to = f.buckets.Start(from.I), to.I
-	if from.Null {
-		f.from = low
-	}
-	switch {
-	case to.Null && any:
-		f.to = high + 1
-	case g.node.ToLast:
-		f.to++
-	}
-	f.empty = !any && (from.Null || to.Null)
-	return f, nil
+	return f, err
 }
+
+// timeRange is the range [from, to), either end of which may be unknown.
+type timeRange struct {
+	from, to       int64
+	hasFrom, hasTo bool
+}
+
+// or takes the ends that r lacks from other.
+func (r timeRange) or(other timeRange) timeRange {
+	if !r.hasFrom {
+		r.from, r.hasFrom = other.from, other.hasFrom
+	}
+	if !r.hasTo {
+		r.to, r.hasTo = other.to, other.hasTo
+	}
+	return r
+}
+
+// rangeOf returns the intersection of the bounds, given their values. It ignores NULL and infinite values.
+func (f *filler) rangeOf(bounds []plan.TimeBound, values []column.Value) timeRange {
+	r := timeRange{from: math.MinInt64, to: math.MaxInt64}
+	for i, v := range values {
+		if v.Null || !f.buckets.IsFinite(v.I) {
+			continue
+		}
+		switch bounds[i].Op {
+		case ">":
+			r.from, r.hasFrom = max(r.from, successor(v.I)), true
+		case ">=":
+			r.from, r.hasFrom = max(r.from, v.I), true
+		case "<":
+			r.to, r.hasTo = min(r.to, v.I), true
+		case "<=":
+			r.to, r.hasTo = min(r.to, successor(v.I)), true
+		}
+	}
+	return r
+}
+
+// inputRange returns the range of the input's finite times.
+func (f *filler) inputRange() timeRange {
+	r := timeRange{from: math.MaxInt64, to: math.MinInt64}
+	for i := range f.time.N {
+		if f.time.IsNull(i) {
+			continue
+		}
+		if t := timeAt(f.time, i); f.buckets.IsFinite(t) {
+			r = timeRange{min(r.from, t), max(r.to, successor(t)), true, true}
+		}
+	}
+	return r
+}
+
+// successor returns t + 1, or t if that would overflow.
+func successor(t int64) int64 { return max(t, t+1) }
 
 // value evaluates a constant expression. A nil p yields NULL.
 func (g *gapFill) value(p *eval.Program) (column.Value, error) {
@@ -167,22 +221,6 @@ func timeAt(v *column.Vector, i int) int64 {
 		return int64(v.Int32s[i])
 	}
 	return v.Int64s[i]
-}
-
-// bounds returns the minimum and maximum of a time column. The last result is false if the column
-// has no non-NULL value.
-func bounds(v *column.Vector) (low, high int64, any bool) {
-	for i := range v.N {
-		if v.IsNull(i) {
-			continue
-		}
-		t := timeAt(v, i)
-		if !any {
-			low, high, any = t, t, true
-		}
-		low, high = min(low, t), max(high, t)
-	}
-	return low, high, any
 }
 
 // series emits rows [a, b) of o, which form one series in time order, and fills its gaps.
@@ -210,12 +248,9 @@ func (f *filler) series(o *order.Order, a, b uint32) error {
 			return err
 		}
 		f.add(row, i, t, o)
-		if t >= next {
+		if t >= next && t < f.to {
 			next = f.buckets.Next(t)
 		}
-	}
-	if f.empty {
-		return nil
 	}
 	return fill(f.to)
 }

@@ -75,6 +75,22 @@ func TestGapFill(t *testing.T) {
 	f("select time_bucket_gapfill(1, id), count(*) from a where false group by 1", "")
 	f(hours, "plan: 0A000")
 	f("select locf(id) from a", "plan: 0A000")
+	// The tightest bounds of WHERE apply, unless the call has its own.
+	const numbers = " from (values (25)) v(n) where n >= 0 and n > 9 and n <= 90 and 40 > n and n <= 40 group by 1 order by 1"
+	f("select time_bucket_gapfill(10, n)"+numbers, "10,20,30")
+	f("select time_bucket_gapfill(10, n, null, 50)"+numbers, "10,20,30,40")
+	f("select time_bucket_gapfill(10, n, null, null, 5), count(*)"+numbers, "5 null,15 null,25 1,35 null")
+	f("select time_bucket_gapfill(10, n, null, null, null)"+numbers, "22023")
+	f("select (select count(*) from (select time_bucket_gapfill(w, n)"+numbers+") s) from (values (5), (10)) o(w) order by w", "6,3")
+	f("select time_bucket_gapfill(n, n)"+numbers, "plan: 0A000")
+	f("select time_bucket_gapfill(1, n) from (values (11)) v(n) where n > 9.5 group by 1 order by 1", "10,11")
+	f("select time_bucket_gapfill(10, n) from (values (1)) v(n) where n > 5 and n < 3 group by 1", "")
+	f("select to_char(d, 'DD/HH24'), n from (select time_bucket_gapfill('1 day', t, 'Europe/Paris') d, count(*) n "+
+		"from (values (timestamptz '2026-03-28 23:30+00')) v(t) where t >= '2026-03-27 23:00+00' and t < '2026-03-30 22:00+00' group by 1) s order by d",
+		"27/23 null,28/23 1,29/22 null")
+	f("select d::text from (select time_bucket_gapfill('1 month', t, null, null, '2020-01-31') d "+
+		"from (values (date '2026-02-01'), ('2026-05-01'), ('infinity'), ('-infinity')) v(t) group by 1) s order by s.d",
+		"-infinity,2026-01-31,2026-02-28,2026-03-31,2026-04-30,infinity")
 	f("select time_bucket_gapfill(0, id), count(*) from a group by 1", "22023")
 	f("select time_bucket_gapfill(1, id), time_bucket_gapfill(2, id), count(*) from a group by 1, 2", "plan: 0A000")
 	f("select time_bucket_gapfill(1, id), count(*) from a group by rollup(1)", "plan: 0A000")

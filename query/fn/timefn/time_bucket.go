@@ -2,6 +2,8 @@ package timefn
 
 import (
 	"math"
+	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -13,118 +15,102 @@ import (
 // GapBucket is the name of the time_bucket variant that also produces a row for each empty bucket.
 const GapBucket = "time_bucket_gapfill"
 
-// registerTimeBucket registers time_bucket(width, t), which returns the start of the bucket that
-// contains t. Weekly buckets start on Monday, and monthly buckets on the first of the month.
+// registerTimeBucket registers these functions, which return the start of the bucket that contains t.
+// Only a timestamptz takes a zone. The order of the arguments is TimescaleDB's, except that its
+// time_bucket_gapfill has no origin.
+//
+//	time_bucket(width, t [, zone] [, origin])
+//	time_bucket_gapfill(width, t [, zone] [, start, finish [, origin]])
 func registerTimeBucket(r *fn.Registry) {
-	for _, t := range []schema.Type{schema.Timestamp, schema.TimestampTZ, schema.Date, schema.Int32, schema.Int64} {
-		name, width := map[schema.TypeID]string{
-			schema.TypeTimestamp:   "timestamp",
-			schema.TypeTimestampTZ: "timestamptz",
-			schema.TypeDate:        "date",
-			schema.TypeInt32:       "int4",
-			schema.TypeInt64:       "int8",
-		}[t.ID], "interval"
-		if t.IsInteger() {
-			width = name
+	for _, v := range []struct {
+		t           schema.Type
+		width, name string
+		zone        string
+	}{
+		{schema.Timestamp, "interval", "timestamp", ""},
+		{schema.TimestampTZ, "interval", "timestamptz", ""},
+		{schema.TimestampTZ, "interval", "timestamptz", ",text"},
+		{schema.Date, "interval", "date", ""},
+		{schema.Int32, "int4", "int4", ""},
+		{schema.Int64, "int8", "int8", ""},
+	} {
+		signature := func(times int) string {
+			return "(" + v.width + "," + v.name + v.zone + strings.Repeat(","+v.name, times) + ") " + v.name
 		}
-		r.Vec("time_bucket("+width+","+name+") "+name, timeBucket(t))
-		r.Vec(GapBucket+"("+width+","+name+") "+name, timeBucket(t))
-		r.Vec(GapBucket+"("+width+","+name+","+name+","+name+") "+name, timeBucket(t))
+		eval := timeBucket(v.t, v.zone != "")
+		r.Vec("time_bucket"+signature(0), eval)
+		r.Vec("time_bucket"+signature(1), eval)
+		r.Vec(GapBucket+signature(0), eval)
+		// start and finish may be NULL.
+		r.Vec(GapBucket+signature(2)+" null", eval)
+		r.Vec(GapBucket+signature(3)+" null", eval)
 	}
 }
 
-// Buckets divides timestamps, dates or integers into buckets of equal width.
-type Buckets struct {
-	// size is the bucket width, and origin is the point to which buckets are aligned. Both are in
-	// days for dates and in microseconds for timestamps.
-	size, origin int64
-	months       int64 // width of calendar buckets, for which size is 0
-	unit         int64 // one day: 1 for dates, MicrosPerDay for timestamps, 0 for integers
+// BucketArgs names the arguments of time_bucket or time_bucket_gapfill. An omitted one is the zero value.
+type BucketArgs[T any] struct{ Width, Time, Zone, Start, Finish, Origin T }
+
+// NameBucketArgs assigns the arguments of a call to their names. zoned says whether the third is text.
+func NameBucketArgs[T any](args []T, zoned bool) BucketArgs[T] {
+	a, rest := BucketArgs[T]{Width: args[0], Time: args[1]}, args[2:]
+	if zoned {
+		a.Zone, rest = rest[0], rest[1:]
+	}
+	if len(rest) >= 2 {
+		a.Start, a.Finish, rest = rest[0], rest[1], rest[2:]
+	}
+	if len(rest) > 0 {
+		a.Origin = rest[0]
+	}
+	return a
 }
 
-// NewBuckets returns buckets for values of type t. The width is an integer if t is an integer type,
-// and an interval otherwise.
-func NewBuckets(width column.Value, t schema.Type) (Buckets, error) {
-	const monday = 10959 // 2000-01-03, in days since 1970-01-01
-	b := Buckets{size: width.I}
-	if !t.IsInteger() {
-		b.unit = pgtime.MicrosPerDay
-		if t.ID == schema.TypeDate {
-			b.unit = 1
-		}
-		b.origin = monday * b.unit
-		us := int64(width.Iv.Days)*pgtime.MicrosPerDay + width.Iv.Micros
-		b.months, b.size = int64(width.Iv.Months), us/(pgtime.MicrosPerDay/b.unit)
-		if b.months != 0 && us != 0 {
-			return b, sqlerr.New(sqlerr.InvalidParameter, "month intervals cannot have day or time component")
-		}
-		if us%(pgtime.MicrosPerDay/b.unit) != 0 {
-			return b, sqlerr.New(sqlerr.InvalidParameter, "the bucket width for dates must be a whole number of days")
-		}
-	}
-	if b.size < 0 || b.months < 0 || b.size == 0 && b.months == 0 {
-		return b, sqlerr.New(sqlerr.InvalidParameter, "period must be greater than 0")
-	}
-	return b, nil
-}
-
-// Start returns the start of the bucket that contains x.
-func (b *Buckets) Start(x int64) int64 {
-	if b.unit != 0 && !pgtime.Finite(x) || b.unit == 1 && (x == int64(pgtime.DateInfinity) || x == int64(pgtime.DateNegInfinity)) {
-		return x
-	}
-	if b.months == 0 {
-		return pgtime.TruncFixed(x, b.size, b.origin)
-	}
-	y, m, _ := pgtime.CivilDate(pgtime.FloorDiv(x, b.unit))
-	return b.month(pgtime.FloorDiv((y-2000)*12+int64(m-1), b.months) * b.months)
-}
-
-// Next returns the start of the bucket that follows the one that begins at start.
-func (b *Buckets) Next(start int64) int64 {
-	if b.months == 0 {
-		return start + b.size
-	}
-	return pgtime.AddMonths(pgtime.FloorDiv(start, b.unit), b.months) * b.unit
-}
-
-// month returns the start of month n, where month 0 is January 2000.
-func (b *Buckets) month(n int64) int64 {
-	year := pgtime.FloorDiv(n, 12)
-	return pgtime.DayNumber(2000+year, int(n-12*year)+1, 1) * b.unit
-}
-
-func timeBucket(t schema.Type) fn.EvalFunc {
-	return func(_ *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+func timeBucket(t schema.Type, zoned bool) fn.EvalFunc {
+	return func(_ *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) (err error) {
 		out.Reset(t)
 		out.Resize(n)
-		width, v := args[0], args[1]
+		a := NameBucketArgs(args, zoned)
+		strict := slices.DeleteFunc([]*column.Vector{a.Time, a.Width, a.Zone, a.Origin}, func(v *column.Vector) bool { return v == nil })
+		varying := slices.ContainsFunc(strict[1:], func(v *column.Vector) bool { return !v.Const })
 		var b Buckets
-		have := -1 // the row that supplied the bucket width of b
 		for i := range n {
-			if !fn.IsLive(args, sel, i) {
+			if !fn.IsLive(strict, sel, i) {
+				out.SetNull(i)
 				continue
 			}
-			if have < 0 || !width.Const {
-				var err error
-				if b, err = NewBuckets(width.Value(i), t); err != nil {
+			if varying || b.size == 0 && b.months == 0 {
+				if b, err = NewBuckets(t, a.Width.Value(i), valueOrNull(a.Zone, i), valueOrNull(a.Origin, i)); err != nil {
 					return err
 				}
-				have = i
 			}
-			var wrapped bool
-			if v.Kind() == schema.KindInt32 {
-				start := b.Start(int64(v.Int32s[fn.RowIndex(v, i)]))
-				out.Int32s[i], wrapped = int32(start), start < math.MinInt32
+			if row := fn.RowIndex(a.Time, i); a.Time.Kind() == schema.KindInt32 {
+				var start int64
+				start, err = b.CheckedStart(int64(a.Time.Int32s[row]), t)
+				out.Int32s[i] = int32(start)
 			} else {
-				x := v.Int64s[fn.RowIndex(v, i)]
-				out.Int64s[i] = b.Start(x)
-				wrapped = out.Int64s[i] > x
+				out.Int64s[i], err = b.CheckedStart(a.Time.Int64s[row], t)
 			}
-			if wrapped {
-				return sqlerr.New(sqlerr.DatetimeOverflow, "the start of the time bucket is out of range for type %s", t)
+			if err != nil {
+				return err
 			}
 		}
 		return nil
 	}
+}
+
+// CheckedStart is like Start, but fails with SQLSTATE 22008 if t, the type of x, cannot hold the result.
+func (b *Buckets) CheckedStart(x int64, t schema.Type) (int64, error) {
+	start := b.Start(x)
+	if start > x || t.ID == schema.TypeInt32 && start < math.MinInt32 || b.unit != 0 && start < min(x, pgtime.MinDay*b.unit) {
+		return 0, sqlerr.New(sqlerr.DatetimeOverflow, "the start of the time bucket is out of range for type %s", t)
+	}
+	return start, nil
+}
+
+// valueOrNull returns row i of an optional argument.
+func valueOrNull(v *column.Vector, i int) column.Value {
+	if v == nil {
+		return column.Value{Null: true}
+	}
+	return v.Value(i)
 }

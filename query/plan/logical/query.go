@@ -163,9 +163,9 @@ func SelectFrom(rel *Relation, cols []OutputColumn) *Query {
 // GapFill describes a GROUP BY time_bucket_gapfill(…), which adds output rows for empty time
 // buckets.
 type GapFill struct {
-	Group    int // index of the time_bucket_gapfill call in the GROUP BY list
-	From, To plan.Expr
-	ToLast   bool
+	Group  int              // index of the time_bucket_gapfill call in the GROUP BY list
+	Zoned  bool             // the call has a time zone
+	Bounds []plan.TimeBound // the comparisons of the time with constants in WHERE
 }
 
 // PinotGaps describes a call of Pinot's GAPFILL(time, format, start, end, granularity, FILL(column,

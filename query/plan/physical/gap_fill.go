@@ -5,8 +5,10 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -17,21 +19,36 @@ func (p *planner) gaps(n plan.Node, l *layout, b *logical.SelectBody) (plan.Node
 	if b.Gaps == nil {
 		return n, nil
 	}
-	g := &plan.GapFill{Input: n, Time: b.Gaps.Group, ToLast: b.Gaps.ToLast}
+	a := timefn.NameBucketArgs(b.GroupBy[b.Gaps.Group].(*plan.Call).Args, b.Gaps.Zoned)
+	g := &plan.GapFill{
+		Input: n, Time: b.Gaps.Group, Width: a.Width, Zone: a.Zone, Origin: a.Origin, From: a.Start, To: a.Finish,
+		Bounds: slices.Clone(b.Gaps.Bounds),
+	}
 	for i := range b.GroupBy {
 		if i != g.Time {
 			g.Series = append(g.Series, i)
 		}
 	}
-	var err error
-	for _, part := range []struct {
-		dst *plan.Expr
-		e   plan.Expr
-	}{{&g.Width, b.GroupBy[g.Time].(*plan.Call).Args[0]}, {&g.From, b.Gaps.From}, {&g.To, b.Gaps.To}} {
-		if part.e == nil {
+	constants := []*plan.Expr{&g.Width, &g.Zone, &g.Origin, &g.From, &g.To}
+	for i := range g.Bounds {
+		constants = append(constants, &g.Bounds[i].Value)
+	}
+	readsInput := func(e plan.Expr) bool {
+		if _, ok := e.(*logical.ColumnVar); !ok {
+			return false
+		}
+		_, err := l.outerRef(e)
+		return err != nil
+	}
+	for _, e := range constants {
+		if *e == nil {
 			continue
 		}
-		if *part.dst, err = p.lower(part.e, newLayout(nil, l.outer)); err != nil {
+		if plan.Contains(*e, readsInput) {
+			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "only the time argument of %s can vary by row", timefn.GapBucket)
+		}
+		var err error
+		if *e, err = p.lower(*e, newLayout(nil, l.outer)); err != nil {
 			return nil, err
 		}
 	}

@@ -435,6 +435,11 @@ func (d *details) gaps(n *plan.GapFill) {
 		}
 		d.add("Series: %s", strings.Join(names, ", "))
 	}
+	d.expr("Zone", n.Zone)
+	d.expr("Origin", n.Origin)
 	d.expr("From", n.From)
 	d.expr("To", n.To)
+	for _, bound := range n.Bounds {
+		d.add("Bound: %s %s", bound.Op, plan.ExprString(bound.Value))
+	}
 }

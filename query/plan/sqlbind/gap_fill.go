@@ -50,7 +50,9 @@ func (sb *selectBinder) gapFill() error {
 			f.call.Args = append(f.call.Args, bucket)
 		}
 	}
-	return sb.gapBounds(b.Gaps, bucket.(*plan.Call))
+	call := bucket.(*plan.Call)
+	b.Gaps.Zoned, b.Gaps.Bounds = len(call.Args) > 2 && call.Args[2].Type().ID != call.Typ.ID, sb.gapBounds(call)
+	return nil
 }
 
 // rejectGapBucket rejects time_bucket_gapfill outside GROUP BY, where it would have no effect.
@@ -64,12 +66,9 @@ func (sb *selectBinder) rejectGapBucket() error {
 	return nil
 }
 
-// gapBounds takes the time range from the bucket's arguments, or else from WHERE.
-func (sb *selectBinder) gapBounds(g *logical.GapFill, bucket *plan.Call) error {
-	if len(bucket.Args) == 4 {
-		g.From, g.To = plan.NilIfNull(bucket.Args[2]), plan.NilIfNull(bucket.Args[3])
-		return nil
-	}
+// gapBounds returns the conditions of WHERE that compare the bucket's time with a constant. Which of them
+// are the tightest depends on parameters and the current time, so the operator decides that.
+func (sb *selectBinder) gapBounds(bucket *plan.Call) (bounds []plan.TimeBound) {
 	x, t := sb.exprs("GROUP BY"), bucket.Args[1]
 	for _, cond := range sb.body.From.Where {
 		c, ok := cond.(*plan.Call)
@@ -83,18 +82,15 @@ func (sb *selectBinder) gapBounds(g *logical.GapFill, bucket *plan.Call) error {
 		if !constantAtBind(bound) || !plan.SameExpr(withoutCast(time), withoutCast(t)) {
 			continue
 		}
-		bound, err := x.Coerce(bound, bucket.Typ, true, -1)
-		if err != nil {
-			continue // not convertible to the bucket's type
+		if op == ">" && time.Type().ID != bucket.Typ.ID {
+			op = ">=" // the conversion may round the bound up to a value that the condition accepts
 		}
-		switch {
-		case (op == ">" || op == ">=") && g.From == nil:
-			g.From = bound
-		case (op == "<" || op == "<=") && g.To == nil:
-			g.To, g.ToLast = bound, op == "<="
+		// Skip a bound that is not convertible to the bucket's type.
+		if bound, err := x.Coerce(bound, bucket.Typ, true, -1); err == nil && slices.Contains([]string{"<", "<=", ">", ">="}, op) {
+			bounds = append(bounds, plan.TimeBound{Op: op, Value: bound})
 		}
 	}
-	return nil
+	return bounds
 }
 
 func withoutCast(e plan.Expr) plan.Expr {

@@ -224,6 +224,11 @@ func (s *source) Observe(ctx context.Context, segments []catalog.Segment) catalo
 	return s.observer.get(ctx, segments)
 }
 
+// SupersededRows implements catalog.Source.
+func (s *source) SupersededRows(ctx context.Context) map[uint32]uint64 {
+	return s.observer.supersededRows(ctx)
+}
+
 // QueryStats implements catalog.Source.
 func (s *source) QueryStats() []catalog.QueryStat {
 	var out []catalog.QueryStat

@@ -47,6 +47,17 @@ func (o *observer) get(ctx context.Context, segments []catalog.Segment) catalog.
 	return o.fetch(ctx, only)
 }
 
+// supersededRows implements catalog.Source.SupersededRows.
+func (o *observer) supersededRows(ctx context.Context) map[uint32]uint64 {
+	if o.instanceStatus(ctx) == nil {
+		return nil // without a leader, the query would wait for the timeout again
+	}
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	res, _ := o.status(ctx, &pb.ReportSelection{SupersededRows: true})
+	return res.GetSupersededRows()
+}
+
 func (o *observer) instanceStatus(ctx context.Context) catalog.Observation {
 	o.mu.Lock()
 	defer o.mu.Unlock()

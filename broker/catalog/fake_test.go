@@ -29,10 +29,11 @@ import (
 
 // fakeSource is a cluster with a few tables.
 type fakeSource struct {
-	tables  []*schema.Table
-	objects []*pb.SQLObject
-	version uint64
-	silent  bool // simulates a cluster without a lead controller, so no heartbeats are known
+	superseded map[uint32]uint64
+	tables     []*schema.Table
+	objects    []*pb.SQLObject
+	version    uint64
+	silent     bool // simulates a cluster without a lead controller, so no heartbeats are known
 	// late is a table that appears only after Missing is called for it.
 	late *schema.Table
 
@@ -126,6 +127,7 @@ func (f *fakeSource) Observe(context.Context, []Segment) Observation {
 		"events__0__0": {State: "ONLINE"}, "events__0__1": {State: "ERROR", Rows: 12, Bytes: 5000, Error: "disk full"},
 	}}}
 }
+func (f *fakeSource) SupersededRows(context.Context) map[uint32]uint64 { return f.superseded }
 func (f *fakeSource) Missing(_ context.Context, name string) error {
 	if f.late != nil && f.late.Name == name {
 		f.tables, f.version = append(f.tables, f.late), f.version+1

@@ -44,7 +44,7 @@ func TestDeadRows(t *testing.T) {
 	}
 }
 
-// A query about one table lists no segments of other tables, and sizes list none of an append-only table.
+// A query about one table lists no segments of other tables, and sizes list none at all.
 func TestSegmentsAreListedOnDemand(t *testing.T) {
 	const many = 2*SegmentsPerPage + 1
 	src := newFakeSource()
@@ -66,6 +66,10 @@ func TestSegmentsAreListedOnDemand(t *testing.T) {
 	f("SELECT n_live_tup FROM pg_stat_user_tables WHERE relname = 'WebLog'", many, 0)
 	f("SELECT reltuples FROM pg_class WHERE relname = 'WebLog'", many, 0)
 	f("SELECT pg_total_relation_size(oid) FROM pg_class WHERE relname = 'WebLog'", many, 0)
+	const upsertRows = "SELECT rows FROM system.tables WHERE table_name = 'events'"
+	stored, _ := strconv.ParseInt(mustQuery(t, c, upsertRows)[0], 10, 64)
+	src.superseded = map[uint32]uint64{1: 3}
+	f(upsertRows, stored-3, 0)
 }
 
 // stalledServers is a source whose servers never respond.

@@ -98,23 +98,23 @@ func (m statsByTable) sum(tables []*schema.Table) (sum tableStats) {
 	return sum
 }
 
-// stats returns the sums over the visible segments of some distinct tables. It visits only the segments
-// whose row counts come from the servers: consuming segments, and all segments of a table with a key
-// index, in which any row may be superseded. current, if not nil, returns more recent row counts of
-// consuming segments than the heartbeats have.
+// stats returns the sums over the visible segments of some distinct tables. It visits only the consuming
+// segments, whose row counts come from the servers. current, if not nil, returns more recent row counts of
+// those segments than the heartbeats have.
 func (c *Catalog) stats(ctx context.Context, tables []*schema.Table, current func() map[segmentKey]int64) statsByTable {
-	out, keyed := statsByTable{}, map[uint32]bool{}
+	// Ask for the superseded rows first, so that the later count of stored rows includes them all.
+	var superseded map[uint32]uint64
+	if slices.ContainsFunc(tables, func(t *schema.Table) bool { return t.Model().HasKeyIndex() }) {
+		superseded = c.src.SupersededRows(ctx)
+	}
+	out := statsByTable{}
 	var consuming []Segment
 	for _, t := range tables {
-		if t.Model().HasKeyIndex() {
-			keyed[t.ID] = true
-			continue
-		}
 		sum := c.src.Totals(t.ID)
 		out[t.ID] = tableStats{segments: sum.Segments, rows: sum.LiveRows, hidden: sum.Rows - sum.LiveRows, bytes: sum.Bytes}
 		consuming = append(consuming, sum.Consuming...)
 	}
-	add := func(page []Segment) {
+	for page := range slices.Chunk(consuming, SegmentsPerPage) {
 		// Call Observe before current applies its short timeout. Other queries share the cached status
 		// of the instances, so its request must not be cut short.
 		seen := c.src.Observe(ctx, page)
@@ -124,19 +124,15 @@ func (c *Catalog) stats(ctx context.Context, tables []*schema.Table, current fun
 			}
 		}
 	}
-	for page := range slices.Chunk(consuming, SegmentsPerPage) {
-		add(page)
-	}
-	if len(keyed) > 0 {
-		next := c.src.Segments(func(t *schema.Table) bool { return keyed[t.ID] })
-		for page := next(); len(page) > 0; page = next() {
-			add(page)
-		}
+	for id, sum := range out {
+		n := min(int64(superseded[id]), sum.rows)
+		out[id] = sum.plus(tableStats{rows: -n, hidden: n})
 	}
 	return out
 }
 
-// segmentStats returns the share of one segment in its table's sums. See Catalog.stats for current.
+// segmentStats returns the share of one segment in its table's sums, with its superseded rows counted as
+// visible. See Catalog.stats for current.
 func segmentStats(s *Segment, seen Observation, current func() map[segmentKey]int64) tableStats {
 	rows, bytes, known := seen.Size(s)
 	out := tableStats{segments: 1, bytes: bytes}
@@ -148,7 +144,7 @@ func segmentStats(s *Segment, seen Observation, current func() map[segmentKey]in
 			}
 		}
 	}
-	out.rows = seen.LiveRows(s, rows)
+	out.rows = max(rows-s.Deleted, 0)
 	out.hidden, out.partial = rows-out.rows, !known
 	return out
 }

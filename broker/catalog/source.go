@@ -43,6 +43,9 @@ type Source interface {
 	// Observe returns the instances' status from their latest heartbeats, with their reports on the
 	// given segments, which are at most SegmentsPerPage.
 	Observe(ctx context.Context, segments []Segment) Observation
+	// SupersededRows returns, by table ID, the rows that upserts or deduplication hide from queries and
+	// that are not also deleted. It returns nil if the controllers do not respond.
+	SupersededRows(ctx context.Context) map[uint32]uint64
 	// QueryStats lists this broker's statistics per statement fingerprint.
 	QueryStats() []QueryStat
 	// Routes lists the health and latency of each server, as observed by this broker.

@@ -35,8 +35,9 @@ type Tracker struct {
 	Config
 	// Leases holds the last heartbeat of each instance. It is meaningful only on the leader,
 	// because followers forward heartbeats.
-	Leases   *Leases
-	dataDirs dataDirs
+	Leases     *Leases
+	dataDirs   dataDirs
+	superseded supersededRows
 }
 
 // NewTracker returns a Tracker for cfg. It starts no goroutines.
@@ -92,6 +93,9 @@ func (t *Tracker) SelectedStatus(ctx context.Context, only *pb.ReportSelection) 
 	}
 	if only != nil {
 		selectReports(res.Heartbeats, observed, only)
+	}
+	if only.GetSupersededRows() {
+		res.SupersededRows = t.superseded.totals(t.Cluster.State(), observed)
 	}
 	return res, nil
 }

@@ -70,14 +70,10 @@ func (rp *Reporter) Summary(ctx context.Context) *Summary {
 
 func (rp *Reporter) sumUp(ctx context.Context) *Summary {
 	st := rp.Cluster.State()
-	keyed := rp.sums.keyedTables(st)
+	superseded := rp.Liveness.SupersededRows(ctx)
 	observed := rp.Liveness.ObserveSegments(ctx, func(yield func(*pb.Segment) bool) {
 		for t := range st.Tables() {
-			segs := st.PendingSegments(t.Id)
-			if keyed[t.Id] {
-				segs = st.TableSegments(t.Id)
-			}
-			for seg := range segs {
+			for seg := range st.PendingSegments(t.Id) {
 				if !yield(seg) {
 					return
 				}
@@ -88,9 +84,7 @@ func (rp *Reporter) sumUp(ctx context.Context) *Summary {
 	out := &Summary{Tables: []rest.TableInfo{}, Sum: rest.TableInfo{Lag: -1, Freshness: -1}}
 	for t := range st.Tables() {
 		info := rp.TableInfo(t, observed)
-		if keyed[t.Id] {
-			info.Rows -= min(supersededRows(st, t.Id, observed), info.Rows)
-		}
+		info.Rows -= min(superseded[t.Id], info.Rows)
 		info.Problem = cmp.Or(rp.IngestionProblem(st, t, faults), lost[t.Id].problem(observed))
 		if of := consumption[t.Id]; of != nil {
 			info.RowsPerSecond, info.Lag, info.Freshness = of.sums()
@@ -106,25 +100,6 @@ func addTableInfo(t *rest.TableInfo, o *rest.TableInfo) {
 	t.Segments, t.Consuming, t.Uncounted = t.Segments+o.Segments, t.Consuming+o.Consuming, t.Uncounted+o.Uncounted
 	t.Rows, t.Bytes, t.RowsPerSecond = t.Rows+o.Rows, t.Bytes+o.Bytes, t.RowsPerSecond+o.RowsPerSecond
 	t.Lag, t.Freshness = max(t.Lag, o.Lag), max(t.Freshness, o.Freshness)
-}
-
-// supersededRows returns the number of a table's rows that upserts or deduplication hide from queries and
-// that the state does not already record as deleted.
-func supersededRows(st *state.State, table uint32, observed map[string]members.Observation) (rows uint64) {
-	for seg := range st.TableSegments(table) {
-		var n uint64
-		for _, id := range seg.Replicas {
-			// Trust a dead server's count only for sealed (ONLINE) segments. The count for an
-			// unsealed segment is provisional, and a dead server will never correct it.
-			if r := observed[id].Report(seg.Name); observed[id].Alive || r.GetState() == "ONLINE" {
-				n = max(n, r.GetSupersededRows())
-			}
-		}
-		if clusterstate.Visible(seg) {
-			rows += n - min(clusterstate.DeletedRowCount(seg), n)
-		}
-	}
-	return rows
 }
 
 // consumption holds the report of the most advanced replica of each partition of a table.

@@ -49,6 +49,7 @@ const totalsUpdatePeriod = 10 * time.Second
 func (rp *Reporter) RunTotalsUpdater() {
 	for wait := time.Second; rp.Cluster.Sleep(rp.Ctx, wait); wait = totalsUpdatePeriod {
 		rp.sums.table(rp.Cluster.State(), 0)
+		rp.Liveness.UpdateSupersededRows()
 	}
 }
 
@@ -125,20 +126,6 @@ func (rp *Reporter) UnderReplicated(ctx context.Context) (segments int) {
 		}
 	}
 	return segments
-}
-
-// keyedTables returns the IDs of the tables in which a primary-key index supersedes rows.
-func (t *tableSums) keyedTables(st *state.State) map[uint32]bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.update(st)
-	keyed := map[uint32]bool{}
-	for tab := range st.Tables() {
-		if of := t.tables[tab.Id]; of != nil && !tab.Temporal && of.updateRules(tab) && of.rules.Together {
-			keyed[tab.Id] = true
-		}
-	}
-	return keyed
 }
 
 // updateRules brings s.rules up to date. It returns false if the table's config is from a newer release.

@@ -48,6 +48,9 @@ func (c *Cluster) Observe(context.Context, []catalog.Segment) catalog.Observatio
 	return catalog.Observation{}
 }
 
+// SupersededRows implements catalog.Source.
+func (c *Cluster) SupersededRows(context.Context) map[uint32]uint64 { return nil }
+
 // QueryStats implements catalog.Source.
 func (c *Cluster) QueryStats() []catalog.QueryStat { return nil }
 

@@ -307,11 +307,20 @@ type Change struct {
 	// Position is the event's position in the source's log, or "" if the event does not have one. The
 	// positions of one source compare bytewise.
 	Position string
+	// WAL is zero unless the source is PostgreSQL. The rows of a full snapshot have only its Source.
+	WAL WALPosition
 	// KeyOnly is set for a delete event that has no row, so that only the record's key identifies the row.
 	KeyOnly bool
 	// Unchanged lists the columns whose values the event omits because they did not change.
 	// Their decoded values are meaningless.
 	Unchanged []int
+}
+
+// WALPosition locates a change in PostgreSQL's write-ahead log.
+type WALPosition struct {
+	Source uint32 // nonzero hash of the connector's name; several connectors can share a topic
+	// PreviousCommit is the LSN of the last commit before that of Transaction, or 0 if it is unknown.
+	PreviousCommit, Transaction, LSN int64
 }
 
 // MaxRepeatedBytes limits the size of the values that unnesting repeats in one batch.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -14,6 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
+var changeSeeds = flag.Uint64("change-seeds", 1, "number of seeds for TestChangeEventsInSeveralPartitions")
+
 // changeSource simulates a PostgreSQL table (id, n, body) whose changes Debezium sends to a Kafka topic.
 type changeSource struct {
 	stream     *servertest.Stream
@@ -22,31 +25,60 @@ type changeSource struct {
 	flatten    bool
 	rows       map[int]string // current rows by ID, as "id n body"
 	bodies     map[int]string
-	lsn        int
-	unsent     map[uint32][]ingest.Record // what the producer has buffered for each partition
+	changes    int // number of changes so far
+
+	// The position and commit time of the current change.
+	previousCommit, transaction, lsn int
+	committed                        time.Time
+
+	log    []sourceRecord             // the records since the connector's last checkpoint
+	unsent map[uint32][]ingest.Record // what the producer has buffered for each partition
+}
+
+// sourceRecord is a record for a row, or for the whole table if id is negative.
+type sourceRecord struct {
+	change, id int
+	value      string
 }
 
 func (s *changeSource) send(id int, value string) {
+	s.log = append(s.log, sourceRecord{s.changes, id, value})
+	s.produce(s.log[len(s.log)-1])
+}
+
+func (s *changeSource) produce(x sourceRecord) {
 	r, partition := ingest.Record{Timestamp: time.Now().UnixMicro()}, s.rng.IntN(s.partitions)
-	if id >= 0 {
-		r.Key, partition = fmt.Appendf(nil, `{"id":%d}`, id), id%s.partitions
+	if x.id >= 0 {
+		r.Key, partition = fmt.Appendf(nil, `{"id":%d}`, x.id), x.id%s.partitions
 	}
-	if value != "" {
-		r.Value = []byte(value)
+	if x.value != "" {
+		r.Value = []byte(x.value)
 	}
 	s.unsent[uint32(partition)] = append(s.unsent[uint32(partition)], r)
 }
 
 func (s *changeSource) emit(id int, op, row string) {
-	s.send(id, fmt.Sprintf(`{"op":%q,%s"source":{"ts_ms":%d,"lsn":%d}}`, op, row, s.rng.IntN(1000), s.lsn))
+	s.send(id, fmt.Sprintf(`{"op":%q,%s"source":{"ts_ms":%d,"sequence":"[\"%d\",\"%d\"]","lsn":%[5]d,"txId":%d}}`,
+		op, row, s.committed.UnixMilli(), s.previousCommit, s.lsn, s.transaction))
+}
+
+// next starts a change, often in a new transaction. Transactions overlap, so neither the LSNs nor the
+// commit times ascend.
+func (s *changeSource) next() {
+	s.changes++
+	if s.lsn++; s.rng.IntN(3) == 0 || time.Since(s.committed) > time.Second {
+		s.transaction++
+		s.previousCommit += 100
+		s.lsn, s.committed = s.previousCommit+s.rng.IntN(1000), time.Now().Add(-time.Duration(s.rng.IntN(3))*time.Millisecond)
+	}
 }
 
 func (s *changeSource) put(op string, id int, body string, unchanged bool) {
-	s.rows[id], s.bodies[id] = fmt.Sprintln(id, s.lsn, body), body
+	s.rows[id], s.bodies[id] = fmt.Sprintln(id, s.changes, body), body
 	if unchanged {
 		body = "__debezium_unavailable_value"
 	}
-	if row := fmt.Sprintf(`{"id":%d,"n":%d,"body":%q}`, id, s.lsn, body); s.flatten {
+	if row := fmt.Sprintf(`{"id":%d,"n":%d,"body":%q}`, id, s.changes, body); s.flatten {
 		s.send(id, row)
 	} else {
 		s.emit(id, op, `"after":`+row+",")
@@ -61,25 +93,32 @@ func (s *changeSource) remove(id int) {
 	s.send(id, "")
 }
 
+func (s *changeSource) changeKey(from, to int) {
+	body := s.bodies[from]
+	s.remove(from)
+	s.put("c", to, body, !s.flatten)
+}
+
 func (s *changeSource) change() {
-	s.lsn++
+	s.next()
 	id, other := s.rng.IntN(10), s.rng.IntN(10)
 	switch body, n := s.bodies[id], s.rng.IntN(40); {
 	case n == 0 && !s.flatten:
+		// TRUNCATE locks the table, so it commits after all earlier changes.
+		s.transaction, s.previousCommit, s.committed = s.transaction+1, s.previousCommit+100, time.Now()
 		clear(s.rows)
 		clear(s.bodies)
 		s.emit(-1, "t", "")
 	case body == "":
-		s.put("c", id, fmt.Sprint("new", s.lsn), false)
+		s.put("c", id, fmt.Sprint("new", s.changes), false)
 	case n < 6:
 		s.remove(id)
 	case n < 20 && s.bodies[other] == "":
-		s.remove(id)
-		s.put("c", other, body, !s.flatten)
+		s.changeKey(id, other)
 	case n < 32:
 		s.put("u", id, body, true)
 	default:
-		s.put("u", id, fmt.Sprint("changed", s.lsn), false)
+		s.put("u", id, fmt.Sprint("changed", s.changes), false)
 	}
 }
 
@@ -101,21 +140,48 @@ func (s *changeSource) deliver() {
 	clear(s.unsent)
 }
 
+// crash makes changes of which one partition receives none. It ends before a key change that involves that
+// partition, because a row's omitted values are gone once only its delete has been applied.
+func (s *changeSource) crash() {
+	lost := uint32(s.rng.IntN(s.partitions))
+	for range 25 {
+		before, records := maps.Clone(s.unsent), len(s.log)
+		if s.change(); len(s.log)-records == 3 && len(s.unsent[lost]) > len(before[lost]) {
+			s.unsent = before
+			break
+		}
+	}
+	delete(s.unsent, lost)
+	s.deliver()
+}
+
+// resend restarts the connector, which sends the changes after the given one again.
+func (s *changeSource) resend(checkpoint int) {
+	time.Sleep(2 * time.Second)
+	s.log = slices.DeleteFunc(s.log, func(r sourceRecord) bool { return r.change <= checkpoint })
+	for _, r := range s.log {
+		s.produce(r)
+	}
+	s.deliver()
+}
+
 // A table equals the source of its change events, although the topic gains partitions, both while the
-// table is being ingested and while all servers are down.
+// table is being ingested and while all servers are down, and although the connector resends events.
 func TestChangeEventsInSeveralPartitions(t *testing.T) {
 	const upsert = "WITH (mode = upsert, deleted_by = gone"
 	for name, options := range map[string]string{
 		"upsert": upsert, "flattened": upsert + ", compare_by = n", "buckets": upsert + ", buckets = 3",
 		"temporal": "WITH SYSTEM VERSIONING WITH (buckets = 2",
 	} {
-		t.Run(name, func(t *testing.T) {
-			testutil.VirtualTime(t, func(t *testing.T) { testChangeEventsInSeveralPartitions(t, options, name == "flattened") })
-		})
+		for seed := range *changeSeeds {
+			t.Run(fmt.Sprint(name, seed), func(t *testing.T) {
+				testutil.VirtualTime(t, func(t *testing.T) { testChangeEventsInSeveralPartitions(t, options, name == "flattened", seed) })
+			})
+		}
 	}
 }
 
-func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten bool) {
+func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten bool, seed uint64) {
 	w := &replicatedWrites{t: t, servers: startServers(t, 2, 2, func(*cluster) {})}
 	for _, c := range w.servers {
 		w.running.Store(c.id, c.srv)
@@ -128,7 +194,7 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 		t.Fatal(err)
 	}
 	s := &changeSource{
-		stream: first.stream, rng: rand.New(rand.NewPCG(3, 4)), partitions: 2, flatten: flatten,
+		stream: first.stream, rng: rand.New(rand.NewPCG(seed, 4)), partitions: 2, flatten: flatten,
 		rows: map[int]string{}, bodies: map[int]string{}, unsent: map[uint32][]ingest.Record{},
 	}
 	grow := func() {
@@ -137,9 +203,23 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 		s.partitions++
 		s.burst()
 	}
+	rejected := 0
 	check := func() {
 		t.Helper()
+		s.next()
+		s.put("c", 99, "end", false) // otherwise the table would match before it has read resent events
+		s.deliver()
 		awaitResult(t, w.conn, "SELECT id, n, body FROM copy ORDER BY id", strings.Join(slices.Sorted(maps.Values(s.rows)), ""))
+		awaitResult(t, w.conn, "SELECT count(*) FROM system.ingestion_errors", fmt.Sprintln(rejected))
+	}
+	whileDown := func(f func()) {
+		for _, c := range w.servers {
+			w.stop(c)
+		}
+		f()
+		for _, c := range w.servers {
+			w.start(c)
+		}
 	}
 	s.burst()
 	check()
@@ -147,30 +227,80 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	grow()
 	check()
 	s.burst()
-	for _, c := range w.servers {
-		w.stop(c)
-	}
-	grow()
-	for _, c := range w.servers {
-		w.start(c)
-	}
+	whileDown(grow)
 	check()
 
-	// After a crash, the connector resends a key change whose old key has been used again.
-	s.lsn++
-	s.put("c", 90, "moved", false)
-	lsn := s.lsn + 1
-	for range 2 {
-		s.lsn = lsn
-		s.remove(90)
-		s.put("c", 91, "moved", !flatten)
-		s.lsn++
-		s.put("c", 90, "reused", false)
-		s.deliver()
-		time.Sleep(5 * time.Second)
+	// The connector resends a swap of two keys, once to a new feeder and once to other partitions.
+	insertPair := func() {
+		for id := 90; id <= 91; id++ {
+			s.next()
+			s.put("c", id, fmt.Sprint("was", id), false)
+		}
+	}
+	insertPair()
+	swap := func() (checkpoint int) {
+		checkpoint = s.changes
+		for _, keys := range [][2]int{{90, 94}, {91, 90}, {94, 91}} {
+			s.next()
+			s.changeKey(keys[0], keys[1])
+		}
+		check()
+		return checkpoint
+	}
+	checkpoint := swap()
+	whileDown(func() { s.resend(checkpoint) })
+	check()
+	checkpoint = swap()
+	s.stream.AddPartition(uint32(s.partitions))
+	s.partitions++
+	s.resend(checkpoint)
+	check()
+
+	for round := 0; round < 4 && !flatten; round++ { // flattened events have no positions
+		if round == 2 { // the source fails over to a database with lower positions
+			time.Sleep(2 * time.Second)
+			s.previousCommit, s.transaction = 0, 0
+		}
+		s.burst()
+		checkpoint = s.changes - s.rng.IntN(25)
+		if s.crash(); round%2 == 1 {
+			time.Sleep(2 * time.Second)
+			whileDown(func() {})
+		}
+		s.resend(checkpoint)
 		check()
 	}
-	awaitResult(t, w.conn, "SELECT reason FROM system.ingestion_errors", "")
+	if flatten {
+		return
+	}
+
+	// A crash loses only the delete of a key change. The insert is rejected, and succeeds when it is resent.
+	insertPair()
+	check()
+	checkpoint = s.changes
+	s.next()
+	s.changeKey(90, 93)
+	s.next()
+	s.put("c", 93+s.partitions, "later", false)
+	delete(s.unsent, uint32(90%s.partitions))
+	s.deliver()
+	rejected++
+	s.resend(checkpoint)
+	check()
+
+	// A new feeder cannot recognize a swap that is resent to other partitions, but must not repeat it.
+	insertPair()
+	checkpoint = swap()
+	whileDown(func() {
+		for ; s.partitions < 12; s.partitions++ { // the keys all move to new partitions
+			s.stream.AddPartition(uint32(s.partitions))
+		}
+		s.resend(checkpoint)
+	})
+	delete(s.rows, 90)
+	delete(s.rows, 91)
+	rejected += 3
+	check()
 }
 
 // A table that resolves keys within each stream partition takes no record that was produced after the stream

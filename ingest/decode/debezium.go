@@ -95,6 +95,7 @@ func (dbz *debezium) current() *ingest.Change { return &dbz.changes[dbz.d.record
 // call end.
 func (dbz *debezium) begin(op []byte) ingest.ChangeOp {
 	change := dbz.current()
+	change.WAL = dbz.source.walPosition(string(op) == opSnapshot)
 	if string(op) != opSnapshot {
 		// A snapshot's position can be after changes that it does not include, because their transactions
 		// were still open.

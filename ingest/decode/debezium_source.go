@@ -1,6 +1,11 @@
 package decode
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
+)
 
 // sourceInfo holds the fields of a change event's source block that say when and where the source logged the
 // change. Each is the text of its value, or nil.
@@ -10,6 +15,8 @@ type sourceInfo struct {
 	// names for the parts.
 	place [3][]byte
 	ord   []byte // MongoDB's counter within the second of millis
+
+	name, snapshot, sequence, transaction []byte
 }
 
 // set records a field of the source block if it is of interest.
@@ -17,7 +24,14 @@ func (s *sourceInfo) set(name string, text []byte) {
 	switch name {
 	case "ts_ms":
 		s.millis = text
+	case "name":
+		s.name = text
+	case "snapshot":
+		s.snapshot = text
+	case "txId":
+		s.transaction = text
 	case "sequence":
+		s.sequence = text
 		// PostgreSQL sends transactions in commit order, so the LSNs of changes do not ascend. The
 		// sequence is a JSON array that starts with the LSN of the previous commit, or null.
 		commit, _, _ := bytes.Cut(text, []byte(","))
@@ -42,6 +56,20 @@ func (s *sourceInfo) commitMillis() (millis int64, known bool) {
 	}
 	millis, known = parseInt(s.millis)
 	return millis, known && -maxMillis < millis && millis < maxMillis
+}
+
+// walPosition returns the value of ingest.Change.WAL.
+func (s *sourceInfo) walPosition(isSnapshot bool) (w ingest.WALPosition) {
+	// Only PostgreSQL's connector fills in the sequence.
+	if s.sequence == nil || s.millis == nil || string(s.snapshot) == "incremental" {
+		return w
+	}
+	if w.Source = max(crc32c.Sum(s.name), 1); !isSnapshot && s.transaction != nil {
+		w.PreviousCommit, _ = parseInt(s.place[0])
+		w.Transaction, _ = parseInt(s.transaction)
+		w.LSN, _ = parseInt(s.place[1])
+	}
+	return w
 }
 
 // position returns the value of ingest.Change.Position. Each part is a decimal number or has a fixed width,

@@ -207,6 +207,21 @@ func TestDebeziumMongoDB(t *testing.T) {
 	expect(t, out, want, want, "#2 the change event has no row in field after; set capture.mode=change_streams_update_full on the connector")
 }
 
+func TestDebeziumWALPositions(t *testing.T) {
+	d := decoderOf(t, "debezium", Options{}, schema.Field{Name: "id", Type: schema.Int32})
+	f := func(op, source string, want ingest.WALPosition) {
+		t.Helper()
+		if got := decodeAll(d, `{"op":"`+op+`","after":{"id":1},"source":{"ts_ms":1,`+source+`}}`).Changes[0].WAL; got != want {
+			t.Errorf("%s %s: got %+v, want %+v", op, source, got, want)
+		}
+	}
+	const postgres, hash = `"name":"123456789","sequence":"[\"95\",\"80\"]","lsn":80,"txId":7`, 0xe3069283
+	f("c", postgres, ingest.WALPosition{Source: hash, PreviousCommit: 95, Transaction: 7, LSN: 80})
+	f("r", postgres, ingest.WALPosition{Source: hash})
+	f("r", postgres+`,"snapshot":"incremental"`, ingest.WALPosition{})
+	f("c", `"sequence":null,"txId":"0700","scn":"80","commit_scn":"95"`, ingest.WALPosition{})
+}
+
 func TestDebeziumPositions(t *testing.T) {
 	d := decoderOf(t, "debezium", Options{}, schema.Field{Name: "id", Type: schema.Int32})
 	ascend := func(sources ...string) {

@@ -5,10 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/rowblock"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
@@ -25,6 +24,11 @@ type changeEvent struct {
 	arrived time.Time // when this server read the record
 	next    ingest.Offset
 	format  func(ingest.Offset) string
+	// followsGap is true unless the offsets show that no record was removed shortly before this one.
+	followsGap bool
+	// The sequencer sets these when it releases the event.
+	key  string         // encoded primary key of the first row
+	mark *pb.ChangeMark // the lane's mark after the event
 
 	// The event's rows are [first, first+n) of rows. An event without rows only moves the position.
 	rows     *column.Batch
@@ -39,18 +43,19 @@ type changeEvent struct {
 }
 
 // eventBytes is roughly the size of a changeEvent.
-const eventBytes = 256
+const eventBytes = 320
 
 // changeEvents returns an event for each record of b, which has been decoded to rows.
 func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []changeEvent {
-	out, now, format := &r.out, time.Now(), r.reader.OffsetFormat()
+	out, now, format := &r.out, time.Now(), r.reader.Source().FormatOffset
+	hasGap := r.reader.Source().Distance(ingest.Offset(r.at.Offset), b.Next) != int64(len(b.Records))
 	reject := func(record int, reason string) writelog.RejectedRecords {
 		return r.reader.Rejections(r.f.table, b, ingest.Rejected{Record: record, Reason: reason})
 	}
 	events, redundant, first := make([]changeEvent, len(b.Records), len(b.Records)+1), make([]bool, len(b.Records)), 0
 	for i := range events {
 		e, rec := &events[i], &b.Records[i]
-		*e = changeEvent{Change: out.Changes[i], lane: r.lane, arrived: now, format: format, rows: rows, first: first, n: 1}
+		*e = changeEvent{Change: out.Changes[i], lane: r.lane, arrived: now, format: format, followsGap: hasGap, rows: rows, first: first, n: 1}
 		e.order = eventOrder{e.Position, time.UnixMicro(rec.Timestamp), e.Op == ingest.ChangeDelete || e.Op == ingest.ChangeTombstone}
 		if e.next = b.Next; i+1 < len(events) {
 			e.next = b.Offset(i + 1)
@@ -80,11 +85,6 @@ func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []chang
 		events[x.Record].rejected = reject(x.Record, x.Reason)
 	}
 	return events
-}
-
-// key returns the encoded primary key of the event's first row.
-func (e *changeEvent) key(t *schema.Table) string {
-	return encodeKey(rowblock.KeyColumns(t, e.rows), e.first)
 }
 
 // eventOrder is what decides the order of change events.
@@ -134,7 +134,7 @@ func (t *versionTracker) add(rules *eventRules, e *changeEvent) (startsCommit bo
 	if !rules.table.Model().KeepsHistory() {
 		return false
 	}
-	key, validFrom := e.key(rules.table), int64(0)
+	key, validFrom := e.key, int64(0)
 	if rules.from >= 0 {
 		validFrom = e.rows.Cols[rules.from].Value(e.first).I
 	}

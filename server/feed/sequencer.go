@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -34,7 +35,7 @@ const (
 // event that is late nevertheless, as after a producer's retry, is dropped if it has been superseded.
 //
 // INVARIANT: a commit covers a prefix of the merged order, so a new session continues from the committed
-// offsets and needs no other state.
+// positions and needs no other state.
 type sequencer struct {
 	f       *feeder
 	changed chan struct{} // signals run that a lane has changed
@@ -48,12 +49,18 @@ type sequencer struct {
 	// held is a delete event and the events without rows that follow it. They wait for the next event,
 	// which may be the second half of a key change.
 	held []*changeEvent
-	// The order of the latest event, of the latest TRUNCATE, and of the latest event of recent keys.
+	// The order of the latest event and of the latest TRUNCATE.
 	newest, lastTruncate eventOrder
-	recent               map[string]eventOrder
+	recent               map[string]appliedEvent // the latest event of recent keys
 	versions             versionTracker
 	part                 *feedPart              // the events that the batcher has not received yet
 	moved                map[*lane]*changeEvent // each lane's last event in part, unless an advance covers it
+}
+
+// appliedEvent is what the sequencer remembers of a key's latest event.
+type appliedEvent struct {
+	order eventOrder
+	mark  *pb.ChangeMark // nil if the event has no WAL position
 }
 
 // lane is the queue of one stream partition.
@@ -65,12 +72,16 @@ type lane struct {
 	ended     bool      // the batcher has received the end of the partition
 
 	at       *pb.StreamPosition // position after the lane's last advance; owned by sequencer.run
+	mark     *pb.ChangeMark     // after the lane's last released event; immutable, and replaced by sequencer.run
 	progress *streams.Progress
+	// forgotten is the mark up to which sequencer.recent lacks the lane's events.
+	forgotten *pb.ChangeMark
 }
 
 func newSequencer(f *feeder) *sequencer {
 	return &sequencer{
 		f: f, changed: make(chan struct{}, 1), lanes: map[uint32]*lane{}, lastEnd: time.Now(), part: &feedPart{}, moved: map[*lane]*changeEvent{},
+		recent: map[string]appliedEvent{},
 	}
 }
 
@@ -78,9 +89,16 @@ func newSequencer(f *feeder) *sequencer {
 func (s *sequencer) open(at *pb.StreamPosition, progress *streams.Progress) *lane {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := &lane{at: at, progress: progress}
+	l := &lane{at: at, mark: at.ChangeMark, forgotten: at.ChangeMark, progress: progress}
 	s.lanes[at.Partition], s.ordered = l, append(slices.DeleteFunc(s.ordered, func(l *lane) bool { return l.ended }), l)
 	return l
+}
+
+// openLanes returns the lanes whose end the batcher has not received.
+func (s *sequencer) openLanes() []*lane {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(s.ordered), func(l *lane) bool { return l.ended })
 }
 
 // enqueue adds the events of a batch, of which the last is its end. It then blocks while the lane is full.
@@ -209,7 +227,7 @@ func (s *sequencer) isSettled(e *changeEvent) (bool, error) {
 	for _, p := range parts {
 		if s.lanes[p.ID] == nil {
 			if at := committedPositions(s.f.state())[p.ID]; at != nil && fullyCommitted(p, at) {
-				s.lanes[p.ID] = &lane{closed: true, ended: true}
+				s.lanes[p.ID] = &lane{closed: true, ended: true, forgotten: at.ChangeMark}
 			}
 		}
 	}
@@ -228,14 +246,10 @@ func (s *sequencer) isSettled(e *changeEvent) (bool, error) {
 
 // release adds the next event of the merged order to the part, or holds it back.
 func (s *sequencer) release(e *changeEvent) error {
-	switch {
-	case e.n == 0:
-	case e.Op == ingest.ChangeTruncate && e.order.wasOvertakenBy(s.newest):
-		e.n = 0
-		e.lane.progress.RecordRejected(e.rejected)
-	case s.isStale(e):
-		e.n, e.rejected = 0, writelog.RejectedRecords{}
+	if e.end == nil {
+		s.admit(e)
 	}
+	e.mark = e.lane.mark
 	switch {
 	case e.n == 0 && len(s.held) > 0:
 		s.held = append(s.held, e)
@@ -263,30 +277,56 @@ func (s *sequencer) release(e *changeEvent) error {
 	return err
 }
 
+// admit removes the rows of e if it must have no effect. Otherwise it records e as applied.
+func (s *sequencer) admit(e *changeEvent) {
+	if e.n > 0 {
+		e.key = encodeKey(rowblock.KeyColumns(s.f.table, e.rows), e.first)
+	}
+	resent, truncates := e.n > 0 && s.isResent(e), e.Op == ingest.ChangeTruncate
+	e.lane.noteRecord(e, resent)
+	switch {
+	case e.n == 0:
+	case truncates && !resent && e.order.wasOvertakenBy(s.newest):
+		e.n = 0
+		e.lane.progress.RecordRejected(e.rejected)
+	case resent || s.isStale(e):
+		e.n, e.rejected = 0, writelog.RejectedRecords{}
+	case !truncates:
+		s.recordApplied(e)
+	}
+}
+
 // isStale reports whether e comes too late to have an effect, because a later TRUNCATE or a later event of
-// its key has been applied. Otherwise it records e as the latest event of its key.
+// its key has been applied.
 func (s *sequencer) isStale(e *changeEvent) bool {
-	if e.order.wasOvertakenBy(s.lastTruncate) {
-		return true
+	return e.order.wasOvertakenBy(s.lastTruncate) || e.n == 1 && e.order.wasOvertakenBy(s.recent[e.key].order)
+}
+
+// recordApplied records e as the latest event of its partition and of its key.
+func (s *sequencer) recordApplied(e *changeEvent) {
+	if l := e.lane; !l.hasPassed(e) {
+		l.mark = e.markAfter(l.mark)
 	}
-	if e.Position == "" || e.Op == ingest.ChangeTruncate || e.n > 1 {
-		return false
+	if e.n > 1 || len(s.recent) == maxTrackedKeys { // an event with several rows changes other keys too
+		s.recent = map[string]appliedEvent{}
+		for _, l := range s.openLanes() {
+			if e.compareToMark(l.forgotten) > 0 {
+				l.forgotten = l.mark
+			}
+		}
 	}
-	key := e.key(s.f.table)
-	if e.order.wasOvertakenBy(s.recent[key]) {
-		return true
+	switch previous, known := s.recent[e.key]; {
+	case e.Position != "":
+		s.recent[e.key] = appliedEvent{e.order, e.markAfter(cmp.Or(previous.mark, e.lane.mark))}
+	case known:
+		s.recent[e.key] = appliedEvent{order: previous.order}
 	}
-	if s.recent == nil || len(s.recent) == maxTrackedKeys {
-		s.recent = map[string]eventOrder{}
-	}
-	s.recent[key] = e.order
-	return false
 }
 
 // completesKeyChange reports whether e needs values of the row that the held event deletes. The source
 // sends a change of the primary key as a delete and an insert with the same position.
 func (s *sequencer) completesKeyChange(e *changeEvent) bool {
-	if len(s.held) == 0 || e.Op != ingest.ChangeInsert || len(e.Unchanged) == 0 {
+	if len(s.held) == 0 || e.Op != ingest.ChangeInsert || len(e.Unchanged) == 0 || s.mayBeResent(e) {
 		return false
 	}
 	return e.Position != "" && e.Position == s.held[0].Position || s.f.partitionCount.Load() == 1
@@ -320,6 +360,14 @@ func (s *sequencer) truncate(e *changeEvent) error {
 		return err
 	}
 	s.lastTruncate, s.versions, s.part.truncates, s.moved[e.lane] = e.order, versionTracker{}, true, e
+	// If the TRUNCATE itself is resent, so are all later events, which must then be applied again.
+	clear(s.recent)
+	for _, l := range s.openLanes() {
+		if l.mark, l.forgotten = e.markAfter(l.mark), nil; l != e.lane {
+			s.moveLane(l, ingest.Offset(l.at.Offset), l.at.OffsetText, l.mark)
+		}
+	}
+	e.mark = e.lane.mark
 	if t := s.f.table; !t.Model().KeepsHistory() {
 		marker := bucketRows{rows: rowblock.RunsOf(e.rows.Where(func(row int) bool { return row == e.first }))}
 		s.part.buckets, s.part.n = slices.Repeat([]bucketRows{marker}, int(t.Buckets())), 1
@@ -340,6 +388,7 @@ func (s *sequencer) startCommitIf(starts bool) error {
 func (s *sequencer) add(e *changeEvent, keyChange bool) {
 	p, l := s.part, e.lane
 	if a := e.end; a != nil {
+		a.to.ChangeMark = e.mark
 		a.from, l.at, p.advances = l.at, a.to, append(p.advances, a)
 		delete(s.moved, l)
 		return
@@ -358,12 +407,18 @@ func (s *sequencer) add(e *changeEvent, keyChange bool) {
 	}
 }
 
+// moveLane adds an advance of l to the part.
+func (s *sequencer) moveLane(l *lane, offset ingest.Offset, text string, mark *pb.ChangeMark) {
+	to := s.f.movedPosition(l.at, offset, text, l.at.Mark)
+	to.ChangeMark = mark
+	s.part.advances, l.at = append(s.part.advances, &advance{from: l.at, to: to, progress: l.progress}), to
+}
+
 // flush passes the part to the batcher, unless it is empty.
 func (s *sequencer) flush() error {
 	p := s.part
 	for l, e := range s.moved {
-		to := s.f.movedPosition(l.at, e.next, e.format(e.next), l.at.Mark)
-		p.advances, l.at = append(p.advances, &advance{from: l.at, to: to, progress: l.progress}), to
+		s.moveLane(l, e.next, e.format(e.next), e.mark)
 	}
 	if clear(s.moved); len(p.advances) == 0 {
 		return nil

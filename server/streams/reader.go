@@ -272,8 +272,8 @@ func (r *Reader) Unread(b *ingest.RawBatch) { r.unread = append(r.unread, b) }
 // FormatOffset returns the readable form of an offset. The reader must have connected.
 func (r *Reader) FormatOffset(o ingest.Offset) string { return r.src.FormatOffset(o) }
 
-// OffsetFormat is like FormatOffset, but returns a function that other goroutines can call later.
-func (r *Reader) OffsetFormat() func(ingest.Offset) string { return r.src.FormatOffset }
+// Source returns the result of the last Connect.
+func (r *Reader) Source() ingest.Source { return r.src }
 
 // Decode decodes as much of b as dec can decode at once, and returns that part. The rest is returned by
 // the next fetches.

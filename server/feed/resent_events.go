@@ -1,0 +1,105 @@
+package feed
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+)
+
+// After a crash, a connector resends every event since its last checkpoint. Applying complete rows again
+// ends in the same table. PostgreSQL's events omit values, though, and a repeated key change would take them
+// from whichever row has the old key by now. The sequencer therefore skips such events.
+//
+// A crash can lose the last events of some partitions and not of others, so each partition has its own
+// mark, which is committed with its offset. The sequencer also remembers the marks of recent keys, because
+// a resent event is in another partition if the stream has gained some in between.
+
+// compareToMark returns -1 if the source logged e before the event of mark m, and 0 if both have the same
+// position. It returns +1 if e is later, or if their positions are not comparable. m may be nil.
+func (e *changeEvent) compareToMark(m *pb.ChangeMark) int {
+	switch w := e.WAL; {
+	case w.LSN == 0 || m.GetLsn() == 0 || w.Source != m.Source:
+		return +1
+	case e.Time > m.MaxCommitMicros: // after a failover or a restore, new events can have lower positions
+		return +1
+	case w.Transaction == m.Transaction: // PreviousCommit is the connector's own state, which a restart may change
+		return cmp.Compare(w.LSN, m.Lsn)
+	default:
+		return cmp.Or(cmp.Compare(w.PreviousCommit, m.PreviousCommit), cmp.Compare(w.LSN, m.Lsn))
+	}
+}
+
+// hasPassed reports whether the lane's partition has had e before, if e belongs to that partition.
+//
+// An event at the mark's own position may be new, because the rows of a COPY share one. Repeating it is
+// harmless, since no later event of its key has been applied. That does not hold for a TRUNCATE.
+func (l *lane) hasPassed(e *changeEvent) bool {
+	order := e.compareToMark(l.mark)
+	return (order < 0 || order == 0 && e.Op == ingest.ChangeTruncate) &&
+		!e.followsGap && e.Time > l.mark.CompleteAfterMicros && e.order.sent.UnixMicro() > l.mark.SentMicros
+}
+
+// isResent reports whether e, which has rows, has been applied before.
+func (s *sequencer) isResent(e *changeEvent) bool {
+	switch e.Op {
+	case ingest.ChangeTombstone:
+		return e.lane.mark.GetSkippedDelete()
+	case ingest.ChangeTruncate: // it has no key, so it may have been lost on its way to any partition
+		return !slices.ContainsFunc(s.openLanes(), func(l *lane) bool { return !l.hasPassed(e) })
+	}
+	if m := s.recent[e.key].mark; m != nil && e.n == 1 {
+		// If a crash lost only the delete of a key change, the insert was rejected and can succeed now.
+		if order := e.compareToMark(m); order != 0 || s.completesKeyChange(e) {
+			return order < 0
+		}
+	}
+	return e.lane.hasPassed(e)
+}
+
+// mayBeResent reports whether e could be a copy of an event that the sequencer has applied and forgotten.
+// Such an event must not take values from another key's row.
+func (s *sequencer) mayBeResent(e *changeEvent) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.lanes {
+		if m := l.forgotten; e.compareToMark(m) < 0 && e.order.sent.Sub(time.UnixMicro(m.SentMicros)) > reorderWindow {
+			return true
+		}
+	}
+	return false
+}
+
+// noteRecord updates what the lane's mark says about the partition's records, whether or not e is applied.
+func (l *lane) noteRecord(e *changeEvent, resent bool) {
+	skippedDelete := resent && e.Op == ingest.ChangeDelete
+	if skippedDelete == l.mark.GetSkippedDelete() && !e.followsGap {
+		return
+	}
+	l.mark = proto.CloneOf(cmp.Or(l.mark, &pb.ChangeMark{}))
+	if l.mark.SkippedDelete = skippedDelete; e.followsGap {
+		l.mark.CompleteAfterMicros = max(l.mark.CompleteAfterMicros, e.Time)
+	}
+}
+
+// markAfter returns the mark that replaces m once e is applied. m may be nil.
+func (e *changeEvent) markAfter(m *pb.ChangeMark) *pb.ChangeMark {
+	w := e.WAL
+	if w.Source == 0 {
+		return m
+	}
+	next := &pb.ChangeMark{
+		Source: w.Source, PreviousCommit: w.PreviousCommit, Transaction: w.Transaction, Lsn: w.LSN, MaxCommitMicros: e.Time,
+		SentMicros: e.order.sent.UnixMicro(), CompleteAfterMicros: m.GetCompleteAfterMicros(), SkippedDelete: m.GetSkippedDelete(),
+	}
+	// Concurrent transactions do not commit exactly in the order of their timestamps. A large step back
+	// means that the source's clock was corrected.
+	if m.GetLsn() != 0 && m.Source == w.Source && m.MaxCommitMicros-e.Time < maxClockSkew.Microseconds() {
+		next.MaxCommitMicros = max(e.Time, m.MaxCommitMicros)
+	}
+	return next
+}

@@ -2,11 +2,13 @@ package server
 
 import (
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -69,4 +71,44 @@ func testKeyOverlap(t *testing.T, replicas int, how string) {
 	c.callJSON("POST", "/tables/events/resumeConsumption?force=true", "", new(pauseStatus))
 	produce(1, 50, 100)
 	checkNoPause("after an operator resumed it")
+}
+
+// A table takes no record if its topic has grown since the table's first record was produced.
+func TestTopicThatGrewEarlierPausesNewTable(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 3)
+		c.start()
+		c.serveController()
+		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+		produce := func(partitions uint32) {
+			for id := range 300 {
+				key := fmt.Append(nil, id)
+				c.stream.AddRecord(crc32.ChecksumIEEE(key)%partitions, ingest.Record{Key: key, Value: fmt.Appendf(nil, `{"id":%d}`, id)})
+			}
+		}
+		create := func(name, mode string) {
+			t.Helper()
+			if _, err := conn.Exec(t.Context(), "CREATE TABLE "+name+" (id int PRIMARY KEY) WITH (mode = "+mode+
+				", replication = 1, stream = kafka, stream.brokers = 'none:1', stream.topic = 'orders', stream.start = smallest)"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		produce(2)
+		produce(3)
+		create("latest", "upsert")
+		create("earliest", "dedup")
+		awaitResult(t, conn, "SELECT state, count(*) FROM system.consumers GROUP BY 1", "PAUSED 6\n")
+		awaitResult(t, conn, "SELECT count(*) FROM (TABLE latest UNION ALL TABLE earliest) AS t", "0\n")
+		if notice := c.srv.View().State().TableByName("latest").Stopped; !strings.Contains(notice, "has gained partitions") {
+			t.Errorf("the notice for queries is %q", notice)
+		}
+		c.call("POST", "/tables/latest/resumeConsumption?force=true", nil)
+		awaitResult(t, conn, "SELECT count(DISTINCT id) FROM latest", "300\n")
+
+		c.stream.Recreate(3)
+		produce(3)
+		produce(3)
+		create("unmoved", "upsert")
+		awaitResult(t, conn, "SELECT count(*) FROM unmoved", "300\n")
+	})
 }

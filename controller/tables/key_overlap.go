@@ -10,8 +10,8 @@ import (
 )
 
 // PauseIfKeysOverlap pauses each upsert or dedup table for which servers report the same primary key
-// in two stream partitions. PauseIfRepartitioned cannot prevent that if the topic gained partitions
-// before the table was created, or if producers do not partition by the key.
+// in two stream partitions. PauseIfRepartitioned cannot prevent that if producers do not partition by
+// the key, or if they have a custom partitioner and the topic grew before the table was created.
 //
 // The check compares stored keys, so it assumes nothing about the producers' partitioner. It sees
 // only samples, so it can take many calls to find a rare key; see upsert.Index.SampleKeys.

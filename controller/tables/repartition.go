@@ -32,17 +32,22 @@ func (om *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposePa
 	if err := om.Cluster.CatchUp(ctx); err != nil {
 		return err
 	}
-	added := PartitionsWithKeyOverlap(om.Cluster.State(), def, r.Partitions)
-	if len(added) == 0 {
+	var problem string
+	st := om.Cluster.State()
+	switch added := PartitionsWithKeyOverlap(st, def, r.Partitions); {
+	case len(added) > 0:
+		if len(added) > 5 {
+			added = append(added[:5], "...")
+		}
+		problem = fmt.Sprintf("the stream has new partitions (%s)", strings.Join(added, ", "))
+	case r.Repartitioned && len(slices.Collect(st.TablePartitions(def.ID))) == 0:
+		problem = "the keys of the table's first records show that the stream has gained partitions since they were produced"
+	default:
 		return nil
 	}
-	names := strings.Join(added[:min(len(added), 5)], ", ")
-	if len(added) > 5 {
-		names += ", ..."
-	}
-	reason := fmt.Sprintf("the stream has new partitions (%s), and a key that moves to another partition would appear twice; "+
+	reason := fmt.Sprintf("%s, and a key that moves to another partition would appear twice; "+
 		"if no existing key has moved, call POST /tables/%s/resumeConsumption?force=true; otherwise replace the table with an upsert table "+
-		"that has stream.writable = true and a comparison column (see \"Adding partitions\" in docs/ingestion/upsert-dedup-cdc.md)", names, tab.Name)
+		"that has stream.writable = true and a comparison column (see \"Adding partitions\" in docs/ingestion/upsert-dedup-cdc.md)", problem, tab.Name)
 	om.Log.Error("pausing table", "table", tab.Name, "reason", reason)
 	pause := &pb.PauseTable{TableId: tab.Id, Paused: true, Code: clusterstate.TableRepartitioned, Reason: reason}
 	_, err = om.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}})

@@ -2,12 +2,19 @@ package consume
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/kafka"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // An upsert or dedup table that consumes its stream directly resolves keys within each partition. When a
@@ -36,6 +43,54 @@ func (c *Consumer) keysAreInPlace(ctx context.Context, b *ingest.RawBatch) (bool
 	}
 	c.checkedEnd = max(b.Next, b.HighWatermark)
 	return true, nil
+}
+
+const (
+	checkedKeys    = 1000             // the most keys of a partition that startsBeforeRepartition checks
+	keyReaders     = 8                // the number of partitions that it reads concurrently
+	keyReadTimeout = 30 * time.Second // a fetch can have several megabytes
+)
+
+// startsBeforeRepartition reports whether a new table would read records from before its topic last gained
+// partitions. If so, those are the first records of the older partitions. parts are all partitions of the topic.
+func startsBeforeRepartition(ctx context.Context, def *schema.Table, src ingest.Source, parts []*pb.Partition) (bool, error) {
+	if !def.Model().HasKeyIndex() || streamOf(def).Kind != "kafka" || len(parts) < 2 {
+		return false, nil
+	}
+	slices.SortFunc(parts, func(a, b *pb.Partition) int { return int(a.Id) - int(b.Id) })
+	keys := make([][][]byte, len(parts))
+	var readers safego.Group
+	readers.SetLimit(keyReaders)
+	for i, p := range parts {
+		readers.Start(func() (err error) {
+			keys[i], err = firstKeys(ctx, src, p)
+			if err == nil || errors.As(err, new(*ingest.OutOfRangeError)) { // the consumer reports a gap
+				return nil
+			}
+			return fmt.Errorf("could not read the first records of partition %s: %w", p.Name, err)
+		})
+	}
+	err := readers.Wait()
+	return err == nil && kafka.WasRepartitioned(keys), err
+}
+
+// firstKeys returns the record keys at the start offset of p.
+func firstKeys(ctx context.Context, src ingest.Source, p *pb.Partition) (keys [][]byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, keyReadTimeout)
+	defer cancel()
+	at := ingest.Offset(p.StartOffset)
+	_, end, err := src.Bounds(ctx, p.Id)
+	if err != nil || at >= end {
+		return nil, err
+	}
+	err = streams.Peek(ctx, src, p.Id, at, end, func(records []ingest.Record) {
+		for _, r := range records[:min(len(records), checkedKeys)] {
+			if len(r.Key) > 0 {
+				keys = append(keys, slices.Clone(r.Key))
+			}
+		}
+	})
+	return keys, err
 }
 
 // isRepartitioned reports whether t is paused because its stream has gained partitions. t may be nil.

@@ -27,7 +27,7 @@ func (rt *tableRuntime) lastDiscovery(table *clusterview.Table, stream string) i
 }
 
 // register proposes the partitions that the cluster does not know yet.
-func (rt *tableRuntime) register(l streams.Listing) error {
+func (rt *tableRuntime) register(l streams.Listing) (err error) {
 	def := rt.Def()
 	table := rt.env.View.State().Tables[def.ID]
 	if table == nil {
@@ -50,10 +50,16 @@ func (rt *tableRuntime) register(l streams.Listing) error {
 	if len(fresh) == 0 {
 		return nil
 	}
-	_, err := rt.env.Controller.ProposePartitions(rt.Ctx, &pb.ProposePartitionsRequest{
+	r := &pb.ProposePartitionsRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: rt.env.Instance.Id, TableId: def.ID,
 		Partitions: fresh, TimeMicros: time.Now().UnixMicro(),
-	})
+	}
+	if len(table.Partitions) == 0 {
+		if r.Repartitioned, err = startsBeforeRepartition(rt.Ctx, def, l.Source, fresh); err != nil {
+			return err
+		}
+	}
+	_, err = rt.env.Controller.ProposePartitions(rt.Ctx, r)
 	return err
 }
 

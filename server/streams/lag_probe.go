@@ -63,34 +63,38 @@ func measureLag(ctx context.Context, src ingest.Source, partition uint32, offset
 	case previous != nil && previous.offset == offset && !previous.oldest.IsZero():
 		lag.oldest = previous.oldest
 	default:
-		lag.oldest = firstTimestamp(ctx, src, partition, at)
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		// The lag in records is useful even if the first record cannot be read promptly.
+		_ = Peek(ctx, src, partition, at, end, func(records []ingest.Record) {
+			if micros := records[0].Timestamp; micros > 0 { // a producer need not set a timestamp
+				lag.oldest = time.UnixMicro(micros)
+			}
+		})
 	}
 	return lag, nil
 }
 
-// firstTimestamp returns the timestamp of the first record at or after an offset, or the zero time
-// if that record cannot be read promptly.
-func firstTimestamp(ctx context.Context, src ingest.Source, partition uint32, at ingest.Offset) time.Time {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
+// Peek passes the first records from offset at to f, which must not retain them. It does not call f if
+// the partition has no records between at and end.
+func Peek(ctx context.Context, src ingest.Source, partition uint32, at, end ingest.Offset, f func([]ingest.Record)) error {
 	reader, err := src.Open(ctx, partition, ingest.Position{Offset: at})
 	if err != nil {
-		return time.Time{}
+		return err
 	}
 	defer reader.Close()
-	for {
+	for at < end {
 		b, err := reader.Fetch(ctx)
 		if err != nil {
-			return time.Time{}
+			return err
 		}
-		switch {
-		case len(b.Records) == 0: // the batch had only transaction markers, so fetch again
-		case b.Records[0].Timestamp <= 0: // the producer set no timestamp
-			return time.Time{}
-		default:
-			return time.UnixMicro(b.Records[0].Timestamp)
+		if len(b.Records) > 0 { // a batch can consist of transaction markers
+			f(b.Records)
+			break
 		}
+		at = b.Next
 	}
+	return nil
 }
 
 // apply replaces the lag in r with the measurement, which may be nil, if the partition is not being read,

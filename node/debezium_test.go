@@ -216,11 +216,14 @@ func randomSourceChange(rng *rand.Rand, table string, mayTruncate bool) string {
 
 // relayDebezium runs the connector and copies its events to Kafka. It returns after the first event.
 // Apart from enabling TRUNCATE events and flattening those of one table, the connector has its default settings.
-func relayDebezium(t *testing.T, producer *kgo.Client) {
+// It keeps its checkpoint in the file offsets, and lets PostgreSQL retain the log, so that it can resume from an older one.
+func relayDebezium(t *testing.T, producer *kgo.Client, offsets string) (kill func()) {
 	properties := filepath.Join(t.TempDir(), "connector.properties")
 	if err := os.WriteFile(properties, fmt.Appendf(nil, `name=test
 connector.class=io.debezium.connector.postgresql.PostgresConnector
-offset.storage=org.apache.kafka.connect.storage.MemoryOffsetBackingStore
+offset.storage.file.filename=%s
+offset.flush.interval.ms=0
+flush.lsn.source=false
 database.hostname=127.0.0.1
 database.port=%d
 database.user=postgres
@@ -235,7 +238,7 @@ transforms=flatten
 transforms.flatten.type=io.debezium.transforms.ExtractNewRecordState
 transforms.flatten.predicate=flat
 transforms.flatten.delete.tombstone.handling.mode=tombstone
-`, *debeziumPort), 0o600); err != nil {
+`, offsets, *debeziumPort), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(*debeziumJars, "*"),
@@ -270,11 +273,16 @@ transforms.flatten.delete.tombstone.handling.mode=tombstone
 	if !started {
 		t.Fatal("the connector stopped before its first event")
 	}
+	return func() {
+		_ = cmd.Process.Kill() // it fails only if the process has exited
+		<-done
+	}
 }
 
 // TestDebeziumConnector compares tables with their PostgreSQL sources after random changes. The topic
 // of items has one partition, and the others start with three and gain one. The events of flat are flattened.
-// Each source fills an upsert table and a system-versioned table.
+// Each source fills an upsert table and a system-versioned table. After the node has restarted, the
+// connector crashes and resends two rounds of changes.
 func TestDebeziumConnector(t *testing.T) {
 	if *debeziumJars == "" {
 		t.Skip("scripts/services/debezium.sh runs this test")
@@ -324,7 +332,9 @@ func TestDebeziumConnector(t *testing.T) {
 		awaitTextRows(t, conn, "SELECT table_name, reason FROM system.ingestion_errors")
 	}
 	change(50) // rows for the connector's initial snapshot
-	relayDebezium(t, producer)
+	offsets := filepath.Join(t.TempDir(), "offsets")
+	killConnector := relayDebezium(t, producer, offsets)
+	var checkpoint []byte
 	const rounds = 10
 	for round := range rounds {
 		change(*debeziumChanges / rounds)
@@ -339,11 +349,21 @@ func TestDebeziumConnector(t *testing.T) {
 			c.do("POST", "/tables/items/forceCommit", nil, nil)
 		}
 		compare()
+		if round == rounds/2-2 {
+			if checkpoint, err = os.ReadFile(offsets); err != nil {
+				t.Fatal(err)
+			}
+		}
 		if round == rounds/2 {
 			conn.Close(t.Context())
 			c.restart()
 			conn = c.connect()
 			compare()
+			killConnector()
+			if err := os.WriteFile(offsets, checkpoint, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			relayDebezium(t, producer, offsets)
 		}
 	}
 }

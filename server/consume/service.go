@@ -181,11 +181,7 @@ func (s *Service) Consumer(name string) *Consumer {
 func (s *Service) All() []*Consumer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := make([]*Consumer, 0, len(s.consumers))
-	for _, c := range s.consumers {
-		out = append(out, c)
-	}
-	return out
+	return slices.Collect(maps.Values(s.consumers))
 }
 
 // consumersOf returns the consumers of one table.

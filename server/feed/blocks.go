@@ -91,12 +91,8 @@ func (p *feedPart) setRows(t *schema.Table, rows rowblock.Runs, n int) (err erro
 func flatten(rows []column.Encoded, n int) *column.Batch {
 	out := &column.Batch{N: n, Cols: make([]*column.Vector, len(rows))}
 	for i := range rows {
-		if rows[i].IDs != nil {
-			out.Cols[i] = rows[i].Flatten(0, n)
-			continue
-		}
 		out.Cols[i] = column.New(rows[i].Values.Type, n)
-		out.Cols[i].Extend(rows[i].Values)
+		rows[i].AppendTo(out.Cols[i])
 	}
 	return out
 }

@@ -32,8 +32,8 @@ func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, index uint64, emit
 		return fmt.Errorf("bucket %d has no replicas", bucket)
 	}
 	replicas := feedOrder(seg)
-	if f.env.Serves(seg) {
-		replicas = f.svc.localFirst(seg)
+	if i := slices.Index(replicas, f.env.Instance.Id); i > 0 && f.env.Serves(seg) { // prefer the local replica
+		replicas = slices.Concat(replicas[i:i+1], replicas[:i], replicas[i+1:])
 	}
 	if f.feed.leases.unreachable(replicas[0]) {
 		replicas = append(replicas[1:], replicas[0])
@@ -108,14 +108,4 @@ func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Buc
 	}
 	_, err = s.Execute(ctx, newFeedID(), fragment, emit)
 	return err
-}
-
-// localFirst returns a segment's replicas in feeder priority order, but with this server first if
-// it is a replica.
-func (s *Service) localFirst(seg *pb.Segment) []string {
-	order := feedOrder(seg)
-	if i := slices.Index(order, s.env.Instance.Id); i > 0 {
-		return slices.Concat(order[i:i+1], order[:i], order[i+1:])
-	}
-	return order
 }

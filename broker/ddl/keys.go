@@ -315,6 +315,8 @@ var referentialActions = map[string]string{"": "", "a": "", "r": schema.Restrict
 func (t *Table) addForeignKey(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
 	switch {
+	case c.FkWithPeriod || c.PkWithPeriod:
+		return sqlerr.Unsupported("a foreign key with PERIOD").At(loc)
 	case c.FkMatchtype == "f" && len(c.FkAttrs) > 1:
 		return sqlerr.Unsupported("MATCH FULL").At(loc)
 	case len(c.FkDelSetCols) > 0:

@@ -58,7 +58,7 @@ func (t *Table) makeTemporal() error {
 	case v == nil:
 		return nil
 	case len(v.Key)+len(t.temporalKey) == 0:
-		return sqlerr.New(sqlerr.SyntaxError, "a temporal table requires KEY (columns) or a PRIMARY KEY").At(v.At)
+		return sqlerr.New(sqlerr.FeatureNotSupported, "a temporal table requires KEY (columns) or a PRIMARY KEY").At(v.At)
 	case t.Schema.Index(v.Period) >= 0:
 		return sqlerr.New(sqlerr.DuplicateColumn, "period %q has the same name as a column", v.Period).At(v.At)
 	case v.Implicit:

@@ -32,6 +32,9 @@ var syntaxRules = []struct {
 	{"erase", "erase", command("ERASE", []string{"from"}, readErase)},
 	{"expire", "expire", command("EXPIRE", nil, readExpire)},
 	{"alter", "alter", alterTemporal},
+	{"period", "", unsupportedPeriod}, // detected by startsPeriod
+	{"system", "versioning", unsupportedVersioning},
+	{"generated", "alter", unsupportedRowTime},
 	{"receipt", "receipt", command("RECEIPT", nil, readReceipt)},
 	{"repeat", "repeat", command("REPEAT AUDIT", []string{"audit"}, readRepeat)},
 	{"verify", "verify", command("VERIFY", nil, readVerify)},

@@ -50,9 +50,11 @@ var periodPredicates = map[string][]endComparison{
 	"the nearest within": {{leftFrom, ">=", rightFrom}},
 }
 
-// startsPeriod reports whether two adjacent tokens begin PERIOD (a, b). The word "period" alone
-// does not trigger the slower extension parsing, because it is a common column name.
-func startsPeriod(text string, a, b token) bool { return b.kind == '(' && isWord(text, a, "period") }
+// startsPeriod reports whether two adjacent tokens begin PERIOD (a, b) or PERIOD FOR. The word "period"
+// alone does not trigger the slower extension parsing, because it is a common column name.
+func startsPeriod(text string, a, b token) bool {
+	return isWord(text, a, "period") && (b.kind == '(' || isWord(text, b, "for"))
+}
 
 // period parses a predicate keyword after VALID_TIME or PERIOD (a, b).
 func period(s *source, toks []token, i int) (int, error) {
@@ -168,6 +170,10 @@ func (s *source) comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
 	// word may be the internal name "the nearest within". Error messages should show the keyword
 	// that the user wrote, WITHIN.
 	keyword := strings.ToUpper(strings.TrimPrefix(word, "the nearest "))
+	if namesSystemTime(x.Lexpr) && keyword != "WITHIN" || namesSystemTime(x.Rexpr) && keyword != "CONTAINS" {
+		return sqlerr.Unsupported("SYSTEM_TIME in a period predicate").At(int(x.Location)).
+			WithHint("Use FOR SYSTEM_TIME, or PERIOD (a, b) with the table's ROW START and ROW END columns.")
+	}
 	from, to := endsOf(x.Lexpr)
 	ends := [4]*pg.Node{leftFrom: from, leftTo: to}
 	ends[rightFrom], ends[rightTo] = endsOf(x.Rexpr)
@@ -223,6 +229,11 @@ const (
 	NameStartPrefix   = "start of period or column "
 	NameEndPrefix     = "end of period or column "
 )
+
+func namesSystemTime(n *pg.Node) bool {
+	fields := n.GetColumnRef().GetFields()
+	return len(fields) > 0 && fields[len(fields)-1].GetString_().GetSval() == "system_time"
+}
 
 // namedEnds returns the bounds of the period that n names, or nil if n is not a name.
 func namedEnds(n *pg.Node, startPrefix, endPrefix string) (from, to *pg.Node) {

@@ -97,6 +97,9 @@ func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, e
 	for at := open + 1; at < last; {
 		end := at
 		for ; end < last && toks[end].kind != ','; end++ {
+			if s.is(toks, end, "without") && s.follows(toks, end, "system", "versioning") {
+				return 0, sqlerr.Unsupported("a column WITHOUT SYSTEM VERSIONING").At(toks[end].start)
+			}
 			s.rowTime(toks, end, at, v)
 			if toks[end].kind == '(' {
 				end = s.closed(toks, end) - 1

@@ -63,7 +63,12 @@ func (t *Table) At(version uint32) (*schema.Table, error) {
 // DefAtCommit returns a temporal table's definition as of a commit, with the column names of that
 // time.
 func (t *Table) DefAtCommit(commit uint64) (*schema.Table, error) {
-	version := t.SchemaAt(commit)
+	return t.DefAtVersion(t.SchemaAt(commit))
+}
+
+// DefAtVersion is like DefAtCommit, but takes a schema version. A transaction that alters a table
+// several times leaves versions that belong to no commit.
+func (t *Table) DefAtVersion(version uint32) (*schema.Table, error) {
 	if t.Def != nil && t.Def.Schema.Version == version {
 		return t.Def, nil
 	}

@@ -77,6 +77,17 @@ func (b *Builder) WithTimes(table *pg.RangeVar, times Times) *pg.RangeVar {
 	return &pg.RangeVar{Schemaname: table.Schemaname, Relname: table.Relname, Alias: table.Alias, Inh: true, Location: int32(key)}
 }
 
+// Put returns PUT INTO table (columns) rows, which must be the root of the builder's statement. The
+// rows can set identity columns.
+func (b *Builder) Put(table *pg.RangeVar, columns []string, rows Select) *pg.Node {
+	ins := &pg.InsertStmt{Relation: table, Override: pg.OverridingKind_OVERRIDING_SYSTEM_VALUE}
+	for _, name := range columns {
+		ins.Cols = append(ins.Cols, As(nil, name))
+	}
+	b.extend(map[int]extension{firstKey - len(b.extensions): {Kind: extPut}})
+	return wrapPut(rows.Node(), ins)
+}
+
 func (b *Builder) extend(extensions map[int]extension) {
 	if b.extensions == nil {
 		b.extensions = maps.Clone(extensions)

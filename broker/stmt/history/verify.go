@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -31,14 +32,13 @@ const (
 	verified       = "ok"
 	brokenChain    = "commit record does not match the previous record in the hash chain"
 	digestMismatch = "rows do not match the digest recorded at commit"
-	changedColumns = "only the commit record was verified: the commit changed columns"
 	partlyRemoved  = "ok, excluding %d removed rows"
 	partlyChecked  = "%d rows were removed: run VERIFY on all commits to verify the remaining rows"
 )
 
 // severities lists the outcomes of VERIFY from least to most severe. Each hash bucket of a table is
 // verified separately, and a commit reports the most severe outcome among its buckets.
-var severities = []string{verified, partlyRemoved, partlyChecked, changedColumns, digestMismatch, brokenChain}
+var severities = []string{verified, partlyRemoved, partlyChecked, digestMismatch, brokenChain}
 
 // commitResult is the outcome of verifying one commit, either within one hash bucket of the table
 // or combined over all buckets.
@@ -88,10 +88,11 @@ func verifyTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if err != nil {
 		return err
 	}
+	read := func(v *verification) error { return v.read(env, ex, log) }
 	var results []commitResult
 	for b, v := range buckets {
 		for attempt := 1; ; attempt++ {
-			if err := v.run(env, ex, log, c.From <= 1 && c.To == 0); err != nil {
+			if err := v.run(read, c.From <= 1 && c.To == 0); err != nil {
 				return err
 			}
 			if v.proven && !v.missing || attempt == verifyAttempts {
@@ -144,7 +145,7 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 			}
 			v := buckets[b]
 			if x.Number >= c.From && (c.To == 0 || x.Number <= c.To) {
-				v.todo = append(v.todo, checkedCommit{x.Number, tc, intact, tc.SchemaVersion != versions[b]})
+				v.todo = append(v.todo, checkedCommit{x.Number, tc, intact, versions[b]})
 			}
 			versions[b] = tc.SchemaVersion
 			if tc.Removal.GetRows() > 0 {
@@ -158,8 +159,18 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 type checkedCommit struct {
 	number uint64
 	*pb.TableCommit
-	intact  bool // the record matches the hash chain
-	changed bool // the commit changed the schema, so its blocks may have different columns
+	intact bool // the record matches the hash chain
+	// firstVersion is the schema version before the commit. A transaction can alter the table between
+	// its writes, so each block has some version from firstVersion to SchemaVersion.
+	firstVersion uint32
+}
+
+// unmatchedBlock is a block whose rows do not match its digest under the final schema of its commit.
+type unmatchedBlock struct {
+	*pb.CommitBlock
+	firstSeq uint64
+	commit   checkedCommit
+	result   int // index of the commit in verification.results
 }
 
 // verification checks one hash bucket of a table. It reads the rows in sequence number order and
@@ -175,6 +186,8 @@ type verification struct {
 	wrong   bool          // some block of the current commit does not match its digest
 	removed uint64        // number of the current commit's rows that were expired or erased
 	results []commitResult
+	// unmatched holds the blocks that may have been written before their commit changed the columns.
+	unmatched []unmatchedBlock
 
 	// Expiry and ERASE physically remove rows, after which a commit's original digests no longer
 	// match. removal is the latest commit log record of such a removal, or nil. left is the digest
@@ -190,15 +203,41 @@ type verification struct {
 	missing           bool // some rows are missing although no removal was recorded for them
 }
 
-// run verifies the commits in v.todo. whole is true if v.todo covers the bucket's entire history.
-func (v *verification) run(env *stmt.Env, ex *stmt.Execution, log txn.CommitLog, whole bool) error {
+// run verifies the commits in v.todo. whole is true if v.todo covers the bucket's entire history. read
+// supplies the stored rows, as verification.read does.
+func (v *verification) run(read func(*verification) error, whole bool) error {
 	for len(v.todo) > 0 {
-		if err := v.read(env, ex, log); err != nil {
+		if err := read(v); err != nil {
 			return err
+		}
+	}
+	for _, b := range v.unmatched {
+		if result := &v.results[b.result]; result.state == verified {
+			var err error
+			if result.state, err = v.recheck(read, b); err != nil {
+				return err
+			}
 		}
 	}
 	v.checkSurvivingRows(whole)
 	return nil
+}
+
+// recheck reads a block with each earlier schema version of its commit. It returns verified if one of
+// them matches the digest, and otherwise digestMismatch.
+func (v *verification) recheck(read func(*verification) error, b unmatchedBlock) (string, error) {
+	for version := b.commit.firstVersion; version < b.commit.SchemaVersion; version++ {
+		rows := &pb.TableCommit{FirstSeq: b.firstSeq, EndSeq: b.firstSeq + b.Rows, SchemaVersion: version, Blocks: []*pb.CommitBlock{b.CommitBlock}}
+		alone := verification{table: v.table, todo: []checkedCommit{{number: b.commit.number, TableCommit: rows, intact: true, firstVersion: version}}}
+		if err := read(&alone); err != nil {
+			return "", err
+		}
+		if alone.results[0].state == verified {
+			return verified, nil
+		}
+		v.missing = v.missing || alone.missing
+	}
+	return digestMismatch, nil
 }
 
 // read verifies the next group of consecutive commits that share a schema version.
@@ -215,11 +254,7 @@ func (v *verification) read(env *stmt.Env, ex *stmt.Execution, log txn.CommitLog
 		v.advanceTo(math.MaxUint64)
 		return nil
 	}
-	parsed, err := v.query(env, log)
-	if err != nil {
-		return err
-	}
-	q, err := env.Prepare(ex.Ctx, parsed, nil)
+	q, err := v.query(ex.Ctx, env, log)
 	if err != nil {
 		return err
 	}
@@ -237,8 +272,12 @@ func (v *verification) read(env *stmt.Env, ex *stmt.Execution, log txn.CommitLog
 }
 
 // query selects the rows of the commits with their original columns, followed by _op and _seq.
-func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, error) {
-	then, err := log.TableAtCommit(v.table.ID, v.todo[0].number)
+func (v *verification) query(ctx context.Context, env *stmt.Env, log txn.CommitLog) (*stmt.Prepared, error) {
+	table := log.Log().State.Tables[v.table.ID]
+	if table == nil {
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %q was concurrently dropped", v.table.Name)
+	}
+	then, err := table.DefAtVersion(v.todo[0].SchemaVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -257,7 +296,15 @@ func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, 
 		q.Columns = append(q.Columns, sql.Column(f.Name))
 	}
 	q.Columns = append(q.Columns, sql.Column("_op"), seq)
-	return syntax.Unguarded(b.Statement(q.Node())), nil
+	parsed := syntax.Unguarded(b.Statement(q.Node()))
+	planned, err := env.Compile(ctx, parsed, plan.Options{
+		Catalog: env.PlanCatalog(), Dialect: fn.Postgres, Statistics: env.Statistics,
+		TableAt: func(*fn.Context, *schema.Table, plan.TimePoint) (*schema.Table, error) { return then.Visible(), nil },
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &stmt.Prepared{Parsed: parsed, Query: planned, Columns: planned.Columns}, nil
 }
 
 // advanceTo finishes verifying all blocks and commits that end at or before sequence number seq.
@@ -286,9 +333,12 @@ func (v *verification) compare(b *pb.CommitBlock) {
 	if v.rows != nil {
 		there = uint64(v.rows.N)
 	}
-	switch {
+	switch c := v.todo[0]; {
+	case there == b.Rows && (there == 0 || rowblock.HasDigest(v.rows, b.Digest)):
+	case there == b.Rows && c.firstVersion < c.SchemaVersion:
+		v.unmatched = append(v.unmatched, unmatchedBlock{CommitBlock: b, firstSeq: v.first, commit: c, result: len(v.results)})
 	case there == b.Rows:
-		v.wrong = v.wrong || b.Rows > 0 && !rowblock.HasDigest(v.rows, b.Digest)
+		v.wrong = true
 	case v.removal == nil:
 		v.wrong, v.missing = true, true
 	case v.first+b.Rows > v.removedEnd && v.after < v.first+b.Rows-max(v.first, v.removedEnd):
@@ -365,8 +415,6 @@ func (v *verification) end() {
 	switch {
 	case !c.intact:
 		state = brokenChain
-	case v.wrong && c.changed:
-		state = changedColumns
 	case v.wrong:
 		state = digestMismatch
 	}

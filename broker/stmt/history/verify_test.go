@@ -79,3 +79,28 @@ func TestCommitGetsTheWorstStateOfItsBuckets(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+// TestCommitThatChangesColumns verifies a row that was written under the second of three schema versions
+// of its commit. Version n has n columns.
+func TestCommitThatChangesColumns(t *testing.T) {
+	row := func(values ...int64) *column.Batch {
+		b := &column.Batch{N: 1}
+		for _, x := range values {
+			b.Cols = append(b.Cols, column.NewConst(column.IntValue(schema.Int64, x), 1).Flatten())
+		}
+		return b
+	}
+	commit := &pb.TableCommit{EndSeq: 1, SchemaVersion: 3, Blocks: []*pb.CommitBlock{{Rows: 1, Digest: rowblock.Digest(row(10, 20))}}}
+	for want, stored := range map[string][]int64{verified: {10, 20, 0}, digestMismatch: {10, 21, 0}} {
+		v := verification{todo: []checkedCommit{{number: 1, TableCommit: commit, intact: true, firstVersion: 1}}}
+		err := v.run(func(v *verification) error {
+			const seq = 0
+			v.take(row(append(slices.Clone(stored[:v.todo[0].SchemaVersion]), seq)...), 0)
+			v.advanceTo(math.MaxUint64)
+			return nil
+		}, true)
+		if err != nil || v.results[0].state != want {
+			t.Errorf("stored %v: got %v (error %v), want %q", stored, v.results, err, want)
+		}
+	}
+}

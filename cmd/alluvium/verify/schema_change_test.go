@@ -1,0 +1,42 @@
+package verify
+
+import "testing"
+
+func TestVerifyStatementAcrossSchemaChanges(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.run(`
+		CREATE TABLE t (k int PRIMARY KEY, v int) WITH SYSTEM VERSIONING
+		BEGIN; PUT INTO t VALUES (1, 1); ALTER TABLE t ADD COLUMN c text NOT NULL DEFAULT 'EUR'; COMMIT
+		BEGIN; PUT INTO t VALUES (2, 2); ALTER TABLE t DROP COLUMN c; PUT INTO t VALUES (3, 3); COMMIT
+		BEGIN; ALTER TABLE t ADD COLUMN d int; PUT INTO t VALUES (4, 4, 4); ALTER TABLE t DROP COLUMN d; COMMIT
+		BEGIN; PUT INTO t VALUES (5, 5); ALTER TABLE t ALTER COLUMN v TYPE bigint; PUT INTO t VALUES (6, 5000000000); COMMIT
+		VERIFY t => 1 2 ok 2 2 ok 3 1 ok 4 2 ok`)
+	c.seal("t")
+	c.run("VERIFY t => 1 2 ok 2 2 ok 3 1 ok 4 2 ok")
+}
+
+func TestRollbackAcrossSchemaChanges(t *testing.T) {
+	t.Parallel()
+	startCluster(t).run(`
+		CREATE TABLE t (k int, v int, day date, KEY (k), VALID_TIME FORWARD (day)) WITH SYSTEM VERSIONING
+		PUT INTO t VALUES (1, NULL, '2025-01-01')
+		PUT INTO t VALUES (1, -1, '2025-01-01')
+		PUT INTO t VALUES (1, 1, '2025-01-01')
+		DELETE FROM t FOR PORTION OF VALID_TIME FROM '2025-02-01' TO '2025-03-01'
+		ALTER TABLE t ALTER COLUMN v SET NOT NULL, ADD CHECK (v > 0)
+		ROLLBACK TABLE t TO VERSION 1 => 23502
+		ROLLBACK TABLE t TO VERSION 2 => 23514
+		ROLLBACK TABLE t TO VERSION 3
+		SELECT rows FROM system.commits ORDER BY commit DESC LIMIT 1 => 0
+		ALTER TABLE t ADD COLUMN c text NOT NULL DEFAULT 'EUR', ADD COLUMN g int GENERATED ALWAYS AS (v * 2) STORED
+		PUT INTO t VALUES (2, 2, '2025-01-01')
+		SET VALID_TIME = DATE '2025-01-01'
+		ROLLBACK TABLE t TO VERSION 4 MESSAGE 'undo'
+		RESET VALID_TIME
+		SELECT k, c, g, _valid_to FROM t ORDER BY day => 1 EUR 2 2025-02-01 1 EUR 2 infinity
+		SELECT rows, message FROM system.commits ORDER BY commit DESC LIMIT 1 => 2 undo
+		ALTER TABLE t ALTER COLUMN c DROP DEFAULT
+		ROLLBACK TABLE t TO VERSION 3 => 23502
+		SELECT count(c) FROM t => 2`)
+}

@@ -134,8 +134,8 @@ func micros(us int64) time.Time {
 func (s *source) Commits() commitlog.Log { return s.b.writer.Log() }
 
 // Erasures implements catalog.Source.
-func (s *source) Erasures(table uint32, after uint64) []uint64 {
-	return s.b.writer.Erasures(table, after)
+func (s *source) Erasures(tag *clusterstate.Tag) []uint64 {
+	return s.b.writer.Erasures(tag)
 }
 
 // Segments implements catalog.Source.

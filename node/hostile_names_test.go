@@ -119,7 +119,7 @@ SELECT {2} FROM HISTORY({V}) WHERE {1} = 1 ORDER BY sys_from
 > 11
 CREATE TAG '{S} second' ON {V}
 > CREATE TAG
-SELECT change FROM DIFF({V}, TAG '{S} first', TAG '{S} second', KEYS WHERE {1} = 2) ORDER BY valid_from
+SELECT change FROM DIFF({V}, TAG '{S} first', TAG '{S} second', VALID_TIME ALL, KEYS WHERE {1} = 2) ORDER BY valid_from
 > REMOVED
 > CHANGED
 CREATE HOLD {S} ON {V} WHERE {1} = 1 REASON 'test'

@@ -27,18 +27,28 @@ const (
 // CodeHistoryExpired is the Error.Code for a commit before a temporal table's horizon.
 const CodeHistoryExpired = http.StatusGone
 
-// Tag is a named snapshot of one or all temporal tables as of a commit. It is the definition of an
+// Tag is a named snapshot of some or all temporal tables as of a commit. It is the definition of an
 // SQL object of KindTag.
 type Tag struct {
 	Commit uint64 `json:"commit"`
 	Valid  string `json:"valid,omitempty"` // valid time to which the tag is restricted; "" for no restriction
 	Table  uint32 `json:"table,omitempty"` // ID of the tagged table, 0 for all tables
-	Note   string `json:"note,omitempty"`
+	// Related lists the other temporal tables that views and functions read together with Table.
+	Related []uint32 `json:"related,omitempty"`
+	Note    string   `json:"note,omitempty"`
+}
+
+// Covers reports whether the tag protects a table's history from expiry. t may be nil.
+func (t *Tag) Covers(table uint32) bool {
+	return t != nil && (t.Table == 0 || t.Table == table || slices.Contains(t.Related, table))
 }
 
 // Hold defines a legal hold, which protects rows of a temporal table from expiry and erasure.
 type Hold struct {
 	Table uint32 `json:"table"`
+	// Related lists further protected tables. Only the hold of a tag has any, and such a hold has no
+	// Where and no valid-time bounds.
+	Related []uint32 `json:"related,omitempty"`
 	// Where is an SQL predicate on the table's key columns that selects the protected rows; ""
 	// selects all rows. Columns can be renamed later, so the names in Where are resolved as of
 	// commit number CreatedCommit.
@@ -53,6 +63,14 @@ type Hold struct {
 	ValidTo   *int64 `json:"validTo,omitempty"`
 	Valid     string `json:"valid,omitempty"`
 	Reason    string `json:"reason"`
+}
+
+// Tables returns the IDs of the tables that the hold protects.
+func (h *Hold) Tables() []uint32 { return append([]uint32{h.Table}, h.Related...) }
+
+// Covers reports whether the hold protects rows of a table. h may be nil.
+func (h *Hold) Covers(table uint32) bool {
+	return h != nil && (h.Table == table || slices.Contains(h.Related, table))
 }
 
 // ParseTagOrHold decodes a tag or legal hold. Both results are nil for other or malformed objects.
@@ -168,9 +186,9 @@ func NextHorizon(old, to *pb.Horizon, table uint32, objects iter.Seq[*pb.SQLObje
 func pinOf(o *pb.SQLObject, table uint32) *pb.Pin {
 	tag, hold := ParseTagOrHold(o)
 	switch {
-	case tag != nil && (tag.Table == 0 || tag.Table == table):
+	case tag.Covers(table):
 		return &pb.Pin{From: tag.Commit, To: tag.Commit}
-	case hold != nil && hold.Table == table:
+	case hold.Covers(table):
 		p := &pb.Pin{From: hold.From, To: hold.To}
 		if p.To == 0 {
 			p.To = math.MaxUint64

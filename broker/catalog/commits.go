@@ -53,6 +53,18 @@ func (c *Catalog) DescribeCommit(ctx *fn.Context, commit uint64) (author, messag
 	return s.Author, s.Message, nil
 }
 
+// TemporalTableIDs returns the sorted IDs of all temporal tables.
+func (c *Catalog) TemporalTableIDs() (ids []uint32) {
+	tables, _ := c.src.Tables()
+	for _, t := range tables {
+		if t.Model().KeepsHistory() {
+			ids = append(ids, t.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // objectsOfKind returns the objects of a kind sorted by name, and the table names by ID.
 func (c *Catalog) objectsOfKind(kind string) ([]*pb.SQLObject, map[uint32]string) {
 	objects, _ := c.src.Objects()
@@ -82,7 +94,7 @@ func systemTags(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, err
 			note = ""
 		}
 		r.Add(o.Name, int64(t.Commit), optional(t.Valid), optional(names[t.Table]), optional(note),
-			optional(owner), time.UnixMicro(o.CreatedMicros), erasedBy(c.src.Erasures(t.Table, t.Commit)))
+			optional(owner), time.UnixMicro(o.CreatedMicros), erasedBy(c.src.Erasures(t)))
 	}
 	return r.Done(nil), nil
 }
@@ -109,8 +121,10 @@ func systemHolds(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, erro
 		if h.To > 0 {
 			to = int64(h.To)
 		}
-		r.Add(o.Name, optional(names[h.Table]), optional(h.Where), optional(h.Valid), int64(h.From),
-			to, h.Reason, optional(o.Owner), time.UnixMicro(o.CreatedMicros))
+		for _, table := range h.Tables() {
+			r.Add(o.Name, optional(names[table]), optional(h.Where), optional(h.Valid), int64(h.From),
+				to, h.Reason, optional(o.Owner), time.UnixMicro(o.CreatedMicros))
+		}
 	}
 	return r.Done(nil), nil
 }

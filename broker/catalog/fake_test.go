@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
@@ -159,10 +160,10 @@ func (f *fakeSource) Jobs() []Job {
 		Progress: `{"a":1}`,
 	}}
 }
-func (f *fakeSource) Commits() commitlog.Log             { return commitlog.Log{State: &clusterview.State{}} }
-func (f *fakeSource) Erasures(uint32, uint64) []uint64   { return nil }
-func (f *fakeSource) Lineage(TableFilter) []LineageEntry { return nil }
-func (f *fakeSource) Keys(TableFilter) []Key             { return nil }
+func (f *fakeSource) Commits() commitlog.Log              { return commitlog.Log{State: &clusterview.State{}} }
+func (f *fakeSource) Erasures(*clusterstate.Tag) []uint64 { return nil }
+func (f *fakeSource) Lineage(TableFilter) []LineageEntry  { return nil }
+func (f *fakeSource) Keys(TableFilter) []Key              { return nil }
 
 func (f *fakeSource) Gaps() []Gap {
 	return []Gap{{Table: "events_REALTIME", Partition: 1, From: "5", To: "9", Count: -1, At: now, Reason: "retention"}}

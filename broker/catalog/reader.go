@@ -69,6 +69,7 @@ type DefinitionReader interface {
 	Dependents(id uint32) []*pb.SQLObject
 	TableNames(space string) []string
 	TableSummaries() []TableSummary
+	TemporalTableIDs() []uint32
 	ColumnSummaries(oid uint32) []ColumnSummary
 	CreateTableSQL(oid uint32) (string, error)
 	FunctionByID(id uint32) *plan.Function

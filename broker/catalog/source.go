@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/locks"
@@ -51,9 +52,9 @@ type Source interface {
 	Jobs() []Job
 	// Commits returns the commits of temporal tables.
 	Commits() commitlog.Log
-	// Erasures returns, in ascending order, the numbers of a table's ERASE commits that are greater
-	// than after. Table 0 means all tables.
-	Erasures(table uint32, after uint64) []uint64
+	// Erasures returns, in ascending order, the ERASE commits that have removed rows from a tag's
+	// tables since the tagged commit.
+	Erasures(tag *clusterstate.Tag) []uint64
 	// Lineage lists the segments of the wanted temporal tables, each with the range of commits whose
 	// rows it contains.
 	Lineage(want TableFilter) []LineageEntry

@@ -40,13 +40,27 @@ type version struct {
 	// it names: latest is the commit that created the tag, or equals commit if there is no tag.
 	// Tables use their columns as of latest, or as of commit if a column was dropped in between.
 	commit, latest uint64
-	built          *catalog.Catalog // built lazily by the catalog method
+	tag            *clusterstate.Tag // nil if the version is not that of a tag
+	built          *catalog.Catalog  // built lazily by the catalog method
 }
 
 func versionAt(st *clusterview.State, commit uint64) *version {
-	v := &version{st: st, defs: clusterstate.Definitions{}, commit: commit, latest: commit}
-	v.defs.Apply(st.DefinitionHistory(commit)...)
-	return v
+	return &version{st: st, defs: replay(st.DefinitionHistory(commit)), commit: commit, latest: commit}
+}
+
+// replay returns the tables, views and functions that exist after the changes in history.
+func replay(history []*pb.Definition) clusterstate.Definitions {
+	defs := clusterstate.Definitions{}
+	for _, d := range history {
+		if !isTagOrHold(d) {
+			defs.Apply(d)
+		}
+	}
+	return defs
+}
+
+func isTagOrHold(d *pb.Definition) bool {
+	return d.Kind == clusterstate.KindTag || d.Kind == clusterstate.KindHold
 }
 
 // versionOfTag returns the catalog for a tag: the definitions as of the tagged commit, plus the
@@ -58,9 +72,8 @@ func versionOfTag(st *clusterview.State, name string, present uint64) *version {
 	if tag == nil {
 		return nil
 	}
-	v, later := versionAt(st, tag.Commit), clusterstate.Definitions{}
-	v.latest = history[created].Commit
-	later.Apply(history[:created]...)
+	v, later := versionAt(st, tag.Commit), replay(history[:created])
+	v.tag, v.latest = tag, history[created].Commit
 	taken := v.names()
 	for id, d := range later {
 		if v.defs[id] != nil {
@@ -82,9 +95,7 @@ func hiddenName(name string, id uint32) string { return fmt.Sprintf("%s#%d", nam
 func (v *version) names() map[string]bool {
 	names := map[string]bool{}
 	for _, d := range v.defs {
-		if d.Kind != clusterstate.KindTag && d.Kind != clusterstate.KindHold {
-			names[strings.ToLower(d.Name)] = true
-		}
+		names[strings.ToLower(d.Name)] = true
 	}
 	return names
 }

@@ -3,9 +3,7 @@ package pastcatalog
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
@@ -28,6 +26,7 @@ type Resolver struct {
 	// for a receipt. It is nil otherwise.
 	pinned *version
 	tags   map[string]*version
+	epochs []*epoch // built lazily by tagEpochs
 
 	readsTag  bool
 	uncovered []string         // warnings about relations that are read in their current state
@@ -41,7 +40,7 @@ type Resolver struct {
 // at that tag. current is the session's catalog.
 func (s *Source) Attach(opt *plan.Options, current catalog.Reader) *Resolver {
 	r := &Resolver{src: s, current: current, path: opt.SearchPath}
-	opt.ResolveAtTag = r.resolve
+	opt.ResolveAtTag, opt.Tags = r.resolve, r
 	if opt.Guard != nil {
 		opt.Guard = guard{opt.Guard, r}
 	}
@@ -75,17 +74,16 @@ func (r *Resolver) Pin(opt *plan.Options, st *clusterview.State, commit uint64) 
 }
 
 // tag returns the catalog as of the named tag, or nil if the commit history has no record of the
-// tag.
+// tag. No tag is named "", which stands for the latest commit.
 func (r *Resolver) tag(name string) *version {
 	v, ok := r.tags[name]
 	if ok {
 		return v
 	}
-	if r.pinned != nil {
-		v = versionOfTag(r.pinned.st, name, r.pinned.commit)
+	if st, present := r.present(); name == "" {
+		v = versionAt(st, present)
 	} else {
-		st := r.src.State()
-		v = versionOfTag(st, name, st.Head())
+		v = versionOfTag(st, name, present)
 	}
 	if r.tags == nil {
 		r.tags = map[string]*version{}
@@ -94,11 +92,25 @@ func (r *Resolver) tag(name string) *version {
 	return v
 }
 
+// present returns the cluster state and the commit that the statement treats as the latest.
+func (r *Resolver) present() (*clusterview.State, uint64) {
+	if r.pinned != nil {
+		return r.pinned.st, r.pinned.commit
+	}
+	st := r.src.State()
+	return st, st.Head()
+}
+
 // resolve implements plan.Options.ResolveAtTag.
 func (r *Resolver) resolve(ctx *fn.Context, ref plan.RelationRef) (found *plan.Relation, err error) {
 	found = ref.Current
 	if r.readsTag = r.readsTag || ref.Tag != nil; ref.Tag != nil && !isLocal(found) {
-		found, err = r.atTag(ctx, ref)
+		if found, err = r.atTag(ctx, ref); err == nil && found != nil && found.Table.Model().KeepsHistory() {
+			r.warnIfUnprotected(found.Table, ref)
+			if ref.Restated {
+				found, err = r.withPresentColumns(found)
+			}
+		}
 	}
 	switch {
 	case err != nil || found == nil:
@@ -109,6 +121,37 @@ func (r *Resolver) resolve(ctx *fn.Context, ref plan.RelationRef) (found *plan.R
 		r.uncovered = append(r.uncovered, `table "`+ref.Name+`" is not temporal, so the query reads its current rows`)
 	}
 	return found, nil
+}
+
+// warnIfUnprotected adds a warning if a temporal table is read at a tag that does not cover it.
+func (r *Resolver) warnIfUnprotected(t *schema.Table, ref plan.RelationRef) {
+	if name, ok := ref.Tag.(*plan.Const); ok {
+		if v := r.tag(string(name.Value.B)); v != nil && v.tag != nil && !v.tag.Covers(t.ID) {
+			r.uncovered = append(r.uncovered, fmt.Sprintf("table %q is not covered by tag %q, so the tag does not preserve its rows", ref.Name, name.Value.B))
+		}
+	}
+}
+
+// withPresentColumns adapts a table's past definition for reading newer rows. The columns keep their
+// past names, but get their present types. Dropped columns are omitted, because newer rows lack them.
+func (r *Resolver) withPresentColumns(rel *plan.Relation) (*plan.Relation, error) {
+	names := r.current
+	if r.pinned != nil {
+		names = r.pinned.built
+	}
+	now := names.ByID(rel.Table.ID)
+	if now == nil || now.Table == nil {
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %q has been dropped", rel.Table.Name)
+	}
+	out, table, columns := *rel, *rel.Table, *rel.Table.Schema
+	out.Table, table.Schema, columns.Fields = &table, &columns, nil
+	for _, f := range rel.Table.Schema.Fields {
+		if i := now.Table.Schema.IndexID(f.ID); i >= 0 {
+			f.Type = now.Table.Schema.Fields[i].Type
+			columns.Fields = append(columns.Fields, f)
+		}
+	}
+	return &out, nil
 }
 
 // isLocal reports whether a relation is built in or belongs to the session.
@@ -124,17 +167,15 @@ func idOf(rel *plan.Relation) uint32 {
 }
 
 func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation, error) {
-	name, ok := ref.Tag.(*plan.Const)
-	if !ok && r.pinned != nil {
-		// A receipt (a signed query result) can be verified only while its query still runs. With a
-		// non-constant tag name, checkNeverChanged would reject the query once the relation's
-		// definition changes.
+	name, constant := ref.Tag.(*plan.Const)
+	if !constant && r.pinned != nil {
+		// A receipt (a signed query result) must show which tags its query reads.
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the TAG clause on relation %q must use a constant", ref.Name)
 	}
-	if !ok {
-		return ref.Current, r.checkNeverChanged(ref)
+	tag, id := ref.DefinedAt, idOf(ref.Current)
+	if constant {
+		tag = string(name.Value.B)
 	}
-	tag, id := string(name.Value.B), idOf(ref.Current)
 	v := r.tag(tag)
 	if v == nil && r.pinned != nil {
 		return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist at commit %d", tag, r.pinned.commit)
@@ -144,14 +185,13 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 		// execution reports an error.
 		return ref.Current, nil
 	}
-	d := v.defs[id]
-	if !ref.Nested {
-		d = cmp.Or(v.findRelation(r.schemasOf(ref), ref.Name, ref.Quoted), d)
-	}
+	d := r.definitionIn(v, ref)
 	switch {
 	case d == nil:
 		if ref.Current != nil && ref.Current.View != nil {
-			r.uncovered = append(r.uncovered, fmt.Sprintf("view %q is not covered by tag %q, so the query uses its current definition", ref.Name, tag))
+			if constant {
+				r.uncovered = append(r.uncovered, fmt.Sprintf("view %q is not covered by tag %q, so the query uses its current definition", ref.Name, tag))
+			}
 			if v.readsSupersededView(id, map[uint32]bool{}) {
 				return asInvoker(ref.Current), nil
 			}
@@ -177,6 +217,15 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 	return found, err
 }
 
+// definitionIn returns the table or view that ref refers to in v, or nil if v has no record of it.
+func (r *Resolver) definitionIn(v *version, ref plan.RelationRef) *pb.Definition {
+	d := v.defs[idOf(ref.Current)]
+	if ref.Nested {
+		return d
+	}
+	return cmp.Or(v.findRelation(r.schemasOf(ref), ref.Name, ref.Quoted), d)
+}
+
 // asInvoker returns a copy of a view that runs with the privileges of the caller.
 func asInvoker(rel *plan.Relation) *plan.Relation {
 	out, view := *rel, *rel.View
@@ -197,32 +246,6 @@ func (r *Resolver) schemasOf(ref plan.RelationRef) []string {
 		}
 	}
 	return r.path
-}
-
-// checkNeverChanged handles a tag that is unknown at planning time, such as a parameter. It returns
-// an error unless the referenced relation has the same definition at every tag.
-func (r *Resolver) checkNeverChanged(ref plan.RelationRef) error {
-	st, id := r.src.State(), idOf(ref.Current)
-	now, history := versionAt(st, st.Head()), st.DefinitionHistory(st.Head())
-	// Definitions that were replaced before the oldest tag do not matter.
-	oldest := st.Head()
-	for _, o := range st.Objects {
-		if tag, _ := clusterstate.ParseTagOrHold(o); tag != nil {
-			oldest = min(oldest, tag.Commit)
-		}
-	}
-	history = slices.AppendSeq(slices.Clone(history[len(st.DefinitionHistory(oldest)):]), maps.Values(versionAt(st, oldest).defs))
-	reused := !ref.Nested && slices.ContainsFunc(history, func(old *pb.Definition) bool {
-		return old.Id != id && (old.Kind == clusterstate.KindView || old.Kind == clusterstate.KindTable) && strings.EqualFold(old.Name, now.defs[id].GetName())
-	})
-	if reused || now.anyDependency(id, map[uint32]bool{}, func(d *pb.Definition) bool {
-		return slices.ContainsFunc(history, func(old *pb.Definition) bool { return old.Id == d.Id && string(old.Body) != string(d.Body) })
-	}) {
-		return sqlerr.New(sqlerr.FeatureNotSupported,
-			"the TAG clause on relation %q must use a constant because the relation's definition has changed over time", ref.Name).
-			WithHint("Write the name of the tag as a literal.")
-	}
-	return nil
 }
 
 // recorded reports whether an object is part of one of the past catalogs that this statement uses.
@@ -255,7 +278,7 @@ func (r *Resolver) Warnings() []string {
 	out := slices.Clone(r.uncovered)
 	for tag, v := range r.tags {
 		for _, f := range r.functions {
-			if id := catalog.ObjectID(f.OID); v != nil && (v.defs[id] == nil || v.superseded(id)) {
+			if id := catalog.ObjectID(f.OID); v != nil && v.tag != nil && (v.defs[id] == nil || v.superseded(id)) {
 				out = append(out, fmt.Sprintf("function %q has changed since tag %q, and the query uses its current definition", f.Name, tag))
 			}
 		}

@@ -74,7 +74,7 @@ func TestResolveView(t *testing.T) {
 		{"name after a rename", "new_name", release, 0, result{column: "before"}},
 		{"view created after the tag", "added", release, 0, result{column: "after", warnings: 1}},
 		{"variable tag and unchanged view", "stable", variable, 0, result{column: "before"}},
-		{"variable tag and changed dependency", "dependent", variable, 0, result{code: sqlerr.FeatureNotSupported}},
+		{"variable tag and changed view", "replaced", variable, 0, result{column: "after"}},
 		{"pinned", "replaced", nil, 2, result{column: "before", invoker: true}},
 		{"pinned before the view", "added", nil, 2, result{code: sqlerr.ObjectNotInState}},
 		{"pinned before the tag", "stable", release, 1, result{code: sqlerr.UnknownCommit}},
@@ -104,5 +104,24 @@ func TestResolveView(t *testing.T) {
 				t.Errorf("got %+v (error %v), want %+v", got, err, tc.want)
 			}
 		})
+	}
+}
+
+func TestGroupByDefinition(t *testing.T) {
+	st := newState()
+	src := &Source{
+		Catalog: &fixedSource{Source: noUsers{}, objects: slices.Collect(maps.Values(st.Objects))},
+		State:   func() *clusterview.State { return st },
+	}
+	current := catalog.New(src.Catalog)
+	r := src.Attach(&plan.Options{SearchPath: []string{schema.PublicSchema}}, current)
+	for view, want := range map[string]string{"stable": "[]", "new_name": "[]", "added": "[]", "replaced": "[[release]]", "dependent": "[[release]]"} {
+		rel, err := current.Relation(t.Context(), "", view, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(r.GroupByDefinition(plan.RelationRef{Name: view, Current: rel})); got != want {
+			t.Errorf("%s: got %s, want %s", view, got, want)
+		}
 	}
 }

@@ -43,7 +43,7 @@ func (f sessionFuncs) ErasuresSinceTag(name string) ([]uint64, error) {
 	if tag == nil {
 		return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", name).WithHint("Query system.tags to list the existing tags.")
 	}
-	return w.Erasures(tag.Table, tag.Commit), nil
+	return w.Erasures(tag), nil
 }
 
 func (f sessionFuncs) CheckCallOrder(function string, oid uint32, row int) error {

@@ -9,6 +9,7 @@ import (
 func TestCommandsRequireTemporalTable(t *testing.T) {
 	testengine.RunScript(t, `
 		create tag 'x' on numbers => 42809
+		create tag 'x' hold => 55000
 		create hold h on numbers reason 'r' => 42809
 		alter table numbers retain system_time '1 year' => 42809
 		expire numbers => 42809
@@ -62,8 +63,8 @@ func TestTags(t *testing.T) {
 		create tag 'y' on t valid_time 'soon' => 22007
 		drop tag 'X' => TM005
 		drop tag 'x'
-		create tag 'x' hold => 42601
-		create tag 'x' on t hold
+		create tag 'x' hold
+		drop table t => TM007
 		drop tag 'x' => TM007
 		drop hold x
 		drop tag 'x'

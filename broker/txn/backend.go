@@ -83,9 +83,9 @@ type HistoryPruner interface {
 	// KnownSince returns the earliest commit at which a table can be read, and its time in Unix
 	// µs. It returns 0 if no history has expired.
 	KnownSince(table uint32) (commit uint64, micros int64)
-	// Erasures returns, in ascending order, the ERASE commits after a given commit. Table 0 means
-	// all tables.
-	Erasures(table uint32, after uint64) []uint64
+	// Erasures returns, in ascending order, the ERASE commits that have removed rows from a tag's
+	// tables since the tagged commit.
+	Erasures(tag *clusterstate.Tag) []uint64
 	// Objects iterates over the cluster's catalog objects, such as views, tags and legal holds, in
 	// no particular order.
 	Objects() iter.Seq[*pb.SQLObject]

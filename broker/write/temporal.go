@@ -83,10 +83,10 @@ func (w *Writer) KnownSince(table uint32) (commit uint64, micros int64) {
 }
 
 // Erasures implements txn.HistoryPruner.
-func (w *Writer) Erasures(table uint32, after uint64) (all []uint64) {
+func (w *Writer) Erasures(tag *clusterstate.Tag) (all []uint64) {
 	for id, t := range w.view.State().Tables {
-		if table == 0 || table == id {
-			all = append(all, t.Erasures(after)...)
+		if tag.Covers(id) {
+			all = append(all, t.Erasures(tag.Commit)...)
 		}
 	}
 	slices.Sort(all)

@@ -73,7 +73,7 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	job := t.JobByNumber(l.Job)
 	if erases {
 		for o := range t.Objects() {
-			if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {
+			if _, hold := clusterstate.ParseTagOrHold(o); hold.Covers(tab.Id) && !slices.Contains(told.Holds, o.Id) {
 				return apierr.Conflict("cannot erase rows: legal hold %q was created concurrently", o.Name)
 			}
 		}
@@ -91,18 +91,21 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 // checkRetained rejects a tag or legal hold on an expired commit.
 func (s *State) checkRetained(o *pb.SQLObject) error {
 	tag, hold := clusterstate.ParseTagOrHold(o)
-	id, commit := uint32(0), uint64(0)
+	var tables []uint32
+	var commit uint64
 	switch {
 	case tag != nil:
-		id, commit = tag.Table, tag.Commit
+		tables, commit = append([]uint32{tag.Table}, tag.Related...), tag.Commit
 	case hold != nil:
-		id, commit = hold.Table, hold.From
+		tables, commit = hold.Tables(), hold.From
 	}
-	h := s.Table(id).GetHorizon()
-	if _, known := clusterstate.Retains(h, commit); !known {
-		return api.Errorf(clusterstate.CodeHistoryExpired,
-			"%s %s: commit %d has expired; the table retains history from commit %d",
-			o.Kind, o.Name, commit, h.Commit)
+	for _, id := range tables {
+		tab := s.Table(id)
+		if _, known := clusterstate.Retains(tab.GetHorizon(), commit); !known {
+			return api.Errorf(clusterstate.CodeHistoryExpired,
+				"%s %s: commit %d has expired; table %q retains history from commit %d",
+				o.Kind, o.Name, commit, tab.Name, tab.Horizon.Commit)
+		}
 	}
 	return nil
 }

@@ -53,6 +53,18 @@ type Options struct {
 	// used instead of ref.Current. It is called for every relation that the statement reads outside
 	// of row policies. It may be nil.
 	ResolveAtTag func(ctx *fn.Context, ref RelationRef) (*Relation, error)
+	// Tags describes the existing tags. It is set whenever ResolveAtTag is.
+	Tags TagCatalog
+}
+
+// TagCatalog answers the planner's questions about tags (named snapshots).
+type TagCatalog interface {
+	// GroupByDefinition returns the names of the tags at which a relation, or a view or function that
+	// it uses, was defined differently than at the latest commit. The tags of one group share all these
+	// definitions, and the first tag of a group can stand for the others in RelationRef.DefinedAt.
+	GroupByDefinition(ref RelationRef) [][]string
+	// ValidTime returns the valid time of a tag, or "" if it has none. It fails if the tag does not exist.
+	ValidTime(name string) (string, error)
 }
 
 // RelationRef is a statement's reference to a relation. It is the argument of Options.ResolveAtTag,
@@ -68,4 +80,9 @@ type RelationRef struct {
 	// Tag evaluates to the name of the snapshot tag at which the relation is read. It is nil if
 	// there is no tag.
 	Tag Expr
+	// DefinedAt names the tag whose definitions apply if Tag is not a constant. "" selects the
+	// definitions at the latest commit.
+	DefinedAt string
+	// Restated is true if only the definitions come from the tag, and the rows from another commit.
+	Restated bool
 }

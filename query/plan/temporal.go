@@ -60,6 +60,8 @@ type TimeClause struct {
 	From, To  TimePoint // To is the end of a range
 	Current   bool      // WITH CURRENT SCHEMA
 	Symmetric bool      // BETWEEN SYMMETRIC
+	// Formula is the bound sql.TimeClause.Formula. The clause of a scan does not have it.
+	Formula TimePoint
 	// PerRow is true if the AS OF time is a column of the other input of a join. The scan then
 	// reads the whole system-time history.
 	PerRow bool

@@ -26,6 +26,9 @@ type TimeClause struct {
 	// To is the end of a range. In "AS OF a UNLIKE b" it holds b. DIFF generates that form, which
 	// reads the table as of a but lets the scan omit rows that are the same as of b.
 	To TimePoint
+	// Formula, if set, is a tag whose definitions of views and functions are applied to the rows as of
+	// From. Only DIFF generates it.
+	Formula TimePoint
 	// Current is set by WITH CURRENT SCHEMA.
 	Current bool
 	// Symmetric is set by BETWEEN SYMMETRIC, whose bounds can be in either order.
@@ -171,12 +174,13 @@ func forTime(s *source, toks []token, i int) (int, error) {
 		if times.Valid = c; system {
 			times.System, times.Valid = c, nil
 		}
-	case s.is(toks, i+1, "tag") && next < len(toks) && (toks[next].kind == tokString || toks[next].kind == tokParam):
+	case s.is(toks, i+1, "tag") && next < len(toks) && (toks[next].kind == tokString || toks[next].kind == tokParam || toks[next].kind == '('):
+		start := toks[next].start
+		next = s.operand(toks, next)
 		c.From.Kind = PointTag
 		valid := &TimeClause{From: TimePoint{Kind: PointTag}}
-		s.points = append(s.points, pointText{toks[next].start, toks[next].end, &c.From}, pointText{toks[next].start, toks[next].end, &valid.From})
+		s.points = append(s.points, pointText{start, toks[next-1].end, &c.From}, pointText{start, toks[next-1].end, &valid.From})
 		times.System, times.Valid = c, valid
-		next++
 	default:
 		return 0, nil
 	}
@@ -255,7 +259,10 @@ func (s *source) timeClause(toks []token, i int, c *TimeClause, valid bool) (int
 	case s.is(toks, i, "from"):
 		return between(TimeFromTo, "to")
 	case s.is(toks, i, "between"):
-		if c.Symmetric = !valid && s.is(toks, i+1, "symmetric"); c.Symmetric || s.is(toks, i+1, "asymmetric") {
+		if valid && s.is(toks, i+1, "symmetric") {
+			return i, sqlerr.Unsupported("BETWEEN SYMMETRIC for valid time").At(toks[i].start)
+		}
+		if c.Symmetric = s.is(toks, i+1, "symmetric"); c.Symmetric || s.is(toks, i+1, "asymmetric") {
 			i++
 		}
 		return between(TimeBetween, "and")

@@ -194,7 +194,7 @@ func Erased(
 // Holds returns the sorted IDs of a table's legal holds.
 func Holds(st *clusterview.State, t *clusterview.Table) (ids []uint32) {
 	for id, o := range st.Objects {
-		if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == t.Def.ID {
+		if _, hold := clusterstate.ParseTagOrHold(o); hold.Covers(t.Def.ID) {
 			ids = append(ids, id)
 		}
 	}

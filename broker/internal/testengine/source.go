@@ -3,6 +3,7 @@ package testengine
 import (
 	"context"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -58,7 +59,7 @@ func (c *Cluster) Routes() []catalog.Route { return nil }
 func (c *Cluster) Commits() commitlog.Log { return commitlog.Log{State: &clusterview.State{}} }
 
 // Erasures implements catalog.Source.
-func (c *Cluster) Erasures(uint32, uint64) []uint64 { return nil }
+func (c *Cluster) Erasures(*clusterstate.Tag) []uint64 { return nil }
 
 // Keys implements catalog.Source.
 func (c *Cluster) Keys(catalog.TableFilter) []catalog.Key { return nil }

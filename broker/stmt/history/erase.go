@@ -82,7 +82,7 @@ func eraseFrom(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	for o := range f.Objects() {
-		if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == t.ID {
+		if _, hold := clusterstate.ParseTagOrHold(o); hold.Covers(t.ID) {
 			if err := checkLegalHold(env, ex, t, c.Where, o, hold); err != nil {
 				return err
 			}

@@ -120,8 +120,8 @@ func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32
 	for o := range objects {
 		tag, hold := clusterstate.ParseTagOrHold(o)
 		keeps := func(p *pb.Pin) bool {
-			return tag != nil && (tag.Table == 0 || tag.Table == table) && p.From <= tag.Commit && tag.Commit <= p.To ||
-				hold != nil && hold.Table == table &&
+			return tag.Covers(table) && p.From <= tag.Commit && tag.Commit <= p.To ||
+				hold.Covers(table) &&
 					(p.Hold == o.Id || p.Hold == 0 && p.From <= max(hold.From, p.From) && hold.From <= p.To)
 		}
 		if slices.ContainsFunc(h.GetPins(), keeps) {

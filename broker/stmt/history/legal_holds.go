@@ -79,21 +79,25 @@ func setHoldPeriod(env *stmt.Env, ex *stmt.Execution, c *sql.Command, t *schema.
 	return nil
 }
 
-// createHeldTag creates a tag, and a legal hold of the same name on the tagged commit.
+// createHeldTag creates a tag, and a legal hold of the same name on the tagged commit of every
+// table that the tag covers.
 func createHeldTag(env *stmt.Env, ex *stmt.Execution, c *sql.Command, tag *clusterstate.Tag) error {
+	tables := append([]uint32{tag.Table}, tag.Related...)
 	if tag.Table == 0 {
-		return sqlerr.New(sqlerr.SyntaxError, "CREATE TAG … HOLD requires an ON clause that names a table")
+		if tables = env.Catalog().TemporalTableIDs(); len(tables) == 0 {
+			return sqlerr.New(sqlerr.ObjectNotInState, "cannot create a legal hold because there are no temporal tables")
+		}
 	}
 	if env.Catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
 		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)
 	}
-	hold := &clusterstate.Hold{Table: tag.Table, CreatedCommit: env.Txn.Head(), From: tag.Commit, To: tag.Commit, Reason: "tag " + c.Tag}
+	hold := &clusterstate.Hold{Table: tables[0], Related: tables[1:], CreatedCommit: env.Txn.Head(), From: tag.Commit, To: tag.Commit, Reason: "tag " + c.Tag}
 	var cmds []*pb.Command
 	for _, o := range []struct {
 		kind string
 		uses []uint32
 		def  catalog.Definition
-	}{{catalog.KindTag, nil, catalog.Definition{Tag: tag}}, {catalog.KindHold, []uint32{tag.Table}, catalog.Definition{Hold: hold}}} {
+	}{{catalog.KindTag, nil, catalog.Definition{Tag: tag}}, {catalog.KindHold, tables, catalog.Definition{Hold: hold}}} {
 		cmd, err := ddl.PutObjectCommand(&pb.SQLObject{Kind: o.kind, Name: c.Tag, Uses: o.uses, Owner: env.Authz.User}, o.def)
 		if err != nil {
 			return err

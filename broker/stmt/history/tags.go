@@ -1,6 +1,11 @@
 package history
 
 import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -47,10 +52,75 @@ func createTag(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if env.Catalog().ObjectNamed(catalog.KindTag, c.Tag) != nil {
 		return sqlerr.New(sqlerr.DuplicateObject, "tag %q already exists", c.Tag).WithHint("A tag cannot be moved. Use DROP TAG first to reuse its name.")
 	}
+	if tag.Table != 0 {
+		if tag.Related, err = relatedTables(env, tag); err != nil {
+			return err
+		}
+	}
 	if c.Hold {
 		return createHeldTag(env, ex, c, tag)
 	}
 	return object.Create(ex.Ctx, env, ex, catalog.KindTag, object.Name{Raw: c.Tag}, catalog.Definition{Tag: tag}, nil, sqlerr.DuplicateObject)
+}
+
+// relatedTables returns the sorted IDs of the other temporal tables that a published figure can
+// depend on: those that some view or function reads together with the tagged table.
+func relatedTables(env *stmt.Env, tag *clusterstate.Tag) ([]uint32, error) {
+	uses, err := dependenciesAt(env, tag.Commit)
+	if err != nil {
+		return nil, err
+	}
+	usedBy := map[uint32][]uint32{}
+	for id, list := range uses {
+		for _, used := range list {
+			usedBy[used] = append(usedBy[used], id)
+		}
+	}
+	readers := reachable(usedBy, tag.Table)
+	return slices.DeleteFunc(reachable(uses, readers...), func(id uint32) bool {
+		rel := env.Catalog().ByID(id)
+		return id == tag.Table || rel == nil || !rel.Table.Model().KeepsHistory()
+	}), nil
+}
+
+// dependenciesAt maps the ID of each view and function to the IDs of the objects that it uses. Like a
+// query at a tag, it takes the definition at the given commit, or else the current one.
+func dependenciesAt(env *stmt.Env, commit uint64) (map[uint32][]uint32, error) {
+	uses := map[uint32][]uint32{}
+	for _, o := range env.Catalog().Objects() {
+		if o.Kind == catalog.KindView || o.Kind == catalog.KindFunction {
+			uses[o.Id] = o.Uses
+		}
+	}
+	if env.Past == nil {
+		return uses, nil
+	}
+	past := clusterstate.Definitions{}
+	for _, d := range env.Past.State().DefinitionHistory(commit) {
+		if d.Kind == catalog.KindView || d.Kind == catalog.KindFunction {
+			past.Apply(d)
+		}
+	}
+	for id, d := range past {
+		var body catalog.Definition
+		if err := json.Unmarshal(d.Body, &body); err != nil {
+			return nil, fmt.Errorf("could not read %s %s as of commit %d: %w", d.Kind, d.Name, commit, err)
+		}
+		uses[id] = object.Uses(body.Refs)
+	}
+	return uses, nil
+}
+
+// reachable returns the start nodes of a graph and all nodes that edges lead to from them, sorted.
+func reachable(edges map[uint32][]uint32, start ...uint32) []uint32 {
+	seen := map[uint32]bool{}
+	for queue := slices.Clone(start); len(queue) > 0; queue = queue[1:] {
+		if id := queue[0]; !seen[id] {
+			seen[id] = true
+			queue = append(queue, edges[id]...)
+		}
+	}
+	return slices.Sorted(maps.Keys(seen))
 }
 
 // validTimeOf evaluates a valid time and formats it independently of session settings. If typ is

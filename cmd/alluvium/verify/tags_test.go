@@ -41,7 +41,7 @@ func TestPublishedFigureCannotChange(t *testing.T) {
 		CREATE OR REPLACE FUNCTION fee(x bigint) RETURNS bigint LANGUAGE sql AS 'SELECT x + 2'
 		SELECT x FROM level FOR TAG 'close' => 101
 		SELECT fee(price) FROM px FOR TAG 'close' => 92 01A04
-		EXECUTE published('close') => 0A000
+		EXECUTE published('close') => 101
 		SET ROLE reader
 		SELECT x FROM level => 152
 		SELECT x FROM level FOR TAG 'close' => 42501
@@ -121,7 +121,9 @@ func TestDiffAndHistoryAtTag(t *testing.T) {
 		INSERT INTO q VALUES (1, 5)
 		CREATE OR REPLACE VIEW total AS SELECT sum(v) AS x FROM q
 		SELECT x FROM total FOR SYSTEM_TIME AS OF TAG (SELECT max(tag) FROM system.tags) => 0A000
-		SELECT old_x, new_x FROM DIFF(total, TAG '2024-01-31', PENDING) => 1 5
+		CREATE TAG 'redefined'
+		SELECT old_x, new_x FROM DIFF(total, TAG '2024-01-31', TAG 'redefined') => 1 5
+		SELECT count(*) FROM DIFF(total, TAG '2024-01-31', PENDING) => 0
 		SET SYSTEM_TIME = TAG '2024-01-31'
 		SELECT x FROM HISTORY(total) => 5
 		RESET SYSTEM_TIME

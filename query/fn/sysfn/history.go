@@ -13,7 +13,18 @@ import (
 // refers to a point in time whose history has expired.
 const HistoryCheckName = "_must_know"
 
+// TagCheckName names the function that the planner adds if a relation cannot be read at some tags. The
+// function fails with its second argument as the reason if its first argument is true, and otherwise
+// returns false.
+const TagCheckName = "_reject_tag"
+
 func registerHistory(r *fn.Registry) {
+	r.Row(TagCheckName+"(bool,text) bool", func(c *fn.Call, i int) error {
+		if c.Bool(0, i) {
+			return sqlerr.New(sqlerr.ObjectNotInState, "%s", c.Str(1, i)).WithHint("Exclude such tags with WHERE, or write the name of the tag as a literal.")
+		}
+		return c.PutBool(false)
+	})
 	r.Row(HistoryCheckName+"(int8,int8) bool null", func(c *fn.Call, i int) error {
 		if !c.IsNull(0, i) && c.Int64(0, i) < c.Int64(1, i) {
 			return historyExpiredError("the history at commit %d has expired: the earliest readable commit is %d", c.Int64(0, i), c.Int64(1, i))

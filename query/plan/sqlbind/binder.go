@@ -51,6 +51,8 @@ type binder struct {
 	uncacheable  bool          // the plan must not be cached
 	periodScans  int           // counts the scans of temporal tables that are not AS OF one valid time
 	times        *timeDefaults // default time clauses for temporal tables, or nil
+	// definedAt maps a tag name that is not constant to the tag whose definitions are being bound for it.
+	definedAt map[plan.Expr]string
 	securityState
 
 	nestedLocking bool // a subquery, CTE or view has a locking clause

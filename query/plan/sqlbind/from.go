@@ -82,20 +82,24 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (logical.FromItem, []*scope
 		return nil, nil, typecheck.ErrorAt(err, loc)
 	}
 	found, err := b.opt.Catalog.Relation(b.Ctx, schemaName, id.Name, id.Quoted)
-	if err == nil {
-		found, err = b.resolveAtTag(r, system, plan.RelationRef{
-			Schema:  schemaName,
-			Name:    id.Name,
-			Quoted:  id.Quoted,
-			Current: found,
-			Nested:  len(b.definitions) > 0,
-		})
-	}
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)
 	}
+	ref := plan.RelationRef{Schema: schemaName, Name: id.Name, Quoted: id.Quoted, Current: found, Nested: len(b.definitions) > 0}
+	if b.opt.ResolveAtTag == nil || len(b.inPolicies) > 0 || r == b.stmt.Target {
+		return b.catalogItem(r, ref, found, system, sc)
+	}
+	return b.itemAtTag(r, ref, system, sc)
+}
+
+// catalogItem binds the table or view found, to which r and ref refer. found is nil if the relation
+// does not exist. system is the result of systemClause.
+func (b *binder) catalogItem(
+	r *pg.RangeVar, ref plan.RelationRef, found *plan.Relation, system *plan.TimeClause, sc *scope,
+) (logical.FromItem, []*scopeItem, error) {
+	loc, schemaName := int(r.Location), ref.Schema
 	if found == nil || schemaName == "" && found.Virtual == nil && found.Schema == "" && !b.searchesPublic() {
-		return nil, nil, b.undefinedTable(r, id, schemaName)
+		return nil, nil, b.undefinedTable(r, sql.Ident{Name: ref.Name, Quoted: ref.Quoted}, schemaName)
 	}
 	found, restriction, err := b.allow(found, r)
 	if err != nil {

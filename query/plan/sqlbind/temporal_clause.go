@@ -95,7 +95,11 @@ func (b *binder) temporal(t *schema.Temporal) *plan.Temporal {
 		b.periodScans++
 	}
 	// Each scan needs its own copy, because rewrites replace its expressions in place.
-	return out.Clone()
+	out = out.Clone()
+	if c := out.Clauses.System; c != nil {
+		c.Formula = plan.TimePoint{}
+	}
+	return out
 }
 
 func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc *scope) (*plan.TimeClause, error) {
@@ -106,7 +110,7 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc 
 	for _, p := range []struct {
 		from *sql.TimePoint
 		to   *plan.TimePoint
-	}{{&c.From, &out.From}, {&c.To, &out.To}} {
+	}{{&c.From, &out.From}, {&c.To, &out.To}, {&c.Formula, &out.Formula}} {
 		if p.from.Node == nil {
 			continue
 		}
@@ -141,24 +145,6 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc 
 		*p.to = plan.TimePoint{Kind: p.from.Kind, Expr: logical.ComputedPoint(e)}
 	}
 	return out, nil
-}
-
-// resolveAtTag handles a relation that is read as of a tag (a named commit). It returns the
-// relation that the name r referred to at that tag.
-func (b *binder) resolveAtTag(r *pg.RangeVar, own *plan.TimeClause, ref plan.RelationRef) (*plan.Relation, error) {
-	if b.opt.ResolveAtTag == nil || len(b.inPolicies) > 0 || r == b.stmt.Target {
-		return ref.Current, nil
-	}
-	c := b.opt.SystemTime
-	if own != nil {
-		c = own
-	} else if b.times != nil && b.times.system != nil {
-		c = b.times.system
-	}
-	if c != nil && c.Kind == sql.TimeAsOf && c.From.Kind == sql.PointTag && c.To.Expr == nil && !c.Current {
-		ref.Tag = norm.Fold(b.Ctx, c.From.Expr, false)
-	}
-	return b.opt.ResolveAtTag(b.Ctx, ref)
 }
 
 // historicalSchema returns a temporal table with the columns that it had at the requested system

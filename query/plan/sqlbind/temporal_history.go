@@ -9,9 +9,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
@@ -50,7 +53,11 @@ func (b *binder) historyOf(f *pg.FuncCall, sc *scope) (*logical.Relation, error)
 		space, _ = schema.SplitSchema(found.Table.Name)
 		name = found.Qualifier()
 	}
-	space, sc = cmp.Or(space, schema.PublicSchema), sc.OnlyCTEs()
+	space = cmp.Or(space, schema.PublicSchema)
+	if found.View == nil {
+		// In the query for a table, the table's own columns could capture a reference to an outer query.
+		sc = sc.OnlyCTEs()
+	}
 	defer func(outer plan.Catalog) { b.opt.Catalog = outer }(b.opt.Catalog)
 	b.opt.Catalog = resolvedCatalog{b.opt.Catalog, space, name, found}
 	var stmt *sql.Statement
@@ -147,7 +154,72 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, 
 			return nil, err
 		}
 	}
+	if d.ValidFrom == "" && d.Valid != sql.TimeAll && !t.Temporal().SystemOnly() && b.opt.Tags != nil {
+		var err error
+		if d, err = b.withValidTimeOfTags(*d, t.ValidType(), sc); err != nil {
+			return nil, err
+		}
+	}
 	return desugarDiff(storedexpr.WithoutComputedOnRead(t), space, name, d, b.hasExpiredHistory(t))
+}
+
+// withValidTimeOfTags restricts the DIFF of a table to the valid time of the tags that it compares. The
+// tags must agree, because a row of the result describes one period in both states.
+func (b *binder) withValidTimeOfTags(d sql.Diff, typ schema.Type, sc *scope) (*sql.Diff, error) {
+	var times []string
+	for _, state := range []struct {
+		kind sql.PointKind
+		text string
+	}{{d.FromKind, d.From}, {d.ToKind, d.To}} {
+		if state.kind != sql.PointTag {
+			continue
+		}
+		at, err := b.validTimeOfTag(state.text, typ, sc)
+		if err != nil {
+			return nil, err
+		}
+		times = append(times, at)
+	}
+	if len(times) == 2 && times[0] != times[1] {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "DIFF of a table requires a VALID_TIME argument if its tags have different valid times").
+			WithHint("To compare each tag at its own valid time, use DIFF on a view of the table.")
+	}
+	d.Valid, d.ValidFrom = sql.TimeAsOf, cmp.Or(times...)
+	return &d, nil
+}
+
+// validTimeOfTag returns an SQL literal for the valid time of the tag that an SQL expression names, or ""
+// if the tag has none.
+func (b *binder) validTimeOfTag(expression string, typ schema.Type, sc *scope) (string, error) {
+	var tree sql.Builder
+	name, err := tree.Expression(expression)
+	if err != nil {
+		return "", err
+	}
+	var tag *plan.TimeClause
+	err = b.within(tree.Statement(name), b.opt.Catalog, "DIFF", func(*pg.SelectStmt) (err error) {
+		tag, err = b.timeClause(&sql.TimeClause{From: sql.TimePoint{Kind: sql.PointTag, Node: name}}, typ, "DIFF", sc)
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	constant, ok := norm.Fold(b.Ctx, tag.From.Expr, false).(*plan.Const)
+	if !ok {
+		return "", sqlerr.New(sqlerr.FeatureNotSupported, "DIFF of a table requires a VALID_TIME argument if the name of a tag is not a constant").
+			WithHint("To compare each tag at its own valid time, use DIFF on a view of the table.")
+	}
+	valid, err := b.opt.Tags.ValidTime(string(constant.Value.B))
+	if valid == "" || err != nil {
+		return "", err
+	}
+	// A tag's time must not depend on the session's TimeZone or DateStyle.
+	neutral := &fn.Context{Context: b.Ctx.Context}
+	at, err := textio.ParseText(neutral, []byte(valid), typ)
+	if err != nil {
+		return "", err
+	}
+	return sqlquote.Literal(textio.FormatValue(neutral, at)), nil
 }
 
 // hasExpiredHistory reports whether part of a table's history has expired.

@@ -103,9 +103,11 @@ func isViewKeyColumn(r *logical.Relation, col int) bool {
 // state returns a query for the view at the given times. It renames the columns with internalName,
 // so that they cannot collide with the other names in a generated query.
 func (v *versionedView) state(times sql.Times) sql.Select {
-	q := sql.Select{From: sql.From(v.tree.WithTimes(v.name, times))}
+	// Qualify the columns, so that one that a past definition lacks cannot resolve to an outer query.
+	alias := v.tree.Alias("view")
+	q := sql.Select{From: sql.From(v.tree.WithTimes(sql.Table(v.name.Schemaname, v.name.Relname, alias), times))}
 	for i, name := range v.columns {
-		q.Columns = append(q.Columns, sql.As(sql.Column(name), internalName(i)))
+		q.Columns = append(q.Columns, sql.As(sql.Column(alias, name), internalName(i)))
 	}
 	return q
 }

@@ -61,10 +61,19 @@ func (v *versionedView) netChanges(args *sql.Diff) (_ sql.Select, err error) {
 	if args.ValidFrom != "" || args.Valid == sql.TimeAll {
 		valid = &sql.TimeClause{Kind: args.Valid, From: point(args.ValidFromKind, args.ValidFrom), To: point(args.ValidToKind, args.ValidTo)}
 	}
-	state := func(at sql.TimePoint, sign int64) sql.Select {
-		return extend(v.state(sql.Times{System: &sql.TimeClause{From: at}, Valid: valid}), sql.As(sql.Int(sign), "sign"))
+	state := func(at, other sql.TimePoint, sign int64) sql.Select {
+		times := sql.Times{System: &sql.TimeClause{From: at}, Valid: valid}
+		switch {
+		case at.Kind == sql.PointTag:
+			times.Valid = cmp.Or(valid, &sql.TimeClause{From: at})
+		case other.Kind == sql.PointTag:
+			// Restate the other side's publication: apply its formula and its valid time to these rows.
+			times.System.Formula, times.Valid = other, cmp.Or(valid, &sql.TimeClause{From: other})
+		}
+		return extend(v.state(times), sql.As(sql.Int(sign), "sign"))
 	}
-	both := sql.Union(true, state(point(args.FromKind, args.From), -1), state(point(args.ToKind, args.To), 1))
+	before, after := point(args.FromKind, args.From), point(args.ToKind, args.To)
+	both := sql.Union(true, state(before, after, -1), state(after, before, 1))
 	net := sql.Call("sum", sql.Column("sign"))
 	return sql.Select{
 		Columns: v.row(sql.As(net, "net")), From: []*pg.Node{sql.Subquery(both, "states")},

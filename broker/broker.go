@@ -208,7 +208,8 @@ func New(cfg Config) *Broker {
 		Dial:          cfg.Dial,
 	})
 	b.queries = queries
-	b.http = auth.SameSite(httpapi.Firehose(b.syncedOnly(b.gate.Users(b.gate.CancelOnRevoke(queries, loginEnded)))))
+	origins := auth.CrossOrigin{Origins: func() string { return b.view.State().Settings[auth.SettingOrigins] }, BearerRoutes: []string{"/"}}
+	b.http = origins.Handler(httpapi.Firehose(b.syncedOnly(b.gate.Users(b.gate.CancelOnRevoke(queries, loginEnded)))))
 	return b
 }
 
@@ -290,7 +291,7 @@ func (b *Broker) Start(l net.Listener) {
 	})
 }
 
-// Handler serves Pinot's broker interface.
+// Handler serves the broker's HTTP API.
 func (b *Broker) Handler() http.Handler { return b.http }
 
 // View returns the broker's copy of the cluster state.

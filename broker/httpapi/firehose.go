@@ -30,7 +30,8 @@ const maxFirehoseError = 8192
 func Firehose(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := r.Header.Get(firehoseRequestID)
-		if id == "" || !strings.HasPrefix(r.URL.Path, "/v1/tables/") {
+		// Only browsers send Origin. A page must not replace the bearer token that admitted it with a password.
+		if id == "" || !strings.HasPrefix(r.URL.Path, "/v1/tables/") || r.Header.Get("Origin") != "" {
 			next.ServeHTTP(w, r)
 			return
 		}

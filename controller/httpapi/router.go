@@ -72,6 +72,9 @@ type Route struct {
 	// Public routes need no credentials. SelfService routes check ownership in the handler.
 	// ReadOnly routes have no side effects, whatever their method.
 	Public, SelfService, ReadOnly bool
+	// CrossOrigin lets the pages of other origins call the route with a bearer token. If the route is
+	// also Public, its handler must verify a token in the path and ignore all other credentials.
+	CrossOrigin bool
 	// Ingests marks a route whose body has values of input records. It requires INSERT on the table in
 	// its path, and the audit log omits the body.
 	Ingests bool
@@ -101,13 +104,22 @@ type router struct {
 // Mount returns a handler for routes and the console. It takes ownership of routes.
 func (srv *Server) Mount(routes []Route) http.Handler {
 	ro := &router{srv: srv, mux: http.NewServeMux(), literals: http.NewServeMux()}
+	origins := auth.CrossOrigin{Origins: func() string { return srv.Cluster.State().Setting(auth.SettingOrigins) }}
 	for i := range routes {
-		ro.add(&routes[i])
+		rt := &routes[i]
+		ro.add(rt)
+		switch pattern := rt.Method + " " + rt.Path; {
+		case rt.CrossOrigin && rt.Public:
+			origins.LinkRoutes = append(origins.LinkRoutes, pattern)
+		case rt.CrossOrigin:
+			// ServeHTTP accepts a trailing slash, which must not bypass the check of a GET.
+			origins.BearerRoutes = append(origins.BearerRoutes, pattern, pattern+"/{$}")
+		}
 	}
 	page := ui.Handler()
 	ro.mux.Handle("GET /{$}", page)
 	ro.mux.Handle("GET /ui/", page)
-	return secureHeaders(auth.SameSite(srv.Gate.Cookies(ro)))
+	return secureHeaders(origins.Handler(srv.Gate.Cookies(ro)))
 }
 
 // add mounts a route behind authentication and metrics.

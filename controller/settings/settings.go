@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/audit"
 	"github.com/alluviumdb/alluvium/security/audit/sink"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // Names of cluster settings. The durations override the defaults in controller.Config.
@@ -40,6 +41,7 @@ var validators = map[string]func(value string) error{
 	RebalanceTimeout:      checkDuration,
 	RebalanceMoves:        checkCount,
 	RebalanceBytes:        checkCount,
+	auth.SettingOrigins:   auth.CheckOrigins,
 	raft.SettingLinger:    checkDuration,
 	tasks.SettingTasks:    checkSwitch,
 	tasks.SettingMergeAge: checkDuration,

@@ -217,31 +217,6 @@ func TestRequireOwnHost(t *testing.T) {
 	f("10.0.0.7:5", "broker-0.alluvium.svc:8099", 404)
 }
 
-func TestSameSite(t *testing.T) {
-	query := ""
-	f := func(method, origin string, want int) {
-		t.Helper()
-		r := httptest.NewRequest(method, "http://db.example:9000/"+query, nil)
-		r.Header.Set("Origin", origin)
-		rec := httptest.NewRecorder()
-		SameSite(http.NotFoundHandler()).ServeHTTP(rec, r)
-		if rec.Code != want {
-			t.Errorf("%s from %s: %d, want %d", method, origin, rec.Code, want)
-		}
-	}
-	f("POST", "http://evil.example", 403)
-	f("POST", "http://db.example:9000", 404)
-	f("GET", "http://evil.example", 404)
-	f("POST", "", 404)
-	query = "?sql=DROP+TABLE+t"
-	f("GET", "http://evil.example", 403)
-	f("HEAD", "http://evil.example", 403)
-	f("GET", "http://db.example:9000", 404)
-	f("GET", "", 404)
-	query = "ui/query?sql=SELECT+1" // allowed, because the console does not run a linked query automatically
-	f("GET", "http://wiki.example", 404)
-}
-
 func TestClusterSecret(t *testing.T) {
 	f := func(name, secret, token string, ok bool) {
 		t.Helper()

@@ -55,28 +55,6 @@ func RequireOwnHost(next http.Handler) http.Handler {
 	})
 }
 
-// SameSite is CSRF middleware that rejects cross-site requests unless they are read-only. A GET
-// with an "sql" parameter counts as a write, except for console pages, which do not run it
-// automatically.
-func SameSite(next http.Handler) http.Handler {
-	protection := http.NewCrossOriginProtection()
-	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		writeError(w, http.StatusForbidden, "requests from another site are not allowed")
-	}))
-	guarded := protection.Handler(next)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-		if reads && r.URL.RawQuery != "" && !strings.HasPrefix(r.URL.Path, "/ui/") && r.URL.Query().Has("sql") {
-			asked := *r
-			if asked.Method = http.MethodPost; protection.Check(&asked) != nil {
-				writeError(w, http.StatusForbidden, "requests from another site are not allowed")
-				return
-			}
-		}
-		guarded.ServeHTTP(w, r)
-	})
-}
-
 func hostOnly(hostport string) string {
 	if h, _, err := net.SplitHostPort(hostport); err == nil {
 		return h

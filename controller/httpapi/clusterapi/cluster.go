@@ -26,9 +26,10 @@ func (h *Handlers) clusterRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/cluster/configs", Summary: "List cluster settings", Out: map[string]string{}, Handle: h.getSettings},
 		{Method: "POST", Path: "/cluster/configs", Summary: "Change cluster settings", In: map[string]string{}, Out: rest.Change{}, Handle: h.postSettings},
 		{Method: "DELETE", Path: "/cluster/configs/{name}", Summary: "Reset a cluster setting to its default", Out: rest.Change{}, Handle: h.removeSetting},
-		{Method: "GET", Path: "/sql", Summary: "Run a query on a broker",
+		{Method: "GET", Path: "/sql", Summary: "Run a query on a broker", CrossOrigin: true,
 			Params: [][2]string{{"sql", "SQL statement"}, {"queryOptions", "key=value;…"}}, Out: json.RawMessage{}, Raw: h.SQL.Serve},
-		{Method: "POST", Path: "/sql", Summary: "Run a query on a broker", In: sqlRequest{}, Out: json.RawMessage{}, ReadOnly: true, Raw: h.SQL.Serve},
+		{Method: "POST", Path: "/sql", Summary: "Run a query on a broker", CrossOrigin: true,
+			In: sqlRequest{}, Out: json.RawMessage{}, ReadOnly: true, Raw: h.SQL.Serve},
 		{
 			Method:  "GET",
 			Path:    "/openapi.json",

@@ -29,13 +29,14 @@ func (h *Handlers) ingestRoutes() []httpapi.Route {
 		{"batchConfigMapStr", `JSON such as {"inputFormat":"csv","recordReader.prop.delimiter":"|"}`}}
 	return []httpapi.Route{
 		{
-			Method:  "POST",
-			Path:    "/ingestFromFile",
-			Summary: "Load a file, sent as a single form part, into an OFFLINE table",
-			Params:  common,
-			File:    true,
-			Out:     rest.Change{},
-			Handle:  h.ingestFromFile,
+			Method:      "POST",
+			Path:        "/ingestFromFile",
+			Summary:     "Load a file, sent as a single form part, into an OFFLINE table",
+			Params:      common,
+			File:        true,
+			Out:         rest.Change{},
+			CrossOrigin: true,
+			Handle:      h.ingestFromFile,
 		},
 		{
 			Method:  "POST",

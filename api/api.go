@@ -73,3 +73,11 @@ const ForwardedHeader = "Alluvium-Forwarded"
 // ReadsOnlyHeader marks a query that must run read-only because its SQL was written by a user other
 // than the caller. The value is "1", or the author's auth.Principal as JSON.
 const ReadsOnlyHeader = "Alluvium-Reads-Only"
+
+// UnchunkedHeader marks a query that a controller forwards for an HTTP/1.0 client, which cannot tell
+// an aborted response from a complete one.
+const UnchunkedHeader = "Alluvium-Unchunked"
+
+// SQLStateHeader holds the SQLSTATE in a broker's response to a query that failed. Unlike a request
+// that the broker turned away, such a query may have committed changes.
+const SQLStateHeader = "Alluvium-Sqlstate"

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -59,7 +60,7 @@ func testOnlyReadOnlyQueriesAreRetried(t *testing.T) {
 	lost, well := newFakeBroker(t, n, "Broker_a"), newFakeBroker(t, n, "Broker_b")
 	ask := func(sql string) (status int) {
 		t.Helper()
-		status, _ = n.call(t, "POST", "/sql", `{"sql":"`+sql+`"}`)
+		status, _ = n.call(t, "POST", "/sql", `{"sql":"`+sql+`","queryOptions":{"dialect":"postgres"}}`) // as the console sends it
 		return status
 	}
 	lost.setHandler(hangUp)
@@ -84,6 +85,13 @@ func testOnlyReadOnlyQueriesAreRetried(t *testing.T) {
 		if status := ask("insert into t values (1)"); status != 200 {
 			t.Errorf("insert with one broker not ready: status %d", status)
 		}
+	}
+	lost.setHandler(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(api.SQLStateHeader, "08007") // the commit may have succeeded
+		w.WriteHeader(503)
+	})
+	if a, b := ask("insert into t values (1)"), ask("insert into t values (2)"); a != 503 && b != 503 {
+		t.Error("an insert with an unknown outcome was repeated on another broker")
 	}
 	lost.setHandler(func(w http.ResponseWriter, _ *http.Request) {
 		w.Write(make([]byte, 1<<20))

@@ -30,6 +30,7 @@ var rolePaths = []string{
 	"GET /metrics", "GET /health", "GET /health/readiness", "GET /health/liveness", "GET /-/healthy", "GET /-/ready",
 	"GET /debug/flags", "GET /debug/pprof/", "GET /debug/pprof/cmdline", "GET /debug/pprof/heap", "GET /debug/pprof/goroutine",
 	"GET /debug/pprof/profile", "GET /debug/pprof/symbol", "GET /debug/pprof/trace", "GET /debug/segments", "GET /debug/consumers",
+	"POST /v1/query", "GET /v1/endpoints/x", "GET /v1/openapi.json",
 	"GET /segments/1/x", "GET /query/sql", "POST /query/sql", "GET /query", "POST /query", "GET /queries", "DELETE /query/x",
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -128,8 +129,13 @@ func (s *snapshot) functionText(o *object, part fn.FunctionPart) string {
 	case fn.FunctionResult:
 		return result
 	case fn.FunctionDefinition:
+		clauses := ""
+		for _, setting := range o.functionSettings() {
+			name, value, _ := strings.Cut(setting, "=")
+			clauses += " SET " + name + " TO " + sqlquote.Literal(value) + "\n"
+		}
 		return "CREATE OR REPLACE FUNCTION " + visibleName(o.namespace, o.name, nil) + "(" + strings.Join(args, ", ") + ")\n RETURNS " + result +
-			"\n LANGUAGE sql\nAS $function$" + s.definitionSQL(o, nil) + "$function$\n"
+			"\n LANGUAGE sql\n" + clauses + "AS $function$" + s.definitionSQL(o, nil) + "$function$\n"
 	}
 	return strings.Join(args, ", ")
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -62,6 +63,9 @@ type Definition struct {
 	Returns  string   `json:"returns,omitempty"`
 	Set      bool     `json:"set,omitempty"`
 	Language string   `json:"language,omitempty"`
+	// Published makes a function an Endpoint, whose responses may be reused for CacheTime.
+	Published bool          `json:"published,omitempty"`
+	CacheTime time.Duration `json:"cacheTime,omitempty"`
 
 	Tag  *clusterstate.Tag  `json:"tag,omitempty"`
 	Hold *clusterstate.Hold `json:"hold,omitempty"`

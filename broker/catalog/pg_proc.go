@@ -161,7 +161,7 @@ func procTypeOID(t schema.Type) uint32 {
 func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	r := newRowset(d, "oid", "proname", "prokind", "prorettype", "proretset", "proisstrict", "provolatile", "pronargs",
 		"proargtypes", "provariadic", "prosrc", "pronamespace", "prolang", "proargnames", "proargmodes", "proallargtypes",
-		"procost", "proparallel", "pronargdefaults", "proargdefaults", "proowner", "proacl")
+		"procost", "proparallel", "pronargdefaults", "proargdefaults", "proowner", "proacl", "proconfig")
 	for _, p := range procs().list {
 		args := make([]uint32, len(p.args))
 		for i, a := range p.args {
@@ -176,7 +176,7 @@ func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 			ret = p.ret.OID()
 		}
 		r.Add(p.oid, p.name, p.kind, ret, p.set, p.strict, p.volatile, len(args), args, variadic, p.name,
-			oidPgCatalog, oidInternal, nil, nil, nil, 1, "s", 0, nil, oidOwner, nil)
+			oidPgCatalog, oidInternal, nil, nil, nil, 1, "s", 0, nil, oidOwner, nil, nil)
 	}
 	for _, p := range s.userProcs() {
 		space, _ := s.namespaceOID(p.namespace)
@@ -184,7 +184,7 @@ func procRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 		grants := ifKnown(stored, append([]string{}, acl.Items(access.Function, 0, s.roleSet().admin, pgtype.QuoteIdent)...))
 		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, s.definitionSQL(p.object, nil), space, oidSQL,
 			listOrNull(p.names), listOrNull(p.modes), listOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")),
-			s.ownerOID(&acl), grants)
+			s.ownerOID(&acl), grants, listOrNull(p.functionSettings()))
 	}
 	return r.Done(map[string]any{"prorows": 0, "prosupport": 0, "prosecdef": false, "proleakproof": false})
 }

@@ -72,6 +72,8 @@ type DefinitionReader interface {
 	ColumnSummaries(oid uint32) []ColumnSummary
 	CreateTableSQL(oid uint32) (string, error)
 	FunctionByID(id uint32) *plan.Function
+	Endpoint(space, name string) *Endpoint
+	Endpoints() []*Endpoint
 	ViewDefinition(id uint32) (*ViewDefinition, error)
 	Rollups(table uint32) []*ViewDefinition
 	Sequence(oid uint32) *ResolvedSequence

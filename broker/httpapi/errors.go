@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -106,23 +107,78 @@ func withCaret(err error, sql string) error {
 	return &c
 }
 
-// statusOf returns the HTTP status for err.
-func statusOf(err error) int {
-	var oe *optionError
-	if errors.As(err, &oe) {
-		return http.StatusBadRequest
+// notFoundError wraps the error for an object that the URL's path names and that does not exist.
+type notFoundError struct{ error }
+
+func (e *notFoundError) Unwrap() error { return e.error }
+
+// sqlStateOf is like sqlerr.Code, but also knows the errors for malformed requests.
+func sqlStateOf(err error) string {
+	if _, ok := errors.AsType[*optionError](err); ok {
+		return sqlerr.InvalidParameter
 	}
-	switch code := sqlerr.Code(err); {
+	if _, ok := errors.AsType[*statusError](err); ok {
+		return sqlerr.ProtocolViolation
+	}
+	return sqlerr.Code(err)
+}
+
+// statusOf returns the HTTP status for err. It never returns 408, after which browsers repeat even a POST.
+func statusOf(err error) int {
+	if e, ok := errors.AsType[*statusError](err); ok {
+		return e.status
+	}
+	if _, ok := errors.AsType[*notFoundError](err); ok {
+		return http.StatusNotFound
+	}
+	switch code := sqlStateOf(err); {
+	case code == sqlerr.InvalidAuthorization:
+		return http.StatusUnauthorized
 	case code == sqlerr.InsufficientPrivilege:
 		return http.StatusForbidden
 	case errors.Is(err, sqlerr.ErrQuota):
 		return http.StatusTooManyRequests
-	case code == sqlerr.QueryCanceled:
-		return http.StatusRequestTimeout
-	case strings.HasPrefix(code, "53"), strings.HasPrefix(code, "08"), strings.HasPrefix(code, "57"):
+	case pinotCode(err) == errorExecutionTimeout:
+		return http.StatusGatewayTimeout
+	case code == sqlerr.QueryCanceled, code == sqlerr.ConfigLimitExceeded: // the client should not retry
+		return http.StatusBadRequest
+	case strings.HasPrefix(code, "23"), strings.HasPrefix(code, "40"):
+		return http.StatusConflict
+	case strings.HasPrefix(code, "53"), strings.HasPrefix(code, "08"), strings.HasPrefix(code, "57"), code == sqlerr.PartialResult:
 		return http.StatusServiceUnavailable
 	case strings.HasPrefix(code, "XX"), strings.HasPrefix(code, "58"):
 		return http.StatusInternalServerError
 	}
 	return http.StatusBadRequest
+}
+
+// errorDocument is the response to a query that failed, in every format except Pinot's JSON.
+type errorDocument struct {
+	Code     int    `json:"code"` // the HTTP status
+	Error    string `json:"error"`
+	SQLState string `json:"sqlstate"`
+	Detail   string `json:"detail,omitempty"`
+	Hint     string `json:"hint,omitempty"`
+	Position int    `json:"position,omitempty"` // see errorPosition
+}
+
+func newErrorDocument(err error) errorDocument {
+	doc := errorDocument{Code: statusOf(err), Error: err.Error(), SQLState: sqlStateOf(err)}
+	if e, ok := errors.AsType[*sqlerr.Error](err); ok {
+		doc.Error, doc.Detail, doc.Hint = e.Message, e.Detail, e.Hint
+	}
+	return doc
+}
+
+// writeFailure sends body with the status and the headers for a query that failed with err.
+func writeFailure(w http.ResponseWriter, err error, body any) {
+	w.Header().Set(api.SQLStateHeader, sqlStateOf(err))
+	writeJSON(w, statusOf(err), body)
+}
+
+// logInternal logs the cause of an internal error, which the client does not receive.
+func (h *Handler) logInternal(r *http.Request, sql string, err error) {
+	if cause := sqlerr.Cause(err); cause != "" {
+		h.cfg.Logger.Error("internal error", "user", h.cfg.User(r), "sql", h.cfg.Engine.LoggedSQL(sql), "err", err, "cause", cause)
+	}
 }

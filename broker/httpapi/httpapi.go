@@ -1,10 +1,10 @@
-// Package httpapi implements Pinot's broker HTTP API: /query/sql with Pinot's response format,
-// cursors, and listing and canceling queries. It can also stream results as CSV, JSON Lines, Arrow
-// or Parquet, and ingest rows. Each request runs in its own session.
+// Package httpapi implements the broker's HTTP API. The native API runs PostgreSQL's dialect and
+// ingests rows. Pinot's API has /query/sql with Pinot's response format, cursors, and listing and
+// canceling queries. Both can stream results as CSV, JSON Lines, Arrow or Parquet. Each request runs
+// in its own session.
 package httpapi
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,19 +18,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/session"
-	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
-	"github.com/alluviumdb/alluvium/broker/txn"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
-	"github.com/alluviumdb/alluvium/query/sql"
-	"github.com/alluviumdb/alluvium/security/auth"
 	"github.com/alluviumdb/alluvium/security/certs"
 )
 
@@ -113,6 +107,9 @@ func New(cfg Config) *Handler {
 		h.mux.HandleFunc("POST "+path, h.withMemory(h.post))
 		h.mux.HandleFunc("GET "+path, h.withMemory(h.get))
 	}
+	h.mux.HandleFunc("POST /v1/query", h.nativeRoute(h.postQuery))
+	h.mux.HandleFunc("GET "+endpointsPath+"{name}", h.nativeRoute(h.getEndpoint))
+	h.mux.HandleFunc("GET /v1/openapi.json", h.nativeRoute(h.getOpenAPI))
 	if cfg.DecodeRecords != nil {
 		h.mux.HandleFunc("POST /v1/tables/{table}/rows", h.postRows)
 	}
@@ -181,7 +178,8 @@ func (h *Handler) get(w http.ResponseWriter, r *http.Request) {
 	h.run(w, r, request{SQL: text, Trace: q.Get("trace") == "true", QueryOptions: opts, Parameters: params})
 }
 
-func (h *Handler) post(w http.ResponseWriter, r *http.Request) {
+// readBody reads the body of a query and charges the request for it.
+func (h *Handler) readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	const copies = 4 // the growing buffer, the decoded SQL and the decoded parameters
 	memory := httpmemory.Of(r.Context())
 	body, err := io.ReadAll(memory.Body(http.MaxBytesReader(w, r.Body, h.cfg.MaxBodyBytes), func(b []byte) int64 {
@@ -190,13 +188,17 @@ func (h *Handler) post(w http.ResponseWriter, r *http.Request) {
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		httpError(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("request body is larger than %d bytes", large.Limit))
-		return
-	case sqlerr.Code(err) == sqlerr.OutOfMemory:
+		return nil, &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("request body is larger than %d bytes", large.Limit)}
+	case err != nil && sqlerr.Code(err) != sqlerr.OutOfMemory:
+		return nil, &statusError{http.StatusBadRequest, "could not read request body: " + err.Error()}
+	}
+	return body, err
+}
+
+func (h *Handler) post(w http.ResponseWriter, r *http.Request) {
+	body, err := h.readBody(w, r)
+	if err != nil {
 		httpError(w, statusOf(err), errorText(err))
-		return
-	case err != nil:
-		httpError(w, http.StatusBadRequest, "could not read request body: "+err.Error())
 		return
 	}
 	var req request
@@ -224,29 +226,36 @@ func (h *Handler) reject(w http.ResponseWriter, r *http.Request, why string) {
 	h.write(w, failure(errorJSONParsing, why))
 }
 
-// run executes the statements of a request. Like Pinot, it reports query errors in "exceptions"
-// with status 200.
+// run executes a request to one of Pinot's routes.
 func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 	f, err := streamFormat(r)
-	switch {
-	case err != nil:
-		httpError(w, http.StatusNotAcceptable, err.Error())
+	if err != nil {
+		httpError(w, statusOf(err), err.Error())
 		return
-	case f != nil && !wantsCursor(r):
-		h.stream(w, r, req, f)
+	}
+	sc := &script{options: defaultOptions(r), sql: req.SQL, parameters: req.Parameters, pinot: true}
+	if f != nil && !wantsCursor(r) {
+		if err := h.streamPinot(w, r, req, sc, f); err != nil {
+			h.logInternal(r, req.SQL, err)
+			doc, quoted := newErrorDocument(err), f.quotes(req.SQL)
+			doc.Error, doc.Position = errorText(withCaret(err, quoted)), errorPosition(err, quoted)
+			writeFailure(w, err, doc)
+		}
 		return
 	}
 	start := time.Now()
-	resp, err := h.execute(r.Context(), r, req)
+	resp, err := h.collectPinot(r, req, sc)
 	if err != nil {
-		resp = failed(err)
+		h.logInternal(r, req.SQL, err)
+		resp = failed(withCaret(err, req.SQL))
 	}
-	if resp.internalCause != "" {
-		h.cfg.Logger.Error("internal error", "user", h.cfg.User(r), "sql", h.cfg.Engine.LoggedSQL(req.SQL), "cause", resp.internalCause)
+	resp.Warnings, resp.ClientRequestID = append(sc.options.warnings, resp.Warnings...), sc.options.clientID
+	resp.TimeUsedMs, resp.BrokerID = time.Since(start).Milliseconds(), h.cfg.BrokerID
+	if err != nil && sc.options.postgres {
+		writeFailure(w, err, resp)
+		return
 	}
-	resp.TimeUsedMs = time.Since(start).Milliseconds()
-	resp.BrokerID = h.cfg.BrokerID
-	h.write(w, resp)
+	h.write(w, resp) // Pinot's clients expect status 200, and look for errors in "exceptions"
 }
 
 // failed builds the response for a request that failed.
@@ -255,149 +264,73 @@ func failed(err error) *response {
 	if errors.As(err, &oe) {
 		return failure(errorQueryValidation, oe.Error())
 	}
-	resp := failure(pinotCode(err), errorText(err))
-	resp.internalCause = sqlerr.Cause(err)
-	return resp
+	return failure(pinotCode(err), errorText(err))
 }
 
-func (h *Handler) execute(ctx context.Context, r *http.Request, req request) (*response, error) {
+// advancePinot opens the session of sc, applies the query options and calls sc.advance. The caller
+// must close sc. limit is the LIMIT of queries without one, or 0.
+func (h *Handler) advancePinot(r *http.Request, req request, sc *script, limit int64) error {
 	opts, err := parseOptions(req.QueryOptions)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	s, err := h.open(r, h.cfg.DefaultLimit)
-	if err != nil {
-		return nil, err
+	sc.options.postgres = selectsPostgres(opts)
+	if sc.session, err = h.open(r, fn.Pinot, limit); err != nil {
+		return err
 	}
-	defer s.Close()
-	o := defaultOptions(r)
-	if err := o.apply(s, opts); err != nil {
-		return nil, err
+	if err := sc.options.apply(sc.session, opts); err != nil {
+		return err
 	}
 	if req.Trace {
-		o.warn("trace has no effect; use EXPLAIN ANALYZE for execution statistics")
+		sc.options.warn("trace has no effect; use EXPLAIN ANALYZE for execution statistics")
 	}
-	resp, err := h.statements(ctx, r, s, &o, req)
-	if err != nil {
-		resp = failed(withCaret(err, req.SQL))
-	}
-	resp.Warnings, resp.ClientRequestID = append(o.warnings, resp.Warnings...), o.clientID
-	return resp, nil
+	return sc.advance(r.Context())
 }
 
-// open opens the session in which a request runs.
-func (h *Handler) open(r *http.Request, limit int64) (*session.Session, error) {
-	return h.openInDialect(r, fn.Pinot, limit)
+// streamPinot runs a script and streams the result.
+func (h *Handler) streamPinot(w http.ResponseWriter, r *http.Request, req request, sc *script, f *rowFormat) error {
+	defer sc.close()
+	// Do not replace NULLs with Pinot's default null values. Exports should keep NULLs, and Pinot
+	// has no streaming formats to be compatible with.
+	sc.options.rules.Defaults = false
+	if err := h.advancePinot(r, req, sc, 0); err != nil {
+		return err
+	}
+	if sc.options.cursor {
+		return &optionError{`query option "getCursor" cannot be used with a streaming response format`}
+	}
+	return h.stream(w, r, sc, f)
 }
 
-func (h *Handler) openInDialect(r *http.Request, dialect fn.Dialect, limit int64) (*session.Session, error) {
-	if err := checkDatabase(r.Header.Get("Database")); err != nil {
+// collectPinot runs a script and returns the result in Pinot's format.
+func (h *Handler) collectPinot(r *http.Request, req request, sc *script) (*response, error) {
+	defer sc.close()
+	if err := h.advancePinot(r, req, sc, h.cfg.DefaultLimit); err != nil {
 		return nil, err
 	}
-	var author *auth.Principal
-	header := r.Header.Get(api.ReadsOnlyHeader)
-	if strings.HasPrefix(header, "{") {
-		// The header holds the principal who wrote the SQL, as JSON. A value that is not JSON, such
-		// as "1", makes the session read-only without naming a separate author.
-		if err := json.Unmarshal([]byte(header), &author); err != nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid header %s: %w", api.ReadsOnlyHeader, err)
-		}
-	}
-	s, err := h.cfg.Engine.Open(session.Options{
-		User: h.cfg.User(r), Principal: auth.PrincipalOf(r.Context()), Reader: h.reader(r), Database: h.cfg.Database, Remote: r.RemoteAddr,
-		TLS: r.TLS, Dialect: dialect, DefaultLimit: limit, SingleRequest: true, ReadsOnly: header != "", Author: author,
-		Params: map[string]string{"application_name": r.UserAgent()},
-	})
-	if m := httpmemory.Of(r.Context()); m != nil && err == nil {
-		s.OnTermination(m.Abort)
-	}
-	return s, err
-}
-
-// statements runs the request's SQL and returns the result of the last statement.
-func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Session, o *requestOptions, req request) (*response, error) {
-	stmts, err := s.Parse(req.SQL)
-	if err != nil {
-		return nil, err
-	}
-	if len(stmts) == 0 {
-		return failure(errorSQLParsing, "the statement is empty"), nil
-	}
-	stmts = sql.WithTrailingOptions(stmts)
-	if err := session.CheckRequest(stmts); err != nil {
-		return nil, err
-	}
-	var resp *response
-	for i := range stmts {
-		s.BeginImplicit(&stmts[i], scopeOf(stmts))
-		p, params, err := h.prepare(ctx, s, o, &stmts[i], req.Parameters)
+	ctx := r.Context()
+	if sc.options.cursor {
+		resp, err := h.storeResult(ctx, r, sc.session, &sc.options, sc.current, sc.values)
 		if err != nil {
 			return nil, err
 		}
-		if i == len(stmts)-1 && o.cursor {
-			resp, err = h.storeResult(ctx, r, s, o, p, params)
-		} else {
-			resp, err = h.statement(ctx, s, p, params)
-		}
-		if err != nil {
-			return nil, err
-		}
+		return resp, sc.session.CommitImplicit(ctx)
 	}
-	return resp, s.CommitImplicit(ctx)
-}
-
-// scopeOf returns whether a request's implicit transaction covers a single statement or a script of
-// several.
-func scopeOf(stmts []sql.Statement) txn.Scope {
-	if len(stmts) > 1 {
-		return txn.ScriptScope
-	}
-	return txn.StatementScope
-}
-
-// begin prepares and starts a statement whose rows will be streamed.
-func (h *Handler) begin(ctx context.Context, s *session.Session, o *requestOptions, stmt *sql.Statement, given []json.RawMessage) (*session.Result, error) {
-	p, params, err := h.prepare(ctx, s, o, stmt, given)
-	if err != nil {
-		return nil, err
-	}
-	if o.cursor {
-		return nil, &optionError{`query option "getCursor" cannot be used with a streaming response format`}
-	}
-	return s.Execute(ctx, p, params, session.ExecuteOptions{})
-}
-
-// prepare plans a statement and reads its parameters.
-func (h *Handler) prepare(
-	ctx context.Context, s *session.Session, o *requestOptions, stmt *sql.Statement, given []json.RawMessage,
-) (*stmt.Prepared, []column.Value, error) {
-	if err := o.apply(s, stmt.Options); err != nil {
-		return nil, nil, err
-	}
-	s.ApplyPinotOptions(stmt, o.rules)
-	p, err := s.Prepare(ctx, stmt, nil)
-	if err != nil || len(given)+len(p.ParamTypes) == 0 {
-		return p, nil, err
-	}
-	decoding, done := s.ParameterContext(ctx)
-	defer done()
-	params, err := parameters(decoding, p, given)
-	return p, params, err
-}
-
-func (h *Handler) statement(ctx context.Context, s *session.Session, p *stmt.Prepared, params []column.Value) (*response, error) {
-	res, err := s.Execute(ctx, p, params, session.ExecuteOptions{})
+	res, err := sc.start(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer res.Close()
-	resp := newResponse(res.QueryID())
-	if err := resp.addRows(res, h.cfg.MaxRows, newRowBlocks(ctx, s.MemoryLimit())); err != nil {
+	resp, rows := newResponse(res.QueryID()), newRowBlocks(ctx, sc.session.MemoryLimit())
+	if resp.NumRowsResultSet, err = rows.addResult(res, h.cfg.MaxRows); err != nil {
 		return nil, err
+	}
+	if cols := res.Columns(); cols != nil {
+		resp.table = &resultTable{schema: describe(cols), rows: rows}
 	}
 	resp.addStats(res.Stats())
 	resp.Warnings = append(resp.Warnings, res.Stale()...)
-	return resp, nil
+	return resp, sc.commit(ctx, res)
 }
 
 func (h *Handler) reader(r *http.Request) bool { return h.cfg.Reader != nil && h.cfg.Reader(r) }

@@ -200,7 +200,7 @@ func (ir *ingestRequest) run() (report bulk.RecordsReport, _ error) {
 	if err := ir.reserve(ingestOverhead); err != nil {
 		return report, err
 	}
-	s, err := ir.h.openInDialect(ir.r, fn.Postgres, 0)
+	s, err := ir.h.open(ir.r, fn.Postgres, 0)
 	if err != nil {
 		return report, err
 	}

@@ -94,6 +94,8 @@ type requestOptions struct {
 	// page; if it is 0, the URL parameter applies.
 	cursor   bool
 	pageRows int64
+	// postgres is true if queryOptions select PostgreSQL's dialect. Errors then set the HTTP status.
+	postgres bool
 }
 
 // defaultOptions returns the options implied by the URL. /query is the path of Pinot's multi-stage
@@ -161,6 +163,15 @@ func splitOptions(text string) (map[string]string, error) {
 		out[strings.TrimSpace(k)] = strings.TrimSpace(v)
 	}
 	return out, nil
+}
+
+func selectsPostgres(opts map[string]string) bool {
+	for name, value := range opts {
+		if strings.EqualFold(name, "dialect") && strings.EqualFold(value, "postgres") {
+			return true
+		}
+	}
+	return false
 }
 
 // apply turns options into settings of the session.

@@ -16,10 +16,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
-// parameters converts the request's JSON parameters to the statement's parameter types.
-func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage) ([]column.Value, error) {
+// parameters converts the request's JSON parameters to the statement's parameter types. Errors
+// refer to a parameter by its name, or by its number if names is nil.
+func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage, names []string) ([]column.Value, error) {
 	if len(given) != len(p.ParamTypes) {
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "the statement requires %d parameters, but the request supplies %d", len(p.ParamTypes), len(given))
+	}
+	label := func(i int) string {
+		if names != nil {
+			return strconv.Quote(names[i])
+		}
+		return "$" + strconv.Itoa(i+1)
 	}
 	out := make([]column.Value, len(given))
 	for i, raw := range given {
@@ -32,19 +39,19 @@ func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage) ([]c
 		case len(text) > 0 && text[0] == '"':
 			var s string
 			if err := json.Unmarshal(text, &s); err != nil {
-				return nil, &optionError{fmt.Sprintf("invalid value for parameter $%d: %v", i+1, err)}
+				return nil, &optionError{fmt.Sprintf("invalid value for parameter %s: %v", label(i), err)}
 			}
 			text = []byte(s)
 		case len(text) > 0 && text[0] == '[' && t.List:
 			list, err := listText(text, schema.MaxDimensions)
 			if err != nil {
-				return nil, &optionError{fmt.Sprintf("invalid value for parameter $%d: %v", i+1, err)}
+				return nil, &optionError{fmt.Sprintf("invalid value for parameter %s: %v", label(i), err)}
 			}
 			text = list
 		}
 		v, err := textio.ParseText(ctx, text, t)
 		if err = cmp.Or(err, ctx.Canceled(), ctx.Memory.Reserve(int64(fn.ValueBytes(v)))); err != nil {
-			return nil, sqlerr.New(sqlerr.Code(err), "invalid value for parameter $%d: %w", i+1, err)
+			return nil, sqlerr.New(sqlerr.Code(err), "invalid value for parameter %s: %w", label(i), err)
 		}
 		out[i] = v
 	}

@@ -7,12 +7,11 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -23,7 +22,6 @@ import (
 // Handler.write.
 type response struct {
 	table                         *resultTable
-	internalCause                 string      // logged but not sent to the client
 	NumRowsResultSet              int64       `json:"numRowsResultSet"`
 	PartialResult                 bool        `json:"partialResult"`
 	Exceptions                    []exception `json:"exceptions"`
@@ -80,33 +78,6 @@ func failure(code int, message string) *response {
 	return r
 }
 
-// addRows reads a result into the response, using the empty buffer rows. It fails above maxRows rows.
-func (r *response) addRows(res *session.Result, maxRows int64, rows rowBlocks) error {
-	cols := res.Columns()
-	if cols == nil {
-		_, err := res.Next()
-		return err
-	}
-	r.table = &resultTable{schema: describe(cols), rows: rows}
-	for {
-		b, err := res.Next()
-		if err != nil {
-			return err
-		}
-		if b == nil {
-			break
-		}
-		if r.NumRowsResultSet += int64(b.N); r.NumRowsResultSet > maxRows {
-			return sqlerr.New(sqlerr.ConfigLimitExceeded, "the result has more than %d rows", maxRows).
-				WithHint("Add a LIMIT, or use the PostgreSQL protocol, which streams results.")
-		}
-		if err := r.table.rows.add(res.FnContext(), b); err != nil {
-			return err
-		}
-	}
-	return res.Finish()
-}
-
 func describe(cols []plan.OutCol) dataSchema {
 	d := dataSchema{ColumnNames: []string{}, ColumnDataTypes: []string{}}
 	for _, c := range cols {
@@ -160,7 +131,8 @@ func appendRow(dst []byte, ctx *fn.Context, b *column.Batch, i int) []byte {
 }
 
 // appendValue writes one value as Pinot does: numbers as JSON numbers, NaN and
-// infinities as strings, timestamps as yyyy-mm-dd hh:mm:ss.S, bytes as hex.
+// infinities as strings, timestamps as yyyy-mm-dd hh:mm:ss.S, bytes as hex. In PostgreSQL's
+// dialect, a timestamptz has an offset.
 func appendValue(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	if v.IsNull(i) {
 		return append(dst, "null"...)
@@ -183,6 +155,9 @@ func appendValue(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	case schema.TypeFloat64:
 		return appendFloat(dst, v.Float64s[i], 64)
 	case schema.TypeTimestamp, schema.TypeTimestampTZ:
+		if v.Type.ID == schema.TypeTimestampTZ && ctx != nil && ctx.Dialect == fn.Postgres {
+			return appendTimestamp(dst, ctx, v, i)
+		}
 		if micros := v.Int64s[i]; micros != math.MaxInt64 && micros != math.MinInt64 { // neither infinity nor -infinity
 			return append(pinotfn.AppendPinotTimestamp(append(dst, '"'), micros), '"')
 		}
@@ -195,6 +170,25 @@ func appendValue(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 		return strconv.AppendInt(dst, v.Int64s[i], 10)
 	}
 	return appendString(dst, textio.FormatText(nil, ctx, v, i))
+}
+
+// appendTimestamp writes a timestamptz as RFC 3339 in the session's time zone, and a timestamp in the
+// same form without an offset. The infinities and the years that RFC 3339 lacks have PostgreSQL's format.
+func appendTimestamp(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
+	t, layout := time.UnixMicro(v.Int64s[i]).UTC(), "2006-01-02T15:04:05.999999"
+	if v.Type.ID == schema.TypeTimestampTZ {
+		layout = time.RFC3339Nano
+		if zone, err := fn.SessionZone(ctx); err == nil {
+			// Historical offsets can have seconds, which RFC 3339 cannot express. Such times stay in UTC.
+			if _, offset := t.In(zone).Zone(); offset%60 == 0 {
+				t = t.In(zone)
+			}
+		}
+	}
+	if year := t.Year(); year < 1 || year > 9999 {
+		return appendString(dst, textio.FormatText(nil, nil, v, i))
+	}
+	return append(t.AppendFormat(append(dst, '"'), layout), '"')
 }
 
 func appendList(dst []byte, ctx *fn.Context, v *column.Vector, i int, appendElement func([]byte, *fn.Context, *column.Vector, int) []byte) []byte {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -16,19 +17,34 @@ import (
 // midway must return only the error. Using a list of blocks avoids copying the whole result as it
 // grows.
 type rowBlocks struct {
+	// encode appends row i of a batch.
+	encode func(dst []byte, ctx *fn.Context, b *column.Batch, i int) []byte
 	blocks [][]byte
 	limit  int64 // maximum size of the buffered result in bytes; 0 means no limit
 	held   int64
 	memory resource.Reservation
 }
 
-// newRowBlocks returns a buffer that is charged to the request with the given context.
+// newRowBlocks returns a buffer for rows in Pinot's format. It is charged to the request with the
+// given context.
 func newRowBlocks(ctx context.Context, limit int64) rowBlocks {
-	return rowBlocks{limit: limit, memory: resource.Reservation{Account: httpmemory.Of(ctx).Account()}}
+	return rowBlocks{encode: appendRow, limit: limit, memory: resource.Reservation{Account: httpmemory.Of(ctx).Account()}}
 }
 
 // rowBlockBytes is the initial capacity of a block.
 const rowBlockBytes = 64 << 10
+
+// addResult appends all rows of a result and returns their number. It fails above maxRows rows.
+func (r *rowBlocks) addResult(res *session.Result, maxRows int64) (rows int64, err error) {
+	err = eachBatch(res, func(b *column.Batch) error {
+		if rows += int64(b.N); rows > maxRows {
+			return sqlerr.New(sqlerr.ConfigLimitExceeded, "the result has more than %d rows", maxRows).
+				WithHint("Add a LIMIT, or request a streaming format such as application/x-ndjson.")
+		}
+		return r.add(res.FnContext(), b)
+	})
+	return rows, err
+}
 
 // add appends the rows of a batch.
 func (r *rowBlocks) add(ctx *fn.Context, b *column.Batch) error {
@@ -45,7 +61,7 @@ func (r *rowBlocks) add(ctx *fn.Context, b *column.Batch) error {
 		if last > 0 || len(block) > 0 {
 			block = append(block, ',')
 		}
-		block = appendRow(block, ctx, b, i)
+		block = r.encode(block, ctx, b, i)
 		r.blocks[last] = block
 		r.held += int64(cap(block) - room)
 	}
@@ -70,7 +86,7 @@ func (r *rowBlocks) begin() error {
 func (r *rowBlocks) check() error {
 	if r.limit > 0 && r.held > r.limit {
 		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the result exceeds the query memory limit of %d bytes (memory_limit)", r.limit).
-			WithHint("Add a LIMIT, raise memory_limit, or use the PostgreSQL protocol, which streams results.")
+			WithHint("Add a LIMIT, raise memory_limit, or request a streaming format such as application/x-ndjson.")
 	}
 	return r.memory.Set(r.held)
 }

@@ -30,7 +30,7 @@ func textBatch(n, length int) *column.Batch {
 func TestRowBlocks(t *testing.T) {
 	f := func(batches, rows, length int) {
 		t.Helper()
-		var r rowBlocks
+		r := rowBlocks{encode: appendRow}
 		for range batches {
 			if err := r.add(&fn.Context{}, textBatch(rows, length)); err != nil {
 				t.Fatal(err)
@@ -58,7 +58,7 @@ func TestRowBlocks(t *testing.T) {
 }
 
 func TestRowBlocksAreLimited(t *testing.T) {
-	r := rowBlocks{limit: 1 << 20}
+	r := rowBlocks{encode: appendRow, limit: 1 << 20}
 	var err error
 	rows := 0
 	for ; err == nil && rows < 1<<20; rows += 100 {

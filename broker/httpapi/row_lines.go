@@ -2,8 +2,10 @@ package httpapi
 
 import (
 	"errors"
+	"net/http"
 	"slices"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/broker/session"
@@ -11,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
 // linesType is a streaming format for clients that display rows incrementally. The first line
@@ -74,13 +77,13 @@ func (l *rowLines) flush() error {
 
 // sendLines streams a result as linesType. It returns an error only before the first row, or if the
 // client has disconnected.
-func (h *Handler) sendLines(out *streamWriter, res *session.Result, o *requestOptions, sql string, most int64, writes bool, commit func() error) error {
+func (h *Handler) sendLines(out *streamWriter, r *http.Request, sc *script, res *session.Result, f *rowFormat) error {
 	b, err := res.Next()
 	if err != nil {
 		return err
 	}
 	out.w.Header().Set("Content-Type", linesType)
-	l := &rowLines{out: out, ctx: res.FnContext(), maxRows: most}
+	l := &rowLines{out: out, ctx: res.FnContext(), maxRows: f.maxRows}
 	if err := l.begin(res); err != nil {
 		return err
 	}
@@ -98,10 +101,10 @@ func (h *Handler) sendLines(out *streamWriter, res *session.Result, o *requestOp
 		err = res.Finish()
 	}
 	if err == nil {
-		err = commit()
+		err = sc.commit(r.Context(), res)
 	}
-	resp := newResponse(res.QueryID())
-	resp.Writes = writes
+	resp, o := newResponse(res.QueryID()), &sc.options
+	resp.Writes = !sqltree.StatementsReadOnly(sc.statements)
 	resp.addStats(res.Stats())
 	for _, n := range res.Notices() {
 		// Avoid duplicates: skip the warnings and the partial result notice that addStats has
@@ -111,15 +114,12 @@ func (h *Handler) sendLines(out *streamWriter, res *session.Result, o *requestOp
 		}
 	}
 	if err != nil {
-		f := failed(withCaret(err, sql))
-		resp.Exceptions = append(f.Exceptions, resp.Exceptions...)
-		if f.internalCause != "" {
-			h.cfg.Logger.Error("internal error", "user", l.ctx.User, "sql", h.cfg.Engine.LoggedSQL(sql), "err", err, "cause", f.internalCause)
-		}
+		h.logInternal(r, sc.sql, err)
+		resp.Exceptions = append(failed(withCaret(err, f.quotes(sc.sql))).Exceptions, resp.Exceptions...)
 	}
 	resp.NumRowsResultSet, resp.MoreRows, resp.Command = l.rows, !all, res.Tag(l.rows)
 	resp.BrokerID, resp.ClientRequestID, resp.Warnings = h.cfg.BrokerID, o.clientID, append(o.warnings, resp.Warnings...)
-	resp.TimeUsedMs = out.elapsed().Milliseconds()
+	resp.TimeUsedMs = time.Since(sc.started).Milliseconds()
 	l.buf = append(resp.appendTo(append(l.buf, '{')), '\n')
 	return l.flush()
 }

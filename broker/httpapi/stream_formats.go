@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -49,7 +50,7 @@ var streamTypes = map[string]string{
 	linesType:                             linesType,
 }
 
-// streamFormat negotiates the format from the Accept header. It returns nil for Pinot's JSON, which
+// streamFormat negotiates the format from the Accept header. It returns nil for the route's JSON, which
 // is the default, and an error if no format is acceptable.
 func streamFormat(r *http.Request) (*rowFormat, error) {
 	accepted := strings.Join(r.Header.Values("Accept"), ",")
@@ -73,12 +74,19 @@ func streamFormat(r *http.Request) (*rowFormat, error) {
 		}
 	}
 	if !found {
-		return nil, fmt.Errorf("unsupported response format %s; supported formats are application/json, %s", accepted, strings.Join(streamNames, ", "))
+		return nil, &statusError{http.StatusNotAcceptable,
+			fmt.Sprintf("unsupported response format %s; supported formats are application/json, %s", accepted, strings.Join(streamNames, ", "))}
+	}
+	// An HTTP/1.0 response ends when the connection closes, even if it is aborted. linesType has a last
+	// line that marks its end.
+	if best != nil && best.mediaType != linesType && (!r.ProtoAtLeast(1, 1) || r.Header.Get(api.UnchunkedHeader) != "") {
+		return nil, &statusError{http.StatusHTTPVersionNotSupported,
+			"streaming formats require HTTP/1.1, because with HTTP/1.0 a truncated result looks complete; check the HTTP version that your proxy uses"}
 	}
 	return best, nil
 }
 
-// jsonTypes lists the Accept values that select Pinot's JSON.
+// jsonTypes lists the Accept values that select the route's JSON.
 var jsonTypes = map[string]bool{"application/json": true, "application/*": true, "*/*": true}
 
 // streamNames lists the streaming formats that error messages advertise.
@@ -222,13 +230,12 @@ type jsonLines struct {
 
 // newJSONLines returns a writer for a result. table is nil unless the result has all columns of a table.
 func newJSONLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol, table *schema.Table) *jsonLines {
-	j := &jsonLines{w: w, ctx: ctx}
+	j := &jsonLines{w: w, ctx: ctx, names: memberNames(cols)}
 	var ingested *schema.Schema
 	if table != nil {
 		ingested = table.WithDocumentPath(table.Schema)
 	}
 	for _, c := range cols {
-		j.names = append(j.names, append(appendString(nil, c.Name), ':'))
 		j.mapped = append(j.mapped, ingested != nil && ingested.Fields[table.Schema.Index(c.Name)].Path != "")
 	}
 	return j
@@ -236,15 +243,28 @@ func newJSONLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol, table *schem
 
 func (j *jsonLines) add(b *column.Batch) error {
 	return writeRows(j.w, &j.buf, b.N, func(dst []byte, i int) []byte {
-		dst = j.beginRow(dst, b, i)
-		for k, v := range b.Cols {
-			if k > 0 {
-				dst = append(dst, ',')
-			}
-			dst = appendExact(append(dst, j.names[k]...), j.ctx, v, i)
-		}
-		return append(dst, '}', '\n')
+		return append(appendMembers(j.beginRow(dst, b, i), j.ctx, j.names, b, i), '}', '\n')
 	})
+}
+
+// memberNames returns the text before each column's value in a JSON object.
+func memberNames(cols []plan.OutCol) [][]byte {
+	names := make([][]byte, len(cols))
+	for k, c := range cols {
+		names[k] = append(appendString(nil, c.Name), ':')
+	}
+	return names
+}
+
+// appendMembers appends row i as a JSON object without its braces.
+func appendMembers(dst []byte, ctx *fn.Context, names [][]byte, b *column.Batch, i int) []byte {
+	for k, v := range b.Cols {
+		if k > 0 {
+			dst = append(dst, ',')
+		}
+		dst = appendExact(append(dst, names[k]...), ctx, v, i)
+	}
+	return dst
 }
 
 // beginRow appends the text before the first column of row i.
@@ -294,7 +314,9 @@ func appendExact(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	switch id := v.Type.ID; {
 	case v.Kind() == schema.KindList:
 		return appendList(dst, ctx, v, i, appendExact)
-	case id == schema.TypeBytea, id == schema.TypeTimestamp, id == schema.TypeTimestampTZ:
+	case id == schema.TypeTimestamp, id == schema.TypeTimestampTZ:
+		return appendTimestamp(dst, ctx, v, i)
+	case id == schema.TypeBytea, id == schema.TypeDate: // regardless of bytea_output and DateStyle
 		return appendString(dst, textio.FormatText(nil, nil, v, i))
 	case (id == schema.TypeJSON || id == schema.TypeJSONB) && json.Valid(v.Bytes(i)):
 		return append(dst, lineBreaks.Replace(string(v.Bytes(i)))...)

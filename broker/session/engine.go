@@ -117,6 +117,7 @@ type Engine struct {
 	plans     *planCache
 	services  *stmt.Services
 	texts     *textCache
+	responses *responseCache
 	latest    recentTexts
 	metrics   *metrics
 	log       queryLog
@@ -150,6 +151,7 @@ func New(cfg Config) *Engine {
 		cfg: cfg, now: cfg.Now, plans: newLRU[planKey, *compiler.Query](cfg.PlanCacheSize, caches/4),
 		texts: newLRU[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts), caches/8), metrics: newMetrics(cfg.Registerer, cfg.Spill),
 		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
+		responses: newLRU[responseKey, cachedResponse](maxResponses, caches/8),
 	}
 	e.services = &stmt.Services{
 		ClusterState: cfg.ClusterState, DeepStoreURI: cfg.DeepStoreURI,

@@ -41,7 +41,7 @@ func (p *SQLProxy) Serve(w http.ResponseWriter, r *http.Request) {
 	first := p.Proxy.NextBrokerIndex()
 	for i := range brokers {
 		res, err := p.Proxy.ForwardQuery(r, brokers[(first+i)%len(brokers)].HttpAddr, body)
-		if err == nil && res.StatusCode == http.StatusServiceUnavailable && i < len(brokers)-1 {
+		if err == nil && res.StatusCode == http.StatusServiceUnavailable && res.Header.Get(api.SQLStateHeader) == "" && i < len(brokers)-1 {
 			res.Body.Close() // the broker is starting or stopping and ran nothing
 			continue
 		}
@@ -72,7 +72,7 @@ func statementOf(r *http.Request, body []byte) string {
 	if r.Method != http.MethodPost {
 		return r.URL.Query().Get("sql")
 	}
-	var req proxy.QueryRequest
+	var req struct{ SQL string } // the other fields have several forms
 	if json.Unmarshal(body, &req) != nil {
 		return "" // the broker reports the error
 	}
@@ -80,7 +80,7 @@ func statementOf(r *http.Request, body []byte) string {
 }
 
 // responseHeaders are copied from the broker's response.
-var responseHeaders = []string{"Content-Type", "Alluvium-Query-Id", "Alluvium-Warning"}
+var responseHeaders = []string{"Content-Type", "Alluvium-Query-Id", "Alluvium-Warning", api.SQLStateHeader}
 
 func copyResponse(w http.ResponseWriter, res *http.Response) {
 	defer res.Body.Close()

@@ -76,6 +76,9 @@ func (c *Client) ForwardQuery(r *http.Request, addr string, body []byte) (*http.
 			req.Header.Set(h, v)
 		}
 	}
+	if !r.ProtoAtLeast(1, 1) {
+		req.Header.Set(api.UnchunkedHeader, "1")
+	}
 	if login := c.Gate.ForwardHeader(r); login != "" {
 		req.Header.Set("Authorization", login)
 	}

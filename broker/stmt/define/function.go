@@ -70,6 +70,9 @@ func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *s
 			return tag, err
 		}
 	}
+	if err := checkEndpoint(env, at, def, old.GetId()); err != nil {
+		return tag, err
+	}
 	next := &pb.SQLObject{
 		Id:      old.GetId(),
 		Version: old.GetVersion(),
@@ -173,6 +176,10 @@ func functionOptions(c *pg.CreateFunctionStmt, def *catalog.Definition) error {
 		case "security":
 			if d.Arg.GetBoolean().GetBoolval() {
 				return sqlerr.Unsupported("SECURITY DEFINER").WithHint("Use a view to read data with the privileges of its owner.")
+			}
+		case "set":
+			if err := endpointOption(d.Arg.GetVariableSetStmt(), def); err != nil {
+				return err
 			}
 		case "leakproof", "volatility", "parallel", "cost", "rows":
 		default:

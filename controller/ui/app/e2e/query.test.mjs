@@ -56,7 +56,7 @@ test("notices, time zones and omitted series are shown", async () => {
   await page.waitForSelector(".note:has-text('NOTICE'):has-text('e2e_missing')");
   await ui.type("SELECT timestamptz '2026-01-01 09:00+09' + d * interval '1 hour' AS at, 'shop' || k AS shop, k + d AS n FROM generate_series(0, 5) d, generate_series(1, 20) k");
   await page.click("#run");
-  await page.waitForSelector(`${rows} >> text=2026-01-01 00:00:00.0 UTC`);
+  await page.waitForSelector(`${rows} >> text=2026-01-01 00:00:00 UTC`);
   await page.waitForSelector(".note:has-text('12 of 20 series')");
   await page.hover(".u-over", { position: { x: 2, y: 20 } });
   await page.waitForSelector(".u-legend >> text=2026-01-01 00:00:00 UTC"); // UTC, regardless of the browser's time zone

@@ -114,11 +114,12 @@ async function sendOnce(method: string, path: string, o: Options & { headers?: R
   }
 }
 
-/** Extracts the message from an error body {"code", "error"}, or else returns the body itself. */
+/** Extracts the message from an error body {"code", "error"} or a failed query, or else returns the body itself. */
 export function errorText(status: number, body: string): string {
   try {
-    const parsed = JSON.parse(body) as { error?: string };
+    const parsed = JSON.parse(body) as { error?: string } & Partial<QueryResponse>;
     if (parsed.error) return parsed.error;
+    if (parsed.exceptions?.length) return parsed.exceptions.map((e) => e.message).join("\n");
   } catch {
     // The body is not JSON, so it is returned as plain text below.
   }

@@ -33,6 +33,7 @@ test("parameters fill the path first and then the query", () => {
 
 test("errors keep the server's words and say what to do", () => {
   expect(errorText(400, '{"code":400,"error":"no table \\"x\\""}')).toBe('no table "x"');
+  expect(errorText(400, '{"exceptions":[{"errorCode":710,"message":"no column"}]}')).toBe("no column");
   expect(errorText(502, "")).toBe("HTTP status 502");
   for (const status of [0, 400, 401, 403, 404, 409, 500, 503]) expect(advice(new ApiError(status, ""))).not.toBe("");
 });

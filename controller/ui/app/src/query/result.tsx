@@ -10,9 +10,9 @@ import { type Column, Table } from "../ui/table";
 
 const numeric = new Set(["INT", "LONG", "FLOAT", "DOUBLE", "BIG_DECIMAL"]);
 
-/** Formats a result value. Brokers send timestamptz values in UTC, without an offset. */
+/** Formats a result value. Brokers send timestamptz values in RFC 3339 format. */
 function cellText(result: Rows, column: number, value: unknown): string {
-  return hasTimeZone(result, column) && /^\d/.test(String(value)) ? `${cell(value)} UTC` : cell(value);
+  return hasTimeZone(result, column) && /^\d/.test(String(value)) ? cell(value).replace("T", " ").replace(/Z$/, " UTC") : cell(value);
 }
 
 /** Shows any result as a table. */

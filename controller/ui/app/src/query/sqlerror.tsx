@@ -29,7 +29,7 @@ export function parseError(message: string): ErrorParts {
 /** Shows an SQL error with its position and hint. */
 export function SqlError(p: { error: Error }) {
   const { text, line, caret, hint, code } = parseError(p.error.message);
-  const reached = p.error instanceof ApiError && p.error.status > 0 && p.error.status < 500;
+  const reached = p.error instanceof ApiError && p.error.status > 0 && (p.error.status < 500 || p.error.status === 504); // 504 is a statement timeout
   return (
     <div class="fault" role="alert">
       <Icon name="warning" />

@@ -149,7 +149,4 @@ func printVerifyReport(out io.Writer, r *verify.Report) {
 		fmt.Fprintf(out, "The receipt issued at %s is valid. Its result was recomputed as of commit %d:\n  %s\n",
 			x.IssuedAt.Format(time.RFC3339), x.Snapshot, x.Statement)
 	}
-	if r.Rounded {
-		fmt.Fprintln(out, "The last digits of floating-point values differ, because they depend on the order of summation.")
-	}
 }

@@ -75,7 +75,7 @@ var rules = []rule{
 	{"security/keyring/keyfake", nil},
 	{"security/keyring", []string{"internal/vfs", "internal/awsconf"}},
 	{"security/crypt", []string{"security/keyring", "internal/objstore", "internal/vfs", "segment"}},
-	{"security/attestation", []string{"api/clusterstate", "internal/objstore", "internal/schema"}},
+	{"security/attestation", []string{"api/clusterstate", "internal/objstore"}},
 	{"api/blockstore", []string{"api/pb", "api/clusterstate", "api/clusterview", "internal/objstore", "security/crypt", "security/keyring", "segment"}},
 	{"internal/treemap", nil},
 	{"security/audit", []string{"api/pb", "security/auth", "security/redact", "internal/resource"}},

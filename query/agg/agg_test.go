@@ -292,7 +292,7 @@ func allSpecs(t testing.TB) []*Spec {
 				resolve(t, d.names[0], true, fn.Postgres, schema.Float64, schema.Float64))
 		}
 	}
-	for _, name := range Names() {
+	for _, name := range append(Names(), "exact_float_sum", "exact_float_avg") {
 		for _, typ := range types {
 			for _, distinct := range []bool{false, true} {
 				for _, d := range []fn.Dialect{fn.Postgres, fn.Pinot} {

@@ -135,6 +135,8 @@ const (
 	idSTUnion             accum.ID = 110
 	idGroupPercentileCont accum.ID = 111
 	idGroupPercentileDisc accum.ID = 112
+	idExactFloatSum       accum.ID = 113
+	idExactFloatAvg       accum.ID = 114
 )
 
 // definition describes an aggregate function: its names, its types and its accumulator. To add an
@@ -178,7 +180,7 @@ var definitions = []*definition{
 	&regrCountDef, &regrAvgXDef, &regrAvgYDef, &regrSXXDef, &regrSYYDef, &regrSXYDef,
 	&firstWithTimeDef, &lastWithTimeDef, &argMinDef, &argMaxDef, &hllDef, &histogramDef,
 	&approxPercentileDef, &percentileTDigestDef, &percentileKLLDef, &percentileEstDef, &thetaDef, &cpcDef,
-	&bitAndDef, &bitOrDef, &bitXorDef,
+	&bitAndDef, &bitOrDef, &bitXorDef, &exactFloatSumDef, &exactFloatAvgDef,
 	groupPercentileDef(idGroupPercentileCont, &percentileContDef, percentileCont),
 	groupPercentileDef(idGroupPercentileDisc, &percentileDiscDef, percentileDisc),
 }

@@ -41,6 +41,9 @@ type Options struct {
 	KeepSubqueries bool
 	// DisabledRules are the optimizer rules that must not run.
 	DisabledRules optrule.Set
+	// ExactFloatSums makes sums and averages of floats independent of the order of the rows. Other
+	// aggregates that add floats are then rejected.
+	ExactFloatSums bool
 	// SystemTime applies to temporal tables without a FOR SYSTEM_TIME clause; nil means the
 	// present. TableAt returns the schema that a temporal table had at a constant point in time. If
 	// TableAt is nil, the current schema is used.

@@ -49,18 +49,18 @@ func TestResultComparison(t *testing.T) {
 		return r
 	}
 	for _, c := range []struct {
-		a, b              string
-		equal, equivalent bool
+		a, b  string
+		equal bool
 	}{
-		{"1,2;NaN,4", "NaN,4;1,2", true, true},
-		{"0.3,1", "0.30000000000000004,1", false, true},
-		{"1,0.3", "1,0.30000000000000004", false, false},
-		{"0.3,1", "0.3000001,1", false, false},
-		{"0,1", ",1", false, false},
-		{"Infinity,1", "1,1", false, false},
-		{"1,1;1,1;2,2", "1,1;2,2;2,2", false, false},
+		{"1,2;NaN,4", "NaN,4;1,2", true},
+		{"0.3,1", "0.30000000000000004,1", false},
+		{"1,0.3", "1,0.30000000000000004", false},
+		{"0.3,1", "0.3000001,1", false},
+		{"0,1", ",1", false},
+		{"Infinity,1", "1,1", false},
+		{"1,1;1,1;2,2", "1,1;2,2;2,2", false},
 	} {
-		if a, b := parse(c.a), parse(c.b); (a.Hash() == b.Hash()) != c.equal || a.Equivalent(b) != c.equivalent {
+		if a, b := parse(c.a), parse(c.b); (a.Hash() == b.Hash()) != c.equal {
 			t.Errorf("%+v", c)
 		}
 	}

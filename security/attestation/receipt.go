@@ -2,15 +2,11 @@ package attestation
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/hex"
-	"math"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Receipt is a document, signed by the cluster, that attests that a query returned a particular
@@ -82,58 +78,4 @@ func (r *Result) Hash() string {
 		h.Bytes(row)
 	}
 	return hex.EncodeToString(h.Sum())
-}
-
-// tolerances holds the relative error that the order of summation may cause, by SQL type.
-var tolerances = map[string]float64{schema.Float64.String(): 1e-10, schema.Float32.String(): 1e-5}
-
-// Equivalent reports whether two results have the same rows, apart from floating-point rounding.
-func (r *Result) Equivalent(other *Result) bool {
-	return slices.Equal(r.Columns, other.Columns) && slices.EqualFunc(r.splitRows(), other.splitRows(), func(a, b splitRow) bool {
-		if a.exact != b.exact {
-			return false
-		}
-		for i, x := range a.floats {
-			if math.Abs(x-b.floats[i]) > tolerances[r.Columns[i].Type]*math.Abs(x) {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-// splitRow is a result row prepared for approximate comparison. Finite floating-point values are
-// compared with a tolerance. All other values are encoded in exact and must be identical.
-type splitRow struct {
-	exact  string
-	floats []float64 // the value of each column, or 0 if it is not a finite float
-}
-
-// splitRows returns the rows in a canonical order.
-func (r *Result) splitRows() []splitRow {
-	rows := make([]splitRow, len(r.Rows))
-	for i, row := range r.Rows {
-		var exact clusterstate.HashInput
-		floats := make([]float64, len(row))
-		for k, v := range row {
-			if v == nil {
-				exact.Number(0)
-				continue
-			}
-			if tolerances[r.Columns[k].Type] > 0 {
-				if f, err := strconv.ParseFloat(*v, 64); err == nil && !math.IsNaN(f) && !math.IsInf(f, 0) {
-					floats[k] = f
-					exact.Number(1)
-					continue
-				}
-			}
-			exact.Number(2)
-			exact.Text(*v)
-		}
-		rows[i] = splitRow{string(exact), floats}
-	}
-	slices.SortFunc(rows, func(a, b splitRow) int {
-		return cmp.Or(cmp.Compare(a.exact, b.exact), slices.Compare(a.floats, b.floats))
-	})
-	return rows
 }

@@ -53,6 +53,7 @@ func issueReceipt(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	for _, name := range settings.ResultSettings {
 		receipt.Settings[name], _ = env.Settings.Get(name)
 	}
+	receipt.Settings["float_sum"] = "exact" // see PlanAtCommit
 	p, tables, err := env.PlanAtCommit(ex.Ctx, parsed, st, receipt.Snapshot)
 	switch {
 	case err != nil:
@@ -120,7 +121,7 @@ func runTwice(env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, commit uint64
 	if err != nil {
 		return nil, err
 	}
-	if !result.Equivalent(again) {
+	if result.Hash() != again.Hash() {
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the result of the query is not reproducible").
 			WithHint("The query must not depend on the current time, on random values or on the order of rows.")
 	}

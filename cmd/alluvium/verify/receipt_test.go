@@ -152,6 +152,29 @@ func TestReceiptForStreamedTable(t *testing.T) {
 	}
 }
 
+// TestReceiptSumsFloatsExactly adds values whose rounded sum is wrong in the order of their keys.
+func TestReceiptSumsFloatsExactly(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.run(`
+		CREATE TABLE p (k int PRIMARY KEY, f float8) WITH SYSTEM VERSIONING WITH (buckets = 2)
+		INSERT INTO p VALUES (1, 1e300), (2, 1e100), (3, 5), (4, -1e300), (5, -1e100), (6, NULL)
+		CREATE VIEW total AS SELECT sum(f) FROM p
+		CREATE FUNCTION total_f() RETURNS float8 LANGUAGE sql AS 'SELECT sum(f) FROM p'
+		RECEIPT FOR SELECT stddev(f) FROM p => 0A000`)
+	for query, want := range map[string]string{
+		"SELECT sum(f), avg(f), sum(DISTINCT f), sum(k::real), sum(f) FILTER (WHERE k = 6) FROM p": `[["5","1","5","21",null]]`,
+		"SELECT *, total_f() FROM total":                                               `[["5","5"]]`,
+		"SELECT sum(f) OVER (ORDER BY k) FROM p ORDER BY k DESC LIMIT 1":               `[["5"]]`,
+		"SELECT sum(a.f) FROM p a, p b WHERE b.k < 3 GROUP BY ROLLUP (b.k) ORDER BY 1": `[["5"],["5"],["10"]]`,
+		"SELECT sum(f + 'Infinity'), sum(f * 'Infinity'), sum(-5e-324::float8) FROM p": `[["Infinity","NaN","-3e-323"]]`,
+	} {
+		if got := c.receipt(query); !bytes.Contains(got, []byte(`"rows":`+want)) {
+			t.Errorf("%s: got %s, want %s", query, got, want)
+		}
+	}
+}
+
 // TestReceiptForStandardSQL recomputes a receipt whose points in time are relative to the latest
 // commit, after more commits.
 func TestReceiptForStandardSQL(t *testing.T) {

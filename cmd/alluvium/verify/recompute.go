@@ -34,8 +34,8 @@ import (
 	"github.com/alluviumdb/alluvium/security/attestation"
 )
 
-// checkResult recomputes the result of the receipt. claimed is the result in its file, or nil.
-func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result) error {
+// checkResult recomputes the result of the receipt.
+func (v *verifier) checkResult(ctx context.Context) error {
 	r := v.report.Receipt
 	again, err := v.recompute(ctx)
 	var failed *pgconn.PgError
@@ -46,9 +46,6 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 	case err != nil:
 		return fmt.Errorf("could not recompute the result: %w", err)
 	case again.Result.Hash() == r.ResultHash:
-		return nil
-	case claimed != nil && again.Result.Equivalent(claimed):
-		v.report.Rounded = true
 		return nil
 	}
 	// The receipt's result could not be reproduced. That is legitimate if a later, signed commit

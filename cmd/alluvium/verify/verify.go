@@ -72,8 +72,6 @@ type Report struct {
 	Signed  uint64
 	Tables  []TableReport
 	Receipt *attestation.Receipt
-	// Rounded is true if the recomputed result differs by floating-point rounding.
-	Rounded bool
 }
 
 // TableReport holds the row counts that expiry.RowVerifier reported for one table.
@@ -117,7 +115,7 @@ func Run(ctx context.Context, opt Options) (_ *Report, err error) {
 		}
 	}
 	if opt.Receipt != nil {
-		err = v.checkResult(ctx, signed.Result)
+		err = v.checkResult(ctx)
 	} else {
 		err = v.checkSigned(v.report.Commits)
 	}

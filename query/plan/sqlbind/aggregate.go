@@ -282,6 +282,9 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*plan.AggCall, schema
 		}
 	}
 	spec, castTo, err := agg.Resolve(name, plan.ExprTypes(args), distinct, x.Dialect)
+	if err == nil && x.opt.ExactFloatSums {
+		spec, err = spec.WithExactFloatSum()
+	}
 	if err != nil {
 		return nil, schema.Type{}, typecheck.ErrorAt(err, loc)
 	}

@@ -14,6 +14,9 @@ import (
 // Kafka records neither when a topic grew nor which partitioner a producer used. The result is true if no
 // common partitioner explains all keys with the current number of partitions, but one does with smaller numbers.
 func WasRepartitioned(keys [][][]byte) (grew bool) {
+	if !hasDistinctKeys(keys, minKeys) {
+		return false
+	}
 	for _, hasher := range []kgo.PartitionerHasher{
 		nil,                           // murmur2, the default of the Java client, franz-go, KafkaJS and kafka-python
 		partitionByCRC32,              // the default of librdkafka
@@ -26,6 +29,22 @@ func WasRepartitioned(keys [][][]byte) (grew bool) {
 		grew = grew || explainsKeys(partitioner, keys, 1)
 	}
 	return grew
+}
+
+// minKeys is the number of distinct keys below which a common partitioner often explains the choices of a
+// custom one by chance.
+const minKeys = 32
+
+func hasDistinctKeys(keys [][][]byte, n int) bool {
+	seen := map[string]bool{}
+	for _, partition := range keys {
+		for _, key := range partition {
+			if seen[string(key)] = true; len(seen) == n {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // explainsKeys reports whether p assigns each key to its partition for some partition count of at least minCount.

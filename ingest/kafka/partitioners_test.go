@@ -20,6 +20,11 @@ func TestWasRepartitioned(t *testing.T) {
 		}
 		return keys
 	}
+	for key := range byte(50) {
+		if WasRepartitioned([][][]byte{{{key}}, {{key + 1}}}) {
+			t.Errorf("the explicit partitions of keys %d and %d count as repartitioned", key, key+1)
+		}
+	}
 	byLastByte := func(key []byte, count int) int { return int(key[len(key)-1]) % count }
 	for n := 2; n <= 12; n++ {
 		if WasRepartitioned(produce(nil, n)) || WasRepartitioned(produce(byLastByte, n, n)) {

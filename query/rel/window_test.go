@@ -84,6 +84,11 @@ func TestGapFill(t *testing.T) {
 	f("select (select count(*) from (select time_bucket_gapfill(w, n)"+numbers+") s) from (values (5), (10)) o(w) order by w", "6,3")
 	f("select time_bucket_gapfill(n, n)"+numbers, "plan: 0A000")
 	f("select time_bucket_gapfill(1, n) from (values (11)) v(n) where n > 9.5 group by 1 order by 1", "10,11")
+	f("select time_bucket_gapfill(1, n) from (values (11)) v(n) where n >= 9.4 and n < 12.4 group by 1 order by 1", "10,11,12")
+	f("select count(*) from (select time_bucket_gapfill('1 hour', t) from "+series+
+		" where t < '2024-01-09' and t::date > '2023-12-31' and t::date <= '2024-01-02' group by 1) s", "48")
+	f("select count(*) from (select time_bucket_gapfill('1 day', d) from (values (date '2024-01-01')) v(d) "+
+		"where d < timestamp '2024-01-03 12:00' group by 1) s", "3")
 	f("select time_bucket_gapfill(10, n) from (values (1)) v(n) where n > 5 and n < 3 group by 1", "")
 	f("select to_char(d, 'DD/HH24'), n from (select time_bucket_gapfill('1 day', t, 'Europe/Paris') d, count(*) n "+
 		"from (values (timestamptz '2026-03-28 23:30+00')) v(t) where t >= '2026-03-27 23:00+00' and t < '2026-03-30 22:00+00' group by 1) s order by d",

@@ -5,6 +5,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/timefn"
@@ -82,15 +83,38 @@ func (sb *selectBinder) gapBounds(bucket *plan.Call) (bounds []plan.TimeBound) {
 		if !constantAtBind(bound) || !plan.SameExpr(withoutCast(time), withoutCast(t)) {
 			continue
 		}
-		if op == ">" && time.Type().ID != bucket.Typ.ID {
-			op = ">=" // the conversion may round the bound up to a value that the condition accepts
+		if !slices.Contains([]string{"<", "<=", ">", ">="}, op) {
+			continue
 		}
 		// Skip a bound that is not convertible to the bucket's type.
-		if bound, err := x.Coerce(bound, bucket.Typ, true, -1); err == nil && slices.Contains([]string{"<", "<=", ">", ">="}, op) {
-			bounds = append(bounds, plan.TimeBound{Op: op, Value: bound})
+		if converted, err := x.convertBound(time.Type(), op, bound, bucket.Typ); err == nil {
+			bounds = append(bounds, converted...)
 		}
 	}
 	return bounds
+}
+
+// convertBound returns bounds of type t that are equivalent to "time::compared op bound", for a time of type t.
+func (x *exprBinder) convertBound(compared schema.Type, op string, bound plan.Expr, t schema.Type) (_ []plan.TimeBound, err error) {
+	if compared.ID == schema.TypeDate && t.ID != schema.TypeDate && (op == "<=" || op == ">") {
+		// The condition changes at the end of the bound's day, not at its start.
+		if bound, err = x.Call("+", []plan.Expr{bound, &plan.Const{Value: column.IntValue(schema.Int32, 1)}}, -1); err != nil {
+			return nil, err
+		}
+		op = map[string]string{"<=": "<", ">": ">="}[op]
+	}
+	value, err := x.Coerce(bound, t, true, -1)
+	if err != nil || bound.Type().ID == t.ID {
+		return []plan.TimeBound{{Op: op, Value: value}}, err
+	}
+	// The conversion may round in either direction. The strict bound is NULL, and so has no effect, if the
+	// rounded value satisfies the condition.
+	satisfies, err := x.Call(op, []plan.Expr{value, bound}, -1)
+	if err != nil {
+		return nil, err
+	}
+	strict := &plan.Case{Whens: []plan.When{{Cond: satisfies, Then: &plan.Const{Value: column.NullValue(t)}}}, Else: value, Typ: t}
+	return []plan.TimeBound{{Op: op[:1] + "=", Value: value}, {Op: op[:1], Value: strict}}, nil
 }
 
 func withoutCast(e plan.Expr) plan.Expr {

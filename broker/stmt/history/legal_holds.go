@@ -1,6 +1,8 @@
 package history
 
 import (
+	"fmt"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -92,6 +94,12 @@ func createHeldTag(env *stmt.Env, ex *stmt.Execution, c *sql.Command, tag *clust
 		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)
 	}
 	hold := &clusterstate.Hold{Table: tables[0], Related: tables[1:], CreatedCommit: env.Txn.Head(), From: tag.Commit, To: tag.Commit, Reason: "tag " + c.Tag}
+	for _, id := range tag.Related {
+		if rel := env.Catalog().ByID(id); rel != nil {
+			ex.Notice("NOTICE", sqlerr.SuccessfulCompletion,
+				fmt.Sprintf("the hold also protects table %q, which a view or function reads together with the tagged table", rel.Table.Name))
+		}
+	}
 	var cmds []*pb.Command
 	for _, o := range []struct {
 		kind string

@@ -56,6 +56,7 @@ func createTag(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 		if tag.Related, err = relatedTables(env, tag); err != nil {
 			return err
 		}
+		tag.Related = withoutExpired(env, ex, tag.Related, tag.Commit)
 	}
 	if c.Hold {
 		return createHeldTag(env, ex, c, tag)
@@ -81,6 +82,25 @@ func relatedTables(env *stmt.Env, tag *clusterstate.Tag) ([]uint32, error) {
 		rel := env.Catalog().ByID(id)
 		return id == tag.Table || rel == nil || !rel.Table.Model().KeepsHistory()
 	}), nil
+}
+
+// withoutExpired removes the tables that no longer retain a commit, with a warning for each. Otherwise any
+// user could prevent a tag by creating a view.
+func withoutExpired(env *stmt.Env, ex *stmt.Execution, tables []uint32, commit uint64) []uint32 {
+	if env.Past == nil {
+		return tables
+	}
+	return slices.DeleteFunc(tables, func(id uint32) bool {
+		t := env.Past.State().Tables[id]
+		if t == nil {
+			return false
+		}
+		_, retained := clusterstate.Retains(t.Horizon(), commit)
+		if !retained {
+			ex.Notice("WARNING", sqlerr.NotCoveredByTag, fmt.Sprintf("the tag does not cover table %q, in which commit %d has expired", t.Def.Name, commit))
+		}
+		return !retained
+	})
 }
 
 // dependenciesAt maps the ID of each view and function to the IDs of the objects that it uses. Like a

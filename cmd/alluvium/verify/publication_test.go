@@ -16,7 +16,7 @@ func TestTagCoversTablesOfViews(t *testing.T) {
 		PUT INTO members VALUES ('A', 1), ('B', 2)
 		PUT INTO fees VALUES (1, 1)
 		PUT INTO people VALUES (1)
-		CREATE TAG 'close' ON closes HOLD
+		CREATE TAG 'close' ON closes HOLD => 00000 00000
 		SELECT table_name FROM system.holds ORDER BY 1 => closes fees members
 		SELECT k FROM people FOR TAG 'close' => 1 01A04
 		ERASE FROM members WHERE share = 'B' => TM007
@@ -32,7 +32,9 @@ func TestTagCoversTablesOfViews(t *testing.T) {
 		SELECT pg_sleep(1.1) IS NULL => f
 		EXPIRE members
 		SELECT worth FROM net FOR TAG 'close' => 49
-		CREATE TAG 'expired' ON closes AT VERSION 5 => TM006
+		CREATE TAG 'expired' ON closes AT VERSION 5 => 01A04
+		SELECT count(*) FROM members FOR TAG 'expired' => TM006
+		DROP TAG 'expired'
 		ERASE FROM fees WHERE k = 1
 		SELECT erased_by IS NOT NULL, cardinality(erasures_since_tag(tag)) FROM system.tags => t 1`)
 }

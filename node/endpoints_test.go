@@ -94,6 +94,13 @@ func TestEndpointsIsolateTenants(t *testing.T) {
 
 	run(t, admin, "ALTER POLICY own ON calls USING (true)")
 	await("cache hit")
+	run(t, admin, "CREATE TABLE people (id int PRIMARY KEY) WITH SYSTEM VERSIONING", "INSERT INTO people VALUES (1), (2)", "GRANT SELECT ON people TO customer",
+		`CREATE OR REPLACE FUNCTION total() RETURNS bigint LANGUAGE sql SET endpoint.published = on SET endpoint.cache_time = '1h'
+			AS 'SELECT count(*) FROM people'`)
+	await("cache hit")
+	run(t, admin, "ERASE FROM people WHERE id = 1")
+	await(`{"total":1}`)
+	await("cache hit")
 	post("/cluster/configs", `{"alluvium.audit.events": "all"}`)
 	await("cache bypass")
 	post("/cluster/configs", `{"alluvium.http.allowed_origins": "https://other.example"}`)

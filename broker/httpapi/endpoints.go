@@ -68,8 +68,7 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	if err != nil {
 		return err
 	}
-	// A warning can mean that the result is already stale.
-	if slot != nil && len(sc.options.warnings) == 0 && result.rows.held <= maxCachedBytes {
+	if slot != nil && !result.stale && len(sc.options.warnings) == 0 && result.rows.held <= maxCachedBytes {
 		var body bytes.Buffer
 		result.write(&body)
 		slot.Put(body.Bytes())

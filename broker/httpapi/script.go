@@ -176,11 +176,15 @@ func (h *Handler) open(r *http.Request, dialect fn.Dialect, limit int64) (*sessi
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid header %s: %w", api.ReadsOnlyHeader, err)
 		}
 	}
+	application := r.UserAgent()
+	if strings.HasPrefix(r.URL.Path, endpointsPath) {
+		application = "endpoint" // a function can read the setting, and different clients share its cached response
+	}
 	s, err := h.cfg.Engine.Open(session.Options{
 		User: h.cfg.User(r), Principal: auth.PrincipalOf(r.Context()), Reader: h.reader(r), Database: h.cfg.Database, Remote: r.RemoteAddr,
 		TLS: r.TLS, Dialect: dialect, DefaultLimit: limit, SingleRequest: true,
 		ReadsOnly: header != "" || r.Method != http.MethodPost, Author: author,
-		Params: map[string]string{"application_name": r.UserAgent()},
+		Params: map[string]string{"application_name": application},
 	})
 	if m := httpmemory.Of(r.Context()); m != nil && err == nil {
 		s.OnTermination(m.Abort)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/stmt"
@@ -58,7 +59,9 @@ type responseKey struct {
 	caller string
 	// catalog is the catalog version. It changes with every function, grant, policy, mask, role and
 	// stored setting, so the next call sees such a change.
-	catalog         uint64
+	catalog uint64
+	// erasures counts the ERASE commits of all tables, so that no erased row is served.
+	erasures        int
 	text, arguments string
 }
 
@@ -92,6 +95,9 @@ func (s *Session) ResponseSlot(e *catalog.Endpoint, p *stmt.Prepared, arguments 
 	// %#v quotes strings and sorts maps, so different principals never have the same text.
 	caller := fmt.Sprintf("%q %t %#v %#v", s.opt.User, s.opt.Reader, s.opt.Principal, s.opt.Author)
 	key := responseKey{caller: caller, catalog: p.CatalogVersion, text: p.Text(), arguments: arguments}
+	if w := s.txn.Writer; w != nil {
+		key.erasures = len(w.Erasures(&clusterstate.Tag{})) // a tag on all tables, before the first commit
+	}
 	return &ResponseSlot{cache: s.eng.responses, key: key, now: s.eng.now(), maxAge: e.CacheTime}
 }
 

@@ -138,3 +138,11 @@ func (f *Fragment) Context() *fn.Context {
 	}
 	return ctx
 }
+
+// SettingCheckStatistics is a key of Fragment.Settings that only VERIFY sets. The server then compares
+// the statistics of each sealed segment with its rows before it runs the leaf.
+const SettingCheckStatistics = "check_statistics"
+
+// FalseStatistics is the SQLSTATE with which a server reports that this comparison failed. Unlike
+// sqlerr.DataCorrupted, it does not make the broker try another replica. Clients never receive it.
+const FalseStatistics = "XX002"

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -20,7 +21,7 @@ type Verified struct {
 }
 
 // Verify checks all checksums and the structure of every column and index, and recomputes RowSum
-// from the values. A mismatch returns an error that wraps segment.ErrCorrupt.
+// and the statistics from the values. A mismatch returns an error that wraps segment.ErrCorrupt.
 func Verify(ctx context.Context, fsys vfs.FS, path string) (Verified, error) {
 	s, err := immutable.Open(fsys, path, immutable.Options{VerifyAll: true})
 	if err != nil {
@@ -29,6 +30,11 @@ func Verify(ctx context.Context, fsys vfs.FS, path string) (Verified, error) {
 	defer s.Release()
 	if err := checkRowSum(ctx, s); err != nil {
 		return Verified{}, fmt.Errorf("segment %s: %w", path, err)
+	}
+	if err := CheckStatistics(ctx, s); errors.Is(err, ErrStatistics) {
+		return Verified{}, segment.Corruptf("segment %s: %v", path, err)
+	} else if err != nil {
+		return Verified{}, err
 	}
 	crc, err := fileCRC(fsys, path)
 	if err != nil {

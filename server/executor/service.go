@@ -191,6 +191,9 @@ func (s *Service) runLeaf(
 	if err != nil {
 		return stats.Leaf{}, err
 	}
+	if err := checkStatistics(ctx, f, segs); err != nil {
+		return stats.Leaf{}, err
+	}
 	early, late := s.cfg.Filters.For(leaf)
 	scan, err := early.Apply(ctx, visibility.Scan{Fragment: f, Leaf: leaf, Segments: segs})
 	if err != nil {

@@ -108,7 +108,14 @@ func verifyTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 		results = append(results, slices.DeleteFunc(v.results, func(x commitResult) bool { return x.commit > head })...)
 	}
 	ex.Batches = []*column.Batch{combineResults(results)}
-	return nil
+	if c.From > 1 || c.To != 0 || len(results) == 0 {
+		return nil
+	}
+	mismatch, err := verifyStatistics(env, ex, t)
+	if mismatch != "" {
+		replaceOK(ex.Batches[0], mismatch)
+	}
+	return err
 }
 
 // verifyAttempts limits how often VERIFY checks each hash bucket of a table. A mismatch is retried

@@ -270,7 +270,10 @@ func (d *digester) extend(v *column.Vector, f *schema.Field, rows []row) error {
 		return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, f.Name, err)
 	}
 	if col == nil {
-		missing := column.NullValue(f.Type)
+		missing, err := segment.MissingValue(f.Missing, f.Type) // the value that queries see
+		if err != nil {
+			return err
+		}
 		if f.ID == schema.OpColumnID {
 			missing = column.IntValue(f.Type, int64(schema.OpPut))
 		}

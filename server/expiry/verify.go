@@ -88,7 +88,7 @@ func (v *RowVerifier) Verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 	var last rowRange
 	err := v.verify(ctx, commits, math.MaxUint64, func(r rowRange) (bool, error) {
 		last = r
-		return true, v.checkAddedColumns(r)
+		return true, v.checkAddedColumns(r.commit, r.SchemaVersion, r.FirstSeq, r.EndSeq)
 	})
 	if err != nil {
 		return err
@@ -210,47 +210,75 @@ func (v *RowVerifier) checkBlock(r rowRange, b *pb.CommitBlock, rows []row) erro
 			return err
 		}
 		batch, err := v.rows.read(rows)
-		switch {
-		case errors.Is(err, errColumnType):
-		case err != nil:
+		if err != nil && !errors.Is(err, errColumnType) {
 			return fmt.Errorf("commit %d: %w", r.commit, err)
-		case !rowblock.HasDigest(batch, b.Digest):
-		case v.OnBlock != nil:
-			return v.OnBlock(r.commit, rows[0].seq, b.Digest, batch)
-		default:
-			return nil
 		}
+		if err != nil || !rowblock.HasDigest(batch, b.Digest) {
+			continue
+		}
+		first := rows[0].seq
+		if version < r.SchemaVersion {
+			err = v.checkAddedColumns(r.commit, version, first, first+b.Rows)
+		}
+		if err == nil && v.OnBlock != nil {
+			err = v.OnBlock(r.commit, first, b.Digest, batch)
+		}
+		return err
 	}
 	return v.mismatch(r.commit, r.commit, "do not match their digest")
 }
 
-// checkAddedColumns checks that the rows of a commit have no values in columns that were added
-// later, which their digests do not cover. Columns that a merge may have filled are exempt.
-func (v *RowVerifier) checkAddedColumns(r rowRange) error {
-	added, exempt := map[uint32]*schema.Field{}, map[uint32]bool{}
-	for version := r.SchemaVersion; r.SchemaVersion < v.Table.SchemaVersion && version <= v.Table.SchemaVersion; version++ {
+// addedColumn is a column that did not exist when some rows were written.
+type addedColumn struct {
+	field *schema.Field // the latest definition
+	// fills holds the value that such rows have in each schema version, which is usually NULL.
+	fills []column.Value
+}
+
+// columnsAddedAfter returns the columns that were added after a schema version, by ID.
+func (v *RowVerifier) columnsAddedAfter(written uint32) (map[uint32]addedColumn, error) {
+	if err := v.useSchema(written); err != nil {
+		return nil, err
+	}
+	original, added := v.rows.def.Schema, map[uint32]addedColumn{}
+	for version := v.Table.SchemaVersion; version > written; version-- {
 		if err := v.useSchema(version); err != nil {
-			return err
+			return nil, err
 		}
 		for i := range v.rows.def.Schema.Fields {
 			f := &v.rows.def.Schema.Fields[i]
-			added[f.ID] = f
-			if exempt[f.ID] || version == r.SchemaVersion || f.HasDefault || f.Computed != "" || f.Transform != "" || v.rows.def.FillsDefault(f) {
-				exempt[f.ID] = true
-				delete(added, f.ID)
+			if original.IndexID(f.ID) >= 0 {
+				continue
 			}
+			latest := cmp.Or(added[f.ID].field, f)
+			fill, err := segment.MissingValue(f.Missing, latest.Type)
+			if err != nil {
+				return nil, err
+			}
+			added[f.ID] = addedColumn{latest, append(added[f.ID].fills, fill)}
 		}
 	}
-	for from := r.FirstSeq; from < r.EndSeq && len(added) > 0; from += readRows {
-		v.rows.gather(from, min(from+readRows, r.EndSeq))
-		for _, f := range added {
-			values, err := v.rows.readColumn(f, v.rows.retained)
+	return added, nil
+}
+
+// checkAddedColumns checks the rows [from, end) of a commit in the columns that were added after the
+// rows' schema version, which their digests do not cover.
+func (v *RowVerifier) checkAddedColumns(commit uint64, version uint32, from, end uint64) error {
+	added, err := v.columnsAddedAfter(version)
+	if err != nil {
+		return err
+	}
+	for ; from < end && len(added) > 0; from += readRows {
+		v.rows.gather(from, min(from+readRows, end))
+		for _, c := range added {
+			values, err := v.rows.readColumn(c.field, v.rows.retained)
 			if err != nil {
-				return fmt.Errorf("commit %d: %w", r.commit, err)
+				return fmt.Errorf("commit %d: %w", commit, err)
 			}
 			for i := range values.N {
-				if !values.IsNull(i) {
-					return v.mismatch(r.commit, r.commit, fmt.Sprintf("have a value in column %q, which did not exist when they were committed", f.Name))
+				x := values.Value(i)
+				if !slices.ContainsFunc(c.fills, func(fill column.Value) bool { return x.Null == fill.Null && (x.Null || segment.Compare(x, fill) == 0) }) {
+					return v.mismatch(commit, commit, fmt.Sprintf("have a value in column %q, which did not exist when they were committed", c.field.Name))
 				}
 			}
 		}

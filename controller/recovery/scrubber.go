@@ -269,6 +269,9 @@ func findFaults(ctx context.Context, deep objstore.Store, refs []reference, visi
 			if next, _ := slices.BinarySearch(wanted, listed.Key+"\x00"); next < len(wanted) {
 				return wanted[next][:len(wanted[next])-1]
 			}
+			if prefix == "" { // a damaged record can name a key outside all directories
+				return ""
+			}
 			return objstore.EndOf(prefix)
 		})
 		if err != nil {

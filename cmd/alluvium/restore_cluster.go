@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -159,6 +161,13 @@ func printRestoreReport(out io.Writer, res *recovery.Restored, dir string, dry b
 	}
 	for _, t := range res.Tables {
 		printRestoredTable(out, t)
+	}
+	for _, cluster := range slices.Sorted(maps.Keys(res.LostHeads)) {
+		fmt.Fprintf(out, "WARNING: cluster %s has signed commit %d, which is not part of the restored history.\n", cluster, res.LostHeads[cluster])
+		fmt.Fprintf(out, "  alluvium verify will fail unless the auditor passes --allow-fork %s.\n", cluster)
+	}
+	if res.HeadsError != nil {
+		fmt.Fprintf(out, "WARNING: could not compare the restored history with all signed heads: %v\n", res.HeadsError)
 	}
 	if len(res.Users) > 0 {
 		fmt.Fprintf(out, "These users need a new password: %s\n", strings.Join(res.Users, ", "))

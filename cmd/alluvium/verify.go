@@ -5,7 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,14 +34,16 @@ func newVerify() *cobra.Command {
 		Long: `Verify bitemporal tables or a receipt offline.
 
 The command needs only two things: read access to the deep store (or a copy of it), and the public
-key that matches the cluster's --signing-key. It checks the signed hash chain, the tags, the
-definitions and the rows. If you do not name any tables, it checks all bitemporal tables. With
---receipt, it checks the tables used by the receipt's query and recomputes the query result.
+key that matches the cluster's --signing-key. It checks the hash chain against every signed head,
+and then the tags, the definitions, the rows, and the stored statistics and indexes. If you do not
+name any tables, it checks all bitemporal tables. With --receipt, it checks the tables used by the
+receipt's query, and recomputes and prints the result. Read the warnings: they list the erasures,
+drops and redefinitions that can have changed a published figure.
 
 Exit status:
   0  everything matches
   1  verification could not be completed
-  2  a row, commit, definition, signature or result has been changed
+  2  a row, commit, definition, statistic, index, signature or result has been changed
   3  the public key is wrong
   4  the hash chain is incomplete: it ends before the receipt's commit or before a signed commit
   5  the data that the receipt is based on has expired
@@ -64,6 +70,8 @@ Exit status:
 	fs.StringVar(&f.receipt, "receipt", "", "file with the output of a RECEIPT statement")
 	fs.StringVar(&f.opt.Cluster, "cluster", "", "ID of the cluster to verify; needed if the deep store holds several clusters")
 	fs.BoolVar(&f.opt.AllowUnsigned, "allow-unsigned", false, "accept recent commits that have not been signed yet; a busy cluster always has some")
+	fs.StringSliceVar(&f.opt.AllowForks, "allow-fork", nil,
+		"ID of another cluster in the deep store that may have signed a different history, for example before a restore to an earlier time")
 	fs.StringVar(&f.export, "export", "",
 		"write the commits, the rows and the latest signature of the hash chain to this file, so that an independent tool can verify them")
 	addEncryptionFlags(cmd, &f.cfg.Encryption)
@@ -140,13 +148,69 @@ func printVerifyReport(out io.Writer, r *verify.Report) {
 		fmt.Fprintf(out, "WARNING: commits %d to %d are not signed.\n", r.Signed+1, r.Commits)
 	}
 	for _, t := range r.Tables {
-		fmt.Fprintf(out, "%s: %s verified, %s expired or erased\n", t.Name, cli.CountOf(t.Verified, "row"), cli.CountOf(t.Removed, "row"))
+		fmt.Fprintf(out, "%s: %s verified, %s expired or erased\n", printable(t.Name), cli.CountOf(t.Verified, "row"), cli.CountOf(t.Removed, "row"))
 		if t.Uncovered > 0 {
 			fmt.Fprintf(out, "  WARNING: could not verify %s because no digest was recorded.\n", cli.CountOf(t.Uncovered, "row"))
 		}
 	}
-	if x := r.Receipt; x != nil {
-		fmt.Fprintf(out, "The receipt issued at %s is valid. Its result was recomputed as of commit %d:\n  %s\n",
-			x.IssuedAt.Format(time.RFC3339), x.Snapshot, x.Statement)
+	if r.Receipt != nil {
+		printReceipt(out, r)
 	}
+	for _, w := range r.Warnings {
+		fmt.Fprintf(out, "WARNING: %s.\n", printable(w))
+	}
+}
+
+func printReceipt(out io.Writer, r *verify.Report) {
+	x := r.Receipt
+	fmt.Fprintf(out, "The receipt issued at %s is valid. Its result was recomputed as of commit %d (%s).\n",
+		x.IssuedAt.Format(time.RFC3339), x.Snapshot, r.SnapshotTime.Format(time.RFC3339))
+	fmt.Fprintln(out, "Statement:")
+	for line := range strings.Lines(x.Statement) {
+		fmt.Fprintf(out, "  %s\n", printable(strings.TrimRight(line, "\r\n")))
+	}
+	fmt.Fprintln(out, "Settings:")
+	for _, name := range slices.Sorted(maps.Keys(x.Settings)) {
+		fmt.Fprintf(out, "  %s = %q\n", printable(name), x.Settings[name])
+	}
+	for _, t := range r.Tags {
+		fmt.Fprintf(out, "Tag %q reads commit %d", t.Name, t.Commit)
+		if t.Valid != "" {
+			fmt.Fprintf(out, " at valid time %s", printable(t.Valid))
+		}
+		fmt.Fprintf(out, ". Commit %d (%s) created the tag.\n", t.CreatedBy, t.CreatedAt.Format(time.RFC3339))
+	}
+	fmt.Fprintf(out, "Result (%s):\n", cli.CountOf(len(r.Result.Rows), "row"))
+	var header []*string
+	for _, c := range r.Result.Columns {
+		header = append(header, &c.Name)
+	}
+	printResultRow(out, header)
+	for _, row := range r.Result.Rows {
+		printResultRow(out, row)
+	}
+}
+
+func printResultRow(out io.Writer, row []*string) {
+	cells := make([]string, len(row))
+	for i, v := range row {
+		switch {
+		case v == nil:
+			cells[i] = "NULL"
+		case *v == "NULL" || strings.Contains(*v, "|"):
+			cells[i] = strconv.Quote(*v)
+		default:
+			cells[i] = printable(*v)
+		}
+	}
+	fmt.Fprintf(out, "  %s\n", strings.Join(cells, " | "))
+}
+
+// printable quotes text that has control characters. The audited party chooses the text, and could
+// otherwise hide a warning with a terminal escape sequence.
+func printable(text string) string {
+	if strings.ContainsFunc(text, func(r rune) bool { return r != '\t' && !strconv.IsPrint(r) }) {
+		return strconv.Quote(text)
+	}
+	return text
 }

@@ -67,6 +67,7 @@ run "temporal tables over SQL, with crashes (3000)" go test -timeout 90m ./serve
 run "mutation tests of temporal tables" scripts/ci/pitfalls.py
 run "every route and format into every table model" go test -count=1 ./node -run TestRoutesAgree -routes-all-models
 run "clusters in virtual time (20,000)" go test -timeout 60m ./controller/balance -runs 20000
+run "forged deep stores (2,000)" go test -count=1 -timeout 60m ./cmd/alluvium/verify -run TestRandomForgeries -forgeries 2000
 run "every flipped byte" go test -timeout 30m ./segment/immutable -flip-step 1
 
 suite postgres

@@ -5,6 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"path"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -28,19 +32,21 @@ type Head struct {
 
 func (*Head) documentType() string { return "alluvium chain head 1" }
 
-func headPrefix(cluster string) string { return "heads/" + cluster + "/" }
+func headPrefix(cluster string) string { return path.Join("heads", cluster) + "/" }
 
 // HeadKey returns the deep store key of a signed head.
 func HeadKey(cluster string, commit uint64) string {
 	return fmt.Sprintf("%s%020d.json", headPrefix(cluster), commit)
 }
 
-// ListHeads returns the deep store keys of a cluster's signed heads, oldest first.
+// ListHeads returns the deep store keys of a cluster's signed heads, in the order of their commits.
+// If cluster is "", it returns the heads of all clusters: each restore starts one with a new ID.
 func ListHeads(ctx context.Context, store objstore.Store, cluster string) (keys []string, err error) {
 	err = store.List(ctx, headPrefix(cluster), func(info objstore.Info) error {
 		keys = append(keys, info.Key)
 		return nil
 	})
+	slices.SortStableFunc(keys, func(a, b string) int { return strings.Compare(path.Base(a), path.Base(b)) })
 	return keys, err
 }
 
@@ -55,4 +61,29 @@ func ReadHead(ctx context.Context, store objstore.Store, key string) (*Envelope,
 	defer in.Close()
 	e := &Envelope{}
 	return e, json.NewDecoder(io.LimitReader(in, maxHeadBytes)).Decode(e)
+}
+
+// concurrentReads is the number of heads that ReadHeads requests at a time.
+const concurrentReads = 64
+
+// ReadHeads passes the signed heads with the given keys to visit, in order, without checking their
+// signatures. It stops at the first error.
+func ReadHeads(ctx context.Context, store objstore.Store, keys []string, visit func(key string, signed *Envelope) error) error {
+	for batch := range slices.Chunk(keys, concurrentReads) {
+		var wg sync.WaitGroup
+		heads, errs := make([]*Envelope, len(batch)), make([]error, len(batch))
+		for i, key := range batch {
+			wg.Go(func() { heads[i], errs[i] = ReadHead(ctx, store, key) })
+		}
+		wg.Wait()
+		for i, key := range batch {
+			if errs[i] != nil {
+				return fmt.Errorf("%s: %w", key, errs[i])
+			}
+			if err := visit(key, heads[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

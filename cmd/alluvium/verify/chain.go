@@ -7,8 +7,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"sort"
 
 	"google.golang.org/protobuf/proto"
 
@@ -53,46 +53,27 @@ func (v *verifier) hasHash(commit uint64, hash string) bool {
 	return 0 < commit && commit <= v.report.Commits && hex.EncodeToString(v.hashes[commit-1]) == hash
 }
 
-func (v *verifier) readHead(ctx context.Context, key string) (*attestation.Head, *attestation.Envelope, error) {
+func (v *verifier) openHead(key string, signed *attestation.Envelope) (*attestation.Head, error) {
 	head := &attestation.Head{}
-	signed, err := attestation.ReadHead(ctx, v.Store, key)
-	if err == nil {
-		err = signed.Open(v.Keys, head)
-	}
+	err := signed.Open(v.Keys, head)
 	if err == nil && attestation.HeadKey(head.Cluster, head.Commit) != key {
 		err = fmt.Errorf("%w: the signature file has the wrong name: it contains the signature for commit %d of cluster %s",
 			attestation.ErrBadSignature, head.Commit, head.Cluster)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", key, err)
+		return nil, fmt.Errorf("%s: %w", key, err)
 	}
-	return head, signed, nil
+	return head, nil
 }
 
-// checkSignatures compares the recomputed hash chain with the latest signed chain head and with the
-// receipt.
+// checkSignatures compares the recomputed hash chain with the signed heads and with the receipt.
 func (v *verifier) checkSignatures(ctx context.Context) error {
 	r, last := v.report.Receipt, v.report.Commits
 	if r != nil && r.Head > last {
 		return fmt.Errorf("%w: the receipt was issued at commit %d, but the last commit in the deep store is %d", ErrTruncated, r.Head, last)
 	}
-	if len(v.heads) > 0 {
-		head, signed, err := v.readHead(ctx, v.heads[len(v.heads)-1])
-		switch {
-		case err != nil:
-			return err
-		case head.Commit > last:
-			return fmt.Errorf("%w: commit %d is missing, although the chain was signed up to commit %d", ErrTruncated, last+1, head.Commit)
-		case !v.hasHash(head.Commit, head.Hash):
-			return v.locateForgery(ctx, head)
-		}
-		v.report.Head, v.report.Signed = head, head.Commit
-		if err := v.export("head", signed); err != nil {
-			return err
-		}
-	}
-	if r == nil {
-		return nil
+	if err := v.checkHeads(ctx); err != nil || r == nil {
+		return err
 	}
 	if !v.hasHash(r.Head, r.HeadHash) {
 		return &ForgeryError{First: 1, Last: r.Head, Reason: "the hash chain does not match that of cluster " + r.Cluster + ", which issued the receipt"}
@@ -101,24 +82,46 @@ func (v *verifier) checkSignatures(ctx context.Context) error {
 	return nil
 }
 
-// locateForgery finds the first forged commit, given a signed chain head that does not match the
-// recomputed hashes. If earlier signed heads are missing or use an unknown key, the error can only
-// name a range of commits.
-func (v *verifier) locateForgery(ctx context.Context, bad *attestation.Head) error {
-	e := &ForgeryError{First: 1, Reason: "the commit record does not match the signed hash chain"}
-	sort.Search(len(v.heads)-1, func(i int) bool {
-		head, _, err := v.readHead(ctx, v.heads[i])
-		switch {
+// checkHeads checks that the hash chain contains every signed head of every timeline. The latest head
+// alone proves nothing about a history that was signed earlier and then replaced.
+func (v *verifier) checkHeads(ctx context.Context) error {
+	var latest *attestation.Envelope
+	// matched and forks hold, by cluster, the last signed commit that is and is not in the chain.
+	matched, forks := map[string]uint64{}, map[string]uint64{}
+	err := attestation.ReadHeads(ctx, v.Store, v.heads, func(key string, signed *attestation.Envelope) error {
+		switch head, err := v.openHead(key, signed); {
 		case err != nil:
-			return false
+			return err
 		case v.hasHash(head.Commit, head.Hash):
-			e.First = head.Commit + 1
-			return false
+			latest, v.report.Head, v.report.Signed = signed, head, head.Commit
+			matched[head.Cluster] = head.Commit
+		case head.Cluster == v.Cluster:
+			return v.headMismatch(head, matched[head.Cluster])
+		case slices.Contains(v.AllowForks, head.Cluster):
+			forks[head.Cluster] = head.Commit
+		default:
+			return fmt.Errorf("%w; the signature is from cluster %[2]s: if a restore abandoned its commits on purpose, pass --allow-fork %[2]s",
+				v.headMismatch(head, matched[head.Cluster]), head.Cluster)
 		}
-		bad = head
-		return true
+		return nil
 	})
-	e.Last = bad.Commit
+	for _, cluster := range slices.Sorted(maps.Keys(forks)) {
+		v.warn("cluster %s has signed a different history, up to its commit %d", cluster, forks[cluster])
+	}
+	if err != nil || latest == nil {
+		return err
+	}
+	return v.export("head", latest)
+}
+
+// headMismatch returns the error for the first signed head that the hash chain does not contain.
+// matched is the commit of the previous head of the same cluster. If heads are missing, the error may
+// name a range of commits.
+func (v *verifier) headMismatch(bad *attestation.Head, matched uint64) error {
+	if last := v.report.Commits; bad.Commit > last {
+		return fmt.Errorf("%w: commit %d is missing, although the chain was signed up to commit %d", ErrTruncated, last+1, bad.Commit)
+	}
+	e := &ForgeryError{First: matched + 1, Last: bad.Commit, Reason: "the commit record does not match the signed hash chain"}
 	commit := bad.Commit - uint64(len(bad.Prefixes)/attestation.PrefixBytes)
 	for prefix := range slices.Chunk(bad.Prefixes, attestation.PrefixBytes) {
 		if commit++; !bytes.HasPrefix(v.hashes[commit-1], prefix) {
@@ -139,9 +142,16 @@ func (v *verifier) checkMetadata(context.Context) error {
 		if c.Hash != nil && !bytes.Equal(c.Hash, v.hashes[i]) {
 			return forged(c.Number, "the commit record does not match its hash")
 		}
+		// An unsigned commit could otherwise change which signed commit a timestamp refers to.
+		if i > 0 && c.TimeMicros <= v.commits[i-1].TimeMicros {
+			return forged(c.Number, "the commit is not later than the previous commit")
+		}
 		c.Hash = v.hashes[i]
 		recorded.Apply(c.Definitions...)
 		for _, d := range c.Definitions {
+			if d.Commit != c.Number {
+				return forged(c.Number, "the definition of %s %q names another commit", d.Kind, d.Name)
+			}
 			v.definedBy[d.Id] = c.Number
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/node"
@@ -54,13 +55,25 @@ func newKey(t *testing.T) (file string, public []byte) {
 }
 
 func startCluster(t *testing.T) *cluster {
-	const anyPort = "127.0.0.1:0"
 	keyFile, public := newKey(t)
 	c := &cluster{t: t, deep: t.TempDir(), publicKey: public, keyFile: keyFile}
+	return c.start(t.TempDir())
+}
+
+// restore starts a new timeline from the given deep store, with the signing key of c.
+func (c *cluster) restore(t *testing.T, deep string) (*cluster, *recovery.Restored) {
+	cfg := node.Config{DataDir: t.TempDir(), DeepStore: "file://" + deep, Logger: slog.New(slog.DiscardHandler)}
+	res := must(node.Restore(t.Context(), cfg, recovery.RestoreOptions{}))
+	return (&cluster{t: t, deep: deep, publicKey: c.publicKey, keyFile: c.keyFile}).start(cfg.DataDir), res
+}
+
+func (c *cluster) start(dataDir string) *cluster {
+	const anyPort = "127.0.0.1:0"
+	t := c.t
 	c.node = must(node.StartStandalone(context.Background(), node.Config{
-		DataDir:            t.TempDir(),
+		DataDir:            dataDir,
 		DeepStore:          "file://" + c.deep,
-		SigningKey:         "file:" + keyFile,
+		SigningKey:         "file:" + c.keyFile,
 		AdminPassword:      password,
 		ControllerAddr:     anyPort,
 		ControllerGRPCAddr: anyPort,
@@ -161,11 +174,15 @@ func (c *cluster) seal(table string) {
 	c.post("/v1/tables/"+table+"/backup", `{"name": "`+table+`"}`)
 }
 
+func (c *cluster) shutDown() {
+	c.conn.Close(c.t.Context())
+	c.node.Close()
+}
+
 // stop shuts the node down, moves its deep store to another directory, and returns the Options for
 // verifying it there.
 func (c *cluster) stop() Options {
-	c.conn.Close(c.t.Context())
-	c.node.Close()
+	c.shutDown()
 	dir := filepath.Join(c.t.TempDir(), "copy")
 	check(os.Rename(c.deep, dir))
 	c.deep = dir

@@ -76,6 +76,9 @@ func entities[T any](f *forger, get func(*pb.Change) *T) (out []*T) {
 
 func pick[T any](f *forger, list []T) T { return list[f.rng.IntN(len(list))] }
 
+// runKey is the deep store key of the commits that write archives.
+const runKey = "commits/run"
+
 // write recomputes the hash chain, archives its first commits and stores the state.
 func (f *forger) write(archived int) {
 	commits, records := entities(f, (*pb.Change).GetCommit), slices.Clone(f.records)
@@ -87,14 +90,19 @@ func (f *forger) write(archived int) {
 	if archived > 0 {
 		run, data, err := clusterstate.PackCommits(nil, commits[:archived])
 		check(err)
-		run.Object = "run"
+		run.Object = runKey
+		check(os.MkdirAll(filepath.Join(f.dir, filepath.Dir(runKey)), 0o700))
 		check(os.WriteFile(filepath.Join(f.dir, run.Object), data, 0o600))
 		at := slices.IndexFunc(records, func(r *pb.SnapshotRecord) bool { return r.GetEntity().GetCommit() != nil })
 		records = slices.Replace(records, at, at+archived, &pb.SnapshotRecord{
 			Body: &pb.SnapshotRecord_Entity{Entity: &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: run}}},
 		})
 	}
-	st := must(state.FromRecords(slices.Values(records)))
+	f.store(must(state.FromRecords(slices.Values(records))))
+}
+
+// store replaces the archived state.
+func (f *forger) store(st *state.State) {
 	store := must(objstore.Open(f.t.Context(), "file://"+f.dir, objstore.Options{}))
 	defer store.Close()
 	check(os.RemoveAll(filepath.Join(f.dir, "state")))
@@ -273,11 +281,11 @@ func (f *forger) rewriteSegment(seg *pb.Segment, edit func(rows *column.Batch, r
 	fields := *must(clusterstate.DecodeTable(f.st.Table(seg.TableId))).Schema
 	fields.Fields = append(fields.Fields, schema.Field{ID: segment.SeqColumnID, Name: segment.SeqColumnName, Type: schema.Int64})
 	rows := &column.Batch{N: int(file.NumDocs())}
-	for i, field := range fields.Fields {
+	for _, field := range fields.Fields {
 		v := column.New(field.Type, rows.N)
 		if col := must(file.Column(field.ID)); col != nil {
 			check(col.Read(0, rows.N, v))
-			fields.Fields[i].Type = v.Type
+			v = must(segment.Widen(v.Flatten(), field.Type))
 		}
 		for v.N < rows.N {
 			v.Append(column.Value{Type: field.Type, I: int64(seg.FirstSeq) + int64(v.N), Null: field.ID != segment.SeqColumnID})
@@ -298,6 +306,7 @@ func (f *forger) rewriteSegment(seg *pb.Segment, edit func(rows *column.Batch, r
 	res := must(build.Segment(f.t.Context(), vfs.OS, path, draftSegment{edited}, cfg))
 	data := must(os.ReadFile(path))
 	seg.Uri, seg.Crc, seg.Bytes, seg.RowSum = f.opt.Store.URI(name), crc32c.Sum(data), uint64(len(data)), res.Metadata.RowSum
+	seg.SchemaVersion, seg.ColumnStats, seg.HasTime = res.Metadata.SchemaVersion, segment.EncodeStats(res.Metadata, nil), res.Metadata.HasTime
 	return commit
 }
 
@@ -367,7 +376,7 @@ func testForgeries(t *testing.T, buckets int) {
 		(*forger).sealedRow, (*forger).sealedRow, (*forger).sealedRow, (*forger).unsealedRow, (*forger).commitField,
 		(*forger).commitField, (*forger).deleteCommit, (*forger).object, (*forger).object, (*forger).table,
 	}
-	for i := range testutil.Scale(30, 500) {
+	for i := range testutil.Scale(30, 200) {
 		f := authentic.attempt()
 		want := kinds[i%len(kinds)](f)
 		f.write(f.rng.IntN(40))

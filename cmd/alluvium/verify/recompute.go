@@ -46,6 +46,10 @@ func (v *verifier) checkResult(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("could not recompute the result: %w", err)
 	case again.Result.Hash() == r.ResultHash:
+		v.report.Result, v.report.SnapshotTime = again.Result, v.timeOf(r.Snapshot)
+		for _, id := range again.ClampedTables {
+			v.warn("the result may omit expired history of table %q", v.st.Table(id).GetName())
+		}
 		return nil
 	}
 	// The receipt's result could not be reproduced. That is legitimate if a later, signed commit
@@ -178,14 +182,10 @@ func (v *verifier) exportState(out *bytes.Buffer) error {
 			return err
 		}
 		entities = append(entities, &pb.Change{Entity: &pb.Change_Table{Table: t}})
-		for b := range clusterstate.Buckets(t) {
-			if p := v.st.Partition(id, b.Partition()); p != nil {
-				entities = append(entities, &pb.Change{Entity: &pb.Change_Partition{Partition: p}})
-			}
-		}
 	}
 	for o := range v.st.Objects() {
 		if o.Kind == clusterstate.KindTag || o.Kind == clusterstate.KindHold {
+			o = &pb.SQLObject{Id: o.Id, Version: 1, Kind: o.Kind, Name: o.Name, Definition: o.Definition}
 			entities = append(entities, &pb.Change{Entity: &pb.Change_Object{Object: o}})
 		}
 	}
@@ -193,7 +193,7 @@ func (v *verifier) exportState(out *bytes.Buffer) error {
 		entities = append(entities, &pb.Change{Entity: &pb.Change_Commit{Commit: c}})
 	}
 	records := []*pb.SnapshotRecord{
-		{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{Version: cmdversion.Newest, Index: v.st.Index, ClusterId: "verified"}}},
+		{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{Version: cmdversion.Newest, Index: v.commits[len(v.commits)-1].Index, ClusterId: "verified"}}},
 		{Body: &pb.SnapshotRecord_Setting{Setting: &pb.PutSetting{Key: "alluvium.tasks", Value: "off"}}},
 	}
 	for _, e := range append(entities, v.verified...) {
@@ -206,8 +206,8 @@ func (v *verifier) exportState(out *bytes.Buffer) error {
 	return st.Export(out, false)
 }
 
-// isolatedTable returns t with a config that reads no stream, expires nothing and needs no keys,
-// tenants or replicas.
+// isolatedTable returns the verified fields of t, with a config that reads no stream, expires nothing
+// and needs no keys, tenants or replicas.
 func isolatedTable(t *pb.Table) (_ *pb.Table, err error) {
 	var config struct {
 		Name     string         `json:"tableName"`
@@ -218,9 +218,12 @@ func isolatedTable(t *pb.Table) (_ *pb.Table, err error) {
 	if err := json.Unmarshal(t.ConfigJson, &config); err != nil {
 		return nil, fmt.Errorf("config of table %q: %w", t.Name, err)
 	}
-	maps.DeleteFunc(config.Temporal, func(key string, _ any) bool { return strings.HasPrefix(key, "retain") })
+	maps.DeleteFunc(config.Temporal, func(key string, _ any) bool { return strings.HasPrefix(key, "retain") || key == "partitionBy" })
 	t = proto.CloneOf(t)
-	t.Type, t.Secrets, t.InstancePartitions, t.Pause, t.Disabled = string(schema.Offline), nil, nil, nil, nil
+	t = &pb.Table{
+		Id: t.Id, Version: 1, Name: t.Name, Type: string(schema.Offline), Temporal: true, LastBucket: t.LastBucket,
+		Schema: t.Schema, SchemaVersion: t.SchemaVersion, SchemaHistory: t.SchemaHistory, Ancestors: t.Ancestors, Horizon: t.Horizon,
+	}
 	for _, s := range t.SchemaHistory {
 		s.ConfigJson = nil
 	}

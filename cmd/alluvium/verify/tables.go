@@ -1,17 +1,19 @@
 package verify
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"google.golang.org/protobuf/proto"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -19,9 +21,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/node"
+	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -47,7 +51,7 @@ func (v *verifier) checkTables(ctx context.Context) error {
 	return nil
 }
 
-// localStore is the directory of the downloaded files, and the deep store of the temporary node.
+// localStore is the directory of the rebuilt files, and the deep store of the temporary node.
 func (v *verifier) localStore() string { return filepath.Join(v.dir, "deep-store") }
 
 // tableCheck verifies the rows of one table.
@@ -58,7 +62,7 @@ type tableCheck struct {
 }
 
 func (t *tableCheck) run(ctx context.Context) error {
-	if err := cmp.Or(t.checkBucketCount(), t.checkPlacement()); err != nil {
+	if err := cmp.Or(t.checkConfig(), t.checkPlacement(), t.checkRewritesSigned(), t.checkPins()); err != nil {
 		return err
 	}
 	t.blocks = blockstore.NewReader(t.Store, t.Keyring)
@@ -72,15 +76,59 @@ func (t *tableCheck) run(ctx context.Context) error {
 		sum.Verified, sum.Removed, sum.Uncovered = sum.Verified+b.rows.Verified, sum.Removed+b.rows.Removed, sum.Uncovered+b.rows.Uncovered
 	}
 	t.report.Tables = append(t.report.Tables, sum)
+	t.discloseErasures()
 	return nil
 }
 
-// checkBucketCount checks that the bucket count in the table config equals the count recorded in
+// checkRewritesSigned checks that a signature covers the table's definition and its removals. Unlike
+// other commits, these determine how the rows of earlier commits are read and verified.
+func (t *tableCheck) checkRewritesSigned() error {
+	last := t.definedBy[t.table.Id]
+	for number, tc := range t.ownCommits {
+		if tc.Removal != nil {
+			last = max(last, number)
+		}
+	}
+	return t.checkSigned(last)
+}
+
+// checkPins checks that a tag or legal hold explains each range of commits that the table claims to have
+// exempted from expiry. A false pin would let a query read a commit whose rows are partly gone. The hash
+// chain has only the hash of a hold, so a hold explains any range.
+func (t *tableCheck) checkPins() error {
+	var moved uint64 // the commit that set the horizon
+	for number, tc := range t.ownCommits {
+		if tc.Removal != nil && tc.Removal.Rows == 0 {
+			moved = number
+		}
+	}
+	then, tagged := clusterstate.Definitions{}, map[uint64]bool{}
+	then.Apply(t.definitionHistory(moved)...)
+	for _, d := range then {
+		if d.Kind == clusterstate.KindHold {
+			return nil
+		}
+		if tag, _ := clusterstate.ParseTagOrHold(&pb.SQLObject{Kind: d.Kind, Definition: d.Body}); tag != nil {
+			tagged[tag.Commit] = true
+		}
+	}
+	for _, p := range t.table.Horizon.GetPins() {
+		if p.From != p.To || !tagged[p.From] {
+			return forged(max(moved, 1), "no tag or legal hold has protected commits %d to %d of table %q from expiry", p.From, p.To, t.table.Name)
+		}
+	}
+	return nil
+}
+
+// checkConfig checks that the table config has the table's type, and the bucket count recorded in
 // the hash chain. Queries use the config to locate keys, so a forged count could hide rows.
-func (t *tableCheck) checkBucketCount() error {
+func (t *tableCheck) checkConfig() error {
 	def, err := clusterstate.DecodeTable(t.table)
 	if err != nil {
 		return err
+	}
+	if string(def.Type) != t.table.Type {
+		return t.damaged(0, 0, errors.New("the table's type differs from the type in its config"))
 	}
 	if def.Buckets() != clusterstate.Buckets(t.table) {
 		// Blame the commit that last defined the table. If there is none, report the range of all
@@ -120,9 +168,12 @@ func (t *tableCheck) checkPlacement() error {
 // bucketCheck verifies the rows of one bucket.
 type bucketCheck struct {
 	*tableCheck
-	rows             expiry.RowVerifier
-	open             []*immutable.Segment
-	sealed, unsealed []*pb.Segment
+	rows     expiry.RowVerifier
+	open     []*immutable.Segment
+	sealed   []*sealedSegment
+	unsealed []*pb.Segment
+	// rebuilt holds the records of the files that the verifier has built.
+	rebuilt []*pb.Segment
 }
 
 func (c *bucketCheck) run(ctx context.Context) error {
@@ -145,7 +196,70 @@ func (c *bucketCheck) run(ctx context.Context) error {
 	if err := c.addBlocks(ctx); err != nil {
 		return err
 	}
-	return c.rows.Verify(ctx, clusterstate.AllCommits(nil, slices.Values(c.commits), nil))
+	// Verify the rows before the metadata, because a digest identifies the exact commit.
+	if err := c.rows.Verify(ctx, clusterstate.AllCommits(nil, slices.Values(c.commits), nil)); err != nil {
+		return err
+	}
+	for _, s := range c.sealed {
+		if err := s.compare(ctx); errors.Is(err, errOtherIndexes) {
+			c.warn("segment %q: %v", s.record.Name, err)
+		} else if err != nil {
+			return cmp.Or(ctx.Err(), c.damagedSegment(s.record, err))
+		}
+	}
+	c.recordRebuilt()
+	return c.checkRanges()
+}
+
+// endSeq returns the sequence number after the bucket's last row. checkBounds verifies it.
+func (c *bucketCheck) endSeq() uint64 { return c.st.NextSeq(c.table.Id, c.rows.Bucket) }
+
+// checkRanges checks that the segments divide the bucket's sequence numbers in order. Servers fill the
+// unsealed segments from these ranges, so a false range would drop or repeat rows.
+func (c *bucketCheck) checkRanges() error {
+	next := c.rows.Bucket.FirstSeq()
+	for seg := range c.st.PartitionSegments(c.table.Id, c.rows.Bucket.Partition()) {
+		if !clusterstate.Visible(seg) {
+			continue
+		}
+		end := seg.FirstSeq + clusterstate.SeqCount(seg)
+		valid := next <= seg.FirstSeq && seg.FirstSeq <= end && end <= c.endSeq() && bytes.Equal(seg.StartOffset, clusterstate.WriteOffset(seg.FirstSeq))
+		if next = end; seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+			valid, next = valid && end == seg.FirstSeq, math.MaxUint64
+		} else {
+			valid = valid && bytes.Equal(seg.EndOffset, clusterstate.WriteOffset(end))
+		}
+		switch {
+		case !valid:
+			return c.damagedSegment(seg, errors.New("the range of row numbers is wrong"))
+		case seg.VisibleIndex > c.st.Index || clusterstate.SchemaAt(c.table, seg.SchemaVersion) == nil:
+			return c.damagedSegment(seg, errors.New("the segment refers to a log index or schema version that does not exist"))
+		case seg.Status < pb.SegmentStatus_SEGMENT_COMMITTED && (seg.HasTime || len(seg.ColumnStats) > 0):
+			return c.damagedSegment(seg, errors.New("the segment has statistics but no file"))
+		}
+	}
+	return nil
+}
+
+// recordRebuilt describes the bucket to the temporary node: the rebuilt files, followed by an empty
+// consuming segment. Nothing is copied from the stored records, so they can neither change the result
+// nor make the node wait for rows that do not exist.
+func (c *bucketCheck) recordRebuilt() {
+	slices.SortFunc(c.rebuilt, func(a, b *pb.Segment) int { return cmp.Compare(a.FirstSeq, b.FirstSeq) })
+	segs := append(c.rebuilt, &pb.Segment{
+		Name: c.nextName(), Status: pb.SegmentStatus_SEGMENT_CONSUMING, FirstSeq: c.endSeq(), SchemaVersion: c.table.SchemaVersion,
+	})
+	partition := &pb.Partition{TableId: c.table.Id, Id: c.rows.Bucket.Partition(), Opened: true, Written: c.endSeq(), InlineFrom: c.endSeq()}
+	c.verified = append(c.verified, &pb.Change{Entity: &pb.Change_Partition{Partition: partition}})
+	for i, seg := range segs {
+		seg.TableId, seg.Partition, seg.Sequence = c.table.Id, partition.Id, uint64(i)
+		seg.StartOffset, seg.CreatedMicros = clusterstate.WriteOffset(seg.FirstSeq), time.Now().UnixMicro()
+		if i+1 < len(segs) {
+			end := segs[i+1].FirstSeq
+			seg.EndOffset, seg.Purged = clusterstate.WriteOffset(end), end-seg.FirstSeq-seg.Rows
+		}
+		c.verified = append(c.verified, &pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
+	}
 }
 
 // ownCommits iterates over the numbers of the table's commits and their changes to the table.
@@ -169,11 +283,14 @@ func (c *bucketCheck) checkBounds() error {
 		if schema.BucketOfSeq(tc.FirstSeq) != b {
 			continue
 		}
+		if tc.FirstSeq < written || tc.EndSeq < tc.FirstSeq {
+			return forged(number, "the commit claims rows of table %q that earlier commits wrote", c.table.Name)
+		}
 		if last, written = number, tc.EndSeq; tc.Removal != nil && tc.Removal.Rows == 0 {
 			horizon = tc.Removal
 		}
 	}
-	if c.st.NextSeq(c.table.Id, b) != written {
+	if c.endSeq() != written {
 		return forged(last, "the row count of table %q differs from what the commit recorded", c.table.Name)
 	}
 	if h := c.table.Horizon; h.GetCommit() != horizon.GetCommit() || h.GetHasValid() != horizon.GetHasValid() || h.GetValid() != horizon.GetValid() {
@@ -197,56 +314,102 @@ func (t *tableCheck) damaged(first, count uint64, cause error) error {
 	return e
 }
 
-func (c *bucketCheck) nextPath() string {
-	return filepath.Join(c.localStore(), "segments", fmt.Sprintf("%d-%d-%d.seg", c.table.Id, c.rows.Bucket, len(c.open)))
+func (t *tableCheck) damagedSegment(seg *pb.Segment, cause error) error {
+	return t.damaged(seg.FirstSeq, clusterstate.SeqCount(seg), fmt.Errorf("segment %s: %w", seg.Name, cause))
 }
 
-func (c *bucketCheck) addFile(path string) (*segment.Metadata, error) {
-	file, err := immutable.Open(vfs.OS, path, immutable.Options{VerifyAll: true})
+// nextName returns an unused name for a segment or a file.
+func (c *bucketCheck) nextName() string {
+	return fmt.Sprintf("verified_%d_%d_%d", c.table.Id, c.rows.Bucket, len(c.open))
+}
+
+// buildConfig returns the path and the configuration of the next file that the verifier builds.
+func (c *bucketCheck) buildConfig(def *schema.Table, firstSeq uint64) (string, build.Config) {
+	meta := &segment.Metadata{
+		Name: c.nextName(), Table: c.table.Name, TableID: c.table.Id, Streamed: true, Partition: c.rows.Bucket.Partition(), FirstSeq: firstSeq,
+	}
+	return filepath.Join(c.localStore(), "segments", meta.Name+".seg"), build.Config{Table: def, Meta: meta, StarTrees: startree.Compiler{}}
+}
+
+// openFile opens a file until the bucket is verified.
+func (c *bucketCheck) openFile(path string) (*immutable.Segment, error) {
+	file, err := immutable.Open(vfs.OS, path, immutable.Options{})
+	if err == nil {
+		c.open = append(c.open, file)
+	}
+	return file, err
+}
+
+// addRebuilt adds a file that the verifier has built to the rows to verify.
+func (c *bucketCheck) addRebuilt(path string, built build.Result) (*immutable.Segment, error) {
+	file, err := c.openFile(path)
 	if err != nil {
 		return nil, err
 	}
-	c.open = append(c.open, file)
-	return file.Metadata(), c.rows.AddSegment(file)
+	if m := built.Metadata; m.NumDocs > 0 {
+		c.rebuilt = append(c.rebuilt, &pb.Segment{
+			Name: m.Name, Status: pb.SegmentStatus_SEGMENT_DURABLE, FirstSeq: m.FirstSeq, Rows: uint64(m.NumDocs), SchemaVersion: m.SchemaVersion,
+			Uri: "file://" + filepath.ToSlash(path), Crc: built.CRC, Bytes: built.Bytes, RowSum: m.RowSum, ColumnStats: segment.EncodeStats(m, nil),
+		})
+	}
+	return file, c.rows.AddSegment(file)
 }
 
 func (c *bucketCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
-	if !clusterstate.Visible(seg) {
+	switch {
+	case !clusterstate.Visible(seg):
 		return nil
-	}
-	damaged := func(err error) error {
-		return c.damaged(seg.FirstSeq, clusterstate.SeqCount(seg), fmt.Errorf("segment %s: %w", seg.Name, err))
-	}
-	if len(seg.DeleteBitmaps) > 0 {
-		return damaged(errors.New("a temporal table cannot have deletion markers"))
-	}
-	local := proto.CloneOf(seg)
-	local.Encryption, local.KmsKey, local.EncryptedBy = "", "", ""
-	c.verified = append(c.verified, &pb.Change{Entity: &pb.Change_Segment{Segment: local}})
-	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+	case len(seg.DeleteBitmaps) > 0:
+		return c.damagedSegment(seg, errors.New("a temporal table cannot have deletion markers"))
+	case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 		c.unsealed = append(c.unsealed, seg)
 		return nil
-	}
-	if seg.Rows == 0 && seg.Uri == "" {
+	case seg.Rows == 0 && seg.Uri == "":
 		return nil
 	}
-	path := c.nextPath()
+	path := filepath.Join(c.dir, c.nextName())
+	defer os.Remove(path) // the memory mapping stays valid
 	if err := c.download(ctx, seg.Uri, path); errors.Is(err, objstore.ErrNotFound) {
-		return damaged(err)
+		return c.damagedSegment(seg, err)
 	} else if err != nil {
 		return err
 	}
-	meta, err := c.addFile(path)
-	if e := new(expiry.MisplacedRowError); errors.As(err, &e) {
-		return c.damaged(e.Seq, 1, fmt.Errorf("segment %s: %w", seg.Name, err))
-	} else if err != nil {
-		return damaged(err)
+	var misplaced *expiry.MisplacedRowError
+	switch err := safego.Call(func() error { return c.rebuild(ctx, seg, path) }); {
+	case err == nil, ctx.Err() != nil, errors.As(err, new(*fs.PathError)): // a full local disk is no forgery
+		return err
+	case errors.As(err, &misplaced):
+		return c.damaged(misplaced.Seq, 1, fmt.Errorf("segment %s: %w", seg.Name, err))
+	default:
+		return c.damagedSegment(seg, err)
 	}
-	if meta.FirstSeq != seg.FirstSeq || schema.BucketOfPartition(meta.Partition) != c.rows.Bucket {
-		return damaged(errors.New("the segment file and the cluster state disagree on the segment's bucket or first row number"))
+}
+
+// rebuild builds a new file from the values in a downloaded one.
+func (c *bucketCheck) rebuild(ctx context.Context, seg *pb.Segment, downloaded string) error {
+	stored, err := c.openFile(downloaded)
+	if err != nil {
+		return err
 	}
-	local.Uri, c.sealed = "file://"+filepath.ToSlash(path), append(c.sealed, seg)
-	return nil
+	// A small file can claim billions of constant rows, so limit the count before reading any.
+	if uint64(stored.NumDocs()) > c.endSeq()-c.rows.Bucket.FirstSeq() {
+		return errors.New("the file has more rows than all commits have written")
+	}
+	if err := stored.Check(); err != nil {
+		return err
+	}
+	def, err := clusterstate.DecodeTableAt(c.table, stored.Metadata().SchemaVersion)
+	if err != nil {
+		return err
+	}
+	path, cfg := c.buildConfig(def, stored.Metadata().FirstSeq)
+	built, err := build.Segment(ctx, vfs.OS, path, stored, cfg)
+	if err != nil {
+		return err
+	}
+	rebuilt, err := c.addRebuilt(path, built)
+	c.sealed = append(c.sealed, &sealedSegment{seg, stored, rebuilt})
+	return err
 }
 
 // keyOf returns the deep store key for a segment's URI. If the deep store was copied, the URI still
@@ -293,18 +456,15 @@ func (c *bucketCheck) addBlocks(ctx context.Context) error {
 	var run blockRun
 	for b := range c.st.BucketBlocks(c.table.Id, c.rows.Bucket.FirstSeq()) {
 		first, end := b.FirstSeq, b.FirstSeq+b.Rows
-		for _, seg := range c.sealed {
-			if seg.FirstSeq <= first {
+		for _, s := range c.sealed {
+			if seg := s.record; seg.FirstSeq <= first {
 				first = max(first, seg.FirstSeq+clusterstate.SeqCount(seg))
 			}
 		}
 		if first >= end && first > b.FirstSeq {
 			continue
 		}
-		receives := func(seg *pb.Segment) bool {
-			return seg.FirstSeq <= first && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || first < seg.FirstSeq+seg.Rows)
-		}
-		if first < end && !slices.ContainsFunc(c.unsealed, receives) {
+		if !c.receives(first, end, b.SchemaVersion) {
 			return c.damaged(b.FirstSeq, b.Rows, errors.New("a block of committed rows does not belong to any segment"))
 		}
 		rows, err := c.readBlock(ctx, b)
@@ -324,6 +484,21 @@ func (c *bucketCheck) addBlocks(ctx context.Context) error {
 	return c.addRun(ctx, run)
 }
 
+// receives reports whether unsealed segments will hold all of the rows [first, end), with all columns of
+// their schema version.
+func (c *bucketCheck) receives(first, end uint64, version uint32) bool {
+	for _, seg := range c.unsealed {
+		switch {
+		case seg.FirstSeq > first || seg.SchemaVersion < version:
+		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
+			return true
+		default:
+			first = max(first, seg.FirstSeq+seg.Rows)
+		}
+	}
+	return first >= end
+}
+
 // blockRun holds consecutive blocks of rows that are not in a sealed segment yet and have the same
 // schema version. The rows have the sequence numbers [first, end).
 type blockRun struct {
@@ -339,15 +514,10 @@ func (t *tableCheck) readBlock(ctx context.Context, b *pb.WriteBlock) (*column.B
 	} else if err != nil {
 		return nil, err
 	}
-	b = proto.CloneOf(b)
-	b.Data, b.Location = data, nil
-	if t.Receipt != nil {
-		t.verified = append(t.verified, &pb.Change{Entity: &pb.Change_WriteBlock{WriteBlock: b}})
-	}
 	if b.Rows == 0 {
 		return &column.Batch{}, nil
 	}
-	cols, n, err := rowblock.Decode(b.Data[:max(0, len(b.Data)-int(b.RejectedBytes))])
+	cols, n, err := rowblock.Decode(data[:max(0, len(data)-int(b.RejectedBytes))])
 	if err != nil || uint64(n) != b.Rows {
 		return nil, t.damaged(b.FirstSeq, b.Rows, cmp.Or(err, errors.New("a block has the wrong number of rows")))
 	}
@@ -369,18 +539,23 @@ func (c *bucketCheck) addRun(ctx context.Context, run blockRun) error {
 	// Use an empty table config, so that the segment builder neither sorts the rows nor builds
 	// indexes.
 	plain := &schema.Table{ID: def.ID, Name: def.Name, Type: def.Type, Schema: def.Schema, Config: &schema.TableConfig{}}
-	b, err := build.NewBuilder(build.Config{Table: plain, Meta: &segment.Metadata{Name: "unsealed", Streamed: true, FirstSeq: run.first}})
+	path, cfg := c.buildConfig(plain, run.first)
+	b, err := build.NewBuilder(cfg)
 	if err != nil {
 		return err
 	}
 	for _, rows := range run.batches {
-		if err := b.Add(rows); err != nil {
+		err := errors.New("the columns of a block do not match the table's schema")
+		if slices.EqualFunc(rows.Cols, def.Schema.Fields, func(v *column.Vector, f schema.Field) bool { return v.Type == f.Type }) {
+			err = b.Add(rows)
+		}
+		if err != nil {
 			return c.damaged(run.first+uint64(b.Rows()), uint64(rows.N), err)
 		}
 	}
-	path := c.nextPath()
-	if _, err = b.Write(ctx, vfs.OS, path); err == nil {
-		_, err = c.addFile(path)
+	built, err := b.Write(ctx, vfs.OS, path)
+	if err == nil {
+		_, err = c.addRebuilt(path, built)
 	}
 	return err
 }

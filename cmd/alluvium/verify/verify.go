@@ -4,8 +4,10 @@
 // The commits of temporal tables form a hash chain. A head is a signed statement of the hash of one
 // commit, and a receipt is a signed statement that a query returned a result (see package
 // attestation). Either one authenticates the chain up to its commit. The chain in turn
-// authenticates the object definitions and the digests of the rows. The result of a receipt is
-// recomputed from the verified files by a temporary standalone node.
+// authenticates the object definitions and the digests of the rows. Nothing else in the deep store is
+// signed, so the verifier builds its own segment files from the stored values, and checks those files
+// against the digests. A temporary standalone node recomputes the result of a receipt from them. Stored
+// statistics, indexes and row counts are only compared.
 package verify
 
 import (
@@ -16,11 +18,13 @@ import (
 	"io"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/security/attestation"
 	"github.com/alluviumdb/alluvium/security/keyring"
 	"github.com/alluviumdb/alluvium/server/expiry"
@@ -58,6 +62,9 @@ type Options struct {
 	Tables  []string
 	// AllowUnsigned accepts commits after the last signature, which a running cluster usually has.
 	AllowUnsigned bool
+	// AllowForks lists other clusters whose signed heads may contradict the hash chain, as they do after
+	// a restore to an earlier time.
+	AllowForks []string
 	// Export, if set, receives the evidence as JSON lines for an independent verifier.
 	Export io.Writer
 }
@@ -72,6 +79,14 @@ type Report struct {
 	Signed  uint64
 	Tables  []TableReport
 	Receipt *attestation.Receipt
+	// Result is the recomputed result of Receipt, SnapshotTime the time of the commit that it read, and
+	// Tags the tags that its statement names.
+	Result       *attestation.Result
+	SnapshotTime time.Time
+	Tags         []TagReport
+	// Warnings describe what could not be verified, and the signed commits that can have changed what a
+	// query returns for the past, such as erasures.
+	Warnings []string
 }
 
 // TableReport holds the row counts that expiry.RowVerifier reported for one table.
@@ -91,17 +106,16 @@ type verifier struct {
 	hashes  [][]byte     // recomputed hash of each commit
 	// definedBy holds the commit that last changed each definition, by ID.
 	definedBy map[uint32]uint64
-	// verified holds the segments and unsealed blocks from which the result of a receipt is
-	// recomputed.
+	// verified holds the records of the rebuilt segments and of their partitions, from which the result
+	// of a receipt is recomputed.
 	verified []*pb.Change
 }
 
 // Run verifies the hash chain, the definitions, and either tables or a receipt.
 func Run(ctx context.Context, opt Options) (_ *Report, err error) {
 	v := &verifier{Options: opt}
-	var signed attestation.SignedReceipt
 	if opt.Receipt != nil {
-		if v.report.Receipt, err = openReceipt(opt, &signed); err != nil {
+		if v.report.Receipt, err = openReceipt(opt); err != nil {
 			return nil, fmt.Errorf("receipt: %w", err)
 		}
 	}
@@ -110,13 +124,16 @@ func Run(ctx context.Context, opt Options) (_ *Report, err error) {
 	}
 	defer os.RemoveAll(v.dir)
 	for _, step := range []func(context.Context) error{v.readState, v.readChain, v.checkSignatures, v.checkMetadata, v.checkTables} {
-		if err := step(ctx); err != nil {
+		// The state machine trusts its snapshots, so a crafted one can make it panic.
+		if err := safego.Call(func() error { return step(ctx) }); err != nil {
 			return nil, err
 		}
 	}
 	if opt.Receipt != nil {
+		v.discloseDefinitions()
 		err = v.checkResult(ctx)
 	} else {
+		v.discloseDroppedTables()
 		err = v.checkSigned(v.report.Commits)
 	}
 	if err != nil {
@@ -125,13 +142,17 @@ func Run(ctx context.Context, opt Options) (_ *Report, err error) {
 	return &v.report, nil
 }
 
-func openReceipt(opt Options, signed *attestation.SignedReceipt) (*attestation.Receipt, error) {
+func openReceipt(opt Options) (*attestation.Receipt, error) {
+	signed := &attestation.SignedReceipt{}
 	if err := decodeStrictly(opt.Receipt, signed); err != nil {
 		return nil, fmt.Errorf("the file is not the output of a RECEIPT statement: %w", err)
 	}
 	r := &attestation.Receipt{}
 	if err := signed.Open(opt.Keys, r); err != nil {
 		return nil, err
+	}
+	if r.Snapshot == 0 || r.Snapshot > r.Head {
+		return nil, fmt.Errorf("commit %d did not exist when the receipt was issued", r.Snapshot)
 	}
 	if signed.Result != nil && signed.Result.Hash() != r.ResultHash {
 		return nil, fmt.Errorf("%w: the rows in the file do not match the signed hash", ErrResultMismatch)
@@ -150,10 +171,8 @@ func (v *verifier) readState(ctx context.Context) error {
 	if v.Cluster == "" && len(ids) == 1 {
 		v.Cluster = ids[0]
 	}
-	if v.Cluster != "" {
-		if v.heads, err = attestation.ListHeads(ctx, v.Store, v.Cluster); err != nil {
-			return err
-		}
+	if v.heads, err = attestation.ListHeads(ctx, v.Store, ""); err != nil {
+		return err
 	}
 	v.report.Cluster = v.Cluster
 	v.st, err = archive.Read(ctx, v.Store, v.Cluster, "")

@@ -98,6 +98,7 @@ func (t *Temporal) EachSlot(f func(*Expr)) {
 		if c != nil {
 			f(&c.From.Expr)
 			f(&c.To.Expr)
+			f(&c.Formula.Expr)
 		}
 	}
 }

@@ -20,7 +20,7 @@ var States = []State{
 		"`system.tags` and `erasures_since_tag` list the commits that erased rows."},
 	{"01A04", "not_covered_by_tag",
 		"A query as of a tag uses the current version of a table, view or function, because the tag did not capture that object. " +
-			"The result can therefore change over time.",
+			"Or it reads a bitemporal table whose history the tag does not preserve. The result can therefore change over time.",
 		"For reproducible results, read only bitemporal tables. Define the calculation in a view before you create the tag."},
 	{"01A05", "stale_result", "The result may lack recent rows, because no replica is current with the stream or the controllers are unreachable.",
 		"Check `system.consumers` and the controllers. To get an error instead, set `max_staleness`."},

@@ -274,6 +274,21 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 		return
 	}
 
+	// The producer loses two oversized records, but delivers later ones, before the connector fails.
+	insertPair()
+	check()
+	checkpoint = s.changes
+	s.next()
+	s.put("c", 90-s.partitions, "oversized", false)
+	s.next()
+	s.put("u", 90, "oversized", false)
+	clear(s.unsent)
+	s.next()
+	s.put("u", 90, "oversized", true)
+	s.deliver()
+	s.resend(checkpoint)
+	check()
+
 	// A crash loses only the delete of a key change. The insert is rejected, and succeeds when it is resent.
 	insertPair()
 	check()

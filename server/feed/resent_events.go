@@ -2,6 +2,7 @@ package feed
 
 import (
 	"cmp"
+	"hash/maphash"
 	"slices"
 	"time"
 
@@ -55,10 +56,41 @@ func (s *sequencer) isResent(e *changeEvent) bool {
 	if m := s.recent[e.key].mark; m != nil && e.n == 1 {
 		// If a crash lost only the delete of a key change, the insert was rejected and can succeed now.
 		if order := e.compareToMark(m); order != 0 || s.completesKeyChange(e) {
-			return order < 0
+			return order < 0 && !s.isFirstCopy(e)
 		}
 	}
-	return e.lane.hasPassed(e)
+	return e.lane.hasPassed(e) && !s.isFirstCopy(e)
+}
+
+// maxTrackedEvents bounds the memory of sequencer.seen.
+const maxTrackedEvents = 4 * maxTrackedKeys
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// fingerprint identifies an event and its copies within this process.
+func (e *changeEvent) fingerprint() uint64 {
+	type identity struct {
+		key              string
+		transaction, lsn int64
+	}
+	return maphash.Comparable(fingerprintSeed, identity{e.key, e.WAL.Transaction, e.WAL.LSN})
+}
+
+// isFirstCopy reports whether the sequencer is sure that it has not received e before, and that no later
+// TRUNCATE has made e obsolete. A mark alone cannot tell: a producer can lose one record, such as an
+// oversized one, and deliver later ones.
+func (s *sequencer) isFirstCopy(e *changeEvent) bool {
+	if s.seen[e.fingerprint()] || e.compareToMark(s.truncated) <= 0 {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.lanes {
+		if e.compareToMark(l.forgotten) <= 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // mayBeResent reports whether e could be a copy of an event that the sequencer has applied and forgotten.

@@ -23,6 +23,7 @@ func TestResentEvents(t *testing.T) {
 		l, resent := &lane{}, false
 		for i, e := range append([]*changeEvent{at(50, 5, 60, 100)}, events...) {
 			s := newSequencer(nil)
+			s.lanes[0], l.forgotten = l, l.mark
 			if e.lane = l; e.order.sent.IsZero() {
 				e.order.sent = time.Unix(int64(10+i), 0)
 			}

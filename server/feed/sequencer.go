@@ -52,6 +52,8 @@ type sequencer struct {
 	// The order of the latest event and of the latest TRUNCATE.
 	newest, lastTruncate eventOrder
 	recent               map[string]appliedEvent // the latest event of recent keys
+	seen                 map[uint64]bool         // the fingerprints of the events after the lanes' forgotten marks
+	truncated            *pb.ChangeMark          // the mark of the latest TRUNCATE
 	versions             versionTracker
 	part                 *feedPart              // the events that the batcher has not received yet
 	moved                map[*lane]*changeEvent // each lane's last event in part, unless an advance covers it
@@ -81,7 +83,7 @@ type lane struct {
 func newSequencer(f *feeder) *sequencer {
 	return &sequencer{
 		f: f, changed: make(chan struct{}, 1), lanes: map[uint32]*lane{}, lastEnd: time.Now(), part: &feedPart{}, moved: map[*lane]*changeEvent{},
-		recent: map[string]appliedEvent{},
+		recent: map[string]appliedEvent{}, seen: map[uint64]bool{},
 	}
 }
 
@@ -307,13 +309,16 @@ func (s *sequencer) recordApplied(e *changeEvent) {
 	if l := e.lane; !l.hasPassed(e) {
 		l.mark = e.markAfter(l.mark)
 	}
-	if e.n > 1 || len(s.recent) == maxTrackedKeys { // an event with several rows changes other keys too
-		s.recent = map[string]appliedEvent{}
+	if e.n > 1 || len(s.recent) == maxTrackedKeys || len(s.seen) == maxTrackedEvents { // an event with several rows changes other keys too
+		s.recent, s.seen = map[string]appliedEvent{}, map[uint64]bool{}
 		for _, l := range s.openLanes() {
 			if e.compareToMark(l.forgotten) > 0 {
 				l.forgotten = l.mark
 			}
 		}
+	}
+	if e.WAL.LSN != 0 {
+		s.seen[e.fingerprint()] = true
 	}
 	switch previous, known := s.recent[e.key]; {
 	case e.Position != "":
@@ -367,7 +372,7 @@ func (s *sequencer) truncate(e *changeEvent) error {
 			s.moveLane(l, ingest.Offset(l.at.Offset), l.at.OffsetText, l.mark)
 		}
 	}
-	e.mark = e.lane.mark
+	e.mark, s.truncated = e.lane.mark, e.lane.mark
 	if t := s.f.table; !t.Model().KeepsHistory() {
 		marker := bucketRows{rows: rowblock.RunsOf(e.rows.Where(func(row int) bool { return row == e.first }))}
 		s.part.buckets, s.part.n = slices.Repeat([]bucketRows{marker}, int(t.Buckets())), 1

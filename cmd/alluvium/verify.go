@@ -70,6 +70,8 @@ Exit status:
 	fs.StringVar(&f.receipt, "receipt", "", "file with the output of a RECEIPT statement")
 	fs.StringVar(&f.opt.Cluster, "cluster", "", "ID of the cluster to verify; needed if the deep store holds several clusters")
 	fs.BoolVar(&f.opt.AllowUnsigned, "allow-unsigned", false, "accept recent commits that have not been signed yet; a busy cluster always has some")
+	fs.BoolVar(&f.opt.AllowUnverifiedIndexes, "allow-unverified-indexes", false,
+		"accept segments whose indexes cannot be checked, because the table's indexes have changed since the segments were built")
 	fs.StringSliceVar(&f.opt.AllowForks, "allow-fork", nil,
 		"ID of another cluster in the deep store that may have signed a different history, for example before a restore to an earlier time")
 	fs.StringVar(&f.export, "export", "",

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -88,8 +89,12 @@ func (v *verifier) checkHeads(ctx context.Context) error {
 	var latest *attestation.Envelope
 	// matched and forks hold, by cluster, the last signed commit that is and is not in the chain.
 	matched, forks := map[string]uint64{}, map[string]uint64{}
+	otherKeys := map[string]bool{}
 	err := attestation.ReadHeads(ctx, v.Store, v.heads, func(key string, signed *attestation.Envelope) error {
+		cluster := path.Base(path.Dir(key))
 		switch head, err := v.openHead(key, signed); {
+		case errors.Is(err, attestation.ErrWrongKey) && cluster != v.Cluster && slices.Contains(v.AllowForks, cluster):
+			otherKeys[cluster] = true
 		case err != nil:
 			return err
 		case v.hasHash(head.Commit, head.Hash):
@@ -107,6 +112,9 @@ func (v *verifier) checkHeads(ctx context.Context) error {
 	})
 	for _, cluster := range slices.Sorted(maps.Keys(forks)) {
 		v.warn("cluster %s has signed a different history, up to its commit %d", cluster, forks[cluster])
+	}
+	for _, cluster := range slices.Sorted(maps.Keys(otherKeys)) {
+		v.warn("cluster %s has heads that were signed with another key, which were not checked", cluster)
 	}
 	if err != nil || latest == nil {
 		return err

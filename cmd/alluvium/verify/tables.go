@@ -96,25 +96,36 @@ func (t *tableCheck) checkRewritesSigned() error {
 // exempted from expiry. A false pin would let a query read a commit whose rows are partly gone. The hash
 // chain has only the hash of a hold, so a hold explains any range.
 func (t *tableCheck) checkPins() error {
-	var moved uint64 // the commit that set the horizon
+	tags, holds := map[uint32]*clusterstate.Tag{}, map[uint32]bool{}
+	history := t.definitionHistory(t.report.Commits)
 	for number, tc := range t.ownCommits {
-		if tc.Removal != nil && tc.Removal.Rows == 0 {
-			moved = number
+		horizon := tc.Removal
+		if horizon == nil || horizon.Rows > 0 {
+			continue
 		}
-	}
-	then, tagged := clusterstate.Definitions{}, map[uint64]bool{}
-	then.Apply(t.definitionHistory(moved)...)
-	for _, d := range then {
-		if d.Kind == clusterstate.KindHold {
-			return nil
+		for ; len(history) > 0 && history[0].Commit <= number; history = history[1:] {
+			switch d := history[0]; {
+			case d.Dropped:
+				delete(tags, d.Id)
+				delete(holds, d.Id)
+			case d.Kind == clusterstate.KindHold:
+				holds[d.Id] = true
+			case d.Kind == clusterstate.KindTag:
+				tags[d.Id], _ = clusterstate.ParseTagOrHold(&pb.SQLObject{Kind: d.Kind, Definition: d.Body})
+			}
 		}
-		if tag, _ := clusterstate.ParseTagOrHold(&pb.SQLObject{Kind: d.Kind, Definition: d.Body}); tag != nil {
-			tagged[tag.Commit] = true
+		tagged := map[uint64]bool{}
+		for _, tag := range tags {
+			if tag.Covers(tc.TableId) {
+				tagged[tag.Commit] = true
+			}
 		}
-	}
-	for _, p := range t.table.Horizon.GetPins() {
-		if p.From != p.To || !tagged[p.From] {
-			return forged(max(moved, 1), "no tag or legal hold has protected commits %d to %d of table %q from expiry", p.From, p.To, t.table.Name)
+		// What one move of the horizon has not spared, no later tag can bring back.
+		for _, p := range t.table.Horizon.GetPins() {
+			retained := p.From >= horizon.Commit && (!horizon.HasValid || p.HasValid && p.Valid >= horizon.Valid)
+			if !retained && len(holds) == 0 && (p.From != p.To || !tagged[p.From]) {
+				return forged(number, "no tag or legal hold has protected commits %d to %d of table %q from expiry", p.From, p.To, t.table.Name)
+			}
 		}
 	}
 	return nil
@@ -202,6 +213,10 @@ func (c *bucketCheck) run(ctx context.Context) error {
 	}
 	for _, s := range c.sealed {
 		if err := s.compare(ctx); errors.Is(err, errOtherIndexes) {
+			// A forger can claim other options too. The result of a receipt uses no stored index.
+			if c.Receipt == nil && !c.AllowUnverifiedIndexes {
+				return fmt.Errorf("segment %q: %w; pass --allow-unverified-indexes to check everything else", s.record.Name, err)
+			}
 			c.warn("segment %q: %v", s.record.Name, err)
 		} else if err != nil {
 			return cmp.Or(ctx.Err(), c.damagedSegment(s.record, err))

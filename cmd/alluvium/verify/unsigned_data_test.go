@@ -40,8 +40,8 @@ func TestFalseMetadata(t *testing.T) {
 		"wrong sort order":           func(_, _ []byte, d *format.Footer) { d.Meta.Columns[n].Sorted = true },
 		"wrong time range":           func(_, _ []byte, d *format.Footer) { d.Meta.HasTime = true },
 		"more rows than all commits": func(_, _ []byte, d *format.Footer) { d.Meta.NumDocs = math.MaxInt32 },
-		// The table's indexes have changed since the file was built, so this is only a warning.
-		"indexes could not be verified": func(file, _ []byte, d *format.Footer) {
+		// The table's indexes have changed since the file was built, so the verifier cannot tell.
+		"--allow-unverified-indexes": func(file, _ []byte, d *format.Footer) {
 			const bloomRole = 8
 			b := d.Columns[s].Buffer(bloomRole)
 			file[b.Offset+b.Length-1]++
@@ -58,16 +58,39 @@ func TestFalseMetadata(t *testing.T) {
 	expect(f, "column statistics")
 
 	f = authentic.attempt()
-	entities(f, (*pb.Change).GetTable)[0].Horizon = &pb.Horizon{Pins: []*pb.Pin{{From: 1, To: 1}}}
-	expect(f, "no tag or legal hold")
-
-	f = authentic.attempt()
 	f.rewriteSegment(f.sealedSegments()[0], func(rows *column.Batch, _ int) []*column.Batch {
 		late := slices.IndexFunc(rows.Cols, func(v *column.Vector) bool { return v.IsNull(0) })
 		rows.Cols[late] = rows.Cols[n]
 		return []*column.Batch{rows}
 	})
 	expect(f, `have a value in column "late"`)
+}
+
+// TestFalsePin claims that a table has retained a commit that only another table's tag names.
+func TestFalsePin(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	c := startCluster(t)
+	c.run(`
+		CREATE TABLE a (k int PRIMARY KEY, v int) WITH SYSTEM VERSIONING
+		CREATE TABLE b (k int PRIMARY KEY) WITH SYSTEM VERSIONING
+		PUT INTO a VALUES (1, 1)
+		PUT INTO a VALUES (1, 2)
+		PUT INTO a VALUES (1, 3)
+		CREATE TAG 'other' ON b AT VERSION 1
+		CREATE TAG 'own' ON a AT VERSION 2
+		ALTER TABLE a RETAIN SYSTEM_TIME '1 second'
+		SELECT pg_sleep(1.1)
+		EXPIRE a`)
+	f := newForger(t, c.stop(), c.deep)
+	if _, err := f.verify(); err != nil {
+		t.Fatalf("authentic store: %v", err)
+	}
+	horizon := entities(f, (*pb.Change).GetTable)[0].Horizon
+	horizon.Pins = append(horizon.Pins, &pb.Pin{From: 1, To: 1})
+	if _, err := f.verify(); !strings.Contains(fmt.Sprint(err), "no tag or legal hold") {
+		t.Errorf("false pin: got %v", err)
+	}
 }
 
 // TestFalseMaximum restores a cluster from a segment that queries skip wrongly.

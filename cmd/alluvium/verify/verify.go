@@ -62,6 +62,8 @@ type Options struct {
 	Tables  []string
 	// AllowUnsigned accepts commits after the last signature, which a running cluster usually has.
 	AllowUnsigned bool
+	// AllowUnverifiedIndexes accepts, with a warning, segments whose indexes cannot be rebuilt for comparison.
+	AllowUnverifiedIndexes bool
 	// AllowForks lists other clusters whose signed heads may contradict the hash chain, as they do after
 	// a restore to an earlier time.
 	AllowForks []string

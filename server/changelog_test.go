@@ -279,7 +279,7 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	check()
 	checkpoint = s.changes
 	s.next()
-	s.put("c", 90-s.partitions, "oversized", false)
+	s.put("c", 90+s.partitions, "oversized", false)
 	s.next()
 	s.put("u", 90, "oversized", false)
 	clear(s.unsent)

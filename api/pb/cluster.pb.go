@@ -4744,6 +4744,7 @@ type ChangeMark struct {
 	// removes an event in favor of its resent copy.
 	CompleteAfterMicros int64 `protobuf:"varint,7,opt,name=complete_after_micros,json=completeAfterMicros,proto3" json:"complete_after_micros,omitempty"`
 	SkippedDelete       bool  `protobuf:"varint,8,opt,name=skipped_delete,json=skippedDelete,proto3" json:"skipped_delete,omitempty"` // the last record was a resent delete event, whose tombstone may follow
+	ChangedKey          bool  `protobuf:"varint,9,opt,name=changed_key,json=changedKey,proto3" json:"changed_key,omitempty"`          // the partition has had a key change that omitted values
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -4830,6 +4831,13 @@ func (x *ChangeMark) GetCompleteAfterMicros() int64 {
 func (x *ChangeMark) GetSkippedDelete() bool {
 	if x != nil {
 		return x.SkippedDelete
+	}
+	return false
+}
+
+func (x *ChangeMark) GetChangedKey() bool {
+	if x != nil {
+		return x.ChangedKey
 	}
 	return false
 }
@@ -18940,7 +18948,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05moves\x18\a \x01(\rR\x05moves\x12#\n" +
 	"\rlisted_millis\x18\b \x01(\x03R\flistedMillis\x12@\n" +
 	"\vchange_mark\x18\t \x01(\v2\x1f.alluvium.cluster.v1.ChangeMarkR\n" +
-	"changeMark\"\xa9\x02\n" +
+	"changeMark\"\xca\x02\n" +
 	"\n" +
 	"ChangeMark\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\aR\x06source\x12'\n" +
@@ -18951,7 +18959,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"sentMicros\x12*\n" +
 	"\x11max_commit_micros\x18\x06 \x01(\x03R\x0fmaxCommitMicros\x122\n" +
 	"\x15complete_after_micros\x18\a \x01(\x03R\x13completeAfterMicros\x12%\n" +
-	"\x0eskipped_delete\x18\b \x01(\bR\rskippedDelete\"\xa9\x01\n" +
+	"\x0eskipped_delete\x18\b \x01(\bR\rskippedDelete\x12\x1f\n" +
+	"\vchanged_key\x18\t \x01(\bR\n" +
+	"changedKey\"\xa9\x01\n" +
 	"\vOffsetRange\x127\n" +
 	"\x04from\x18\x01 \x01(\v2#.alluvium.cluster.v1.StreamPositionR\x04from\x123\n" +
 	"\x02to\x18\x02 \x01(\v2#.alluvium.cluster.v1.StreamPositionR\x02to\x12,\n" +

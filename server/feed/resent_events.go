@@ -14,7 +14,8 @@ import (
 
 // After a crash, a connector resends every event since its last checkpoint. Applying complete rows again
 // ends in the same table. PostgreSQL's events omit values, though, and a repeated key change would take them
-// from whichever row has the old key by now. The sequencer therefore skips such events.
+// from whichever row has the old key by now. The sequencer therefore skips resent events, but only once the
+// table has had such a key change. Until then, applying them again is safer than trusting their positions.
 //
 // A crash can lose the last events of some partitions and not of others, so each partition has its own
 // mark, which is committed with its offset. The sequencer also remembers the marks of recent keys, because
@@ -47,6 +48,9 @@ func (l *lane) hasPassed(e *changeEvent) bool {
 
 // isResent reports whether e, which has rows, has been applied before.
 func (s *sequencer) isResent(e *changeEvent) bool {
+	if !s.changedKey.Load() {
+		return false
+	}
 	switch e.Op {
 	case ingest.ChangeTombstone:
 		return e.lane.mark.GetSkippedDelete()
@@ -118,6 +122,14 @@ func (l *lane) noteRecord(e *changeEvent, resent bool) {
 	}
 }
 
+// noteKeyChange records, in the commit of e, that e takes omitted values from the row of another key.
+func (s *sequencer) noteKeyChange(e *changeEvent) {
+	if s.changedKey.Store(true); e.mark != nil && !e.mark.ChangedKey {
+		e.mark = proto.CloneOf(e.mark)
+		e.mark.ChangedKey, e.lane.mark = true, e.mark
+	}
+}
+
 // markAfter returns the mark that replaces m once e is applied. m may be nil.
 func (e *changeEvent) markAfter(m *pb.ChangeMark) *pb.ChangeMark {
 	w := e.WAL
@@ -127,6 +139,7 @@ func (e *changeEvent) markAfter(m *pb.ChangeMark) *pb.ChangeMark {
 	next := &pb.ChangeMark{
 		Source: w.Source, PreviousCommit: w.PreviousCommit, Transaction: w.Transaction, Lsn: w.LSN, MaxCommitMicros: e.Time,
 		SentMicros: e.order.sent.UnixMicro(), CompleteAfterMicros: m.GetCompleteAfterMicros(), SkippedDelete: m.GetSkippedDelete(),
+		ChangedKey: m.GetChangedKey(),
 	}
 	// Concurrent transactions do not commit exactly in the order of their timestamps. A large step back
 	// means that the source's clock was corrected.

@@ -18,11 +18,13 @@ func TestResentEvents(t *testing.T) {
 		}
 		return e
 	}
+	changedKey := true
 	f := func(name string, want bool, events ...*changeEvent) {
 		t.Helper()
 		l, resent := &lane{}, false
 		for i, e := range append([]*changeEvent{at(50, 5, 60, 100)}, events...) {
 			s := newSequencer(nil)
+			s.changedKey.Store(changedKey)
 			s.lanes[0], l.forgotten = l, l.mark
 			if e.lane = l; e.order.sent.IsZero() {
 				e.order.sent = time.Unix(int64(10+i), 0)
@@ -54,4 +56,6 @@ func TestResentEvents(t *testing.T) {
 	f("another connector", false, at(40, 4, 45, 90, func(e *changeEvent) { e.WAL.Source = 2 }))
 	f("reordered by the producer", false, at(40, 4, 45, 90, func(e *changeEvent) { e.order.sent = time.Unix(9, 0) }))
 	f("original removed by compaction", false, at(90, 7, 95, 120, func(e *changeEvent) { e.followsGap = true }), at(70, 6, 80, 110))
+	changedKey = false
+	f("table without key changes", false, at(40, 4, 70, 100))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -37,6 +38,9 @@ const (
 // INVARIANT: a commit covers a prefix of the merged order, so a new session continues from the committed
 // positions and needs no other state.
 type sequencer struct {
+	// changedKey is true if the mark of any partition has ChangedKey.
+	changedKey atomic.Bool
+
 	f       *feeder
 	changed chan struct{} // signals run that a lane has changed
 
@@ -91,6 +95,7 @@ func newSequencer(f *feeder) *sequencer {
 func (s *sequencer) open(at *pb.StreamPosition, progress *streams.Progress) *lane {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.changedKey.CompareAndSwap(false, at.ChangeMark.GetChangedKey())
 	l := &lane{at: at, mark: at.ChangeMark, forgotten: at.ChangeMark, progress: progress}
 	s.lanes[at.Partition], s.ordered = l, append(slices.DeleteFunc(s.ordered, func(l *lane) bool { return l.ended }), l)
 	return l
@@ -230,6 +235,7 @@ func (s *sequencer) isSettled(e *changeEvent) (bool, error) {
 		if s.lanes[p.ID] == nil {
 			if at := committedPositions(s.f.state())[p.ID]; at != nil && fullyCommitted(p, at) {
 				s.lanes[p.ID] = &lane{closed: true, ended: true, forgotten: at.ChangeMark}
+				s.changedKey.CompareAndSwap(false, at.ChangeMark.GetChangedKey())
 			}
 		}
 	}
@@ -262,6 +268,7 @@ func (s *sequencer) release(e *changeEvent) error {
 	}
 	s.newest = e.order
 	if s.completesKeyChange(e) {
+		s.noteKeyChange(e)
 		return s.releaseHeld(e)
 	}
 	if err := s.releaseHeld(nil); err != nil {

@@ -23,7 +23,7 @@ func TestMaterializedViews(t *testing.T) {
 	testengine.RunScript(t, `
 		create table t (k int, v int)
 		insert into t values (1, 1)
-		create materialized view stored with (retention = '2 years') as select sum(v) from t => 0A000
+		create materialized view stored with (retention = '2 years') as select k, sum(v) from t group by k => 0A000
 		create materialized view stored with (refresh = manual) as select sum(v) from t
 		create materialized view live as select k, sum(v) from t group by k
 		insert into t values (1, 2)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/blockstore"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/leaf"
@@ -39,6 +40,8 @@ func (*rowStore) Head() uint64                      { return 0 }
 func (*rowStore) KnownSince(uint32) (uint64, int64) { return 0, 0 }
 
 func (s *rowStore) Log() commitlog.Log { return s.cluster.Commits() }
+
+func (*rowStore) Erasures(*clusterstate.Tag) []uint64 { return nil }
 
 func (*rowStore) Horizons(*schema.Table) (now, due *pb.Horizon) { return nil, nil }
 

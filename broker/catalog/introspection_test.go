@@ -167,3 +167,17 @@ func TestIndexesHaveOperatorClassAndStatistics(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+// fedSource also reports a feeder that writes to the consuming segment.
+type fedSource struct{ *fakeSource }
+
+func (f fedSource) Consumers(ctx context.Context) ([]Consumer, error) {
+	consumers, err := f.fakeSource.Consumers(ctx)
+	return append(consumers, Consumer{Table: "events_REALTIME", Partition: 7, Segment: "events__0__1", Rows: 5000}), err
+}
+
+func TestRowCountIgnoresFeeders(t *testing.T) {
+	if got := mustQuery(t, New(fedSource{newFakeSource()}), "SELECT reltuples FROM pg_class WHERE relname = 'events'"); got[0] != "1012" {
+		t.Errorf("got %s rows, want 1012", got[0])
+	}
+}

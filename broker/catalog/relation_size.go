@@ -55,8 +55,12 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relationDef, rows *colum
 }
 
 // segmentKey identifies a segment by its name and that of its table, without the _OFFLINE or _REALTIME
-// suffix.
-type segmentKey struct{ table, name string }
+// suffix. The partition tells the segment's own consumer from a feeder, which names the segment that it
+// writes to, but counts all rows that it has read from its stream partition.
+type segmentKey struct {
+	table, name string
+	partition   int32
+}
 
 // consumingRows queries the servers for the row counts of consuming segments, because heartbeats would
 // not yet reflect a recent INSERT.
@@ -68,7 +72,7 @@ func (c *Catalog) consumingRows(ctx context.Context) map[segmentKey]int64 {
 	consumers, _ := c.src.Consumers(ctx)
 	rows := map[segmentKey]int64{}
 	for _, k := range consumers {
-		if key := (segmentKey{rawName(k.Table), k.Segment}); k.Rows >= 0 {
+		if key := (segmentKey{rawName(k.Table), k.Segment, k.Partition}); k.Rows >= 0 {
 			rows[key] = max(rows[key], k.Rows)
 		}
 	}
@@ -139,7 +143,7 @@ func segmentStats(s *Segment, seen Observation, current func() map[segmentKey]in
 	if s.State == "CONSUMING" {
 		out.consuming = 1
 		if current != nil {
-			if n, ok := current()[segmentKey{rawName(s.Table), s.Name}]; ok {
+			if n, ok := current()[segmentKey{rawName(s.Table), s.Name, s.Partition}]; ok {
 				rows, known = max(rows, n), true
 			}
 		}

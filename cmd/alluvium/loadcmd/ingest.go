@@ -51,7 +51,7 @@ func NewIngest() *cobra.Command {
 		Long: `Load files into an OFFLINE table, or into a stream table alongside its ingested rows. A PATH is
 a file, a directory, a glob pattern, an s3:// URL, or - for standard input.
 
-Segments are built locally and uploaded through the controller. They become visible together,
+Segments are built locally and uploaded to the deep store. They become visible together,
 after the servers have loaded them. If the load fails, no rows become visible. To resume an
 interrupted load, run the same command again.
 

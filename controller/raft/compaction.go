@@ -1,13 +1,10 @@
 package raft
 
-// compactBytes is the number of bytes of commands after which the log is compacted. The library
-// counts only entries and retains thousands of them, which for large commands would be many
-// gigabytes. It is a variable only so that a test can lower it.
-var compactBytes = 256 << 20
+const defaultCompactBytes = 256 << 20
 
 // countBytes records the size of an applied command, and requests a compaction when one is due.
 func (f *fsm) countBytes(n int) {
-	if f.uncompacted += n; f.uncompacted < compactBytes {
+	if f.uncompacted += n; f.uncompacted < f.compactBytes {
 		return
 	}
 	f.uncompacted = 0
@@ -18,7 +15,7 @@ func (f *fsm) countBytes(n int) {
 }
 
 // runCompactionLoop takes a snapshot whenever a compaction is due, and deletes the entries that the
-// previous one covered. The log so retains between compactBytes and twice that for slow followers and
+// previous one covered. The log so retains between CompactBytes and twice that for slow followers and
 // the archive. It runs until the node closes.
 func (n *Node) runCompactionLoop() {
 	var previous uint64

@@ -10,11 +10,9 @@ import (
 )
 
 func TestLargeCommandsCompactTheLog(t *testing.T) {
-	defer func(old int) { compactBytes = old }(compactBytes)
-	compactBytes = 40_000
 	testutil.VirtualTime(t, func(t *testing.T) {
 		dir := t.TempDir()
-		n := open(t, Config{ID: "a", Dir: dir})
+		n := open(t, Config{ID: "a", Dir: dir, CompactBytes: 40_000})
 		lead(t, n)
 		name := func(i int) string { return strings.Repeat("a", 5000+i) } // a command has it twice
 		for i := range 16 {
@@ -29,7 +27,7 @@ func TestLargeCommandsCompactTheLog(t *testing.T) {
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
-		n = open(t, Config{ID: "a", Dir: dir})
+		n = open(t, Config{ID: "a", Dir: dir, CompactBytes: 40_000})
 		if lead(t, n); n.State().Schema(name(0)) == nil || n.State().Schema(name(15)) == nil {
 			t.Error("the state is incomplete after the restart")
 		}

@@ -36,6 +36,7 @@ type fsm struct {
 	snapshotIndex atomic.Uint64
 	applyingSince atomic.Pointer[time.Time] // nil between commands
 
+	compactBytes  int // see Config.CompactBytes
 	uncompacted   int // bytes of the commands applied since a compaction was last due
 	compactionDue chan struct{}
 }
@@ -43,7 +44,10 @@ type fsm struct {
 var _ raft.FSM = (*fsm)(nil)
 
 func newFSM(log *slog.Logger) *fsm {
-	return &fsm{log: newSlog(log), st: state.New(), changed: make(chan struct{}), compactionDue: make(chan struct{}, 1)}
+	return &fsm{
+		log: newSlog(log), st: state.New(), changed: make(chan struct{}),
+		compactBytes: defaultCompactBytes, compactionDue: make(chan struct{}, 1),
+	}
 }
 
 func (f *fsm) state() *state.State {

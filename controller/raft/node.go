@@ -80,6 +80,10 @@ type Config struct {
 	Logger *slog.Logger
 	// SnapshotEvery is the number of log entries between snapshots; zero means 8192.
 	SnapshotEvery uint64
+	// CompactBytes is the number of bytes of commands after which the log is compacted; zero means
+	// 256 MiB. The library counts only entries and retains thousands of them, which for large commands
+	// would be many gigabytes.
+	CompactBytes int
 	// Disk monitors the disk of Dir. It may be nil.
 	Disk *disk.Monitor
 }
@@ -119,6 +123,9 @@ func Open(cfg Config) (*Node, error) {
 	n := &Node{
 		id: cfg.ID, fsm: newFSM(cfg.Logger), lead: make(chan bool, 16), closing: make(chan struct{}),
 		catchUp: &catchUp{dir: cfg.Dir}, isolation: newIsolation(),
+	}
+	if cfg.CompactBytes > 0 {
+		n.fsm.compactBytes = cfg.CompactBytes
 	}
 	if err := n.open(cfg); err != nil {
 		return nil, errors.Join(err, n.Close())

@@ -68,6 +68,7 @@ func TestNativeQuery(t *testing.T) {
 	c.query("INSERT INTO t VALUES (2); SELECT 1 / 0", 400, "22012")
 	c.query("INSERT INTO t VALUES (3) RETURNING id, id", 400, "42701")
 	c.query("INSERT INTO t SELECT generate_series(1, 101) RETURNING id", 400, "more than 100 rows")
+	c.expect("POST /query/sql", `{"sql": "INSERT INTO t SELECT generate_series(1, 101) RETURNING id", "queryOptions": "dialect=postgres"}`, 400, "more than 100 rows")
 	c.query("COPY t FROM STDIN", 400, "0A000")
 	c.query("SELECT count(*) FROM t", 200, `"rows":[{"count":1}]`)
 

@@ -69,7 +69,7 @@ func (sc *script) advance(ctx context.Context) (err error) {
 	if err := sc.prepare(ctx, &sc.statements[last]); err != nil {
 		return err
 	}
-	if sc.current.IsWrite() && len(sc.current.Columns) > 0 && !sc.pinot {
+	if sc.current.IsWrite() && len(sc.current.Columns) > 0 {
 		// An autocommitted write would stay committed if its RETURNING rows then exceeded a limit.
 		sc.session.BeginImplicit(&sc.statements[last], txn.PipelineScope)
 	}

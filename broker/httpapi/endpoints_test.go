@@ -32,7 +32,7 @@ func TestEndpoints(t *testing.T) {
 	c.query("CREATE FUNCTION sorted() RETURNS TABLE (k bigint)"+published+"AS 'SELECT n % 4 FROM numbers GROUP BY 1 ORDER BY 1 DESC'", 200, "")
 	get("sorted", 200, `[{"k":3},{"k":2},{"k":1},{"k":0}]`)
 
-	c.query(`CREATE SCHEMA app; CREATE FUNCTION app.echo("a""b" text) RETURNS text`+published+"AS 'SELECT $1'", 200, "")
+	c.query(`CREATE SCHEMA app; CREATE FUNCTION app.echo("a""b" varchar(3)) RETURNS text`+published+"AS 'SELECT $1'", 200, "")
 	get("app.echo?a%22b=%27)--", 200, `[{"echo":"')--"}]`)
 	get("app.echo?a%22b=null", 200, `[{"echo":"null"}]`)
 	get("app.echo?a%22b=%FF", 400, "UTF-8")
@@ -66,8 +66,6 @@ func TestEndpointDefinitions(t *testing.T) {
 	create("f(a int) RETURNS int LANGUAGE sql", 400, "cannot be overloaded")
 	create("g(a int) RETURNS int LANGUAGE sql", 200, "")
 	create("g() RETURNS int"+published, 400, "cannot be overloaded")
-	create("h(a varchar(3)) RETURNS int"+published, 400, "length or precision")
-	create("plain(a varchar, b numeric, c timestamptz, d interval) RETURNS int"+published, 200, "")
 	create("h(int) RETURNS int"+published, 400, "must have a name")
 	create("h() RETURNS int"+published+"SET endpoint.cache_time = '2h'", 400, "at most one hour")
 	create("h() RETURNS int LANGUAGE sql SET endpoint.cache_time = '1s'", 400, "requires endpoint.published")

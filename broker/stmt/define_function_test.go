@@ -29,6 +29,18 @@ func TestFunctionDefinitions(t *testing.T) {
 	`)
 }
 
+func TestFunctionsIgnoreTypeModifiers(t *testing.T) {
+	testengine.RunScript(t, `
+		create function f(a varchar(2), b numeric(3,1), c char) returns varchar(3) language sql as 'select a || b || c'
+		select f('abc', 1.25, 'xy') => abc1.25xy
+		create function f(a varchar, b numeric, c char(5)) returns int language sql as 'select 1' => 42723
+		drop function f(varchar(9), numeric, bpchar)
+		create function g() returns table (n numeric(3,1), s char(2), b bit(2)) language sql as $$ select 1.25, 'abc', B'101' $$
+		select * from g() => 1.25|abc|101
+		create function h(setof int) returns int language sql as 'select 1' => 42P13
+	`)
+}
+
 func TestVolatileFunctionRunsForEachRow(t *testing.T) {
 	testengine.RunScript(t, `
 		create table settings (prefix text)

@@ -60,12 +60,8 @@ func checkEndpoint(env *stmt.Env, at object.Name, def *catalog.Definition, repla
 		return nil
 	}
 	for _, a := range def.Args {
-		switch {
-		case a.Name == "":
+		if a.Name == "" {
 			return sqlerr.New(ddl.InvalidFunction, "every parameter of a published function must have a name")
-		case typeModifier.MatchString(a.Type): // the call would silently truncate or round its argument
-			return sqlerr.New(ddl.InvalidFunction, "parameter %q of a published function cannot have a length or precision", a.Name).
-				WithHint("Use a type without a modifier, such as text or numeric.")
 		}
 	}
 	for i, c := range def.Columns {

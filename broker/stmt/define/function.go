@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,7 +20,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -91,20 +89,15 @@ func checkSameResult(old *pb.SQLObject, def *catalog.Definition) error {
 	if err := json.Unmarshal(old.Definition, &before); err != nil {
 		return err
 	}
-	// As in PostgreSQL, type modifiers and the name of a single column are not part of the type.
-	sameType := func(a, b string) bool {
-		return typeModifier.ReplaceAllString(a, "") == typeModifier.ReplaceAllString(b, "")
-	}
+	// As in PostgreSQL, the name of a single column is not part of the type.
 	sameColumn := func(a, b catalog.Column) bool {
-		return sameType(a.Type, b.Type) && (a.Name == b.Name || len(def.Columns) == 1)
+		return a.Type == b.Type && (a.Name == b.Name || len(def.Columns) == 1)
 	}
-	if before.Set != def.Set || !sameType(before.Returns, def.Returns) || !slices.EqualFunc(before.Columns, def.Columns, sameColumn) {
+	if before.Set != def.Set || before.Returns != def.Returns || !slices.EqualFunc(before.Columns, def.Columns, sameColumn) {
 		return sqlerr.New(ddl.InvalidFunction, "cannot change return type of existing function").WithHint("Use DROP FUNCTION first.")
 	}
 	return nil
 }
-
-var typeModifier = regexp.MustCompile(`\(.*\)`)
 
 func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Definition, error) {
 	def := &catalog.Definition{Language: "sql"}
@@ -117,7 +110,10 @@ func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Defin
 	}
 	for _, n := range c.Parameters {
 		a := n.GetFunctionParameter()
-		typ, err := typecheck.TypeOf(a.ArgType, fn.Postgres)
+		if a.ArgType.Setof {
+			return nil, sqlerr.New(ddl.InvalidFunction, "functions cannot accept set arguments").At(int(a.Location))
+		}
+		typ, err := object.SignatureType(a.ArgType)
 		if err != nil {
 			return nil, err
 		}
@@ -145,8 +141,7 @@ func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Defin
 	}
 	if c.ReturnType != nil && len(def.Columns) == 0 {
 		def.Set = c.ReturnType.Setof
-		typ, err := typecheck.TypeOf(&pg.TypeName{Names: c.ReturnType.Names, Typmods: c.ReturnType.Typmods, ArrayBounds: c.ReturnType.ArrayBounds,
-			Location: c.ReturnType.Location}, fn.Postgres)
+		typ, err := object.SignatureType(c.ReturnType)
 		if err != nil {
 			return nil, err
 		}

@@ -73,6 +73,12 @@ func Signature(raw string, args []catalog.Column) string {
 	return raw + "(" + strings.Join(types, ",") + ")"
 }
 
+// SignatureType resolves the type of a function's parameter or result. As in PostgreSQL, modifiers are
+// discarded, so a call never truncates or rounds a value to fit varchar(3) or numeric(4,1).
+func SignatureType(name *pg.TypeName) (schema.Type, error) {
+	return typecheck.TypeOf(&pg.TypeName{Names: name.Names, ArrayBounds: name.ArrayBounds, PctType: name.PctType, Location: name.Location}, fn.Postgres)
+}
+
 // FindFunction resolves a user-defined function by name and optional argument types.
 func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 	name := syntax.RangeVarOf(syntax.StringValues(f.Objname))
@@ -89,7 +95,7 @@ func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 		if !f.ArgsUnspecified {
 			var want []catalog.Column
 			for _, a := range f.Objargs {
-				t, err := typecheck.TypeOf(a.GetTypeName(), fn.Postgres)
+				t, err := SignatureType(a.GetTypeName())
 				if err != nil {
 					return nil, err
 				}

@@ -204,13 +204,14 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 		s.burst()
 	}
 	rejected := 0
+	const unconfirmed = "reason LIKE '%cannot confirm%'" // a feeder skipped an event that it does not remember
 	check := func() {
 		t.Helper()
 		s.next()
 		s.put("c", 99, "end", false) // otherwise the table would match before it has read resent events
 		s.deliver()
 		awaitResult(t, w.conn, "SELECT id, n, body FROM copy ORDER BY id", strings.Join(slices.Sorted(maps.Values(s.rows)), ""))
-		awaitResult(t, w.conn, "SELECT count(*) FROM system.ingestion_errors", fmt.Sprintln(rejected))
+		awaitResult(t, w.conn, "SELECT count(*) FROM system.ingestion_errors WHERE NOT "+unconfirmed, fmt.Sprintln(rejected))
 	}
 	whileDown := func(f func()) {
 		for _, c := range w.servers {
@@ -230,7 +231,7 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	whileDown(grow)
 	check()
 
-	// The connector resends a swap of two keys, once to a new feeder and once to other partitions.
+	// The connector resends a swap of two keys, to the same feeder, to a new feeder and to other partitions.
 	insertPair := func() {
 		for id := 90; id <= 91; id++ {
 			s.next()
@@ -248,6 +249,9 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 		return checkpoint
 	}
 	checkpoint := swap()
+	s.resend(checkpoint)
+	check()
+	awaitResult(t, w.conn, "SELECT count(*) FROM system.ingestion_errors", "0\n")
 	whileDown(func() { s.resend(checkpoint) })
 	check()
 	checkpoint = swap()
@@ -288,6 +292,25 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	s.deliver()
 	s.resend(checkpoint)
 	check()
+
+	// A new feeder cannot tell such a record from a copy, and reports that it has skipped the record.
+	checkpoint = s.changes
+	s.next()
+	s.put("c", 80, "oversized", false)
+	clear(s.unsent)
+	delete(s.rows, 80)
+	s.next()
+	s.put("c", 80+s.partitions, "later", false)
+	check()
+	partition := uint32(80 % s.partitions)
+	_, offset, err := s.stream.Bounds(t.Context(), partition)
+	if err != nil {
+		t.Fatal(err)
+	}
+	whileDown(func() { s.resend(checkpoint) })
+	check()
+	awaitResult(t, w.conn, fmt.Sprintf("SELECT %s FROM system.ingestion_errors WHERE partition = %d AND offset_text = '%s'",
+		unconfirmed, partition, s.stream.FormatOffset(offset)), "true\n")
 
 	// A crash loses only the delete of a key change. The insert is rejected, and succeeds when it is resent.
 	insertPair()

@@ -22,6 +22,7 @@ type changeEvent struct {
 	lane    *lane
 	order   eventOrder
 	arrived time.Time // when this server read the record
+	offset  ingest.Offset
 	next    ingest.Offset
 	format  func(ingest.Offset) string
 	// followsGap is true unless the offsets show that no record was removed shortly before this one.
@@ -43,7 +44,7 @@ type changeEvent struct {
 }
 
 // eventBytes is roughly the size of a changeEvent.
-const eventBytes = 320
+const eventBytes = 336
 
 // changeEvents returns an event for each record of b, which has been decoded to rows.
 func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []changeEvent {
@@ -57,6 +58,11 @@ func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []chang
 		e, rec := &events[i], &b.Records[i]
 		*e = changeEvent{Change: out.Changes[i], lane: r.lane, arrived: now, format: format, followsGap: hasGap, rows: rows, first: first, n: 1}
 		e.order = eventOrder{e.Position, time.UnixMicro(rec.Timestamp), e.Op == ingest.ChangeDelete || e.Op == ingest.ChangeTombstone}
+		if i == 0 {
+			e.offset = b.Offset(0)
+		} else {
+			e.offset = events[i-1].next
+		}
 		if e.next = b.Next; i+1 < len(events) {
 			e.next = b.Offset(i + 1)
 		}

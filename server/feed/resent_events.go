@@ -10,6 +10,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
 // After a crash, a connector resends every event since its last checkpoint. Applying complete rows again
@@ -95,6 +97,16 @@ func (s *sequencer) isFirstCopy(e *changeEvent) bool {
 		}
 	}
 	return true
+}
+
+// unconfirmedCopy returns the rejection of an event that counts as resent only because of its position.
+// The event is new if its first copy was lost, so skipping it must leave a trace.
+func (e *changeEvent) unconfirmedCopy() writelog.RejectedRecords {
+	const reason = "the event was skipped because later changes have been applied, and the server cannot confirm that it is a resent copy; " +
+		"take an incremental snapshot if the connector may have lost records"
+	return writelog.RejectedRecords{Count: 1, List: []segment.RowError{
+		{Partition: e.lane.at.Partition, Offset: e.format(e.offset), Time: e.order.sent.UnixMicro(), Reason: reason},
+	}}
 }
 
 // mayBeResent reports whether e could be a copy of an event that the sequencer has applied and forgotten.

@@ -298,9 +298,14 @@ func (s *sequencer) admit(e *changeEvent) {
 	case truncates && !resent && e.order.wasOvertakenBy(s.newest):
 		e.n = 0
 		e.lane.progress.RecordRejected(e.rejected)
+	case resent && e.Op != ingest.ChangeTombstone && !s.seen[e.fingerprint()]:
+		e.n, e.rejected = 0, e.unconfirmedCopy()
+		e.lane.progress.RecordRejected(e.rejected)
 	case resent || s.isStale(e):
 		e.n, e.rejected = 0, writelog.RejectedRecords{}
-	case !truncates:
+	case truncates:
+		s.seen[e.fingerprint()] = true
+	default:
 		s.recordApplied(e)
 	}
 }
@@ -316,7 +321,7 @@ func (s *sequencer) recordApplied(e *changeEvent) {
 	if l := e.lane; !l.hasPassed(e) {
 		l.mark = e.markAfter(l.mark)
 	}
-	if e.n > 1 || len(s.recent) == maxTrackedKeys || len(s.seen) == maxTrackedEvents { // an event with several rows changes other keys too
+	if e.n > 1 || len(s.recent) == maxTrackedKeys || len(s.seen) >= maxTrackedEvents { // an event with several rows changes other keys too
 		s.recent, s.seen = map[string]appliedEvent{}, map[uint64]bool{}
 		for _, l := range s.openLanes() {
 			if e.compareToMark(l.forgotten) > 0 {

@@ -174,6 +174,10 @@ func columnOf(c Column) plan.OutCol {
 	if !ok {
 		t = schema.Text
 	}
+	// In SQL, "character" means character(1). Type.String writes it for a type of unlimited length.
+	if t.ID == schema.TypeChar && !strings.Contains(c.Type, "(") {
+		t.Length = 0
+	}
 	return plan.OutCol{Name: c.Name, Type: t}
 }
 

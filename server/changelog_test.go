@@ -296,13 +296,13 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	// A new feeder cannot tell such a record from a copy, and reports that it has skipped the record.
 	checkpoint = s.changes
 	s.next()
-	s.put("c", 80, "oversized", false)
+	s.put("c", 92, "oversized", false)
 	clear(s.unsent)
-	delete(s.rows, 80)
+	delete(s.rows, 92)
 	s.next()
-	s.put("c", 80+s.partitions, "later", false)
+	s.put("c", 92+s.partitions, "later", false)
 	check()
-	partition := uint32(80 % s.partitions)
+	partition := uint32(92 % s.partitions)
 	_, offset, err := s.stream.Bounds(t.Context(), partition)
 	if err != nil {
 		t.Fatal(err)

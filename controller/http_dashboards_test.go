@@ -129,7 +129,7 @@ func testFrames(t *testing.T) {
 	}
 }
 
-// Any user can save documents and read them, so the rate of the writes and the memory of the responses
+// Ordinary users can save documents and read them, so the rate of the writes and the memory of the responses
 // are limited.
 func TestDocumentLimits(t *testing.T) { testutil.VirtualTime(t, testDocumentLimits) }
 

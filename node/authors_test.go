@@ -134,6 +134,9 @@ func TestDashboardsAreLimitedToTheirAuthor(t *testing.T) {
 	board := func(sql string) string {
 		return fmt.Sprintf(`{"title": "Board", "panels": [{"title": "p", "sql": %q}]}`, sql)
 	}
+	f.expectHTTP("eve", "PUT /v1/dashboards/bait", board("SELECT 1"), "DASHBOARD", true)
+	f.expectHTTP("eve", "PUT /v1/savedQueries/bait", `{"title": "", "sql": "SELECT 1"}`, "DASHBOARD", true)
+	run(t, f.admin, "GRANT DASHBOARD ON DATABASE alluvium TO eve")
 	const panel = "POST /v1/dashboards/bait/panels/0"
 	for _, sql := range []string{
 		"SELECT pin FROM vault", "SET ROLE admin; SELECT pin FROM vault", "SELECT * FROM system.instances",

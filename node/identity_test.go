@@ -215,6 +215,7 @@ func (ac *authCluster) checkTokens(t *testing.T) {
 	ac.call(t, asAdmin, "POST /v1/tokens", `{"filter":{"orders":"false"}}`, "400")
 	ac.call(t, basicLogin("eve", "listed"), "POST /v1/tokens", `{"roles":["alluvium_admin"]}`, "403")
 
+	run(t, dial(t, ac.pgURL("admin", testPassword, "")), "GRANT DASHBOARD ON DATABASE alluvium TO PUBLIC")
 	ac.call(t, basicLogin("eve", "listed"), "PUT /v1/dashboards/who", `{"title":"Who","panels":[{"title":"I","view":"table","sql":"`+whoAmI+`"}]}`, "200")
 	link := ac.token(t, basicLogin("eve", "listed"), `{"dashboard":"who"}`)
 	ac.call(t, "", "POST /v1/shared/"+link.Token+"/panels/0", `{}`, "I am ldap:eve.")

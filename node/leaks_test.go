@@ -17,6 +17,7 @@ func TestDashboardQueriesHaveNoSideEffects(t *testing.T) {
 	t.Parallel()
 	n := startSecuredNode(t, nil)
 	run(t, login(t, n, "admin"), "CREATE USER ann PASSWORD '"+testPassword+"'", "CREATE SCHEMA AUTHORIZATION ann", "CREATE TABLE pay AS SELECT 4711 AS amount",
+		"GRANT DASHBOARD ON DATABASE alluvium TO ann",
 		"GRANT SELECT ON pay TO ann")
 	ann := login(t, n, "ann")
 	run(t, ann, "CREATE SEQUENCE ann.loot")

@@ -15,13 +15,14 @@ import (
 type AdmissionQueue struct {
 	mu     sync.Mutex
 	all    queue
-	spare  int            // spare slots in use; there are as many as ordinary slots
-	byUser map[string]int // running and waiting statements, apart from those that wait for a lane
-	lanes  map[string]*queue
+	spare  int               // spare slots in use; there are as many as ordinary slots
+	byUser map[string]int    // running and waiting statements, apart from those that wait for a lane
+	lanes  map[string]*queue // only those with running or waiting statements
 }
 
 // queue is a FIFO semaphore.
 type queue struct {
+	callers int // of a lane: the statements between Enter and leave
 	running int
 	waiting []chan struct{} // closed when it is the waiter's turn
 }
@@ -49,8 +50,9 @@ func (aq *AdmissionQueue) Enter(ctx context.Context, user string, lane *Rule) (l
 	}
 	var mine *queue
 	if lane != nil {
-		mine = aq.lane(lane.Name)
+		mine = aq.countCallers(lane.Name, 1)
 		if err := aq.enter(ctx, mine, lane.Slots, lane.Queue, lane.Name); err != nil {
+			aq.countCallers(lane.Name, -1)
 			return nil, err
 		}
 	}
@@ -67,6 +69,7 @@ func (aq *AdmissionQueue) Enter(ctx context.Context, user string, lane *Rule) (l
 		}
 		if mine != nil {
 			aq.leave(mine)
+			aq.countCallers(lane.Name, -1)
 		}
 	}
 	if err != nil {
@@ -99,13 +102,17 @@ func (aq *AdmissionQueue) depart(user string, spare bool) {
 	}
 }
 
-func (aq *AdmissionQueue) lane(name string) *queue {
+// countCallers adds n callers to a lane, and returns the lane.
+func (aq *AdmissionQueue) countCallers(name string, n int) *queue {
 	aq.mu.Lock()
 	defer aq.mu.Unlock()
 	q := aq.lanes[name]
 	if q == nil {
 		q = &queue{}
 		aq.lanes[name] = q
+	}
+	if q.callers += n; q.callers == 0 {
+		delete(aq.lanes, name)
 	}
 	return q
 }

@@ -107,7 +107,7 @@ func TestAdmissionQueue(t *testing.T) {
 			t.Errorf("a cancelled one: %v", err)
 		}
 		next()
-		if aq.all.running != 0 || aq.lane("scans").running != 0 || len(aq.lane("scans").waiting) != 0 {
+		if aq.all.running != 0 || len(aq.lanes) != 0 {
 			t.Errorf("left over: %+v", aq.all)
 		}
 	})

@@ -42,13 +42,16 @@ const (
 	Audit
 	// Erase allows erasing rows permanently.
 	Erase
+	// Dashboard allows storing dashboards and saved queries.
+	Dashboard
 	// Roles allows creating roles. It comes from the CREATEROLE attribute and cannot be granted.
 	Roles
 	// Administer is reserved for administrators and cannot be granted.
 	Administer
 )
 
-// Action is a privilege on the cluster as a whole: Operate, Monitor, Keys, Audit, Erase, Roles or Administer.
+// Action is a privilege on the cluster as a whole: Operate, Monitor, Keys, Audit, Erase, Dashboard, Roles or
+// Administer.
 type Action = Privileges
 
 // OnColumns are the privileges that can be granted on single columns.
@@ -57,7 +60,7 @@ const OnColumns = Select | Insert | Update | References
 var (
 	privilegeNames = []string{
 		"INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER", "EXECUTE", "USAGE", "CREATE", "TEMPORARY", "CONNECT",
-		"OPERATE", "MONITOR", "KEYS", "AUDIT", "ERASE", "CREATEROLE", "SUPERUSER",
+		"OPERATE", "MONITOR", "KEYS", "AUDIT", "ERASE", "DASHBOARD", "CREATEROLE", "SUPERUSER",
 	}
 	// privilegeLetters are PostgreSQL's aclitem abbreviations.
 	privilegeLetters = "arwdDxtXUCTc"
@@ -153,7 +156,7 @@ func (k Kind) Grantable() Privileges {
 	case Table, Tenant:
 		return k.All() | Operate | Monitor
 	case Database:
-		return k.All() | Operate | Monitor | Keys | Audit | Erase
+		return k.All() | Operate | Monitor | Keys | Audit | Erase | Dashboard
 	}
 	return k.All()
 }
@@ -186,10 +189,10 @@ type builtIn struct{ actions, tables Privileges }
 
 var predefined = map[string]builtIn{
 	Administrator:    {},
-	Analyst:          {Monitor, Select},
+	Analyst:          {Monitor | Dashboard, Select},
 	Auditor:          {Monitor | Audit, 0},
 	KeyAdministrator: {Monitor | Keys, 0},
-	Operator:         {Monitor | Operate, 0},
+	Operator:         {Monitor | Operate | Dashboard, 0},
 	ReadAll:          {0, Select},
 	WriteAll:         {0, Insert | Update | Delete},
 }

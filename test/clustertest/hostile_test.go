@@ -50,7 +50,7 @@ func TestHostileUser(t *testing.T) {
 	for _, sql := range []string{
 		"CREATE TABLE numbers (n bigint)", "INSERT INTO numbers SELECT generate_series(1, 10000)", "GRANT SELECT ON numbers TO PUBLIC",
 		"CREATE USER guest PASSWORD '" + Password + "'", "CREATE USER customer PASSWORD '" + Password + "'",
-		"ALTER ROLE guest SET statement_timeout = '1s'",
+		"ALTER ROLE guest SET statement_timeout = '1s'", "GRANT DASHBOARD ON DATABASE alluvium TO guest",
 	} {
 		_, err := s.ask(t.Context(), sql)
 		must(t, err)

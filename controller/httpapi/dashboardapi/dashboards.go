@@ -18,23 +18,25 @@ import (
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
-// The object kinds of dashboards and saved queries, which this package calls documents. Any user
-// may create a document; only its owner and administrators may change it.
+// The object kinds of dashboards and saved queries, which this package calls documents. Storing one
+// requires the DASHBOARD privilege, and only its owner and administrators may change it.
 const (
 	kindDashboard = "dashboard"
 	kindQuery     = "saved query"
 )
 
-// maxDocuments limits the number of dashboards, and separately of saved queries, because all of
-// them are held in memory. A user other than an administrator can have half of them.
-const maxDocuments = 1000
-
-// maxBytesPerOwner limits the total size of the dashboards, and separately of the saved queries, that
-// a user other than an administrator can add to the cluster state.
-const maxBytesPerOwner = 4 << 20
+// Limits on the dashboards, and separately on the saved queries, that users other than administrators
+// can add to the cluster state, which is held in memory.
+const (
+	maxDocumentsPerOwner = 500
+	maxBytesPerOwner     = 4 << 20
+	// maxFullQuotas is how many owners can use their whole quota. Tokens can name any number of owners.
+	maxFullQuotas = 32
+)
 
 // decodedCopies is the number of copies of a document that decoding it and encoding a response make.
 const decodedCopies = 3
@@ -49,7 +51,7 @@ func (h *handlers) dashboardRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/v1/dashboards", Summary: "List dashboards, without their queries", Out: dashboardList{}, CrossOrigin: true, Handle: h.listDashboards},
 		{Method: "GET", Path: one, Summary: "Get a dashboard", Out: dashboardResponse{}, CrossOrigin: true, Handle: h.getDashboard},
 		{Method: "PUT", Path: one, Summary: "Create a dashboard, or update one that you own", SelfService: true, Params: version,
-			In: dashboard.Dashboard{}, Out: dashboardResponse{}, Handle: h.putDashboard},
+			Needs: access.Dashboard, In: dashboard.Dashboard{}, Out: dashboardResponse{}, Handle: h.putDashboard},
 		{
 			Method:      "DELETE",
 			Path:        one,
@@ -84,7 +86,7 @@ func (h *handlers) dashboardRoutes() []httpapi.Route {
 		},
 		{Method: "GET", Path: queries, Summary: "List saved queries", Out: queryList{}, Handle: h.listQueries},
 		{Method: "PUT", Path: queries + "/{name}", Summary: "Save a query, or update one that you own", SelfService: true, Params: version,
-			In: dashboard.Panel{}, Out: savedQuery{}, Handle: h.putQuery},
+			Needs: access.Dashboard, In: dashboard.Panel{}, Out: savedQuery{}, Handle: h.putQuery},
 		{
 			Method:      "DELETE",
 			Path:        queries + "/{name}",
@@ -195,17 +197,11 @@ func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor
 	case old != nil:
 		next.Id, next.Owner, next.CreatedMicros = old.Id, old.Owner, old.CreatedMicros
 		put.ExpectedVersion = old.Version
-	case len(h.docs(kind)) >= maxDocuments:
-		return nil, apierr.Conflict("cannot save more than %d objects of type %s: delete some first", maxDocuments, kind)
 	}
-	owned, count := len(next.Definition), 1
-	for _, o := range h.docs(kind) {
-		if o.Owner == next.Owner && o.Id != next.Id {
-			owned, count = owned+len(o.Definition), count+1
+	if !auth.IsAdmin(r.Context()) {
+		if err := checkQuota(h.docs(kind), next); err != nil {
+			return nil, err
 		}
-	}
-	if (owned > maxBytesPerOwner || old == nil && count > maxDocuments/2) && !auth.IsAdmin(r.Context()) {
-		return nil, apierr.Conflict("a user cannot save more than %d bytes or %d objects of type %s: delete some first", maxBytesPerOwner, maxDocuments/2, kind)
 	}
 	if text := r.URL.Query().Get("version"); text != "" {
 		version, err := strconv.ParseUint(text, 10, 32)
@@ -224,6 +220,26 @@ func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor
 	err = proto.Unmarshal(res.Result, out)
 	out.Definition = next.Definition
 	return out, err
+}
+
+// checkQuota fails if there is no room for next among the stored documents of its kind.
+func checkQuota(stored []*pb.SQLObject, next *pb.SQLObject) error {
+	ownCount, ownBytes, allBytes := 0, len(next.Definition), len(next.Definition)
+	for _, o := range stored {
+		if o.Id == next.Id {
+			continue
+		}
+		if allBytes += len(o.Definition); o.Owner == next.Owner {
+			ownCount, ownBytes = ownCount+1, ownBytes+len(o.Definition)
+		}
+	}
+	switch isNew := next.Id == 0; {
+	case ownBytes > maxBytesPerOwner || isNew && ownCount >= maxDocumentsPerOwner:
+		return apierr.Conflict("a user cannot save more than %d bytes or %d objects of type %s: delete some first", maxBytesPerOwner, maxDocumentsPerOwner, next.Kind)
+	case allBytes > maxFullQuotas*maxBytesPerOwner || isNew && len(stored) >= maxFullQuotas*maxDocumentsPerOwner:
+		return apierr.Conflict("the cluster has no room for more objects of type %s: ask an administrator to delete some", next.Kind)
+	}
+	return nil
 }
 
 // deleteDoc returns a handler that deletes a dashboard or saved query. part is the path parameter

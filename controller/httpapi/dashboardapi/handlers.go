@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
@@ -36,14 +37,14 @@ type Config struct {
 // It is safe for concurrent use.
 type handlers struct {
 	Config
-	linkSlots chan struct{} // limits concurrent queries from share links
+	linkQueue *resource.AdmissionQueue // for the queries of share links
 	// saving serializes the check of the limits on documents with the write that they allow.
 	saving *semaphore.Weighted
 }
 
 // New returns the handlers for cfg. It starts no goroutines.
 func New(cfg Config) *handlers {
-	return &handlers{Config: cfg, linkSlots: make(chan struct{}, maxConcurrentLinkQueries), saving: semaphore.NewWeighted(1)}
+	return &handlers{Config: cfg, linkQueue: resource.NewAdmissionQueue(), saving: semaphore.NewWeighted(1)}
 }
 
 // Routes returns the routes of this package.

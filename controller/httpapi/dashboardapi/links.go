@@ -3,6 +3,7 @@ package dashboardapi
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
@@ -72,9 +74,12 @@ func (h *handlers) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *d
 // Limits of share links.
 const (
 	maxLinkHours = 366 * 24
-	// Links are public, so their queries have a timeout and a concurrency limit per controller.
+	// Links are public, so their queries have a timeout. On each controller, the viewers of a dashboard who
+	// have the same identity share a queue, so a slow customer delays only itself.
 	linkQueryTimeout         = 30 * time.Second
 	maxConcurrentLinkQueries = 8
+	maxQueuedLinkQueries     = 128
+	linkQueueTimeout         = 30 * time.Second
 	// linkAcceptHeader is the Accept header for queries from share links. It makes the broker limit the
 	// number of rows and omit the SQL text from errors.
 	linkAcceptHeader = "application/vnd.alluvium.rows; rows=20000; statement=hidden"
@@ -208,19 +213,32 @@ func (h *handlers) runShared(w http.ResponseWriter, r *http.Request) {
 		httpapi.WriteError(w, err)
 		return
 	}
-	select {
-	case h.linkSlots <- struct{}{}:
-		defer func() { <-h.linkSlots }()
-	default:
-		httpapi.WriteError(w, api.Errorf(http.StatusTooManyRequests, "too many concurrent requests for shared dashboards: try again shortly"))
+	leave, err := h.admitLink(r.Context(), g)
+	if err != nil {
+		httpapi.WriteError(w, api.Errorf(http.StatusTooManyRequests, "too many concurrent requests for this dashboard: try again shortly"))
 		return
 	}
+	defer leave()
 	ctx, cancel := context.WithTimeout(r.Context(), linkQueryTimeout)
 	defer cancel()
 	r = r.WithContext(ctx)
 	r.Header.Set("Authorization", h.credentialsOf(g))
 	r.Header.Set("Accept", linkAcceptHeader)
 	h.SQL.Serve(w, r)
+}
+
+// admitLink waits until a query of a link may run. The caller must call leave when the query has ended.
+func (h *handlers) admitLink(ctx context.Context, g grant) (leave func(), err error) {
+	viewer := &auth.Principal{User: g.user}
+	if g.login != nil {
+		viewer = g.login.Principal
+	}
+	// Customers whose tokens act as one user differ only in their filters.
+	id := viewer.StableID()
+	lane := &resource.Rule{Name: fmt.Sprintf("%s %q %s", id, viewer.Filters, g.what), Slots: maxConcurrentLinkQueries, Queue: maxQueuedLinkQueries}
+	ctx, cancel := context.WithTimeout(ctx, linkQueueTimeout)
+	defer cancel()
+	return h.linkQueue.Enter(ctx, id, lane)
 }
 
 // credentialsOf returns the Authorization header for the queries of a link.

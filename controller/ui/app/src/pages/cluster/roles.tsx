@@ -88,7 +88,7 @@ function grant(r: RoleDoc) {
     fields: [
       { name: "on", label: "Object type", kind: "select", options: ["table", "schema", "tenant", "database"] },
       { name: "name", label: "Name", required: true, when: (v) => v["on"] !== "database" },
-      { name: "privileges", label: "Privileges", required: true, initial: "SELECT", hint: "Tables and tenants: SELECT, INSERT, UPDATE, DELETE, MONITOR, OPERATE. Schemas: USAGE, CREATE. Database: MONITOR, OPERATE, KEYS, AUDIT, ERASE." },
+      { name: "privileges", label: "Privileges", required: true, initial: "SELECT", hint: "Tables and tenants: SELECT, INSERT, UPDATE, DELETE, MONITOR, OPERATE. Schemas: USAGE, CREATE. Database: DASHBOARD, MONITOR, OPERATE, KEYS, AUDIT, ERASE." },
       { name: "columns", label: "Columns (optional)", when: (v) => v["on"] === "table" },
     ],
     verb: "Grant",

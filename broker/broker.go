@@ -184,6 +184,7 @@ func New(cfg Config) *Broker {
 	})
 	b.peers = pgwire.Peers{Secret: cfg.Secret, TLS: cfg.PeerTLS}
 	b.gate = auth.NewGate(b.view, cfg.Secret, b.trustsLocalClients)
+	b.gate.EnableApplicationTokens(b.view.SigningKey)
 	b.gate.Observe(func(a auth.Attempt) error { return b.recorder.Attempt(a, true) })
 	b.pg = pgwire.New(pgwire.Config{
 		Engine: b.engine, Gate: b.gate, Secret: cfg.Secret, TLS: cfg.TLS, RequireTLS: cfg.RequireTLS, OnlyTLS: cfg.OnlyTLS,
@@ -209,7 +210,8 @@ func New(cfg Config) *Broker {
 	})
 	b.queries = queries
 	origins := auth.CrossOrigin{Origins: func() string { return b.view.State().Settings[auth.SettingOrigins] }, BearerRoutes: []string{"/"}}
-	b.http = origins.Handler(httpapi.Firehose(b.syncedOnly(b.gate.Users(b.gate.CancelOnRevoke(queries, loginEnded)))))
+	authenticated := b.gate.UsersAndEndpointTokens(b.gate.CancelOnRevoke(queries, loginEnded), httpapi.EndpointOf)
+	b.http = origins.Handler(httpapi.Firehose(b.syncedOnly(authenticated)))
 	return b
 }
 

@@ -53,6 +53,7 @@ func (c *Controller) wireServices() {
 	}
 	c.authz = &authz.Authorizer{Cluster: c.cluster, Demo: cfg.Demo, TableNames: cfg.TableNames}
 	c.gate = auth.NewGate(c.authz, cfg.Secret, c.authz.IsOpen)
+	c.gate.EnableApplicationTokens(c.authz.SigningKey)
 	c.recorder = audit.NewRecorder(audit.Config{
 		Instance: cfg.ID, Policy: func() *audit.Policy { return auditlog.Policy(c.State()) },
 		Propose: c.cluster.Propose, Reserved: true, Logger: c.log,

@@ -21,6 +21,12 @@ func (v *View) Superuser(p *auth.Principal) bool {
 	return access.Superuser(func(name string) *pb.User { return users[name] }, p)
 }
 
+// SigningKey returns a signing key of a role, or nil.
+func (v *View) SigningKey(role, name string) *auth.SigningKey {
+	users := v.State().Users
+	return access.SigningKey(func(name string) *pb.User { return users[name] }, role, name)
+}
+
 // Role returns the named user or role, or nil if it does not exist.
 func (v *View) Role(name string) *pb.User { return v.State().Users[name] }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 const (
@@ -25,6 +26,14 @@ const (
 	// maxCachedBytes limits the buffers of a response that is cached.
 	maxCachedBytes = 1 << 20
 )
+
+// EndpointOf returns the name of the endpoint that r calls, or "" if r is for another route.
+func EndpointOf(r *http.Request) string {
+	if name, ok := strings.CutPrefix(r.URL.Path, endpointsPath); ok && r.Method == http.MethodGet && !strings.Contains(name, "/") {
+		return name
+	}
+	return ""
+}
 
 // getEndpoint serves GET /v1/endpoints/{name}. It runs an ordinary query that calls the function, so
 // privileges, row policies, quotas and the audit log apply as to any other query.
@@ -39,7 +48,11 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	} else if err != nil {
 		return err
 	}
-	if err := bindEndpoint(sc, e, r.URL.RawQuery); err != nil {
+	given, err := endpointArguments(r)
+	if err != nil {
+		return err
+	}
+	if err := bindEndpoint(sc, e, given); err != nil {
 		return err
 	}
 	if err := sc.advance(r.Context()); err != nil {
@@ -78,13 +91,26 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	return nil
 }
 
-// bindEndpoint makes sc call e with the arguments in a URL's query string. The SQL contains only
-// names from the catalog, so calls with the same parameters share a cached plan.
-func bindEndpoint(sc *script, e *catalog.Endpoint, query string) error {
-	given, err := url.ParseQuery(query) // URL.Query would drop a malformed pair, and its default would apply
+// endpointArguments returns the arguments in the query string and those that the caller's token fixes.
+func endpointArguments(r *http.Request) (url.Values, error) {
+	given, err := url.ParseQuery(r.URL.RawQuery) // URL.Query would drop a malformed pair, and its default would apply
 	if err != nil {
-		return sqlerr.New(sqlerr.InvalidParameter, "invalid query string: %w", err)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid query string: %w", err)
 	}
+	if l := auth.LoginOf(r.Context()); l != nil {
+		for name, fixed := range l.Endpoints[EndpointOf(r)] {
+			if given.Has(name) && !slices.Equal(given[name], fixed) {
+				return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "parameter %q is fixed by the token", name)
+			}
+			given[name] = fixed
+		}
+	}
+	return given, nil
+}
+
+// bindEndpoint makes sc call e with the given arguments. The SQL contains only
+// names from the catalog, so calls with the same parameters share a cached plan.
+func bindEndpoint(sc *script, e *catalog.Endpoint, given url.Values) error {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if !slices.ContainsFunc(e.Parameters, func(p catalog.EndpointParameter) bool { return p.Name == name }) {
 			return sqlerr.New(sqlerr.UndefinedParameter, "endpoint %s has no parameter %q", e.Name(), name)

@@ -17,7 +17,7 @@ var commandGroups = []struct {
 	{"Load and query data:", []string{"sql", "ingest", "table", "schema", "apply", "segment"}},
 	{"Back up and copy:", []string{"backup", "restore", "clone", "branch"}},
 	{"Operate a cluster:", []string{"health", "instance", "tenant", "rebalance", "job", "task", "size"}},
-	{"Security and privacy:", []string{"user", "token", "certs", "audit", "verify", "privacy", "emergency"}},
+	{"Security and privacy:", []string{"user", "token", "signing-key", "certs", "audit", "verify", "privacy", "emergency"}},
 	{"Migrate from Apache Pinot:", []string{"import", "compare"}},
 	{"Kubernetes hooks:", []string{"prestop", "rollout"}},
 	{"Other commands:", []string{"version"}},

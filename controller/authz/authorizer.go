@@ -154,3 +154,8 @@ func (az *Authorizer) Model(st *state.State) *access.Model { return az.models.of
 
 // Disabled implements auth.Accounts.
 func (az *Authorizer) Disabled(name string) bool { return az.Cluster.State().User(name).GetNoLogin() }
+
+// SigningKey returns a signing key of a role, or nil.
+func (az *Authorizer) SigningKey(role, name string) *auth.SigningKey {
+	return access.SigningKey(az.Cluster.State().User, role, name)
+}

@@ -230,7 +230,7 @@ func (d *RoleDoc) role(old *pb.User) (u *pb.User, err error) {
 	if err := access.CheckAttributes(u.Attributes); err != nil {
 		return nil, apierr.Invalid("%v", err)
 	}
-	access.KeepID(old, u)
+	access.KeepInternalAttributes(old, u)
 	for _, name := range d.MemberOf {
 		access.Join(u, cmp.Or(access.MembershipOf(old, name), &pb.Membership{Role: name}))
 	}
@@ -266,7 +266,7 @@ func (s RoleState) Commands(docs ...*RoleDoc) ([]*pb.Command, error) {
 		if old == nil {
 			old = proto.CloneOf(u)
 			old.MemberOf, made = nil, append(made, access.PutRole(nil, old))
-			access.KeepID(old, u)
+			access.KeepInternalAttributes(old, u)
 		}
 		if !proto.Equal(old, u) {
 			joined = append(joined, access.PutRole(old, u))

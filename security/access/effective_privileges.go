@@ -51,6 +51,9 @@ func (m *Model) Of(p *auth.Principal) *EffectivePrivileges {
 	switch u := m.roles[p.User]; {
 	case p.Trusted:
 		e = m.cachedPrivileges(privilegesKey{super: true}, nil)
+	case p.ApplicationSigned() && CheckSigningRoles(m.Role, p.Roles...) != nil:
+		// The Gate is about to end the session, which must not use the role's new privileges until then.
+		return &EffectivePrivileges{m: m, key: "nobody"}
 	case p.External:
 		e = m.cachedPrivileges(privilegesKey{more: strings.Join(p.Roles, ":")}, p.Roles)
 	case !logsIn(p, u):

@@ -3,6 +3,7 @@ package access
 import (
 	"crypto/rand"
 	"maps"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/security/auth"
@@ -19,17 +20,25 @@ func ID(u *pb.User) string { return u.GetAttributes()[idAttribute] }
 // AssignID gives a new role its ID.
 func AssignID(u *pb.User) { setAttribute(u, idAttribute, rand.Text()) }
 
-// KeepID copies the ID of old, which may be nil, to the role that replaces it.
-func KeepID(old, next *pb.User) {
-	if id := ID(old); id != "" {
-		setAttribute(next, idAttribute, id)
+// internalAttribute reports whether an attribute stores a role's ID or one of its signing keys.
+func internalAttribute(name string) bool {
+	return name == idAttribute || strings.HasPrefix(name, signingKeyPrefix)
+}
+
+// KeepInternalAttributes copies the ID and signing keys of old, which may be nil, to the role that
+// replaces it.
+func KeepInternalAttributes(old, next *pb.User) {
+	for name, value := range old.GetAttributes() {
+		if internalAttribute(name) {
+			setAttribute(next, name, value)
+		}
 	}
 }
 
-// UserAttributes returns a copy of a role's attributes without its ID.
+// UserAttributes returns a copy of a role's attributes without its ID and signing keys.
 func UserAttributes(u *pb.User) map[string]string {
 	out := maps.Clone(u.GetAttributes())
-	delete(out, idAttribute)
+	maps.DeleteFunc(out, func(name, _ string) bool { return internalAttribute(name) })
 	return out
 }
 

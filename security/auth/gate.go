@@ -73,10 +73,11 @@ const LoopbackUser = "admin"
 const clusterUser = "cluster"
 
 // Gate authenticates HTTP and PostgreSQL clients by local or LDAP password, client certificate,
-// cluster or OIDC token, cluster secret or, in open mode, loopback origin. It is safe for
+// cluster, application or OIDC token, cluster secret or, in open mode, loopback origin. It is safe for
 // concurrent use.
 type Gate struct {
 	accounts Accounts
+	findKey  func(role, name string) *SigningKey // nil rejects application tokens
 	secret   string
 	open     func() bool
 	now      func() time.Time
@@ -97,10 +98,18 @@ func NewGate(accounts Accounts, secret string, open func() bool) *Gate {
 	return g
 }
 
-// Users is middleware that requires an authenticated user.
+// Users is middleware that requires an authenticated user. It rejects tokens that are restricted to
+// endpoints.
 func (g *Gate) Users(next http.Handler) http.Handler {
+	return g.UsersAndEndpointTokens(next, func(*http.Request) string { return "" })
+}
+
+// UsersAndEndpointTokens is like Users, but accepts a restricted token for a call of one of its endpoints.
+// endpointOf returns the endpoint that a request calls, or "". next must apply the fixed parameters in
+// Login.Endpoints.
+func (g *Gate) UsersAndEndpointTokens(next http.Handler, endpointOf func(*http.Request) string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r, ok := g.authenticate(w, r); ok {
+		if r, ok := g.authenticate(w, r, endpointOf(r)); ok {
 			next.ServeHTTP(w, r)
 		}
 	})
@@ -132,8 +141,8 @@ func (g *Gate) CancelOnRevoke(next http.Handler, cause func(why error) error) ht
 }
 
 // authenticate attaches the login to the request, or writes an error response and returns false.
-func (g *Gate) authenticate(w http.ResponseWriter, r *http.Request) (*http.Request, bool) {
-	l, err := g.identify(r)
+func (g *Gate) authenticate(w http.ResponseWriter, r *http.Request, endpoint string) (*http.Request, bool) {
+	l, err := g.identify(r, endpoint)
 	if err != nil {
 		status := StatusOf(err)
 		if status == http.StatusUnauthorized && r.Header.Get("X-Requested-With") == "" { // the console shows its own login form
@@ -157,6 +166,8 @@ func StatusOf(err error) int {
 		return http.StatusTooManyRequests
 	case errors.Is(err, ErrProviderUnavailable), errors.Is(err, ErrUnobserved):
 		return http.StatusServiceUnavailable
+	case errors.Is(err, ErrOutOfScope):
+		return http.StatusForbidden
 	case errors.Is(err, ErrNoIssuer):
 		return http.StatusNotFound
 	}
@@ -169,8 +180,9 @@ func clientOf(r *http.Request) Client {
 
 // identify authenticates by Authorization header, then certificate, then loopback. A request
 // rejected for having no credentials is not reported as an Attempt.
-func (g *Gate) identify(r *http.Request) (*Login, error) {
+func (g *Gate) identify(r *http.Request, endpoint string) (*Login, error) {
 	c := clientOf(r)
+	c.endpoint = endpoint
 	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), bearerPrefix); ok {
 		if SecretEqual(token, g.secret) {
 			return g.finishAttempt(Attempt{Client: c, Repeated: true}, trusted(clusterUser, BySecret), nil)

@@ -32,6 +32,8 @@ type Login struct {
 	Method Method
 	// Until is when the credentials expire; zero means never.
 	Until time.Time
+	// Endpoints restricts a token. A Gate accepts such a login only in UsersAndEndpointTokens.
+	Endpoints EndpointScope
 
 	// creator is the principal that created the token. customRoles is true if the token has its own
 	// roles or attributes.
@@ -40,6 +42,8 @@ type Login struct {
 	// verifier, if set, is the SCRAM verifier at the time of the login. The login becomes invalid
 	// when the stored verifier differs, that is, after a password change.
 	verifier string
+	// keyID names the SigningKey of an application token. The key's salt then serves as verifier.
+	keyID string
 	// forwarded is true if another cluster process verified the credentials.
 	forwarded bool
 }
@@ -56,6 +60,9 @@ type Client struct {
 	Addr string
 	// TLS is nil for a connection in plain text.
 	TLS *tls.ConnectionState
+
+	// endpoint is the endpoint that the client calls, or "" for any other request or protocol.
+	endpoint string
 }
 
 // Attempt describes a login attempt, or the end of a session whose login became invalid.
@@ -124,6 +131,9 @@ func (g *Gate) finishAttempt(a Attempt, l *Login, err error) (*Login, error) {
 			p.AccountID = account.ID
 		}
 		err = g.validate(l)
+	}
+	if err == nil && !l.Endpoints.allows(a.endpoint) {
+		err = ErrOutOfScope
 	}
 	a.Err = err
 	if err = cmp.Or(err, g.notify(a)); err != nil {
@@ -211,6 +221,9 @@ func (g *Gate) throttled(ctx context.Context, c Client, user string, check func(
 func (g *Gate) bearer(ctx context.Context, c Client, token string) (*Login, error) {
 	a := Attempt{Client: c, Method: ByToken}
 	l, err := g.resume(token)
+	if errors.Is(err, errForeignToken) {
+		l, err = g.applicationLogin(token)
+	}
 	switch issuer := g.providers().Issuer; {
 	case err == nil:
 		a.Repeated = l.Method != ByToken || l.forwarded

@@ -21,8 +21,8 @@ type Principal struct {
 	// Trusted marks a superuser that has no account. Such a client has presented the cluster secret
 	// or the emergency password, or has connected over loopback while no password is required.
 	Trusted bool `json:"trusted,omitempty"`
-	// Token is true for a login with a token from Gate.Mint. Such a login cannot change passwords
-	// or create shared links, because the effects would outlive the token.
+	// Token is true for a login with a token from Gate.Mint or an application. Such a login cannot
+	// change passwords or create shared links, because the effects would outlive the token.
 	Token bool `json:"token,omitempty"`
 	// Unnamed is true for a token with roles but without a subject. Its user name is random.
 	Unnamed bool `json:"unnamed,omitempty"`
@@ -39,6 +39,11 @@ type Principal struct {
 // chose. The filters of any other token were written by the user that the token acts as.
 func (p *Principal) AdminIssued() bool {
 	return p.Token && p.External && strings.HasPrefix(p.User, tokenPrefix)
+}
+
+// ApplicationSigned reports whether p comes from a token that was signed with a SigningKey.
+func (p *Principal) ApplicationSigned() bool {
+	return p.External && strings.HasPrefix(p.User, applicationPrefix)
 }
 
 // StableID identifies the client behind p. It stays the same when the client renews its token or logs

@@ -33,8 +33,11 @@ func (g *Gate) validate(l *Login) error {
 
 // currentVerifier returns the current SCRAM password verifier of the account that l depends on: its
 // user, the creator of its token, or the emergency user. It returns "" if there is no password, and
-// an error if the account may no longer log in.
+// an error if the account may no longer log in. For an application token, it returns the key's salt.
 func (g *Gate) currentVerifier(l *Login) (verifier string, err error) {
+	if l.keyID != "" {
+		return g.currentSalt(l)
+	}
 	if l.Method == ByEmergency && !l.forwarded {
 		e, ok := g.emergency()
 		if !ok {

@@ -16,6 +16,9 @@ type ticket struct {
 	Principal *Principal `json:"principal"`
 	Creator   *Principal `json:"creator,omitempty"`
 	Chosen    bool       `json:"chosen,omitempty"`
+	// KeyID and Endpoints are those of the Login.
+	KeyID     string        `json:"key,omitempty"`
+	Endpoints EndpointScope `json:"endpoints,omitempty"`
 	// AccountID binds the ticket to the account of its owner, so that a later account of the same
 	// name does not inherit it. The signature cannot ensure that for an account without a password.
 	AccountID string `json:"account,omitempty"`
@@ -45,6 +48,7 @@ var b64 = base64.RawURLEncoding
 // issue encodes a login as a signed ticket for the given use.
 func (g *Gate) issue(l *Login, use string) (string, error) {
 	t := ticket{Use: use, Method: l.Method, Principal: l.Principal, Creator: l.creator, Chosen: l.customRoles, AccountID: l.owner().AccountID}
+	t.KeyID, t.Endpoints = l.keyID, l.Endpoints
 	if !l.Until.IsZero() {
 		t.Until = l.Until.Unix()
 	}
@@ -65,6 +69,7 @@ func (g *Gate) issue(l *Login, use string) (string, error) {
 
 func (t *ticket) login() *Login {
 	l := &Login{Principal: t.Principal, Method: t.Method, creator: t.Creator, customRoles: t.Chosen, forwarded: t.Use == useForwarded}
+	l.keyID, l.Endpoints = t.KeyID, t.Endpoints
 	if t.Until != 0 {
 		l.Until = time.Unix(t.Until, 0)
 	}

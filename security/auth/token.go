@@ -37,6 +37,8 @@ type TokenRequest struct {
 	Filters    map[string]string
 	// Only restricts the token to one resource (see Linked); "" means no restriction.
 	Only string
+	// Endpoints restricts the token to endpoints. It excludes Only.
+	Endpoints EndpointScope
 }
 
 // ErrNotAllowed is wrapped when a token would exceed its creator's privileges.
@@ -75,7 +77,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 		}
 	}
 	p.Token, p.Filters = true, req.Filters
-	l.Principal = &p
+	l.Principal, l.Endpoints = &p, req.Endpoints
 	use := useLogin
 	if req.Only != "" {
 		use = useOnly + req.Only
@@ -92,13 +94,20 @@ func (req *TokenRequest) check() error {
 		return fmt.Errorf("token lifetime must be between 1 and %.0f seconds", MaxTokenTime.Seconds())
 	case len(req.Roles) == 0 && (req.Subject != "" || len(req.Attributes) > 0):
 		return errors.New("a token that specifies a subject or attributes must also specify roles")
-	case len(req.Subject) > maxSubjectBytes || strings.ContainsFunc(req.Subject, unicode.IsControl):
-		return fmt.Errorf("the token subject must be a single line of at most %d bytes", maxSubjectBytes)
+	case req.Endpoints != nil && (len(req.Endpoints) == 0 || req.Only != ""):
+		return errors.New("a token that is restricted to endpoints must name at least one, and cannot also name a dashboard")
 	}
 	for table, condition := range req.Filters {
 		if table == "" || strings.TrimSpace(condition) == "" {
 			return fmt.Errorf("invalid row filter for table %q: the table name and the predicate must not be empty", table)
 		}
+	}
+	return checkSubject(req.Subject)
+}
+
+func checkSubject(subject string) error {
+	if len(subject) > maxSubjectBytes || strings.ContainsFunc(subject, unicode.IsControl) {
+		return fmt.Errorf("the token subject must be a single line of at most %d bytes", maxSubjectBytes)
 	}
 	return nil
 }

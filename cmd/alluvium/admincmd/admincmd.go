@@ -41,6 +41,6 @@ func Commands(tableSubcommands ...*cobra.Command) []*cobra.Command {
 	return []*cobra.Command{
 		newTable(tableSubcommands), newSchema(), newApply(), newBackup(), newClone(), newBranch(),
 		newHealth(), newInstance(), newTenant(), newRebalance(), newJob(), newTask(), newSize(),
-		newUser(), newToken(), newCerts(), newAudit(),
+		newUser(), newToken(), newSigningKey(), newCerts(), newAudit(),
 	}
 }

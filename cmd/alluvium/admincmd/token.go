@@ -3,6 +3,7 @@ package admincmd
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ func newToken() *cobra.Command {
 	c := &rest.Client{}
 	var life time.Duration
 	var subject, dashboard string
-	var roles, attributes, filters []string
+	var roles, attributes, filters, endpoints []string
 	cmd := &cobra.Command{
 		Use: "token", Short: "Create a short-lived access token or an embeddable dashboard URL", Args: cobra.NoArgs,
 		Long: `Create a short-lived access token for a service, or the URL of a dashboard to embed.
@@ -34,6 +35,11 @@ of their own privileges.`,
 			}
 			if doc["filters"], err = parsePairs("filter", filters); err != nil {
 				return err
+			}
+			if len(endpoints) > 0 {
+				if doc["endpoints"], err = parseEndpoints(endpoints); err != nil {
+					return err
+				}
 			}
 			var made struct{ Token, Path string }
 			if err := c.Call(cmd.Context(), http.MethodPost, "/v1/tokens", doc, &made); err != nil {
@@ -54,7 +60,22 @@ of their own privileges.`,
 	f.StringArrayVar(&attributes, "attribute", nil, "user attribute for row-level security policies, as name=value (repeatable)")
 	f.StringArrayVar(&filters, "filter", nil, "row filter, as table=predicate (repeatable)")
 	f.StringVar(&dashboard, "dashboard", "", "restrict the token to viewing this dashboard, and print the dashboard's URL")
+	f.StringArrayVar(&endpoints, "endpoint", nil, "restrict the token to this endpoint; name?parameter=value also fixes a parameter (repeatable)")
 	return cmd
+}
+
+// parseEndpoints returns the fixed parameters of each endpoint in the arguments of --endpoint.
+func parseEndpoints(given []string) (map[string]url.Values, error) {
+	out := map[string]url.Values{}
+	for _, endpoint := range given {
+		name, query, _ := strings.Cut(endpoint, "?")
+		fixed, err := url.ParseQuery(query)
+		if err != nil || out[name] != nil {
+			return nil, fmt.Errorf("--endpoint: %q must be a name with an optional query string, and each name may appear only once", endpoint)
+		}
+		out[name] = fixed
+	}
+	return out, nil
 }
 
 // parsePairs parses the name=value arguments of a repeatable flag.

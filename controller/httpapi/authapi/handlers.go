@@ -1,4 +1,4 @@
-// Package authapi serves the endpoints for users, roles, policies and login sessions.
+// Package authapi serves the endpoints for users, roles, signing keys, policies and login sessions.
 package authapi
 
 import (
@@ -26,6 +26,7 @@ func (h *Handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.userRoutes(),
 		h.roleRoutes(),
+		h.signingKeyRoutes(),
 		h.sessionRoutes(),
 	)
 }

@@ -27,6 +27,8 @@ type tokenRequest struct {
 	Filters map[string]string `json:"filters,omitempty"`
 	// Dashboard restricts the token to viewing one dashboard.
 	Dashboard string `json:"dashboard,omitempty"`
+	// Endpoints restricts the token to calling these endpoints, each with its fixed parameters.
+	Endpoints auth.EndpointScope `json:"endpoints,omitempty"`
 }
 
 type createdToken struct {
@@ -48,7 +50,7 @@ func (h *handlers) createToken(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("%v", err)
 	}
 	req := auth.TokenRequest{Life: time.Duration(cmp.Or(doc.Seconds, defaultTokenSeconds)) * time.Second,
-		Subject: doc.Subject, Roles: doc.Roles, Attributes: access.Attributes(doc.Attributes), Filters: doc.Filters}
+		Subject: doc.Subject, Roles: doc.Roles, Attributes: access.Attributes(doc.Attributes), Filters: doc.Filters, Endpoints: doc.Endpoints}
 	if doc.Dashboard != "" {
 		r.SetPathValue("dashboard", doc.Dashboard)
 		o, d, err := h.dashboardOf(r)

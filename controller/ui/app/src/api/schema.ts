@@ -305,6 +305,11 @@ export interface CopyInfo {
   "warnings": string[];
 }
 
+export interface CreatedSigningKey {
+  "kid": string;
+  "secret": string;
+}
+
 export interface CreatedToken {
   "path"?: string;
   "token": string;
@@ -1205,6 +1210,10 @@ export interface SharedPanel {
   "y"?: string[];
 }
 
+export interface SigningKeyList {
+  "names": string[];
+}
+
 export interface SqlRequest {
   "queryOptions"?: string;
   "sql": string;
@@ -1470,6 +1479,7 @@ export interface TenantTypeRun {
 export interface TokenRequest {
   "attributes"?: Record<string, string>;
   "dashboard"?: string;
+  "endpoints"?: Record<string, Record<string, string[]>>;
   "filters"?: Record<string, string>;
   "roles"?: string[];
   "seconds"?: number;
@@ -2060,6 +2070,12 @@ export interface Operations {
   "GET /v1/roles/{role}": { path: "role"; query: never; in: undefined; out: RoleDoc };
   /** Create or replace a user or role, including its grants */
   "PUT /v1/roles/{role}": { path: "role"; query: never; in: RoleDoc; out: Change };
+  /** List the names of a role's signing keys */
+  "GET /v1/roles/{role}/signingKeys": { path: "role"; query: never; in: undefined; out: SigningKeyList };
+  /** Revoke a signing key and all tokens that it signed */
+  "DELETE /v1/roles/{role}/signingKeys/{name}": { path: "role" | "name"; query: never; in: undefined; out: Change };
+  /** Create a key with which an application signs tokens for a role. Only this response contains the secret */
+  "POST /v1/roles/{role}/signingKeys/{name}": { path: "role" | "name"; query: never; in: undefined; out: CreatedSigningKey };
   /** List saved queries */
   "GET /v1/savedQueries": { path: never; query: never; in: undefined; out: QueryList };
   /** Delete a saved query that you own */

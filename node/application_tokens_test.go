@@ -1,0 +1,114 @@
+package node
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/alluviumdb/alluvium/security/auth"
+)
+
+// signingKey creates a key for the role customer, and returns a function that signs a tenant's token with it.
+func (ac *authCluster) signingKey(t *testing.T, name string) func(tenant, moreClaims string) string {
+	t.Helper()
+	var key struct{ Kid, Secret string }
+	answer := ac.call(t, asAdmin, "POST /v1/roles/customer/signingKeys/"+name, "", `200 {"kid"`)
+	if err := json.NewDecoder(strings.NewReader(strings.TrimPrefix(answer, "200 "))).Decode(&key); err != nil {
+		t.Fatal(err)
+	}
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(key.Secret)}, new(jose.SignerOptions).WithHeader("kid", key.Kid))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(tenant, moreClaims string) string {
+		expiry := time.Now().Add(time.Hour).Unix()
+		signed, err := signer.Sign(fmt.Appendf(nil, `{"sub":%q,"exp":%d,"attributes":{"tenant":%q}%s}`, tenant, expiry, tenant, moreClaims))
+		if err != nil {
+			t.Fatal(err)
+		}
+		token, err := signed.CompactSerialize()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return token
+	}
+}
+
+func TestApplicationTokens(t *testing.T) {
+	t.Parallel()
+	ac := newAuthCluster(t)
+	adminURL := ac.pgURL("admin", testPassword, "")
+	ac.awaitSQL(t, adminURL, whoAmI, "I am admin.")
+	admin, client := dial(t, adminURL), tlsClient(ac.client(""))
+	const function = `(above int DEFAULT 0) RETURNS TABLE (s bigint) LANGUAGE sql AS 'SELECT sum(n) FROM calls WHERE n > above' SET endpoint.published = on`
+	run(t, admin, `CREATE TABLE calls (tenant text, n int); CREATE ROLE customer`, `INSERT INTO calls VALUES ('a', 1), ('a', 2), ('b', 40)`,
+		`GRANT SELECT ON calls TO customer; ALTER TABLE calls ENABLE ROW LEVEL SECURITY`,
+		`CREATE POLICY own ON calls USING (tenant = user_attribute('tenant'))`,
+		`CREATE FUNCTION cached`+function+` SET endpoint.cache_time = '1h'`, `CREATE FUNCTION live`+function)
+	broker := ac.nodes["broker"].URL("broker-addr")
+	expect := func(token, route, want string) {
+		t.Helper()
+		method, path, _ := strings.Cut(route, " ")
+		awaitText(t, want, func() string {
+			return httpResponse(t, client, method, broker+path, "Bearer "+token, "")
+		})
+	}
+	const cached, live = "GET /v1/endpoints/cached", "GET /v1/endpoints/live"
+	first, second := ac.signingKey(t, "first"), ac.signingKey(t, "second")
+	a, b := first("a", ""), second("b", "")
+	expect(a, cached, `{"s":3}`)
+	expect(b, cached, `{"s":40}`)
+	ac.call(t, "Bearer "+a, "POST /sql", whoAmIJSON, "I am app:customer:a.")
+	ac.call(t, "Bearer "+a, "POST /v1/tokens", `{}`, "403")
+	for _, login := range []string{"Bearer " + a, "Bearer " + ac.token(t, asAdmin, `{}`).Token, basicLogin("eve", "listed")} {
+		ac.call(t, login, "POST /v1/roles/customer/signingKeys/third", "", `"code":403`)
+	}
+	ac.call(t, asAdmin, "POST /v1/roles/admin/signingKeys/k", "", "administrative privileges")
+
+	// Both kinds of token can be restricted.
+	const scope = `,"endpoints":{"cached":{"above":1}}`
+	outOfScope := auth.ErrOutOfScope.Error()
+	for _, token := range []string{first("a", scope), ac.token(t, asAdmin, `{"roles":["customer"],"attributes":{"tenant":"a"}`+scope+`}`).Token} {
+		expect(token, cached, `{"s":2}`)
+		expect(token, cached+"?above=0", "fixed by the token")
+		for _, route := range []string{
+			live, "GET /v1/endpoints/public.cached", cached + "/../live", "POST /v1/query", "POST /query/sql",
+			"POST /v1/tables/calls/rows", "GET /v1/openapi.json", "GET /queries", "GET /responseStore",
+		} {
+			expect(token, route, outOfScope)
+		}
+		ac.call(t, "Bearer "+token, "POST /sql", whoAmIJSON, outOfScope)
+		ac.awaitSQL(t, ac.pgURL(auth.TokenUser, token, ""), whoAmI, outOfScope)
+	}
+	expect(first("a", `,"endpoints":{"cached":{"abov":1}}`), cached, "has no parameter")
+
+	// Each subject has its own allowance, whichever key signs its token.
+	ac.call(t, asAdmin, "POST /cluster/configs", `{"alluvium.quota.customers": "role=customer; each=user; queries=2/1d"}`, "200")
+	expect(a, live, "53400")
+	if got := httpResponse(t, client, "GET", broker+"/v1/endpoints/live", "Bearer "+second("a", ""), ""); !strings.HasPrefix(got, "429") {
+		t.Errorf("a new token has a new allowance: %s", got)
+	}
+	expect(b, live, `{"s":40}`)
+
+	// Revoking a key ends only its own tokens. Replacing the role keeps the keys, and dropping it does not.
+	ofA, ofB := dial(t, ac.pgURL(auth.TokenUser, a, "")), dial(t, ac.pgURL(auth.TokenUser, b, ""))
+	ac.call(t, asAdmin, "PUT /v1/roles/customer", `{"attributes":{"region":"north"}}`, "200")
+	ac.call(t, asAdmin, "GET /v1/roles/customer", "", `"attributes":{"region":"north"}`)
+	ac.call(t, asAdmin, "DELETE /v1/roles/customer/signingKeys/first", "", "200")
+	endsWith(t, ofA, "revoked")
+	expect(a, cached, "does not name a signing key")
+	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, b, ""), whoAmI, "I am app:customer:b.")
+	run(t, admin, "DROP ROLE customer", "CREATE ROLE customer")
+	endsWith(t, ofB, "revoked")
+	renewed := ac.signingKey(t, "second")("b", "")
+	expect(renewed, cached, "42501")
+	expect(b, cached, "signature is wrong")
+	run(t, admin, "ALTER ROLE customer SET attribute.tenant = 'a'")
+	expect(renewed, cached, "its role defines it")
+	run(t, admin, "GRANT alluvium_admin TO customer")
+	expect(renewed, cached, "suspended")
+}

@@ -1,0 +1,158 @@
+package auth
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+)
+
+const (
+	// applicationPrefix starts the user name of an application token, which is app:ROLE:SUBJECT. A role's
+	// name has no colon, so no subject yields a user of another role or login method.
+	applicationPrefix = "app:"
+	// audience identifies the cluster in the optional claim "aud".
+	audience = "alluvium"
+	// clockSkew is how far an application's clock may be ahead.
+	clockSkew = time.Minute
+)
+
+// errBadSignature does not reveal which roles and keys exist.
+const errBadSignature = loginError(`the token's signature is wrong, or its header "kid" does not name a signing key`)
+
+// SigningKey lets an application sign tokens for one role. It contains no secret; see Gate.SigningSecret.
+type SigningKey struct {
+	Role, Name string
+	// Salt is random, so a key that reuses the name of a revoked key has another secret.
+	Salt string
+	// Reserved lists the attributes that the role defines. A token cannot override them.
+	Reserved []string
+	// Suspended is why the role cannot have application tokens at present, or nil.
+	Suspended error
+}
+
+// ID returns the value of the header "kid" in the key's tokens.
+func (k *SigningKey) ID() string { return k.Role + ":" + k.Name }
+
+// EnableApplicationTokens makes g accept tokens that applications sign. find returns a key of a role, or
+// nil, and must be safe for concurrent use. Call it before g authenticates any client.
+func (g *Gate) EnableApplicationTokens(find func(role, name string) *SigningKey) { g.findKey = find }
+
+// SigningSecret returns the text whose bytes are the HS256 key. It is derived from the cluster secret, so
+// that the cluster state and its backups do not contain it.
+func (g *Gate) SigningSecret(k *SigningKey) string {
+	return hex.EncodeToString(mac(mac([]byte(g.secret), "signing key "+k.ID()), k.Salt))
+}
+
+// signingKey returns the key with the given ID, or nil.
+func (g *Gate) signingKey(id string) *SigningKey {
+	if g.findKey == nil || g.secret == "" {
+		return nil
+	}
+	role, name, _ := strings.Cut(id, ":")
+	return g.findKey(role, name)
+}
+
+// currentSalt returns the salt of the key that l depends on, or an error if the key does not allow l.
+func (g *Gate) currentSalt(l *Login) (string, error) {
+	key := g.signingKey(l.keyID)
+	switch {
+	case key == nil:
+		return "", ErrExpired
+	case key.Suspended != nil:
+		return "", Rejectf("the token's signing key is suspended: %v", key.Suspended)
+	}
+	for name := range l.Principal.Attributes {
+		if slices.Contains(key.Reserved, name) {
+			return "", Rejectf("the token cannot set attribute %q, because its role defines it", name)
+		}
+	}
+	return key.Salt, nil
+}
+
+// applicationLogin verifies a JWT (RFC 7519) that an application signed with a SigningKey. It returns
+// errForeignToken unless the algorithm is HS256, which identity providers may not use. The caller must
+// still call validate.
+func (g *Gate) applicationLogin(token string) (*Login, error) {
+	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.HS256})
+	if err != nil {
+		return nil, errForeignToken
+	}
+	if len(token) > maxTokenBytes {
+		return nil, Rejectf("the token exceeds %d bytes", maxTokenBytes)
+	}
+	key := g.signingKey(signed.Signatures[0].Protected.KeyID)
+	if key == nil {
+		return nil, errBadSignature
+	}
+	payload, err := signed.Verify([]byte(g.SigningSecret(key)))
+	if err != nil {
+		return nil, errBadSignature
+	}
+	claims, err := readClaims(payload, g.now())
+	if err != nil {
+		return nil, Rejectf("the token's claims are invalid: %v", err)
+	}
+	p := &Principal{
+		User:       applicationPrefix + key.Role + ":" + claims.Subject,
+		External:   true,
+		Token:      true,
+		Roles:      []string{key.Role},
+		Attributes: claims.Attributes,
+	}
+	return &Login{Principal: p, Method: ByToken, Until: claims.Expiry.Time(), Endpoints: claims.Endpoints, keyID: key.ID(), verifier: key.Salt}, nil
+}
+
+// applicationClaims is the payload of an application token.
+type applicationClaims struct {
+	jwt.Claims
+	Attributes attributeClaim `json:"attributes"`
+	Endpoints  EndpointScope  `json:"endpoints"`
+}
+
+func readClaims(payload []byte, now time.Time) (*applicationClaims, error) {
+	c, decoder := &applicationClaims{}, json.NewDecoder(bytes.NewReader(payload))
+	decoder.DisallowUnknownFields() // otherwise a typo in "endpoints" would yield an unrestricted token
+	switch err := decoder.Decode(c); {
+	case err != nil:
+		return nil, err
+	// The lower bound excludes the zero time.Time, with which a Login never expires.
+	case c.Expiry == nil || *c.Expiry <= 0 || int64(*c.Expiry) > now.Add(MaxTokenTime+clockSkew).Unix():
+		return nil, fmt.Errorf(`"exp" is required, in seconds since 1970, and can be at most %.0f hours ahead`, MaxTokenTime.Hours())
+	case c.NotBefore != nil && int64(*c.NotBefore) > now.Add(clockSkew).Unix():
+		return nil, errors.New(`"nbf" is in the future`)
+	case len(c.Audience) > 0 && !c.Audience.Contains(audience):
+		return nil, fmt.Errorf(`"aud" must be absent or include %q`, audience)
+	case c.Subject == "":
+		return nil, errors.New(`"sub" is required`)
+	}
+	return c, checkSubject(c.Subject)
+}
+
+// attributeClaim holds attributes by their lower-case names, as policies look them up.
+type attributeClaim map[string]string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (a *attributeClaim) UnmarshalJSON(text []byte) error {
+	var given map[string]json.RawMessage
+	if json.Unmarshal(text, &given) != nil {
+		return errors.New(`"attributes" must be an object`)
+	}
+	*a = attributeClaim{}
+	for name, value := range given {
+		name = strings.ToLower(name)
+		text, ok := scalarText(value)
+		if _, twice := (*a)[name]; twice || !ok {
+			return fmt.Errorf("attribute %q must be one string, number or boolean", name)
+		}
+		(*a)[name] = text
+	}
+	return nil
+}

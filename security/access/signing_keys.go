@@ -67,7 +67,7 @@ func SigningKey(find func(name string) *pb.User, role, name string) *auth.Signin
 func CheckSigningRoles(find func(name string) *pb.User, roles ...string) error {
 	for _, name := range Reach(find, roles, AnyMembership) {
 		switch u := find(name); {
-		case name == Administrator, predefined[name].actions&^Monitor != 0,
+		case name == Administrator, predefined[name].actions&^(Monitor|Dashboard) != 0,
 			u.GetAdmin(), u.GetCreateRoles(), u.GetBypassRowSecurity(),
 			slices.ContainsFunc(u.GetMemberOf(), (*pb.Membership).GetAdmin):
 			return fmt.Errorf("role %q has administrative privileges", name)

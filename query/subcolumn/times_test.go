@@ -27,7 +27,7 @@ func TestTimesAgreeWithCasts(t *testing.T) {
 	for _, text := range texts {
 		docs := column.New(schema.JSONB, 0)
 		docs.AppendString(fmt.Sprintf(`{"at": %q}`, text))
-		dir, subs := shred.Split(docs, nil, [][]string{{"at"}}, nil, segment.FirstSubColumnID, func() {})
+		dir, subs := shred.Split(docs, nil, shred.Selection{Forced: [][]string{{"at"}}}, segment.FirstSubColumnID, func() {})
 		found := dir.Paths[1]
 		if found.Times == 0 {
 			continue

@@ -34,6 +34,9 @@ type Config struct {
 	StarTrees segment.StarTreeCompiler
 	// QueriedPaths get sub-columns before other JSON paths. A build from segments adds those of its inputs.
 	QueriedPaths []segment.QueriedPath
+	// PathsOf, if set, describes a file whose choice of JSON paths the build repeats. A file does not
+	// record all queried paths that influenced the choice, so it cannot be reproduced otherwise.
+	PathsOf *segment.Metadata
 	// Workers, if set, encodes columns in parallel, with memory for one column per worker. It does not
 	// change the output. The source and the callbacks must then be safe for concurrent use.
 	Workers Workers

@@ -66,9 +66,8 @@ func (cfg *Config) inheritQueriedPaths(inputs ...MergeInput) {
 	cfg.QueriedPaths = slices.Clip(cfg.QueriedPaths)
 	for _, input := range slices.Backward(inputs) {
 		for _, c := range input.Metadata().Columns {
-			dir, ok := c.JSON.(*shred.Directory)
-			for i := 0; ok && i < len(dir.Paths); i++ {
-				if p := &dir.Paths[i]; p.Queried {
+			for _, p := range storedPaths(&c) {
+				if p.Queried {
 					cfg.QueriedPaths = append(cfg.QueriedPaths, segment.QueriedPath{Column: c.ID, Keys: p.Keys})
 				}
 			}
@@ -76,22 +75,38 @@ func (cfg *Config) inheritQueriedPaths(inputs ...MergeInput) {
 	}
 }
 
+// storedPaths returns the paths that have sub-columns in a sealed column. c may be nil.
+func storedPaths(c *segment.ColumnMeta) []shred.Path {
+	if c != nil {
+		if dir, ok := c.JSON.(*shred.Directory); ok {
+			return dir.Paths
+		}
+	}
+	return nil
+}
+
 // addShredded writes a column and then its sub-columns. A jsonb column keeps only its NULLs and
 // indexes, whereas a json column also keeps its text.
 func (b *builder) addShredded(d *data, p *plan) error {
+	var sel shred.Selection
+	if b.cfg.PathsOf != nil {
+		if sel.Fixed = storedPaths(b.cfg.PathsOf.Column(p.field.ID)); sel.Fixed == nil {
+			return b.add(d, p)
+		}
+	}
 	d.materialise()
 	firstID := segment.FirstSubColumnID + uint32(len(b.footer.Columns))
-	var queried [][]string
 	for _, q := range b.cfg.QueriedPaths {
 		if q.Column == p.field.ID {
-			queried = append(queried, q.Keys)
+			sel.Queried = append(sel.Queried, q.Keys)
 		}
 	}
 	var subs []*shred.SubColumn
 	if d.typ == schema.JSON {
-		d.paths, subs = shred.Copy(d.values, d.nullBits(), queried, p.field.ID, firstID, p.yield)
+		d.paths, subs = shred.Copy(d.values, d.nullBits(), sel, p.field.ID, firstID, p.yield)
 	} else {
-		d.paths, subs = shred.Split(d.values, d.nullBits(), p.indexedPaths, queried, firstID, p.yield)
+		sel.Forced = p.indexedPaths
+		d.paths, subs = shred.Split(d.values, d.nullBits(), sel, firstID, p.yield)
 	}
 	if err := b.add(d, p); err != nil {
 		return err

@@ -38,20 +38,27 @@ type SubColumn struct {
 	Values *column.Vector
 }
 
-// Split shreds the documents that are not marked in nulls. The paths in forced get sub-columns
-// however rare they are, within the limits on depth and key length. Those in queried come next, if the
-// sample contains them. Column ids count up from firstID. yield is called regularly. The result depends
-// only on the arguments.
+// Selection controls which paths get sub-columns, within the limits on depth and key length. It affects
+// only the speed of queries. The zero value selects the most frequent paths of a sample.
+type Selection struct {
+	// Forced paths get sub-columns however rare they are. Queried paths come next, if the sample contains them.
+	Forced, Queried [][]string
+	// Fixed, if set, lists all paths to select. Only their Keys and Queried fields are used.
+	Fixed []Path
+}
+
+// Split shreds the documents that are not marked in nulls. Column ids count up from firstID. yield is
+// called regularly. The result depends only on the arguments.
 //
 // Split returns a nil Directory if it could not reproduce some document byte for byte.
-func Split(docs *column.Vector, nulls column.Bitmap, forced, queried [][]string, firstID uint32, yield func()) (*Directory, []*SubColumn) {
+func Split(docs *column.Vector, nulls column.Bitmap, sel Selection, firstID uint32, yield func()) (*Directory, []*SubColumn) {
 	s := splitter{
 		dir:       new(Directory),
-		forced:    forced,
+		forced:    sel.Forced,
 		shapes:    &SubColumn{Name: "$shape", Values: column.New(schema.Bytea, docs.N)},
 		remainder: &SubColumn{Name: "$remainder", Values: column.New(schema.Bytea, 0)},
 	}
-	s.addPaths(selectPaths(schema.JSONB, docs, nulls, forced, queried))
+	s.addPaths(selectPaths(schema.JSONB, docs, nulls, sel))
 	for row := range docs.N {
 		if row%batchRows == 0 {
 			yield()
@@ -70,15 +77,25 @@ func Split(docs *column.Vector, nulls column.Bitmap, forced, queried [][]string,
 	return s.dir, s.finish(firstID, yield)
 }
 
-// selectPaths returns the tree of the forced paths, and of the queried and the most frequent paths of a sample.
-func selectPaths(t schema.Type, docs *column.Vector, nulls column.Bitmap, forced, queried [][]string) *pathNode {
+// selectPaths returns the tree of the paths that get sub-columns.
+func selectPaths(t schema.Type, docs *column.Vector, nulls column.Bitmap, sel Selection) *pathNode {
 	c := newPathCounter(initialCandidates)
 	root := c.nodes[0]
-	for _, keys := range forced {
+	if sel.Fixed != nil {
+		c.limit = MaxPaths
+		for i := range sel.Fixed {
+			if n := c.path(sel.Fixed[i].Keys); n != nil {
+				n.queried = sel.Fixed[i].Queried
+				n.markSelected()
+			}
+		}
+		return root
+	}
+	for _, keys := range sel.Forced {
 		c.path(keys).markSelected()
 	}
-	wanted := make([]*pathNode, len(queried))
-	for i, keys := range queried {
+	wanted := make([]*pathNode, len(sel.Queried))
+	for i, keys := range sel.Queried {
 		wanted[i] = c.path(keys) // add the path now, so that other candidates cannot crowd it out
 	}
 	stride := max(1, docs.N/sampleRows)

@@ -67,11 +67,11 @@ func (w *verbatimWalker) value(n *pathNode, text []byte) {
 	w.stack = w.stack[:start]
 }
 
-// Copy copies the values at queried and frequent paths of json column id into sub-columns. Unlike with
+// Copy copies the values at the selected paths of json column id into sub-columns. Unlike with
 // Split, the column keeps its original text. Copy returns a nil Directory if there is no such path.
-func Copy(docs *column.Vector, nulls column.Bitmap, queried [][]string, id, firstID uint32, yield func()) (*Directory, []*SubColumn) {
+func Copy(docs *column.Vector, nulls column.Bitmap, sel Selection, id, firstID uint32, yield func()) (*Directory, []*SubColumn) {
 	s := splitter{dir: &Directory{Verbatim: id}}
-	if s.addPaths(selectPaths(schema.JSON, docs, nulls, nil, queried)); len(s.nodes) == 1 {
+	if s.addPaths(selectPaths(schema.JSON, docs, nulls, sel)); len(s.nodes) == 1 {
 		return nil, nil
 	}
 	w := verbatimWalker{

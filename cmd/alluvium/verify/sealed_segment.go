@@ -41,10 +41,23 @@ func (s *sealedSegment) compare(ctx context.Context) error {
 		return fmt.Errorf("the cluster state and the segment file disagree on the %s", field)
 	}
 	err := s.compareIndexes()
-	if err != nil && s.stored.Metadata().Layout != s.rebuilt.Metadata().Layout {
+	if err != nil && !s.sameIndexOptions() {
 		return errOtherIndexes
 	}
 	return err
+}
+
+// sameIndexOptions reports whether both files were built with the same index options. The options refer
+// to columns by name, so equal hashes prove nothing once a name has passed to another column.
+func (s *sealedSegment) sameIndexOptions() bool {
+	stored, rebuilt := s.stored.Metadata(), s.rebuilt.Metadata()
+	for _, was := range stored.Columns {
+		tookName := func(now segment.ColumnMeta) bool { return now.Name == was.Name && now.ID != was.ID }
+		if !segment.Hidden(was.ID) && slices.ContainsFunc(rebuilt.Columns, tookName) {
+			return false
+		}
+	}
+	return stored.Layout == rebuilt.Layout
 }
 
 // compareColumns checks that the stored file has the columns of its schema version.

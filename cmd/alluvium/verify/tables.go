@@ -418,6 +418,8 @@ func (c *bucketCheck) rebuild(ctx context.Context, seg *pb.Segment, downloaded s
 		return err
 	}
 	path, cfg := c.buildConfig(def, stored.Metadata().FirstSeq)
+	// Any choice of JSON paths gives the same results. Their sub-columns are still computed from the documents.
+	cfg.PathsOf = stored.Metadata()
 	built, err := build.Segment(ctx, vfs.OS, path, stored, cfg)
 	if err != nil {
 		return err

@@ -74,6 +74,8 @@ Exit status:
 		"accept segments whose indexes cannot be checked, because the table's indexes have changed since the segments were built")
 	fs.StringSliceVar(&f.opt.AllowForks, "allow-fork", nil,
 		"ID of another cluster in the deep store that may have signed a different history, for example before a restore to an earlier time")
+	fs.Int64Var(&f.opt.MemoryBytes, "memory-bytes", 0,
+		"available memory, which limits the decoded size of a segment; 0 means the memory of the machine or container")
 	fs.StringVar(&f.export, "export", "",
 		"write the commits, the rows and the latest signature of the hash chain to this file, so that an independent tool can verify them")
 	addEncryptionFlags(cmd, &f.cfg.Encryption)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -14,21 +15,73 @@ import (
 // ErrMalformed is wrapped by Decode if the input is not a valid block.
 var ErrMalformed = errors.New("malformed row block")
 
+// ErrTooLarge is wrapped by DecodeWithin if a block exceeds the limit.
+var ErrTooLarge = errors.New("the decoded row block is too large")
+
 // reader decodes a block. After an error it returns zero values.
 type reader struct {
-	data []byte
-	err  error
+	data   []byte
+	err    error
+	budget int64 // bytes that the remaining values may take
 }
 
 // Decode parses a block that Append wrote, and returns its columns and row count. The columns do
 // not alias data.
 func Decode(data []byte) (cols []column.Encoded, n int, err error) {
-	r := &reader{data: data}
+	return (&reader{data: data, budget: math.MaxInt64}).block()
+}
+
+// DecodeWithin parses a block from an untrusted source, in which a few bytes can describe gigabytes of
+// repeated values. It returns plain vectors, and fails before they exceed data by about limit bytes.
+func DecodeWithin(data []byte, limit int64) (*column.Batch, error) {
+	r := &reader{data: data, budget: limit}
+	cols, n, err := r.block()
+	if err != nil {
+		return nil, err
+	}
+	rows := &column.Batch{N: n}
+	for i := range cols {
+		c := &cols[i]
+		for row, id := range c.IDs {
+			if !c.Nulls.Get(row) && !r.reserve(contentBytes(c.Values, id, id+1)) {
+				return nil, fmt.Errorf("column %d: %w", i+1, r.err)
+			}
+		}
+		rows.Cols = append(rows.Cols, c.Flatten(0, n))
+	}
+	return rows, nil
+}
+
+// contentBytes returns the size of the strings or array elements in the rows [from, to) of v.
+func contentBytes(v *column.Vector, from, to uint32) int64 {
+	switch v.Kind() {
+	case schema.KindBytes:
+		return int64(v.Offsets[to] - v.Offsets[from])
+	case schema.KindList:
+		from, to = v.Offsets[from], v.Offsets[to]
+		return column.BufferBytes(v.Elems.Type, int(to-from)) + contentBytes(v.Elems, from, to)
+	}
+	return 0
+}
+
+// reserve takes size bytes from the budget, and reports whether decoding may continue.
+func (r *reader) reserve(size int64) bool {
+	if r.budget -= size; r.budget < 0 && r.err == nil {
+		r.err, r.data = ErrTooLarge, nil
+	}
+	return r.err == nil
+}
+
+func (r *reader) block() (cols []column.Encoded, n int, err error) {
 	if v := r.bytes(1); r.err != nil || v[0] != version {
 		return nil, 0, fmt.Errorf("%w: unknown version", ErrMalformed)
 	}
 	n = r.count(MaxRows)
-	cols = make([]column.Encoded, r.count(len(r.data)))
+	width := r.count(len(r.data))
+	if !r.reserve(int64(width) * int64(unsafe.Sizeof(column.Encoded{}))) {
+		return nil, 0, r.err
+	}
+	cols = make([]column.Encoded, width)
 	for i := range cols {
 		if r.column(&cols[i], n); r.err != nil {
 			return nil, 0, fmt.Errorf("column %d: %w", i+1, r.err)
@@ -88,6 +141,9 @@ func (r *reader) column(c *column.Encoded, n int) {
 		return
 	}
 	c.Nulls, c.Values = nulls, r.values(t, distinct)
+	if !r.reserve(column.BufferBytes(t, n) + column.BufferBytes(schema.Int32, n)) { // the plain rows and their IDs
+		return
+	}
 	c.IDs = numbers[uint32](r, n)
 	if len(c.IDs) == 0 || int(slices.Max(c.IDs)) < distinct {
 		return
@@ -119,6 +175,9 @@ func (r *reader) nulls(n int) column.Bitmap {
 // values reads n values of a type.
 func (r *reader) values(t schema.Type, n int) *column.Vector {
 	v, le := &column.Vector{Type: t, N: n}, binary.LittleEndian
+	if !r.reserve(column.BufferBytes(t, n)) {
+		return v
+	}
 	switch t.Kind() {
 	case schema.KindBool:
 		v.Bools = fixed(r, n, 1, func(b []byte) bool { return b[0] != 0 })

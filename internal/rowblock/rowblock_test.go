@@ -183,3 +183,18 @@ func BenchmarkAppendDecode(b *testing.B) {
 		}
 	})
 }
+
+// A dictionary entry counts once for each row that uses it.
+func TestDecodeWithin(t *testing.T) {
+	const rows, length = 1000, 1000
+	v := column.NewConst(column.Value{Type: schema.Bytea, B: make([]byte, length)}, rows)
+	data, err := Append(nil, &column.Batch{N: rows, Cols: []*column.Vector{v}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for limit, want := range map[int64]error{rows * length / 2: ErrTooLarge, rows * length * 2: nil} {
+		if _, err := DecodeWithin(data, limit); !errors.Is(err, want) {
+			t.Errorf("limit %d: got %v, want %v", limit, err, want)
+		}
+	}
+}

@@ -84,6 +84,14 @@ func (c *Chunked) checkEntry(i int) bool {
 		e.Offset <= size && uint64(e.Bytes) <= size-e.Offset && e.Codec <= uint8(CodecZSTD)
 }
 
+// UncompressedBytes returns the size of all values and their lengths, without decompressing them.
+func (c *Chunked) UncompressedBytes() (size int64) {
+	for i := range c.entries {
+		size += int64(c.entries[i].Raw)
+	}
+	return size
+}
+
 // end returns one past the last document id in chunk i.
 func (c *Chunked) end(i int) int {
 	if i+1 < len(c.entries) {

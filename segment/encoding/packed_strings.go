@@ -248,7 +248,7 @@ func (s *PackedStrings) unpack(i int, v *column.Vector) error {
 	n := s.count(i)
 	v.N, v.Offsets = n, make([]uint32, n+1)
 	lengths := 2 * int(e.Width) * (n - 1)
-	if !decodeOffsets(v.Offsets, s.firsts.Bytes(i), raw[:lengths], int(e.Width), len(raw)-lengths) {
+	if !decodeOffsets(v.Offsets, s.firsts.Bytes(i), raw[:lengths], int(e.Width), len(raw)-lengths) || int64(v.Offsets[n]) > s.size {
 		return segment.Corruptf("invalid lengths in string block %d", i)
 	}
 	v.Data = make([]byte, v.Offsets[n])

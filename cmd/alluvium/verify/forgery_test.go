@@ -240,7 +240,7 @@ func (f *forger) unsealedRow() uint64 {
 	b := pick(f, entities(f, (*pb.Change).GetWriteBlock))
 	blocks := blockstore.NewReader(f.opt.Store, nil)
 	defer blocks.Close()
-	rows := must((&tableCheck{verifier: &verifier{}, blocks: blocks}).readBlock(f.t.Context(), b))
+	rows := must((&tableCheck{verifier: &verifier{Options: Options{MemoryBytes: 1 << 30}}, blocks: blocks}).readBlock(f.t.Context(), b))
 	f.changeValue(rows, f.rng.IntN(rows.N), len(rows.Cols))
 	b.Data, b.Digest = must(rowblock.Append(nil, rows)), rowblock.Digest(rows)
 	b.Bytes, b.Location = uint64(len(b.Data)), nil

@@ -32,6 +32,17 @@ import (
 	"github.com/alluviumdb/alluvium/server/expiry"
 )
 
+// errTooLarge reports stored rows that the verifier refuses to decode. A few bytes can describe gigabytes
+// of repeated values. Commits do not sign the size of their rows, so a large size proves no forgery.
+var errTooLarge = errors.New("either the stored data is damaged, or verification needs more memory (see --memory-bytes)")
+
+// A build holds several copies of one column, and the check of a digest holds all columns at once. Their
+// decoded sizes are limited to Options.MemoryBytes divided by these numbers.
+const (
+	columnMemoryDivisor  = 8
+	segmentMemoryDivisor = 2
+)
+
 func (v *verifier) checkTables(ctx context.Context) error {
 	tables, err := v.selectTables()
 	if err != nil {
@@ -393,6 +404,8 @@ func (c *bucketCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
 	switch err := safego.Call(func() error { return c.rebuild(ctx, seg, path) }); {
 	case err == nil, ctx.Err() != nil, errors.As(err, new(*fs.PathError)): // a full local disk is no forgery
 		return err
+	case errors.Is(err, immutable.ErrTooLarge):
+		return fmt.Errorf("table %q: segment %q: %w; %w", c.table.Name, seg.Name, err, errTooLarge)
 	case errors.As(err, &misplaced):
 		return c.damaged(misplaced.Seq, 1, fmt.Errorf("segment %s: %w", seg.Name, err))
 	default:
@@ -409,6 +422,9 @@ func (c *bucketCheck) rebuild(ctx context.Context, seg *pb.Segment, downloaded s
 	// A small file can claim billions of constant rows, so limit the count before reading any.
 	if uint64(stored.NumDocs()) > c.endSeq()-c.rows.Bucket.FirstSeq() {
 		return errors.New("the file has more rows than all commits have written")
+	}
+	if err := stored.CheckDecodedSize(ctx, c.MemoryBytes/columnMemoryDivisor, c.MemoryBytes/segmentMemoryDivisor); err != nil {
+		return err
 	}
 	if err := stored.Check(); err != nil {
 		return err
@@ -488,7 +504,8 @@ func (c *bucketCheck) addBlocks(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if first != run.end || b.SchemaVersion != run.version {
+		size := column.MemoryBytes(rows.Cols)
+		if first != run.end || b.SchemaVersion != run.version || run.bytes+size > c.MemoryBytes/columnMemoryDivisor {
 			if err := c.addRun(ctx, run); err != nil {
 				return err
 			}
@@ -496,6 +513,7 @@ func (c *bucketCheck) addBlocks(ctx context.Context) error {
 		}
 		if run.end = end; first < end {
 			run.batches = append(run.batches, rows.Slice(int(first-b.FirstSeq), rows.N))
+			run.bytes += size
 		}
 	}
 	return c.addRun(ctx, run)
@@ -522,6 +540,7 @@ type blockRun struct {
 	first, end uint64
 	version    uint32
 	batches    []*column.Batch
+	bytes      int64 // memory of the batches
 }
 
 func (t *tableCheck) readBlock(ctx context.Context, b *pb.WriteBlock) (*column.Batch, error) {
@@ -534,13 +553,12 @@ func (t *tableCheck) readBlock(ctx context.Context, b *pb.WriteBlock) (*column.B
 	if b.Rows == 0 {
 		return &column.Batch{}, nil
 	}
-	cols, n, err := rowblock.Decode(data[:max(0, len(data)-int(b.RejectedBytes))])
-	if err != nil || uint64(n) != b.Rows {
-		return nil, t.damaged(b.FirstSeq, b.Rows, cmp.Or(err, errors.New("a block has the wrong number of rows")))
+	rows, err := rowblock.DecodeWithin(data[:max(0, len(data)-int(b.RejectedBytes))], t.MemoryBytes/columnMemoryDivisor)
+	if errors.Is(err, rowblock.ErrTooLarge) {
+		return nil, fmt.Errorf("table %q: block %q: %w; %w", t.table.Name, b.Id, err, errTooLarge)
 	}
-	rows := &column.Batch{N: n}
-	for i := range cols {
-		rows.Cols = append(rows.Cols, cols[i].Flatten(0, n))
+	if err != nil || uint64(rows.N) != b.Rows {
+		return nil, t.damaged(b.FirstSeq, b.Rows, cmp.Or(err, errors.New("a block has the wrong number of rows")))
 	}
 	return rows, nil
 }

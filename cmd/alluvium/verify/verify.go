@@ -24,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/security/attestation"
 	"github.com/alluviumdb/alluvium/security/keyring"
@@ -67,6 +68,9 @@ type Options struct {
 	// AllowForks lists other clusters whose signed heads may contradict the hash chain, as they do after
 	// a restore to an earlier time.
 	AllowForks []string
+	// MemoryBytes is the available memory, which limits the decoded size of a segment. If it is 0, the
+	// memory of the process is used.
+	MemoryBytes int64
 	// Export, if set, receives the evidence as JSON lines for an independent verifier.
 	Export io.Writer
 }
@@ -115,6 +119,7 @@ type verifier struct {
 
 // Run verifies the hash chain, the definitions, and either tables or a receipt.
 func Run(ctx context.Context, opt Options) (_ *Report, err error) {
+	opt.MemoryBytes = cmp.Or(opt.MemoryBytes, resource.Process().Total)
 	v := &verifier{Options: opt}
 	if opt.Receipt != nil {
 		if v.report.Receipt, err = openReceipt(opt); err != nil {

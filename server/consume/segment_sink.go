@@ -109,7 +109,7 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 		c.endRefill()
 	}
 	c.svc.segments.NotifyRows()
-	c.env.Metrics.Rows.WithLabelValues(c.table.Name).Add(float64(c.out.Rows.N))
+	c.env.Metrics.Rows.WithLabelValues(c.rt.Def().Name).Add(float64(c.out.Rows.N))
 	c.reportLateRows()
 	if !streams.IsBacklog(b) {
 		c.markCaughtUp()

@@ -28,7 +28,7 @@ func (s *Stream) Poll(needed func() bool, register func(Listing) error) {
 		pause := alignedWait(time.Now(), s.table.DiscoveryInterval)
 		if !needed() && s.UnreachableSince().IsZero() {
 			s.Disconnect()
-			s.env.Health.Remove(s.healthKey())
+			s.clearHealth()
 		} else if err := safego.Call(func() error { return s.poll(register) }); err != nil {
 			s.env.Log.Warn("could not list stream partitions", "table", s.table.Def().Name, "err", err)
 			s.setHealth(err)

@@ -41,6 +41,7 @@ type Stream struct {
 
 	statusMu      sync.Mutex // guards the fields below
 	tracked       []*Progress
+	healthKey     string    // the stream's entry in the server's health status, or ""
 	healthRemoved bool      // Close has removed the stream from the server's health status
 	lastError     string    // why the stream cannot be read, or ""
 	errorSince    int64     // when the errors began, in Unix µs
@@ -137,10 +138,16 @@ func (s *Stream) Close() {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
 	s.healthRemoved = true
-	s.env.Health.Remove(s.healthKey())
+	s.env.Health.Remove(s.healthKey)
 }
 
-func (s *Stream) healthKey() string { return s.kind + " " + s.table.Def().Name }
+// clearHealth removes the stream from the server's health status until the next call of setHealth.
+func (s *Stream) clearHealth() {
+	s.statusMu.Lock()
+	defer s.statusMu.Unlock()
+	s.env.Health.Remove(s.healthKey)
+	s.healthKey = ""
+}
 
 // setHealth records why the stream cannot be read, or that it can if err is nil.
 func (s *Stream) setHealth(err error) {
@@ -152,9 +159,14 @@ func (s *Stream) setHealth(err error) {
 	if s.lastError = ""; err != nil {
 		s.lastError = err.Error()
 	}
-	if !s.healthRemoved {
-		s.env.Health.Set(s.healthKey(), cmp.Or(s.lastError, "ok"))
+	if s.healthRemoved {
+		return
 	}
+	if key := s.kind + " " + s.table.Def().Name; key != s.healthKey { // the table is new or was renamed
+		s.env.Health.Remove(s.healthKey)
+		s.healthKey = key
+	}
+	s.env.Health.Set(s.healthKey, cmp.Or(s.lastError, "ok"))
 }
 
 // LastError returns why the stream cannot be read, or "", and when the errors began, in Unix µs.

@@ -35,9 +35,11 @@ func CheckHealth(ctx context.Context, c *http.Client, url string) error {
 	return err
 }
 
-// TableInfo is the size and ingestion status of a table.
+// TableInfo is the size and ingestion status of a table or view.
 type TableInfo struct {
-	Name      string `json:"name"`
+	Name string `json:"name"`
+	Kind string `json:"kind,omitempty" enum:"table,view,materialized view"`
+	// Type is REALTIME or OFFLINE, or "" for a view that stores no rows of its own.
 	Type      string `json:"type"`
 	Segments  int    `json:"segments"`
 	Consuming int    `json:"consuming"`

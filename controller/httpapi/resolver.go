@@ -31,7 +31,9 @@ type Resolver struct {
 // route's default.
 func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) error {
 	privileges := rs.Authz.Privileges(r.Context())
-	table, ofTable := authz.TableObject(rs.Cluster.State(), r.PathValue("table"))
+	// The name must resolve as it does in Tables, or a handler could reach a table that was not checked.
+	raw, _ := schema.SplitTableName(r.PathValue("table"))
+	table, ofTable := authz.ObjectOfTables(lookup.TablesNamed(rs.Cluster.State(), raw))
 	switch reads := !rt.mutates(); {
 	case need != 0:
 	case rt.SelfService && len(privileges.Filters()) > 0:
@@ -68,7 +70,7 @@ func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) 
 func (rs *Resolver) Tables(r *http.Request) ([]*pb.Table, error) {
 	name := r.PathValue("table")
 	raw, typ := schema.SplitTableName(name)
-	list := rs.Cluster.State().TablesNamed(raw)
+	list := lookup.TablesNamed(rs.Cluster.State(), raw)
 	if typ != "" {
 		list = ofType(list, string(typ))
 	}
@@ -119,7 +121,7 @@ func (rs *Resolver) HybridTable(r *http.Request) (*pb.Table, *schema.Table, erro
 		return nil, nil, err
 	}
 	raw, _ := schema.SplitTableName(r.PathValue("table"))
-	list := rs.Cluster.State().TablesNamed(raw)
+	list := lookup.TablesNamed(rs.Cluster.State(), raw)
 	if len(list) < 2 {
 		return nil, nil, apierr.NotFound("table %s isn't a hybrid table: it has no %s table",
 			raw, map[string]string{"REALTIME": "OFFLINE", "OFFLINE": "REALTIME"}[list[0].Type])

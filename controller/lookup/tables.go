@@ -3,6 +3,7 @@
 package lookup
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -31,12 +32,12 @@ func ColumnNames(s *schema.Schema) []string {
 }
 
 // TableNames returns the sorted names, without the type suffix, of the tables of type typ, or of
-// all tables if typ is "".
+// all tables if typ is "". The storage table of a materialized view is listed by the view's name.
 func TableNames(st *state.State, typ string) []string {
-	out := []string{}
+	out, views := []string{}, ViewNames(st)
 	for t := range st.Tables() {
 		if typ == "" || strings.EqualFold(typ, t.Type) {
-			out = append(out, t.Name)
+			out = append(out, cmp.Or(views[t.Name], t.Name))
 		}
 	}
 	slices.Sort(out)

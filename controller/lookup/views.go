@@ -1,13 +1,56 @@
 package lookup
 
 import (
+	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
+
+// IsView reports whether o is a view or a materialized view.
+func IsView(o *pb.SQLObject) bool { return o.Kind == "view" || o.Kind == "materialized view" }
+
+// StorageTableID returns the ID of the table that holds the rows of a stored materialized view, or 0
+// for any other object. That table's name is internal, and stays the same when the view is renamed.
+func StorageTableID(o *pb.SQLObject) uint32 {
+	var def struct{ Store uint32 }
+	if o.Kind != "materialized view" || json.Unmarshal(o.Definition, &def) != nil {
+		return 0
+	}
+	return def.Store
+}
+
+// ViewNames returns the names of the stored materialized views, by the name of their storage table.
+func ViewNames(st *state.State) map[string]string {
+	names := map[string]string{}
+	for o := range st.Objects() {
+		if tab := st.Table(StorageTableID(o)); tab != nil {
+			names[tab.Name] = o.Name
+		}
+	}
+	return names
+}
+
+// TablesNamed is like State.TablesNamed, but also resolves the name of a stored materialized view to
+// its storage table.
+func TablesNamed(st *state.State, name string) []*pb.Table {
+	if list := st.TablesNamed(name); len(list) > 0 || name == "" {
+		return list
+	}
+	for o := range st.Objects() {
+		if !strings.EqualFold(o.Name, name) {
+			continue
+		}
+		if tab := st.Table(StorageTableID(o)); tab != nil {
+			return []*pb.Table{tab}
+		}
+	}
+	return nil
+}
 
 // SourcesOfQuery returns the tables that the query of a Pinot materialized view reads. parseNames
 // returns names without their SQL schema, so tables with those names in any schema are included.
@@ -26,7 +69,7 @@ func SourcesOfQuery(parseNames func(sql string) ([]string, error), st *state.Sta
 		add(tab.Id, tab.Name)
 	}
 	for o := range st.Objects() {
-		if o.Kind == "view" || o.Kind == "materialized view" {
+		if IsView(o) {
 			add(o.Id, o.Name)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
+	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
@@ -40,7 +41,7 @@ type Reporter struct {
 // Summary holds the size and health of all tables. It is shared and must not be modified.
 type Summary struct {
 	At     time.Time
-	Tables []rest.TableInfo // one summary per table, sorted by name and type
+	Tables []rest.TableInfo // one summary per table or view, sorted by name and type
 	Sum    rest.TableInfo
 }
 
@@ -82,14 +83,27 @@ func (rp *Reporter) sumUp(ctx context.Context) *Summary {
 	})
 	consumption, faults, lost := consumptionOf(observed), StreamErrorsOf(observed), lostByTable(st, observed)
 	out := &Summary{Tables: []rest.TableInfo{}, Sum: rest.TableInfo{Lag: -1, Freshness: -1}}
+	views := map[uint32]*pb.SQLObject{} // by the ID of their storage table
+	for o := range st.Objects() {
+		if store := lookup.StorageTableID(o); store != 0 {
+			views[store] = o
+		} else if lookup.IsView(o) {
+			out.Tables = append(out.Tables, rest.TableInfo{Name: o.Name, Kind: o.Kind, Lag: -1, Freshness: -1})
+		}
+	}
 	for t := range st.Tables() {
 		info := rp.TableInfo(t, observed)
+		if view := views[t.Id]; view != nil {
+			info.Name, info.Kind = view.Name, view.Kind
+		}
 		info.Rows -= min(superseded[t.Id], info.Rows)
 		info.Problem = cmp.Or(rp.IngestionProblem(st, t, faults), lost[t.Id].problem(observed))
 		if of := consumption[t.Id]; of != nil {
 			info.RowsPerSecond, info.Lag, info.Freshness = of.sums()
 		}
-		out.Tables = append(out.Tables, info)
+		if t.Pending == nil { // until its transaction commits, a table has only a temporary name
+			out.Tables = append(out.Tables, info)
+		}
 		addTableInfo(&out.Sum, &info)
 	}
 	slices.SortFunc(out.Tables, func(a, b rest.TableInfo) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type)) })
@@ -145,7 +159,7 @@ func (c consumption) sums() (rate float64, lag, freshness int64) {
 // TableInfo summarizes a table, excluding its deleted rows. For a consuming segment, it uses the
 // highest row count that any replica reports in observed, which may be nil.
 func (rp *Reporter) TableInfo(t *pb.Table, observed map[string]members.Observation) rest.TableInfo {
-	info := rest.TableInfo{Name: t.Name, Type: t.Type, Lag: -1, Freshness: -1}
+	info := rest.TableInfo{Name: t.Name, Kind: "table", Type: t.Type, Lag: -1, Freshness: -1}
 	st := rp.Cluster.State()
 	sums := rp.sums.table(st, t.Id)
 	info.Segments, info.Consuming, info.Rows, info.Bytes = sums.segments, len(sums.consuming), sums.sealed.rows-sums.sealed.deleted, sums.sealed.bytes

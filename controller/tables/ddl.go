@@ -168,7 +168,7 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 		}
 	}
 	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
-	o := ChangeOptions{AllowDrop: true, rowsValidated: c.Validated, Description: cmp.Or(c.Change, "by SQL")}
+	o := ChangeOptions{AllowDrop: true, rowsValidated: c.Validated, Description: cmp.Or(c.Change, "altered")}
 	return d.redefine(ctx, tab, def, o)
 }
 
@@ -198,7 +198,11 @@ func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTabl
 	if err != nil {
 		return nil, err
 	}
-	return d.redefine(ctx, tab, def, ChangeOptions{name: c.Name, Description: "renamed from " + tab.Name})
+	description := "renamed from " + tab.Name
+	if tab.Pending != nil { // users never saw the temporary name
+		description = "committed"
+	}
+	return d.redefine(ctx, tab, def, ChangeOptions{name: c.Name, Description: description})
 }
 
 // pendingGrace is how long DropPending waits before it drops an uncommitted table. Both the table

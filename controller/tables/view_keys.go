@@ -25,9 +25,8 @@ import (
 func (mon *KeyMonitor) viewSources(st *state.State) map[uint32][]*pb.Table {
 	out := map[uint32][]*pb.Table{}
 	for o := range st.Objects() {
-		var def struct{ Store uint32 }
-		if o.Kind == "materialized view" && json.Unmarshal(o.Definition, &def) == nil && st.Table(def.Store) != nil {
-			out[def.Store] = lookup.BaseTables(st, o.Uses, def.Store)
+		if store := lookup.StorageTableID(o); st.Table(store) != nil {
+			out[store] = lookup.BaseTables(st, o.Uses, store)
 		}
 	}
 	for tab := range st.Tables() {

@@ -89,7 +89,7 @@ func ChangeCommand(table *schema.Table, t *ddl.Table) (*pb.Command, error) {
 		return nil, err
 	}
 	schemaBefore, configBefore := before.Stored()
-	c := &pb.ChangeTable{TableId: table.ID, ExpectedVersion: table.Version, Change: "by SQL"}
+	c := &pb.ChangeTable{TableId: table.ID, ExpectedVersion: table.Version, Change: "altered"}
 	c.Schema, c.ConfigJson = t.Stored()
 	if clusterstate.SameSchema(c.Schema, schemaBefore) {
 		c.Schema = nil

@@ -40,6 +40,7 @@ func NewPrivacy() *cobra.Command {
 // target is a table with a column that identifies the person whose data is searched for or erased.
 type target struct {
 	name   string // table name with its _OFFLINE or _REALTIME suffix
+	view   string // name of the materialized view whose rows the table stores, or ""
 	def    *schema.Table
 	config json.RawMessage
 	// where is the predicate that selects the person's rows. digests maps each identifying column
@@ -58,6 +59,8 @@ type search struct {
 	targets []*target // the tables that have one of the given columns
 	dropped []string  // the names of the dropped tables that have one; they cannot be queried
 	tables  []string  // the names of all tables
+	// stores maps the name of each stored materialized view to the name of its storage table.
+	stores map[string]string
 	// unsearched describes the columns that could hold a value but cannot be searched for it.
 	unsearched []string
 }
@@ -77,7 +80,7 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 	if err := c.Do(cmd.Context(), "GET", "/tables", nil, &list); err != nil {
 		return nil, err
 	}
-	found = &search{tables: list.Tables}
+	found = &search{stores: map[string]string{}}
 	used := map[string]bool{}
 	for _, name := range list.Tables {
 		parts, err := loadTables(cmd, c, name)
@@ -85,6 +88,10 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 			return nil, err
 		}
 		for _, t := range parts {
+			found.tables = append(found.tables, t.def.Name)
+			if t.view != "" {
+				found.stores[t.view] = t.def.Name
+			}
 			for _, err := range t.buildPredicates(values, used) {
 				found.unsearched = append(found.unsearched, fmt.Sprintf("table %s: %v", t.name, err))
 			}
@@ -103,7 +110,7 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 			found.dropped, used[column] = append(found.dropped, table), true
 		}
 	}
-	found.dropped = slices.Compact(found.dropped)
+	found.tables, found.dropped = slices.Compact(found.tables), slices.Compact(found.dropped)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !used[name] {
 			return nil, fmt.Errorf("no table has a column %q", name)
@@ -115,15 +122,23 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (found *sea
 	return found, nil
 }
 
-// loadTables returns the OFFLINE and REALTIME tables of the given name, whichever exist.
+// loadTables returns the OFFLINE and REALTIME tables of the given name, whichever exist. For a
+// stored materialized view, it returns the storage table.
 func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*target, err error) {
-	var docs struct{ Schema, Offline, Realtime json.RawMessage }
+	var docs struct {
+		TableName                 string
+		Schema, Offline, Realtime json.RawMessage
+	}
 	if err := c.Do(cmd.Context(), "GET", "/tableConfigs/"+url.PathEscape(name), nil, &docs); err != nil {
 		return nil, err
 	}
 	s, _, err := pinotconf.ParsePinotSchema(docs.Schema)
 	if err != nil {
 		return nil, fmt.Errorf("invalid schema of table %q: %w", name, err)
+	}
+	var view string
+	if docs.TableName != name {
+		view, name = name, docs.TableName
 	}
 	for _, doc := range []json.RawMessage{docs.Offline, docs.Realtime} {
 		if len(doc) == 0 || string(doc) == "null" {
@@ -133,7 +148,7 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 		if err != nil {
 			return nil, fmt.Errorf("invalid config of table %q: %w", name, err)
 		}
-		tables = append(tables, &target{name: name + "_" + string(typ), def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
+		tables = append(tables, &target{name: name + "_" + string(typ), view: view, def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
 	}
 	return tables, nil
 }
@@ -204,12 +219,10 @@ func (t *target) from() string {
 	if t.def.Model().KeepsHistory() {
 		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
 	}
-	if view, _, keepsRows := strings.Cut(t.def.Name, "~"); keepsRows {
-		// A name with "~" denotes the backing table of a materialized view, which must be queried
-		// by the view's name.
-		return sqlName(view)
-	}
-	return sqlName(t.name)
+	// A storage table can be queried only through its view. A table that an open transaction is
+	// creating has a temporary suffix, which SQL does not know.
+	name, _, _ := strings.Cut(t.name, "~")
+	return sqlName(cmp.Or(t.view, name))
 }
 
 func sqlName(name string) string {
@@ -245,7 +258,7 @@ func privacyFind(c *rest.Client) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				l.Add(t.name, cli.RowCount(n), "SELECT * FROM "+t.from()+" WHERE "+t.where)
+				l.Add(cmp.Or(t.view, t.name), cli.RowCount(n), "SELECT * FROM "+t.from()+" WHERE "+t.where)
 			}
 			if len(found.dropped) > 0 {
 				cmd.PrintErrln("These dropped tables were not searched, and `erase` will delete them: " + strings.Join(found.dropped, ", "))

@@ -1,9 +1,9 @@
 package admincmd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -59,25 +59,24 @@ func dependentViews(rows [][3]string, tables []string) (views []dependentView) {
 
 // handleViews deals with the materialized views that could not be purged. If refreshes is true, it
 // refreshes them; otherwise it lists them in the receipt.
-func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*target, tables []string, refreshes bool) error {
+func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*target, stores map[string]string, refreshes bool) error {
 	rows, err := rest.Query[[3]string](cmd.Context(), c, viewsQuery)
 	if err != nil {
 		return fmt.Errorf("could not list materialized views: %w", err)
 	}
 	var purged []string
 	for _, t := range targets {
-		name, _, _ := strings.Cut(t.def.Name, "~")
-		purged = append(purged, name)
+		purged = append(purged, cmp.Or(t.view, t.def.Name))
 	}
 	for _, v := range dependentViews(rows, purged) {
-		store := slices.IndexFunc(tables, func(table string) bool { return strings.HasPrefix(table, v.name+"~") })
+		store := stores[v.name]
 		switch {
-		case store < 0 || slices.Contains(purged, v.name):
+		case store == "" || slices.Contains(purged, v.name):
 		case !refreshes:
 			r.Left = append(r.Left, fmt.Sprintf(
 				"materialized view %q may still contain data derived from the erased rows: use --refresh-views to refresh it", v.name))
 		default:
-			if err := v.refresh(cmd, c, tables[store]); err != nil {
+			if err := v.refresh(cmd, c, store); err != nil {
 				return fmt.Errorf("could not refresh materialized view %s: %w", v.name, err) // stop, because later views may read this one
 			}
 			r.RefreshedViews = append(r.RefreshedViews, v.name)

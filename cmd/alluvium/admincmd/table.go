@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -55,7 +56,11 @@ func tableList(c *rest.Client) *cobra.Command {
 			}
 			l := cli.NewListing("name", "type", "segments", "rows", "size")
 			for _, t := range res.Tables {
-				l.Add(t.Name, t.Type, t.Segments, cli.RowCount(t.Rows), cli.ByteCount(t.Bytes))
+				typ := t.Type
+				if t.Kind == "view" || t.Kind == "materialized view" {
+					typ = strings.ToUpper(t.Kind)
+				}
+				l.Add(t.Name, typ, t.Segments, cli.RowCount(t.Rows), cli.ByteCount(t.Bytes))
 			}
 			return l.Print(cmd)
 		},

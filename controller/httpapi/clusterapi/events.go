@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/plural"
 )
@@ -50,10 +51,10 @@ func (h *Handlers) listEvents(r *http.Request) (any, error) {
 		}
 	}
 	st := h.Cluster.State()
-	all := jobEvents(st, only)
+	all, views := jobEvents(st, only), lookup.ViewNames(st)
 	for tab := range st.Tables() {
 		if only == nil || only.Id == tab.Id {
-			all = append(all, tableEvents(st, tab)...)
+			all = append(all, tableEvents(st, tab, cmp.Or(views[tab.Name], tab.Name))...)
 		}
 	}
 	for g := range st.Gaps() {
@@ -86,11 +87,11 @@ func jobEvents(st *state.State, only *pb.Table) (out []eventInfo) {
 	return out
 }
 
-func tableEvents(st *state.State, tab *pb.Table) []eventInfo {
-	out := []eventInfo{{Time: tab.CreatedMicros / 1000, Kind: "table", Subject: tab.Name, Text: "created"}}
+func tableEvents(st *state.State, tab *pb.Table, name string) []eventInfo {
+	out := []eventInfo{{Time: tab.CreatedMicros / 1000, Kind: "table", Subject: name, Text: "created"}}
 	for v := range st.TableVersions(tab.Id) {
 		if v.Version > 1 {
-			out = append(out, eventInfo{Time: v.TimeMicros / 1000, Kind: "table", Subject: tab.Name, Text: cmp.Or(v.Change, "changed"), User: v.User})
+			out = append(out, eventInfo{Time: v.TimeMicros / 1000, Kind: "table", Subject: name, Text: cmp.Or(v.Change, "changed"), User: v.User})
 		}
 	}
 	for l := range st.TableLoads(tab.Id) {
@@ -98,7 +99,7 @@ func tableEvents(st *state.State, tab *pb.Table) []eventInfo {
 			out = append(out, eventInfo{
 				Time:    l.FinishedMicros / 1000,
 				Kind:    "load",
-				Subject: tab.Name,
+				Subject: name,
 				Text:    fmt.Sprintf("%d %s loaded", l.Rows, plural.Form(l.Rows, "row was", "rows were")),
 			})
 		}

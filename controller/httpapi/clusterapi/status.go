@@ -199,8 +199,10 @@ type TablePage struct {
 }
 
 var tableOrders = map[string]func(a, b *rest.TableInfo) int{
-	"name":     func(a, b *rest.TableInfo) int { return cmp.Compare(a.Name, b.Name) },
-	"type":     func(a, b *rest.TableInfo) int { return cmp.Compare(a.Type, b.Type) },
+	"name": func(a, b *rest.TableInfo) int { return cmp.Compare(a.Name, b.Name) },
+	"type": func(a, b *rest.TableInfo) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Type, b.Type))
+	},
 	"rows":     func(a, b *rest.TableInfo) int { return cmp.Compare(a.Rows, b.Rows) },
 	"bytes":    func(a, b *rest.TableInfo) int { return cmp.Compare(a.Bytes, b.Bytes) },
 	"segments": func(a, b *rest.TableInfo) int { return cmp.Compare(a.Segments, b.Segments) },

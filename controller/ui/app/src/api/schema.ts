@@ -1310,6 +1310,7 @@ export interface TableInfo {
   "bytes": number;
   "consuming": number;
   "freshnessMillis": number;
+  "kind"?: "table" | "view" | "materialized view";
   "lagMillis": number;
   "name": string;
   "problem": string;

@@ -226,6 +226,59 @@ test("panel options are edited, and reach a shared link", async () => {
   await ui.api("DELETE", "/v1/dashboards/e2e-options");
 });
 
+test("a panel keeps the chosen chart type, and times follow the chosen zone", async () => {
+  await page.goto(`${base}/ui/query`);
+  await ui.type("SELECT timestamptz '2026-01-01 00:00:00.123456Z' + d * interval '1 hour' AS at, 1000.0 / 3 + d AS n FROM generate_series(0, 5) d");
+  await page.click("#run");
+  await page.selectOption("select[name=zone]", "Asia/Tokyo");
+  await page.waitForSelector(`${rows} >> text=2026-01-01 09:00:00.123456 +09:00`);
+  await page.click("[aria-label=Chart] >> text=No chart");
+  await page.click("text=Add to dashboard…");
+  await ui.dialog("[name=title]").fill("Thirds");
+  await ui.dialog("[name=dashboard]").selectOption({ label: "New dashboard" });
+  await ui.dialog("[name=name]").fill("E2E zone");
+  await ui.agree("Add");
+  await page.goto(`${base}/ui/dashboards/e2e-zone`);
+  await page.waitForSelector("[data-panel=Thirds] tr:has-text('+09:00') :text-is('333.33')");
+  await page.selectOption("select[name=zone]", "UTC");
+  await page.waitForSelector(`${rows} >> text=2026-01-01 00:00:00.123456 UTC`);
+  await ui.api("DELETE", "/v1/dashboards/e2e-zone");
+});
+
+test("a query is published as an endpoint, called and dropped", async () => {
+  const sql = (limit) => `SELECT g AS "Order", '$$'::varchar(5) AS price, ARRAY[g] AS list FROM generate_series(1, 5) g ORDER BY 1 LIMIT ${limit}; -- comment`;
+  await page.goto(`${base}/ui/query`);
+  await ui.type(sql(3));
+  await page.click("#run");
+  await page.click("text=Publish as endpoint…");
+  await ui.dialog("[name=name]").fill("e2e_top");
+  await ui.dialog("[name=parameters]").fill("max_rows int DEFAULT 3");
+  await ui.dialog("[name=query]").fill(sql("max_rows"));
+  await ui.dialog("[name=cache]").selectOption("30s");
+  await ui.agree("Publish");
+  const row = page.locator("tr:has-text('/v1/endpoints/e2e_top'):has-text('30s')");
+  await row.waitFor();
+  await ui.check("endpoints");
+  const broker = (await ui.api("GET", "/v1/instances")).instances.find((i) => i.role === "BROKER");
+  const headers = process.env.UI_PASSWORD ? { Authorization: `Basic ${btoa(`admin:${process.env.UI_PASSWORD}`)}` } : {};
+  const response = await fetch(`http://${broker.httpAddr}/v1/endpoints/e2e_top?max_rows=1`, { headers });
+  assert.deepEqual((await response.json()).rows, [{ Order: 1, price: "$$", list: [1] }]);
+  await row.getByText("Drop…").click();
+  await ui.agree("Drop");
+  await row.waitFor({ state: "detached" });
+});
+
+test("a materialized view is listed by its name", async () => {
+  await ui.sql("CREATE MATERIALIZED VIEW e2e_totals AS SELECT 1 AS e2e_total");
+  await page.goto(`${base}/ui/query`);
+  await page.click("[aria-label='Columns of e2e_totals']");
+  await page.waitForSelector(".tree >> text=e2e_total integer");
+  await page.goto(`${base}/ui/tables`);
+  await page.click("tr:has-text('Stored materialized view') a:text-is('e2e_totals')");
+  await page.waitForSelector("pre:has-text('e2e_total')");
+  await ui.sql("DROP MATERIALIZED VIEW e2e_totals");
+});
+
 test("a temporal table shows its commits, what changed, and both times of a key", async () => {
   const run = ui.sql;
   await run("DROP TABLE IF EXISTS e2e_rates");

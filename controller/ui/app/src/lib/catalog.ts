@@ -36,19 +36,29 @@ export function invalidateTables() {
 }
 
 async function fetchTables(): Promise<TableName[]> {
-  const rows = await list(
-    "SELECT table_schema, table_name, table_type FROM information_schema.tables WHERE table_schema NOT IN ('pg_catalog', 'information_schema') ORDER BY table_schema = 'system', table_schema <> 'public', 1, 2",
-  );
+  // As in PostgreSQL, information_schema omits materialized views.
+  const rows = await list(`SELECT * FROM (
+      SELECT table_schema::text, table_name::text, table_type::text FROM information_schema.tables
+      UNION SELECT schemaname::text, matviewname::text, 'VIEW' FROM pg_matviews
+    ) t WHERE table_schema NOT IN ('pg_catalog', 'information_schema') ORDER BY table_schema = 'system', table_schema <> 'public', 1, 2`);
   return rows.map(([schema, name, type]) => ({ schema: schema!, name: name!, view: type === "VIEW" }));
 }
 
+/** Returns the query of a view, given its quoted name. */
+export async function loadViewDefinition(name: string): Promise<string> {
+  return (await list("SELECT pg_get_viewdef($1::text::regclass)", name))[0]![0]!;
+}
+
+const columnsQuery = `SELECT attname, format_type(atttypid, NULL)
+  FROM pg_attribute JOIN pg_class c ON c.oid = attrelid JOIN pg_namespace n ON n.oid = relnamespace
+  WHERE nspname = $1 AND relname = $2 AND attnum > 0 AND NOT attisdropped ORDER BY attnum`;
 const columns = new Map<string, Promise<ColumnName[]>>();
 
 export function loadColumns(t: TableName): Promise<ColumnName[]> {
   const key = JSON.stringify([t.schema, t.name]);
   let cached = columns.get(key);
   if (!cached) {
-    cached = list("SELECT column_name, data_type FROM information_schema.columns WHERE table_schema = $1 AND table_name = $2 ORDER BY ordinal_position", t.schema, t.name).then((rows) =>
+    cached = list(columnsQuery, t.schema, t.name).then((rows) =>
       rows.map(([name, type]) => ({ name: name!, type: shortType(type!) })),
     );
     columns.set(key, cached);

@@ -20,22 +20,52 @@ export function formatExact(n: number | string): string {
   return text.replace(/^-?\d+/, (digits) => digits.replace(/\B(?=(\d{3})+$)/g, ","));
 }
 
-/** Formats an axis tick. It keeps enough digits to distinguish neighboring ticks. */
-export function tick(n: number): string {
-  return n.toLocaleString("en-US", { notation: "compact", maximumSignificantDigits: 12 });
+/**
+ * Rounds a number or a decimal string to two decimal places, or to three significant digits if that
+ * keeps more. A fraction is padded to minDecimals places.
+ */
+export function formatRounded(n: number | string, minDecimals = 0): string {
+  const size = Math.abs(Number(n));
+  if (!Number.isFinite(size)) return String(n);
+  if (size > 0 && size < 1e-6) return Number(n).toExponential(2);
+  const maximumFractionDigits = size > 0 && size < 1 ? 2 - Math.floor(Math.log10(size)) : 2;
+  // Intl formats a string without converting it to a float, so large integers stay exact.
+  return new Intl.NumberFormat("en-US", { minimumFractionDigits: Number.isInteger(size) ? 0 : minDecimals, maximumFractionDigits }).format(n as number);
 }
 
+type Scale = [factor: number, suffix: string];
+
+const numberScales: Scale[] = [[1, ""], [1e3, "K"], [1e6, "M"], [1e9, "B"], [1e12, "T"]];
+const unitScales = new Map<string | undefined, Scale[]>([
+  ["bytes", [[1, " B"], [1e3, " kB"], [1e6, " MB"], [1e9, " GB"], [1e12, " TB"]]],
+  ["ms", [[1, " ms"], [1e3, " s"]]],
+  ["s", [[1e-3, " ms"], [1, " s"]]],
+]);
+
+/** Formats the ticks of an axis, all with the same scale and number of decimal places. */
+export function formatTicks(ticks: number[], unit?: string): string[] {
+  const scales = unitScales.get(unit) ?? numberScales;
+  const largest = Math.max(...ticks.map(Math.abs));
+  const [factor, suffix] = scales.filter(([f]) => f <= largest).at(-1) ?? scales[0]!;
+  const decimalsOf = (n: number) => (n / factor).toLocaleString("en-US", { maximumSignificantDigits: 12 }).split(".")[1]?.length ?? 0;
+  const decimals = Math.min(20, Math.max(0, ...ticks.map(decimalsOf)));
+  const format = (n: number) => (n === 0 ? "0" : (n / factor).toLocaleString("en-US", { minimumFractionDigits: decimals, maximumFractionDigits: decimals }) + suffix);
+  return ticks.map((n) => (unitScales.has(unit) ? format(n) : withUnit(n, unit, format)));
+}
+
+const currency = /^[$€£¥]$/;
+
 /** Formats a value with a panel's unit. Sizes and durations are scaled; other units use `format`. */
-export function withUnit<T extends number | string>(value: T, unit: string | undefined, format: (v: T) => string = formatExact): string {
+export function withUnit<T extends number | string>(value: T, unit: string | undefined, format = (v: T) => formatRounded(v, currency.test(unit ?? "") ? 2 : 0)): string {
   const n = Number(value);
   if (!unit || !Number.isFinite(n)) return format(value);
   const sign = n < 0 ? "-" : "";
   if (unit === "bytes") return sign + bytes(Math.abs(n));
   if (unit === "ms" || unit === "s") {
     const ms = Math.abs(n) * (unit === "s" ? 1000 : 1);
-    return sign + (ms < 1000 ? `${formatExact(ms)} ms` : duration(ms));
+    return sign + (ms < 1000 ? `${formatRounded(ms)} ms` : duration(ms));
   }
-  if (/^[$€£¥]$/.test(unit)) return sign + unit + format(value).replace("-", "");
+  if (currency.test(unit)) return sign + unit + format(value).replace("-", "");
   return unit === "%" ? `${format(value)}%` : `${format(value)} ${unit}`;
 }
 
@@ -45,9 +75,11 @@ export function percentage(fraction: number): string {
   return fraction > 0.999 && fraction < 1 ? ">99.9%" : `${(100 * fraction).toFixed(1)}%`;
 }
 
-/** Labels a table type. On its own, "offline" would read as a health status. */
-export function tableType(type: string): string {
-  return type === "OFFLINE" ? "OFFLINE (no stream)" : type;
+/** Labels a table or view in SQL terms. Pinot's type OFFLINE would read as a health status. */
+export function tableType(t: { kind?: string; type: string }): string {
+  if (t.kind === "view") return "View";
+  if (t.kind === "materialized view") return t.type ? "Stored materialized view" : "Live materialized view";
+  return t.type === "REALTIME" ? "Stream table" : "Table";
 }
 
 export function plural(n: number, noun: string): string {

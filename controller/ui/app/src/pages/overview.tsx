@@ -41,7 +41,7 @@ function Charts(p: { resource: Fetched<ActivityList> }) {
     <Grid>
       {charts.map((c) => (
         <Card key={c.title} title={c.title} actions={<Age resource={p.resource} />}>
-          <Chart data={c.data} label={c.title} height={130} write={c.write} />
+          <Chart data={c.data} label={c.title} height={130} write={c.write} writeTicks={c.writeTicks} />
         </Card>
       ))}
     </Grid>

@@ -5,6 +5,7 @@ import type { PageProps } from "../app/routes";
 import { invalidateTables } from "../lib/catalog";
 import { refreshAll, useNow } from "../lib/data";
 import { age, count, duration } from "../lib/format";
+import { hasTimeZone, type View, viewsOf } from "../lib/graph";
 import { clearHistory, saveEditorText, loadEditorText, loadHistory, addToHistory } from "../lib/querystorage";
 import { explainPrefix, type Plan, readPlan } from "../lib/plan";
 import { navigate, url } from "../lib/router";
@@ -13,9 +14,11 @@ import { ResultView, Notices, ExecutionSummary } from "../query/result";
 import { SqlError } from "../query/sqlerror";
 import { addToDashboard, saveQuery } from "../query/save";
 import { PlanView } from "../query/planview";
+import { publishEndpoint } from "../query/publish";
 import { maxRows, type QueryRun, useRuns } from "../query/runs";
 import { copyLink, Sidebar } from "../query/sidebar";
 import { type Handle, type Mark, toUtf16Offset, SqlEditor } from "../query/sqleditor";
+import { TimeZonePicker } from "../query/timepicker";
 import { openTimeTravelDialog, optionsOf, type TimeTravel, TimeTravelBar } from "../query/timetravel";
 import { Card, Empty, Loading, Note, Page } from "../ui/page";
 import { toast } from "../ui/toast";
@@ -164,7 +167,13 @@ function Running(p: { since: number }) {
 
 function Result(p: { run: QueryRun; every: number; refresh: (ms: number) => void; options: Record<string, string> }) {
   const { run: resource } = p;
-  const response = useMemo(() => resource.rows && resource.rows.names.length > 0 && <ResultView result={resource.rows} />, [resource.rows]);
+  const views = useMemo(() => (resource.rows ? viewsOf(resource.rows) : []), [resource.rows]);
+  const [chosen, choose] = useState<View>();
+  const view = views.find((v) => v === chosen);
+  const response = useMemo(
+    () => resource.rows && resource.rows.names.length > 0 && <ResultView result={resource.rows} views={views} view={view ?? views[0]!} choose={choose} />,
+    [resource.rows, view],
+  );
   if (resource.error) return <SqlError error={resource.error} />;
   if (!resource.rows) return null;
   return (
@@ -180,8 +189,10 @@ function Result(p: { run: QueryRun; every: number; refresh: (ms: number) => void
                 {[[0, "Off"], [1000, "1 s"], [5000, "5 s"], [30_000, "30 s"]].map(([ms, name]) => <option key={ms} value={ms}>{name}</option>)}
               </select>
             </label>
+            {resource.rows.names.some((_, i) => hasTimeZone(resource.rows!, i)) && <TimeZonePicker />}
             <SaveAs sql={resource.sql} options={p.options} />
-            <button type="button" onClick={() => addToDashboard(resource.sql)}>Add to dashboard…</button>
+            <button type="button" onClick={() => addToDashboard(resource.sql, view)}>Add to dashboard…</button>
+            {resource.rows.names.length > 0 && <button type="button" onClick={() => publishEndpoint(resource.sql, resource.rows!)}>Publish as endpoint…</button>}
           </div>
         )}
       </div>

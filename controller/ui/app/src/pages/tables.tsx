@@ -20,11 +20,11 @@ export default function TablesPage() {
           height={700}
           empty={<Empty icon="tables" title="No tables yet">Create a table from a file, a stream or an S3 bucket. {create}</Empty>}
           columns={[
-            { id: "name", head: "Table", value: (t) => t.name, cell: (t) => <a href={url("tables", t.name)}>{t.name}</a> },
-            { id: "type", head: "Type", value: (t) => tableType(t.type) },
-            { id: "rows", head: "Rows", right: true, value: (t) => t.rows, cell: (t) => <span data-rows={t.name}>{t.uncounted ? "≥ " : ""}{count(t.rows)}</span> },
-            { id: "bytes", head: "Size", right: true, value: (t) => t.bytes, cell: (t) => bytes(t.bytes) },
-            { id: "segments", head: "Segments", right: true, value: (t) => t.segments, cell: (t) => count(t.segments) },
+            { id: "name", head: "Name", value: (t) => t.name, cell: (t) => <a href={url("tables", t.name)}>{t.name}</a> },
+            { id: "type", head: "Type", value: (t) => tableType(t) },
+            { id: "rows", head: "Rows", right: true, value: (t) => t.rows, cell: (t) => t.type && <span data-rows={t.name}>{t.uncounted ? "≥ " : ""}{count(t.rows)}</span> },
+            { id: "bytes", head: "Size", right: true, value: (t) => t.bytes, cell: (t) => t.type && bytes(t.bytes) },
+            { id: "segments", head: "Segments", right: true, value: (t) => t.segments, cell: (t) => t.type && count(t.segments) },
             { id: "rate", head: "Rows/s", right: true, unsorted: true, value: (t) => t.rowsPerSecond, cell: (t) => (t.consuming ? count(t.rowsPerSecond) : "") },
             { id: "lag", head: "Consumer lag", right: true, hint: "Maximum across partitions", value: (t) => t.lagMillis, cell: (t) => (t.consuming && t.type === "REALTIME" ? duration(t.lagMillis) : "") },
             { id: "problem", head: "Problem", unsorted: true, value: (t) => t.problem, cell: (t) => t.problem && <span class="bad" title={t.problem}>{t.problem}</span> },

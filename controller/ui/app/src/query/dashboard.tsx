@@ -13,7 +13,7 @@ import { Icon } from "../ui/icon";
 import { Loading, Note } from "../ui/page";
 import { Visualization, Notices } from "./result";
 import { SqlError } from "./sqlerror";
-import { TimePicker } from "./timepicker";
+import { TimePicker, TimeZonePicker } from "./timepicker";
 
 export interface DashboardSpec {
   title: string;
@@ -53,6 +53,7 @@ export function DashboardView(p: { dashboard: DashboardSpec; path: (panel: numbe
           <FilterInput key={f.name} filter={f} value={chosen[f.name] ?? f.value ?? ""} change={(v) => setQuery(prefix + f.name, v)} />
         ))}
         <div class="actions">
+          <TimeZonePicker />
           <RefreshButton at={refresh.at} every={every} next={next} />
         </div>
       </div>

@@ -1,8 +1,9 @@
 // Displays query results as tables and charts.
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import type { Rows } from "../api/rows";
-import { cell, count, plural, tick, withUnit } from "../lib/format";
-import { type ChartOptions, draw, hasTimeZone, type View, viewsOf } from "../lib/graph";
+import { cell, count, formatRounded, formatTicks, plural, withUnit } from "../lib/format";
+import { type ChartOptions, draw, hasTimeZone, type View } from "../lib/graph";
+import { formatTimestamp, useLocalTime } from "../lib/timezone";
 import { Chart } from "../ui/chart";
 import { Card, Empty, Note } from "../ui/page";
 import { Pie } from "../ui/pie";
@@ -11,20 +12,28 @@ import { type Column, Table } from "../ui/table";
 const numeric = new Set(["INT", "LONG", "FLOAT", "DOUBLE", "BIG_DECIMAL"]);
 
 /** Formats a result value. Brokers send timestamptz values in RFC 3339 format. */
-function cellText(result: Rows, column: number, value: unknown): string {
-  return hasTimeZone(result, column) && /^\d/.test(String(value)) ? cell(value).replace("T", " ").replace(/Z$/, " UTC") : cell(value);
+function cellText(result: Rows, column: number, value: unknown, localTime: boolean): string {
+  return hasTimeZone(result, column) && /^\d/.test(String(value)) ? formatTimestamp(cell(value), localTime) : cell(value);
 }
 
-/** Shows any result as a table. */
-export function RowsTable(p: { result: Rows; height?: number; plain?: boolean }) {
+/** Shows any result as a table. If `rounded` is set, fractions are rounded, and a tooltip has the exact value. */
+export function RowsTable(p: { result: Rows; height?: number; plain?: boolean; rounded?: boolean }) {
+  const localTime = useLocalTime();
   const { names, types, sqlTypes, rows } = p.result;
+  const show = (i: number, value: unknown) => {
+    if (value === null) return <span class="muted">NULL</span>;
+    const text = cellText(p.result, i, value, localTime);
+    // Without separators, like the values in the same column that need no rounding.
+    if (p.rounded && numeric.has(types[i] ?? "") && /^-?\d+\.\d{3}/.test(text)) return <span title={text}>{formatRounded(text, 2).replaceAll(",", "")}</span>;
+    return <span title={text.length > 40 ? text : undefined}>{text}</span>;
+  };
   const columns: Column<unknown[]>[] = names.map((n, i) => ({
     id: String(i),
     head: n,
     hint: sqlTypes?.[i] ?? (types[i] ?? "").toLowerCase(),
     right: numeric.has(types[i] ?? ""),
-    value: (r) => (r[i] === null || typeof r[i] === "number" ? (r[i] as number | null) : cellText(p.result, i, r[i])),
-    cell: (r) => (r[i] === null ? <span class="muted">NULL</span> : <span title={String(r[i]).length > 40 ? cell(r[i]) : undefined}>{cellText(p.result, i, r[i])}</span>),
+    value: (r) => (r[i] === null || typeof r[i] === "number" ? (r[i] as number | null) : cellText(p.result, i, r[i], localTime)),
+    cell: (r) => show(i, r[i]),
   }));
   return (
     <Table label="rows" rows={rows} columns={columns} rowKey={(_, i) => i} empty={<Empty title={p.result.end ? "The query returned no rows" : "No rows yet"} />}
@@ -37,16 +46,18 @@ export function Visualization(p: { result: Rows; view: View; label: string; opti
   const options = p.options ?? {};
   const drawing = useMemo(() => draw(p.result, p.view, options), [p.result, p.view, JSON.stringify(options)]);
   const { unit, height } = options;
+  const localTime = useLocalTime();
   return (
     <>
       {drawing.view === "table" ? (
-        <RowsTable result={p.result} plain height={height || 320} />
+        <RowsTable result={p.result} plain rounded height={height || 320} />
       ) : drawing.view === "pie" ? (
         <Pie slices={drawing.slices} label={p.label} size={height || 200} format={(n) => withUnit(n, unit)} />
       ) : drawing.view === "number" ? (
         <BigNumber result={p.result} column={drawing.column} unit={unit} label={p.label} />
       ) : (
-        <Chart key={`${drawing.view} ${unit} ${height}`} data={drawing.chart} label={p.label} height={height || 220} write={(n) => withUnit(n, unit)} writeTick={(n) => withUnit(n, unit, tick)} />
+        <Chart key={`${drawing.view} ${unit} ${height} ${localTime}`} data={drawing.chart} label={p.label} height={height || 220} localTime={localTime}
+          write={(n) => withUnit(n, unit)} writeTicks={(ticks) => formatTicks(ticks, unit)} />
       )}
       {drawing.notes.map((n) => <Note key={n} text={n} />)}
     </>
@@ -55,10 +66,11 @@ export function Visualization(p: { result: Rows; view: View; label: string; opti
 
 function BigNumber(p: { result: Rows; column: number; unit: string | undefined; label: string }) {
   const value = p.result.rows[0]![p.column];
+  const localTime = useLocalTime();
   const isNumber = numeric.has(p.result.types[p.column]!) && (typeof value === "number" || typeof value === "string");
   return (
     <p class="big-number">
-      <b title={`${p.result.names[p.column]}: ${cell(value)}`}>{isNumber ? withUnit(value, p.unit) : cellText(p.result, p.column, value)}</b>
+      <b title={`${p.result.names[p.column]}: ${cell(value)}`}>{isNumber ? withUnit(value, p.unit) : cellText(p.result, p.column, value, localTime)}</b>
       {!p.label && <span class="muted">{p.result.names[p.column]}</span>}
     </p>
   );
@@ -90,11 +102,9 @@ export function SegmentedControl<T extends string>(p: { label: string; options: 
 
 const viewNames: Record<View, string> = { table: "No chart", number: "Number", line: "Line", area: "Area", bar: "Bar", scatter: "Scatter", pie: "Pie" };
 
-/** Shows a result's rows below the most suitable chart. */
-export function ResultView(p: { result: Rows }) {
-  const views = useMemo(() => viewsOf(p.result), [p.result]);
-  const [chosen, choose] = useState<View>();
-  const view = chosen && views.includes(chosen) ? chosen : views[0]!;
+/** Shows a result's rows below a chart. `views` are the charts that the user can choose from. */
+export function ResultView(p: { result: Rows; views: View[]; view: View; choose: (v: View) => void }) {
+  const { views, view, choose } = p;
   return (
     <>
       {views.length > 1 && view !== "number" && (

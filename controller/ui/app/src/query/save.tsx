@@ -1,6 +1,7 @@
 // Saves queries in the cluster, where users share them.
 import { call } from "../api/client";
 import type { Dashboard, Panel } from "../api/schema";
+import type { View } from "../lib/graph";
 import { act } from "../ui/dialog";
 import { toast } from "../ui/toast";
 
@@ -25,7 +26,8 @@ export function nameOf(title: string): string {
 
 const newDashboard = " new";
 
-export async function addToDashboard(sql: string) {
+/** Adds a query as a panel. Without a view, the panel chooses one that suits each result. */
+export async function addToDashboard(sql: string, view: View | undefined) {
   let ownDashboards: { name: string; title: string }[];
   try {
     ownDashboards = (await call("GET /v1/dashboards", {})).dashboards.filter((d) => d.editable);
@@ -46,7 +48,7 @@ export async function addToDashboard(sql: string) {
       const title = v["name"]?.trim() || "My dashboard";
       const name = fresh ? nameOf(title) : v["dashboard"]!;
       const { version, ...old } = fresh ? { version: 0, title, filters: [], panels: [] as Panel[] } : await call("GET /v1/dashboards/{dashboard}", { dashboard: name });
-      const body: Dashboard = { title: old.title, filters: old.filters, panels: [...old.panels, { title: v["title"]!.trim(), sql }] };
+      const body: Dashboard = { title: old.title, filters: old.filters, panels: [...old.panels, { title: v["title"]!.trim(), sql, ...(view ? { view } : {}) }] };
       if ("refreshSeconds" in old && old.refreshSeconds) body.refreshSeconds = old.refreshSeconds;
       if ("timeRange" in old && old.timeRange) body.timeRange = old.timeRange;
       await call("PUT /v1/dashboards/{dashboard}", { dashboard: name, version }, { body });

@@ -1,4 +1,5 @@
 import { boundsOf, presets, rangeLabel } from "../lib/timerange";
+import { browserZone, chooseLocalTime, useLocalTime } from "../lib/timezone";
 import { useState } from "preact/hooks";
 
 const custom = "custom";
@@ -35,5 +36,19 @@ export function TimePicker(p: { range: string; change: (range: string) => void }
         </form>
       )}
     </>
+  );
+}
+
+/** Selects between UTC and the browser's time zone, if they differ. */
+export function TimeZonePicker() {
+  const local = useLocalTime();
+  if (browserZone === "UTC") return null;
+  return (
+    <label>
+      Time zone{" "}
+      <select name="zone" value={local ? browserZone : "UTC"} onChange={(e) => chooseLocalTime(e.currentTarget.value !== "UTC")}>
+        {["UTC", browserZone].map((zone) => <option key={zone} value={zone}>{zone}</option>)}
+      </select>
+    </label>
   );
 }

@@ -33,7 +33,7 @@ export function byUnit(lines: Line[]): Line[][] {
   return [...groups.values()];
 }
 
-export function Chart(p: { data: ChartData; label: string; height?: number; write?: Formatter; writeTick?: Formatter }) {
+export function Chart(p: { data: ChartData; label: string; height?: number; write?: Formatter; writeTicks?: (ticks: number[]) => string[]; localTime?: boolean }) {
   const box = useRef<HTMLDivElement>(null);
   const [error, setError] = useState("");
   const draw = useRef<(d: ChartData) => void>(undefined);
@@ -43,7 +43,7 @@ export function Chart(p: { data: ChartData; label: string; height?: number; writ
     import("./plot").then(
       ({ plot }) => {
         if (unmounted) return;
-        const instance = plot(box.current!, { height: p.height ?? 200, write: p.write, writeTick: p.writeTick });
+        const instance = plot(box.current!, { height: p.height ?? 200, write: p.write, writeTicks: p.writeTicks, localTime: p.localTime });
         draw.current = instance.draw;
         end = instance.end;
         instance.draw(latest.current);

@@ -3,6 +3,7 @@ const paths = {
   overview: "M3 3h6v7H3zM11 3h6v4h-6zM11 9h6v8h-6zM3 12h6v5H3z",
   query: "M3 5l4 5-4 5M9 15h8",
   dashboard: "M3 17V9M8 17V3M13 17v-6M18 17V6",
+  endpoint: "M6 6l-4 4 4 4M14 6l4 4-4 4M11.5 4l-3 12",
   tables: "M3 4h14v12H3zM3 8h14M3 12h14M8 8v8",
   cluster: "M3 3h14v5H3zM3 12h14v5H3zM6 5.5h.01M6 14.5h.01",
   jobs: "M3 5l1.5 1.5L7 4M3 11l1.5 1.5L7 10M10 5h7M10 11h7M10 16h7M4 16h2",

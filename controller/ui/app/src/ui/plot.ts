@@ -2,16 +2,19 @@
 // scale. The plots' cursors are synchronized.
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
-import { formatExact, micros, tick } from "../lib/format";
+import { formatExact, formatTicks, micros } from "../lib/format";
+import { formatOffset, localOffset } from "../lib/timezone";
 import { byUnit, type ChartData, type Line, type Formatter } from "./chart";
 
 const colours = Array.from({ length: 12 }, (_, i) => `--chart-${i + 1}`);
 
 interface PlotOptions {
   height: number;
-  /** Formats the values in the legend, and the ticks unless writeTick is set. */
+  /** Formats the values in the legend. */
   write?: Formatter | undefined;
-  writeTick?: Formatter | undefined;
+  writeTicks?: ((ticks: number[]) => string[]) | undefined;
+  /** Shows UTC times in the browser's time zone. */
+  localTime?: boolean | undefined;
 }
 
 export function plot(box: HTMLElement, o: PlotOptions) {
@@ -86,23 +89,30 @@ function options(d: ChartData, lines: Line[], first: number, box: HTMLElement, o
   const grid = { stroke: colour("--line"), width: 1 };
   const axis = { stroke: colour("--muted"), grid, ticks: grid, font: `11px ${style.fontFamily}` };
   const labels = d.labels;
-  const zone = d.utc ? " UTC" : "";
+  const categories = labels && categoryAxis(labels, Math.max(200, box.clientWidth) - 70);
+  const local = d.utc && o.localTime;
+  const wallClock = (t: number) => (local ? t + localOffset(t) : t);
+  const zoneAt = (t: number) => (local ? ` ${formatOffset(localOffset(t))}` : d.utc ? " UTC" : "");
+  // The zone goes on a second line, below the first tick and wherever the offset changes.
+  const timeTicks = (_: uPlot, at: number[]) =>
+    timeTexts(at.map(wallClock)).map((text, i) => (i > 0 && zoneAt(at[i]!) === zoneAt(at[i - 1]!) ? text : `${text}\n${zoneAt(at[i]!).trim()}`));
   return {
     width: Math.max(200, box.clientWidth),
-    height: o.height,
+    height: o.height + (categories ? categories.size - 28 : 0),
+    padding: [10, labels ? 8 : 36, 0, 0], // room for half of a label at the end of each axis
     cursor: { sync: { key: sync }, y: false },
     class: lines.length === 1 ? "one" : d.stacked ? "stacked" : "many",
-    tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1000), "Etc/UTC"),
+    tzDate: (seconds) => (local ? new Date(seconds * 1000) : uPlot.tzDate(new Date(seconds * 1000), "Etc/UTC")),
     bands: d.stacked ? lines.slice(1).map((_, i) => ({ series: [i + 2, i + 1] as [number, number] })) : [],
     scales: { x: { time: !!d.time, ...(d.kind === "bar" ? { range: barRange } : {}) }, y: { range: (_, min, max) => scale(min, max, d.kind) } },
     axes: [
       labels
-        ? { ...axis, size: 28, grid: { show: false }, splits: () => d.x, values: (u, at) => shortened(at.map((t) => labels[t] ?? ""), (u.width - 70) / Math.max(1, at.length)) }
-        : { ...axis, size: 28, space: 90, ...(d.time ? { values: (_: uPlot, at: number[]) => timeTexts(at).map((t, i) => (i === 0 ? t + zone : t)) } : {}) },
-      { ...axis, size: (_, texts) => 16 + 7 * Math.max(3, ...(texts ?? []).map((t) => t.length)), values: (_, at) => at.map((v) => (o.writeTick ?? o.write ?? tick)(v)) },
+        ? { ...axis, grid: { show: false }, splits: () => d.x, ...categories }
+        : { ...axis, size: d.utc ? 44 : 28, space: 90, ...(d.time ? { values: timeTicks } : {}) },
+      { ...axis, size: (_, texts) => 20 + 7 * Math.max(3, ...(texts ?? []).map((t) => t.length)), values: (_, at) => (o.writeTicks ?? formatTicks)(at) },
     ],
     series: [
-      labels ? { label: "", value: (_, v) => (v === null ? "" : (labels[v] ?? "")) } : d.time ? { label: "", value: (_, v) => (v === null ? "" : micros(v * 1e6) + zone) } : { label: "" },
+      labels ? { label: "", value: (_, v) => (v === null ? "" : (labels[v] ?? "")) } : d.time ? { label: "", value: (_, v) => (v === null ? "" : micros(wallClock(v) * 1e6) + zoneAt(v)) } : { label: "" },
       ...lines.map((l, i): uPlot.Series => ({
         ...lineOf(l, d, colour(colours[(first + i) % colours.length]!), d.stacked ? [0, 1] : [i, lines.length]),
         // A stacked plot holds running totals, so the legend reads the original values.
@@ -141,10 +151,17 @@ function scale(min: number, max: number, kind: ChartData["kind"]): [number, numb
   return [min < 0 ? min - padding : min, max + padding];
 }
 
-function shortened(texts: string[], width: number): string[] {
-  const fits = Math.max(1, Math.floor(width / 7));
-  const every = fits < 5 ? Math.ceil(5 / fits) : 1; // skip labels if fewer than 5 characters fit in each
-  return texts.map((t, i) => (i % every ? "" : t.length > fits * every ? `${t.slice(0, fits * every - 1)}…` : t));
+/** Lays out the labels of bars on an axis of the given width. Labels that do not fit side by side are rotated. */
+function categoryAxis(labels: string[], width: number) {
+  const [charWidth, lineHeight, maxChars] = [7, 14, 24];
+  const slot = width / labels.length;
+  const longest = labels.reduce((n, label) => Math.max(n, label.length), 0);
+  // A label can use the room that a shorter neighbor leaves.
+  const fits = (label: string, i: number) => ((label.length + (labels[i + 1] ?? label).length) / 2) * charWidth <= slot;
+  if (labels.every(fits)) return { size: 28, values: () => labels };
+  const every = Math.ceil(lineHeight / slot);
+  const texts = labels.map((t, i) => (i % every ? "" : t.length > maxChars ? `${t.slice(0, maxChars - 1)}…` : t));
+  return { size: 20 + charWidth * Math.min(longest, maxChars), rotate: 90, values: () => texts };
 }
 
 /** Returns the indexes of isolated points, which a line would not show. */

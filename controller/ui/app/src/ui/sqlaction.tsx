@@ -3,8 +3,8 @@ import { invalidateTables } from "../lib/catalog";
 import { act, type Action } from "./dialog";
 import type { Values } from "./form";
 
-/** Opens a form, previews the SQL statements built from it, and runs them in order. */
-export function actBySql(action: Omit<Action, "preview" | "run">, statements: (v: Values) => string[]) {
+/** Opens a form, previews the SQL statements built from it, and runs them in order. It calls `done` if all succeed. */
+export function actBySql(action: Omit<Action, "preview" | "run">, statements: (v: Values) => string[], done?: () => void) {
   act({
     ...action,
     preview: async (v) => <pre>{statements(v).join(";\n")}</pre>,
@@ -15,6 +15,7 @@ export function actBySql(action: Omit<Action, "preview" | "run">, statements: (v
         notices.push(...(result.end?.warnings ?? []));
       }
       invalidateTables();
+      done?.();
       return notices.join("\n");
     },
   });

@@ -12,7 +12,7 @@ export function Load() {
     <Grid>
       {loadCharts(samples).map((c) => (
         <Card key={c.title} title={c.title} resource={resource}>
-          <Chart data={c.data} label={c.title} height={190} write={c.write} />
+          <Chart data={c.data} label={c.title} height={190} write={c.write} writeTicks={c.writeTicks} />
         </Card>
       ))}
     </Grid>

@@ -15,6 +15,7 @@ import { FindRow } from "./find";
 import { Mismatches } from "./mismatches";
 import { Rejected } from "./rejected";
 import { Segments } from "./segments";
+import { ViewDefinition } from "./viewdefinition";
 
 interface Tab {
   text: string;
@@ -53,18 +54,21 @@ export default function TablePage(p: PageProps) {
   // SQL writes also create consuming segments, but only a stream has a lag.
   const stream = physicalTables.find((t) => t.consuming > 0 && t.type === "REALTIME");
   const live = stream ?? physicalTables.find((t) => t.consuming > 0);
+  // Plain views and live materialized views have no segments or settings of their own.
+  const storesRows = physicalTables.some((t) => t.type);
   const problem = physicalTables.map((t) => t.problem).find(Boolean);
   return (
-    <Page title={name} breadcrumb={{ text: "Tables", href: url("tables") }} docs={tabs[tab]?.docs} resource={resource} note={physicalTables.map((t) => <span key={t.type} class="state plain" title="Table type">{tableType(t.type)}</span>)}
+    <Page title={name} breadcrumb={{ text: "Tables", href: url("tables") }} docs={tabs[tab]?.docs} resource={resource} note={physicalTables.map((t) => <span key={t.type} class="state plain" title="Table type">{tableType(t)}</span>)}
       actions={
         <>
           <a class="button" href={queryLink(`SELECT * FROM ${tableIdentifier(name)} LIMIT 100`)}>Query</a>
-          <button type="button" onClick={() => void chart(name)}>Chart…</button>
+          {storesRows && <button type="button" onClick={() => void chart(name)}>Chart…</button>}
         </>
       }>
       <ErrorAlert error={problem} mild={/\b(paused|disabled)\b/.test(problem ?? "")} />
       {!resource.data && !resource.error && <Loading />}
-      {resource.data && (
+      {physicalTables.some((t) => t.kind?.endsWith("view")) && <ViewDefinition name={name} />}
+      {storesRows && (
         <>
           <Grid small>
             <Figure name="Rows" id="rows" value={`${sum((t) => t.uncounted) ? "≥ " : ""}${count(sum((t) => t.rows))}`} note={live ? `${number(live.rowsPerSecond)} rows/s` : undefined} />

@@ -36,6 +36,11 @@ func TestViewsAreListedByName(t *testing.T) {
 	}
 	await("/metrics", `table="copied"`)
 
+	_, refusal := ask(t, n, "controller-addr", "POST /v1/tables/copied/loads", func(r *http.Request) { r.SetBasicAuth("admin", testPassword) })
+	if !strings.Contains(refusal, "cannot load rows into materialized view") {
+		t.Errorf("a load into the view got %s", refusal)
+	}
+
 	// The view's name must not bypass the privilege check on its storage table.
 	run(t, login(t, n, "admin"), "GRANT MONITOR ON DATABASE alluvium TO ann", "GRANT SELECT ON orders TO ann",
 		"ALTER TABLE orders ENABLE ROW LEVEL SECURITY")

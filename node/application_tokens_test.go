@@ -69,6 +69,16 @@ func TestApplicationTokens(t *testing.T) {
 	}
 	ac.call(t, asAdmin, "POST /v1/roles/admin/signingKeys/k", "", "administrative privileges")
 
+	run(t, admin, "GRANT AUDIT ON DATABASE alluvium TO customer")
+	ac.call(t, asAdmin, "GET /v1/roles/customer", "", "AUDIT")
+	ac.call(t, "Bearer "+a, "GET /v1/audit", "", `"code":403`)
+	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, a, ""), "SET ROLE customer", "42501")
+
+	// A tenant with the same subject cannot cancel a's statements.
+	cancel := fmt.Sprintf("SELECT 'canceled: ' || pg_cancel_backend(%d)", dial(t, ac.pgURL(auth.TokenUser, a, "")).PgConn().PID())
+	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, first("b", `,"sub":"a"`), ""), cancel, "canceled: f")
+	ac.awaitSQL(t, ac.pgURL(auth.TokenUser, a, ""), cancel, "canceled: t")
+
 	// Both kinds of token can be restricted.
 	const scope = `,"endpoints":{"cached":{"above":1}}`
 	outOfScope := auth.ErrOutOfScope.Error()
@@ -85,6 +95,10 @@ func TestApplicationTokens(t *testing.T) {
 		ac.awaitSQL(t, ac.pgURL(auth.TokenUser, token, ""), whoAmI, outOfScope)
 	}
 	expect(first("a", `,"endpoints":{"cached":{"abov":1}}`), cached, "has no parameter")
+
+	run(t, admin, `CREATE FUNCTION fails(above int DEFAULT 0) RETURNS SETOF int LANGUAGE sql AS 'SELECT tenant::int FROM calls' SET endpoint.published = on`)
+	expect(a, "GET /v1/endpoints/fails", "invalid input syntax")
+	expect(first("a", `,"endpoints":{"fails":{"above":1}}`), "GET /v1/endpoints/fails", `"error":"the query failed","sqlstate":"22P02"`)
 
 	// Each subject has its own allowance, whichever key signs its token.
 	ac.call(t, asAdmin, "POST /cluster/configs", `{"alluvium.quota.customers": "role=customer; each=user; queries=2/1d"}`, "200")
@@ -107,7 +121,9 @@ func TestApplicationTokens(t *testing.T) {
 	renewed := ac.signingKey(t, "second")("b", "")
 	expect(renewed, cached, "42501")
 	expect(b, cached, "signature is wrong")
-	run(t, admin, "ALTER ROLE customer SET attribute.tenant = 'a'")
+	run(t, admin, "ALTER ROLE customer VALID UNTIL '2020-01-01'")
+	expect(renewed, cached, "expired")
+	run(t, admin, "ALTER ROLE customer VALID UNTIL 'infinity'", "ALTER ROLE customer SET attribute.tenant = 'a'")
 	expect(renewed, cached, "its role defines it")
 	run(t, admin, "GRANT alluvium_admin TO customer")
 	expect(renewed, cached, "suspended")

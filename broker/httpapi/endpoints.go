@@ -48,7 +48,12 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	} else if err != nil {
 		return err
 	}
-	given, err := endpointArguments(r)
+	var fixed url.Values
+	if l := auth.LoginOf(r.Context()); l != nil {
+		fixed = l.Endpoints[EndpointOf(r)]
+	}
+	sc.confined = len(fixed) > 0
+	given, err := endpointArguments(r, fixed)
 	if err != nil {
 		return err
 	}
@@ -63,7 +68,7 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	}
 	if f != nil {
 		f.hideSQL = true
-		return h.stream(w, r, sc, f)
+		return sc.redact(h.stream(w, r, sc, f))
 	}
 	slot := sc.session.ResponseSlot(e, sc.current, fmt.Sprintf("%q", sc.parameters))
 	if body, age := slot.Get(); body != nil {
@@ -79,7 +84,7 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	}
 	result, err := h.collect(r.Context(), sc)
 	if err != nil {
-		return err
+		return sc.redact(err)
 	}
 	if slot != nil && !result.stale && len(sc.options.warnings) == 0 && result.rows.held <= maxCachedBytes {
 		var body bytes.Buffer
@@ -92,18 +97,16 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 }
 
 // endpointArguments returns the arguments in the query string and those that the caller's token fixes.
-func endpointArguments(r *http.Request) (url.Values, error) {
+func endpointArguments(r *http.Request, fixed url.Values) (url.Values, error) {
 	given, err := url.ParseQuery(r.URL.RawQuery) // URL.Query would drop a malformed pair, and its default would apply
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid query string: %w", err)
 	}
-	if l := auth.LoginOf(r.Context()); l != nil {
-		for name, fixed := range l.Endpoints[EndpointOf(r)] {
-			if given.Has(name) && !slices.Equal(given[name], fixed) {
-				return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "parameter %q is fixed by the token", name)
-			}
-			given[name] = fixed
+	for name, values := range fixed {
+		if given.Has(name) && !slices.Equal(given[name], values) {
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "parameter %q is fixed by the token", name)
 		}
+		given[name] = values
 	}
 	return given, nil
 }

@@ -115,7 +115,7 @@ func (h *Handler) sendLines(out *streamWriter, r *http.Request, sc *script, res 
 	}
 	if err != nil {
 		h.logInternal(r, sc.sql, err)
-		resp.Exceptions = append(failed(withCaret(err, f.quotes(sc.sql))).Exceptions, resp.Exceptions...)
+		resp.Exceptions = append(failed(withCaret(sc.redact(err), f.quotes(sc.sql))).Exceptions, resp.Exceptions...)
 	}
 	resp.NumRowsResultSet, resp.MoreRows, resp.Command = l.rows, !all, res.Tag(l.rows)
 	resp.BrokerID, resp.ClientRequestID, resp.Warnings = h.cfg.BrokerID, o.clientID, append(o.warnings, resp.Warnings...)

@@ -12,7 +12,7 @@ import (
 func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
 	out := map[string]string{}
 	for _, q := range h.cfg.Engine.Running() {
-		if !h.reader(r) || q.User == h.owner(r) {
+		if !h.reader(r) || q.Owner == h.owner(r) {
 			out[q.ID] = q.SQL
 		}
 	}
@@ -23,8 +23,11 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
 // with row filters, it returns a name that matches no user. All tokens of one user run under the
 // same user name, so a filtered token could otherwise see the statements of the others.
 func (h *Handler) owner(r *http.Request) string {
-	if p := auth.PrincipalOf(r.Context()); p != nil && len(p.Filters) > 0 {
+	switch p := auth.PrincipalOf(r.Context()); {
+	case p != nil && len(p.Filters) > 0:
 		return h.identity(r)
+	case p != nil && p.Token:
+		return p.SessionOwner()
 	}
 	return h.cfg.User(r)
 }

@@ -33,6 +33,8 @@ type script struct {
 	parameters []json.RawMessage
 	types      []schema.Type
 	names      []string
+	// confined is true if only the parameters that its token fixes may keep other tenants' rows from the caller.
+	confined bool
 
 	// advance sets the following fields.
 	started    time.Time
@@ -129,6 +131,20 @@ func (sc *script) commit(ctx context.Context, res *session.Result) error {
 	return sc.session.CommitImplicit(ctx)
 }
 
+// redact returns what the caller may see of an error from executing the script. An expression can fail on
+// a row that a later filter would have removed, and its error can quote that row.
+func (sc *script) redact(err error) error {
+	if err == nil || !sc.confined {
+		return err
+	}
+	code := sqlStateOf(err)
+	switch code[:2] {
+	case "08", "28", "53", "57", "58", "XX": // these describe the cluster or the login, not a value
+		return err
+	}
+	return sqlerr.New(code, "the query failed").WithHint("To see the cause, call the endpoint with a token that fixes no parameter.")
+}
+
 // close closes the session, if it has been opened, which rolls back what has not been committed.
 func (sc *script) close() {
 	if sc.session != nil {
@@ -169,7 +185,8 @@ func (h *Handler) open(r *http.Request, dialect fn.Dialect, limit int64) (*sessi
 	}
 	var author *auth.Principal
 	header := r.Header.Get(api.ReadsOnlyHeader)
-	if strings.HasPrefix(header, "{") {
+	isEndpoint := strings.HasPrefix(r.URL.Path, endpointsPath)
+	if strings.HasPrefix(header, "{") && !isEndpoint {
 		// The header holds the principal who wrote the SQL, as JSON. A value that is not JSON, such
 		// as "1", makes the session read-only without naming a separate author.
 		if err := json.Unmarshal([]byte(header), &author); err != nil {
@@ -177,7 +194,7 @@ func (h *Handler) open(r *http.Request, dialect fn.Dialect, limit int64) (*sessi
 		}
 	}
 	application := r.UserAgent()
-	if strings.HasPrefix(r.URL.Path, endpointsPath) {
+	if isEndpoint {
 		application = "endpoint" // a function can read the setting, and different clients share its cached response
 	}
 	s, err := h.cfg.Engine.Open(session.Options{

@@ -177,7 +177,7 @@ func (c *conn) close() {
 		c.session.Close()
 	}
 	if c.hasSlot {
-		c.srv.slots.release(c.principal.User)
+		c.srv.slots.release(c.principal)
 	}
 	c.preAuthSlot.Release()
 	c.net.Close()
@@ -281,7 +281,7 @@ const maintenanceDatabase = "postgres"
 // it against MaxConnections instead.
 func (c *conn) acquireSlot() error {
 	c.preAuthSlot.Release()
-	err := c.srv.slots.acquire(&c.srv.cfg, c.principal.User, !c.reader)
+	err := c.srv.slots.acquire(&c.srv.cfg, c.principal, !c.reader)
 	c.hasSlot = err == nil
 	return err
 }

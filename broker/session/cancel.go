@@ -17,7 +17,8 @@ type CancelRequest struct {
 	Session bool
 	// Secret is the session's cancel key. It is checked if User is empty.
 	Secret uint32
-	User   string
+	// User is the auth.Principal.SessionOwner of the requester.
+	User string
 	// All is true if User may cancel the statements of other users.
 	All bool
 }
@@ -82,6 +83,14 @@ func (s *Session) abort(why error) {
 	s.cancel(why)
 }
 
+// owner returns who may list and cancel the session's statements without any privilege.
+func (s *Session) owner() string {
+	if p := s.opt.Principal; p != nil && p.Token {
+		return p.SessionOwner()
+	}
+	return s.opt.User
+}
+
 func (r *CancelRequest) authorizedFor(s *Session) bool {
 	if r.User == "" {
 		var a, b [4]byte
@@ -89,7 +98,7 @@ func (r *CancelRequest) authorizedFor(s *Session) bool {
 		binary.BigEndian.PutUint32(b[:], s.secret)
 		return subtle.ConstantTimeCompare(a[:], b[:]) == 1
 	}
-	return r.All || s.opt.User == r.User
+	return r.All || s.owner() == r.User
 }
 
 // CancelAnywhere executes a request on whichever broker has the session. A load balancer can route
@@ -99,12 +108,12 @@ func (e *Engine) CancelAnywhere(ctx context.Context, r CancelRequest) bool {
 }
 
 // Cancel cancels a statement by ID and reports whether it was running. If by is not empty, the
-// statement must belong to that user.
+// statement must have that RunningQuery.Owner.
 func (e *Engine) Cancel(id, by string) bool {
 	e.mu.Lock()
 	q, ok := e.queries[id]
 	e.mu.Unlock()
-	if !ok || by != "" && q.session.opt.User != by {
+	if !ok || by != "" && q.session.owner() != by {
 		return false
 	}
 	q.Cancel(stmt.ErrCanceled)
@@ -116,7 +125,7 @@ func (e *Engine) CancelClient(id, by string) (found bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, q := range e.queries {
-		if id != "" && q.Client == id && (by == "" || q.session.opt.User == by) {
+		if id != "" && q.Client == id && (by == "" || q.session.owner() == by) {
 			q.Cancel(stmt.ErrCanceled)
 			found = true
 		}

@@ -214,6 +214,7 @@ type RunningQuery struct {
 	ID       string
 	PID      int32
 	User     string
+	Owner    string // see auth.Principal.SessionOwner
 	Database string
 	Remote   string
 	App      string
@@ -252,7 +253,7 @@ func (e *Engine) Running() []RunningQuery {
 	out := make([]RunningQuery, 0, len(e.queries))
 	for _, q := range e.queries {
 		out = append(out, RunningQuery{
-			ID: q.ID, PID: q.session.pid, User: q.session.opt.User, Database: q.session.opt.Database,
+			ID: q.ID, PID: q.session.pid, User: q.session.opt.User, Owner: q.session.owner(), Database: q.session.opt.Database,
 			Remote: q.session.opt.Remote, App: q.App, SQL: q.Text, Start: q.Start,
 		})
 	}

@@ -91,7 +91,7 @@ func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
 	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{
 		PID:     pid,
 		Session: session,
-		User:    f.s.opt.User,
+		User:    f.s.owner(),
 		All:     f.s.authz.Privileges().Can(access.Operate),
 	})
 }

@@ -22,6 +22,8 @@ type EffectivePrivileges struct {
 	has    map[string]bool // the names in roles, plus Public, for membership tests
 	super  bool
 	bypass bool
+	// fixedRole forbids SET ROLE, with which an application token could leave the policies of its role.
+	fixedRole bool
 	// actions holds the cluster-wide privileges, and tables the privileges that apply to every
 	// table.
 	actions, tables Privileges
@@ -60,6 +62,11 @@ func (m *Model) Of(p *auth.Principal) *EffectivePrivileges {
 		return &EffectivePrivileges{m: m, key: "nobody"}
 	default:
 		e = m.cachedPrivileges(privilegesKey{name: p.User, more: strings.Join(p.Roles, ":")}, p.Roles)
+	}
+	if p.ApplicationSigned() {
+		limited := *e
+		limited.actions, limited.fixedRole, limited.key = e.actions&^administrative, true, e.key+" application"
+		e = &limited
 	}
 	if len(p.Attributes)+len(p.Filters) == 0 {
 		return e
@@ -204,7 +211,7 @@ func (e *EffectivePrivileges) Member(role string) bool {
 
 // CanSetRole reports whether SET ROLE is allowed.
 func (e *EffectivePrivileges) CanSetRole(role string) bool {
-	return e.super || slices.Contains(Reach(e.m.Role, e.given, maySet), role)
+	return e.super || !e.fixedRole && slices.Contains(Reach(e.m.Role, e.given, maySet), role)
 }
 
 // Administers reports whether the login may grant and revoke membership in role. Only superusers

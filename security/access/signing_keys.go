@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/security/auth"
@@ -18,6 +19,9 @@ const signingKeyPrefix = "KEY "
 
 // maxSigningKeys limits the keys of one role.
 const maxSigningKeys = 16
+
+// administrative holds the privileges on the database that an application token never has.
+const administrative = Operate | Keys | Audit | Erase | Roles | Administer
 
 var signingKeyName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,63}$`)
 
@@ -56,6 +60,9 @@ func SigningKey(find func(name string) *pb.User, role, name string) *auth.Signin
 		return nil
 	}
 	key := &auth.SigningKey{Role: role, Name: name, Salt: salt, Suspended: CheckSigningRoles(find, role)}
+	if micros := find(role).ValidUntilMicros; micros != 0 {
+		key.Until = time.UnixMicro(micros)
+	}
 	for _, reached := range Reach(find, []string{role}, AnyMembership) {
 		key.Reserved = slices.AppendSeq(key.Reserved, maps.Keys(UserAttributes(find(reached))))
 	}
@@ -63,11 +70,11 @@ func SigningKey(find func(name string) *pb.User, role, name string) *auth.Signin
 }
 
 // CheckSigningRoles returns an error if application tokens must not have the given roles, because they
-// could then act as a user or an administrator. It follows all memberships, as SET ROLE can.
+// could then act as a user or an administrator. It follows all memberships.
 func CheckSigningRoles(find func(name string) *pb.User, roles ...string) error {
 	for _, name := range Reach(find, roles, AnyMembership) {
 		switch u := find(name); {
-		case name == Administrator, predefined[name].actions&^(Monitor|Dashboard) != 0,
+		case name == Administrator, predefined[name].actions&administrative != 0,
 			u.GetAdmin(), u.GetCreateRoles(), u.GetBypassRowSecurity(),
 			slices.ContainsFunc(u.GetMemberOf(), (*pb.Membership).GetAdmin):
 			return fmt.Errorf("role %q has administrative privileges", name)

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
-// A role can gain privileges after its key was created, even through a membership that only SET ROLE uses.
+// A role can gain privileges after its key was created, even through a membership that it does not inherit.
 func TestSigningKeyNeverAdministers(t *testing.T) {
 	p := &auth.Principal{User: "app:shop:acme", External: true, Token: true, Roles: []string{"shop"}}
 	for _, parent := range []*pb.User{
@@ -27,9 +27,9 @@ func TestSigningKeyNeverAdministers(t *testing.T) {
 				t.Fatal(err)
 			}
 			m := New(slices.Values([]*pb.User{shop, parent}), slices.Values([]*pb.SQLObject{}), nil)
-			works, setsRole := SigningKey(m.Role, "shop", "k").Suspended == nil, m.Of(p).CanSetRole(parent.Name)
-			if want := parent.Name == "harmless"; works != want || setsRole != want {
-				t.Errorf("%s: key works: %t, SET ROLE works: %t, want %t", parent.Name, works, setsRole, want)
+			works, isMember := SigningKey(m.Role, "shop", "k").Suspended == nil, m.Of(p).Member(parent.Name)
+			if want := parent.Name == "harmless"; works != want || isMember != want {
+				t.Errorf("%s: key works: %t, is a member: %t, want %t", parent.Name, works, isMember, want)
 			}
 			if Superuser(m.Role, p) {
 				t.Errorf("%s: the token is a superuser", parent.Name)

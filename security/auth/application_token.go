@@ -36,6 +36,8 @@ type SigningKey struct {
 	Reserved []string
 	// Suspended is why the role cannot have application tokens at present, or nil.
 	Suspended error
+	// Until is the VALID UNTIL of the role; zero means never.
+	Until time.Time
 }
 
 // ID returns the value of the header "kid" in the key's tokens.
@@ -64,7 +66,7 @@ func (g *Gate) signingKey(id string) *SigningKey {
 func (g *Gate) currentSalt(l *Login) (string, error) {
 	key := g.signingKey(l.keyID)
 	switch {
-	case key == nil:
+	case key == nil, !key.Until.IsZero() && !g.now().Before(key.Until):
 		return "", ErrExpired
 	case key.Suspended != nil:
 		return "", Rejectf("the token's signing key is suspended: %v", key.Suspended)

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -59,6 +60,23 @@ func (p *Principal) StableID() string {
 		roles = p.Roles
 	}
 	return fmt.Sprintf("%q %q %t %q %q", user, p.AccountID, p.External, roles, p.Attributes)
+}
+
+// SessionOwner returns the name under which p's sessions can list and cancel each other's statements. It
+// is the user name, except that tokens of different tenants can have the same subject.
+func (p *Principal) SessionOwner() string {
+	if p.AdminIssued() || p.ApplicationSigned() {
+		return fmt.Sprintf("%s%x", tokenPrefix, sha256.Sum256([]byte(p.StableID())))
+	}
+	return p.User
+}
+
+// SigningRole returns the role whose key signed p's token, or "" for any other login.
+func (p *Principal) SigningRole() string {
+	if !p.ApplicationSigned() || len(p.Roles) == 0 {
+		return ""
+	}
+	return p.Roles[0]
 }
 
 // Equal reports whether p and q match in every field except AccountID.

@@ -318,6 +318,7 @@ func TestDebeziumConnector(t *testing.T) {
 			script(t, source, randomSourceChange(rng, "items", true), randomSourceChange(rng, "spread", true), randomSourceChange(rng, "flat", false))
 		}
 	}
+	unexpectedErrors := "SELECT table_name, reason FROM system.ingestion_errors"
 	compare := func() {
 		t.Helper()
 		for _, table := range tables {
@@ -329,7 +330,7 @@ func TestDebeziumConnector(t *testing.T) {
 			awaitTextRows(t, conn, query, want...)
 			awaitTextRows(t, conn, strings.Replace(query, table, table+"_history", 1), want...)
 		}
-		awaitTextRows(t, conn, "SELECT table_name, reason FROM system.ingestion_errors")
+		awaitTextRows(t, conn, unexpectedErrors)
 	}
 	change(50) // rows for the connector's initial snapshot
 	offsets := filepath.Join(t.TempDir(), "offsets")
@@ -359,6 +360,8 @@ func TestDebeziumConnector(t *testing.T) {
 			c.restart()
 			conn = c.connect()
 			compare()
+			// The restarted feeders do not remember the events that they skip, and report them.
+			unexpectedErrors += " WHERE reason NOT LIKE '%cannot confirm that it is a resent copy%'"
 			killConnector()
 			if err := os.WriteFile(offsets, checkpoint, 0o600); err != nil {
 				t.Fatal(err)

@@ -11,8 +11,9 @@ import (
 // list serves Pinot's GET /queries. Non-administrators see only their own statements.
 func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
 	out := map[string]string{}
+	seesAll, owner := !h.reader(r), h.owner(r)
 	for _, q := range h.cfg.Engine.Running() {
-		if !h.reader(r) || q.Owner == h.owner(r) {
+		if seesAll || q.Owner == owner {
 			out[q.ID] = q.SQL
 		}
 	}

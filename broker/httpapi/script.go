@@ -33,7 +33,8 @@ type script struct {
 	parameters []json.RawMessage
 	types      []schema.Type
 	names      []string
-	// confined is true if only the parameters that its token fixes may keep other tenants' rows from the caller.
+	// confined is true if the caller's token fixes a parameter. That parameter may be the only tenant
+	// filter, so errors must not quote row values.
 	confined bool
 
 	// advance sets the following fields.

@@ -47,7 +47,7 @@ func (k *SigningKey) ID() string { return k.Role + ":" + k.Name }
 // nil, and must be safe for concurrent use. Call it before g authenticates any client.
 func (g *Gate) EnableApplicationTokens(find func(role, name string) *SigningKey) { g.findKey = find }
 
-// SigningSecret returns the text whose bytes are the HS256 key. It is derived from the cluster secret, so
+// SigningSecret returns the HS256 secret of k as a string. It is derived from the cluster secret, so
 // that the cluster state and its backups do not contain it.
 func (g *Gate) SigningSecret(k *SigningKey) string {
 	return hex.EncodeToString(mac(mac([]byte(g.secret), "signing key "+k.ID()), k.Salt))

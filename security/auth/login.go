@@ -42,7 +42,8 @@ type Login struct {
 	// verifier, if set, is the SCRAM verifier at the time of the login. The login becomes invalid
 	// when the stored verifier differs, that is, after a password change.
 	verifier string
-	// keyID names the SigningKey of an application token. The key's salt then serves as verifier.
+	// keyID is the ID of the key that signed an application token. For such a token, verifier holds the
+	// key's salt, so the login becomes invalid if the key is replaced.
 	keyID string
 	// forwarded is true if another cluster process verified the credentials.
 	forwarded bool

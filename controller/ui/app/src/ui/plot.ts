@@ -93,7 +93,7 @@ function options(d: ChartData, lines: Line[], first: number, box: HTMLElement, o
   const local = d.utc && o.localTime;
   const wallClock = (t: number) => (local ? t + localOffset(t) : t);
   const zoneAt = (t: number) => (local ? ` ${formatOffset(localOffset(t))}` : d.utc ? " UTC" : "");
-  // The zone goes on a second line, below the first tick and wherever the offset changes.
+  // Show the time zone below the first tick label, and below each label where the UTC offset changes.
   const timeTicks = (_: uPlot, at: number[]) =>
     timeTexts(at.map(wallClock)).map((text, i) => (i > 0 && zoneAt(at[i]!) === zoneAt(at[i - 1]!) ? text : `${text}\n${zoneAt(at[i]!).trim()}`));
   return {

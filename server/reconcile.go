@@ -229,7 +229,12 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment, h *segstor
 		return false // a task is running, or has ended since h was looked up and asks for another pass
 	}
 	if step, work := s.sealed.NextStep(t, seg, h); work != nil {
-		s.env.StartSegmentTask(step, seg, work)
+		s.env.StartSegmentTask(step, seg, func(ctx context.Context) error {
+			if h == nil && (s.consumers.Consumer(seg.Name) != nil || s.segments.Get(seg.Name) != nil) {
+				return nil // the previous segment's consumer has opened this one since the checks above
+			}
+			return work(ctx)
+		})
 		return false
 	}
 	if h == nil || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {

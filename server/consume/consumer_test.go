@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -117,6 +118,23 @@ func TestCanceledConsumerReportsNoGap(t *testing.T) {
 		c.stop(ctx, c.table, errors.New("rows are missing"))
 		if status, ok := c.env.Health.Snapshot()[c.gapKey()]; ok {
 			t.Errorf("health reports %q", status)
+		}
+	})
+}
+
+func TestNextSegmentIsNotConsumedWhileATaskRebuildsIt(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startReplica(t, "a", "", 10)
+		c.svc.StopConsumer(c.Name())
+		next := proto.CloneOf(c.seg)
+		next.Name, next.Sequence, next.StartOffset = "next", 1, []byte(c.next)
+		c.env.Tasks.Begin(next.Name)
+		if c.startNext(next, nil); c.svc.Consumer(next.Name) != nil {
+			t.Fatal("a consumer shares the segment with a task")
+		}
+		c.env.Tasks.End(next.Name, nil)
+		if c.startNext(next, nil); c.svc.Consumer(next.Name) == nil || c.env.Tasks.Busy(next.Name) {
+			t.Fatal("without a task, the segment must have a consumer and admit later tasks")
 		}
 	})
 }

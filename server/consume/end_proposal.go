@@ -129,7 +129,16 @@ func (c *Consumer) defersToReplicas() bool {
 // are reread.
 func (c *Consumer) startNext(next *pb.Segment, carried *carryOver) {
 	s := c.svc
-	if next == nil || next.Status != pb.SegmentStatus_SEGMENT_CONSUMING || !s.env.Assigned(next) || s.segments.Get(next.Name) != nil {
+	if next == nil || next.Status != pb.SegmentStatus_SEGMENT_CONSUMING || !s.env.Assigned(next) {
+		return
+	}
+	// Another replica may have ended the next segment already, and a task may be rebuilding it here.
+	// Only one of the two may own its journal and its handle.
+	if !s.env.Tasks.Begin(next.Name) {
+		return
+	}
+	defer s.env.Tasks.End(next.Name, nil)
+	if s.segments.Get(next.Name) != nil {
 		return
 	}
 	t := s.env.View.State().Tables[next.TableId]

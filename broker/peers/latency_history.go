@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"maps"
 	"math/bits"
 	"sync"
 	"time"
@@ -25,6 +26,7 @@ type history struct {
 	buckets [historyBuckets]uint32
 	fresh   int // samples added since the cached percentiles were computed
 	cached  percentiles
+	active  bool // a sample was added since the last call of takeActive
 }
 
 type percentiles struct {
@@ -59,6 +61,7 @@ func (h *history) add(d time.Duration) {
 	h.buckets[bucketOf(d)]++
 	h.n++
 	h.fresh++
+	h.active = true
 	if h.n >= historyDecayAt {
 		h.n = 0
 		for i := range h.buckets {
@@ -66,6 +69,14 @@ func (h *history) add(d time.Duration) {
 			h.n += h.buckets[i]
 		}
 	}
+}
+
+// takeActive reports whether a sample was added since its last call.
+func (h *history) takeActive() (active bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	active, h.active = h.active, false
+	return active
 }
 
 func (h *history) percentiles() percentiles {
@@ -108,10 +119,14 @@ func KindOf(table uint32, rows int64, aggregate bool) Kind {
 // all histograms are discarded.
 const maxKinds = 20_000
 
+// kindSweepInterval is how often the histograms without new samples, such as those of dropped tables, are discarded.
+const kindSweepInterval = 24 * time.Hour
+
 // kinds holds a latency history per Kind.
 type kinds struct {
-	mu sync.RWMutex
-	m  map[Kind]*history
+	mu    sync.RWMutex
+	m     map[Kind]*history
+	swept time.Time
 }
 
 func (k *kinds) of(kind Kind) *history {
@@ -125,6 +140,10 @@ func (k *kinds) of(kind Kind) *history {
 	defer k.mu.Unlock()
 	if h = k.m[kind]; h != nil {
 		return h
+	}
+	if time.Since(k.swept) > kindSweepInterval {
+		k.swept = time.Now()
+		maps.DeleteFunc(k.m, func(_ Kind, h *history) bool { return !h.takeActive() })
 	}
 	if k.m == nil || len(k.m) >= maxKinds {
 		k.m = map[Kind]*history{}

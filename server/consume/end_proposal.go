@@ -106,8 +106,10 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	c.env.Metrics.StepErrors.WithLabelValues(metrics.StepSeal).Inc()
-	c.env.Log.Warn("could not propose the segment's end offset to the controller", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+	if !errors.Is(err, api.ErrNotFound) { // DROP TABLE and TRUNCATE can delete the segment at any time
+		c.env.Metrics.StepErrors.WithLabelValues(metrics.StepSeal).Inc()
+		c.env.Log.Warn("could not propose the segment's end offset to the controller", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+	}
 	refused := errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrFenced)
 	if !refused {
 		c.env.Health.Set("controller", err.Error())

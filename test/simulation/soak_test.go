@@ -164,14 +164,11 @@ type levels map[string]int64
 var cappedRecords = []string{"usage", "job", "writtenKeys", "commit"}
 
 // cappedAllocators matches the stacks, as profiledObjects writes them, of allocations that may outlive the
-// data. Each belongs to a history or cache with a fixed limit that this workload does not reach, or to the test.
+// data. Each belongs to a history with a fixed limit that this workload does not reach, or to the test.
 var cappedAllocators = regexp.MustCompile(strings.Join([]string{
 	`raft\.\(\*fsm\)\.Apply`,                         // the buffer of recent changes, and cappedRecords
 	`^api\.\(\*Client\)\.Watch <|addCommit`,          // the watchers' copies of cappedRecords
-	`\(\*Session\)\.(parse|planCached)|decodeTable`,  // the caches of statements and plans
 	`queryLog\)\.add|\(\*conn\)\.receive|sql\.Shape`, // the log of recent queries
-	`peers\.\(\*kinds\)`,                             // latency histograms
-	`exec\.\(\*cachedRun\)`,                          // the result cache
 	`^(test/|server/servertest|internal/testutil|internal/vfs\.\(\*[mM]em)`,
 }, "|"))
 
@@ -190,7 +187,16 @@ func (c *cluster) measureLevels(ctx context.Context) levels {
 			}
 		}
 	}
-	must(c.t, fs.WalkDir(os.DirFS("."), ".", func(_ string, _ fs.DirEntry, err error) error { l["other files"]++; return err }))
+	must(c.t, fs.WalkDir(os.DirFS("."), ".", func(name string, _ fs.DirEntry, err error) error {
+		// This workload takes months to cause the two snapshots that Raft retains, so count each once.
+		// A third one then exceeds the tolerance.
+		if strings.HasSuffix(path.Dir(name), "raft/snapshots") {
+			l["Raft snapshots"]++
+			return fs.SkipDir
+		}
+		l["other files"]++
+		return err
+	}))
 	for _, o := range c.bucket.sorted(func(object) bool { return true }) {
 		prefix, _, _ := strings.Cut(o.Key, "/")
 		l["objects in "+prefix]++

@@ -5,7 +5,10 @@
 // Lock order: an owner's lock before Cache.mu. Eviction callbacks run without Cache.mu.
 package cache
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // Kind classifies items for statistics.
 type Kind uint8
@@ -78,7 +81,10 @@ func (c *Cache) put(x *Item, size int64) []*Item {
 	if x.removed {
 		return nil
 	}
-	if x.list == nil {
+	if l := x.list; l != nil {
+		l.drop(x)
+		l.push(x) // an update counts as a use, but does not promote the item
+	} else {
 		c.probation.push(x)
 		c.stats[x.kind].Entries++
 	}
@@ -101,10 +107,15 @@ func (c *Cache) SetCapacity(limit int64) {
 	}
 }
 
-// shrink evicts items other than keep until the cache is within its limit. The caller holds mu.
+// maxIdle is how long an item may go unused. Owners do not learn that a segment was merged or
+// has expired, so without this limit the cache would fill with items that no query can use.
+const maxIdle = 24 * time.Hour
+
+// shrink evicts items other than keep until the cache is within its limit and has no idle items. The
+// caller holds mu.
 func (c *Cache) shrink(keep *Item) (out []*Item) {
 	for _, l := range []*list{&c.probation, &c.protected} {
-		for x := l.back; x != nil && c.bytes > c.limit; {
+		for x := l.back; x != nil && (c.bytes > c.limit || time.Since(x.pushed) > maxIdle); {
 			next := x.prev
 			if x != keep {
 				out = append(out, x)

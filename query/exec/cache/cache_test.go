@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // testOwner indexes cache items by name.
@@ -36,6 +38,23 @@ func (o *testOwner) names() string {
 	}
 	slices.Sort(out)
 	return fmt.Sprint(out)
+}
+
+func TestIdleItemsAreEvicted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &testOwner{c: New(100), items: map[string]*Item{}}
+		for _, name := range []string{"never hit", "hit early", "hit late", "updated"} {
+			o.put(name, Results, 1)
+		}
+		o.c.Hit(o.items["hit early"])
+		time.Sleep(maxIdle)
+		o.c.Hit(o.items["hit late"])
+		o.c.Put(o.items["updated"], 2)
+		time.Sleep(time.Second)
+		if o.put("new", Results, 1); o.names() != "[hit late new updated]" {
+			t.Errorf("%s are left", o.names())
+		}
+	})
 }
 
 func TestEvictionOrder(t *testing.T) {

@@ -1,5 +1,7 @@
 package cache
 
+import "time"
+
 // Item is the handle of a cached entry. The owner stores it with the entry.
 type Item struct {
 	kind    Kind
@@ -9,6 +11,7 @@ type Item struct {
 	removed    bool
 	list       *list // the LRU list that contains the item; nil if it is not cached
 	prev, next *Item
+	pushed     time.Time // when the item was last moved to the front of a list
 }
 
 // NewItem returns an item that is not yet cached. The evicted callback must drop the owner's entry.
@@ -22,7 +25,7 @@ type list struct {
 }
 
 func (l *list) push(x *Item) {
-	x.list, x.prev, x.next = l, nil, l.front
+	x.list, x.prev, x.next, x.pushed = l, nil, l.front, time.Now()
 	if l.front != nil {
 		l.front.prev = x
 	} else {

@@ -1,4 +1,4 @@
-# Runs the same make targets as .ci/run, one job for each.
+# Runs the same make targets as `.ci/run --all`, one job for each.
 name: CI
 
 on:

@@ -2,6 +2,7 @@
 # Tests against real services and clients. Installs what it needs into .tools and, as root, from
 # Debian's packages. Run it through `make integration`, which builds the binaries first.
 #   scripts/ci/integration.sh [SUITE...]     default: all suites
+# It skips the suites that SKIP_SUITES names.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/ci/steps.sh
@@ -129,6 +130,10 @@ node_problem=$(scripts/build/prerequisites.sh node)
 
 step "integration: packages" scripts/ci/packages.sh
 for suite; do
-  step "integration: $suite" "suite_$suite"
+  if [[ " ${SKIP_SUITES:-} " == *" $suite "* ]]; then
+    printf '\n== integration: %s skipped\n' "$suite"
+  else
+    step "integration: $suite" "suite_$suite"
+  fi
 done
 print_durations

@@ -15,13 +15,15 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 func (h *Handlers) adminRoutes() []httpapi.Route {
-	access := [][2]string{{"tableName", "table name; does not affect the result"}, {"accessType", "READ (default), CREATE, UPDATE or DELETE"},
+	access := [][2]string{{"tableName", "the table for which READ is checked"}, {"accessType", "READ (default), CREATE, UPDATE or DELETE"},
 		{"endpointUrl", "accepted for Pinot compatibility; does not affect the result"}}
 	task := [][2]string{
 		{"taskname", "one of /periodictask/names"},
@@ -172,7 +174,8 @@ func (h *Handlers) authInfo(*http.Request) (any, error) {
 func (h *Handlers) verifyAccess(r *http.Request) (any, error) {
 	switch kind := strings.ToUpper(r.URL.Query().Get("accessType")); kind {
 	case "", "READ":
-		table, named := authz.TableObject(h.Cluster.State(), r.URL.Query().Get("tableName"))
+		name, _ := schema.SplitTableName(r.URL.Query().Get("tableName"))
+		table, named := authz.ObjectOfTables(lookup.TablesNamed(h.Cluster.State(), name))
 		return !named || auth.IsAdmin(r.Context()) || h.Authz.Privileges(r.Context()).OnAnyColumn(table).Has(access.Select), nil
 	case "CREATE", "UPDATE", "DELETE":
 		return h.Authz.Require(r.Context(), access.Operate) == nil, nil

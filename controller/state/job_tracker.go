@@ -35,9 +35,10 @@ func JobStatusName(s pb.JobStatus) string { return strings.TrimPrefix(s.String()
 
 // jobTracker holds the jobs and loads.
 type jobTracker struct {
-	jobs     sortedMap[*pb.Job]  // open and recently finished jobs, by job number
-	loads    sortedMap[*pb.Load] // batch loads and subtask attempts, by load ID
-	loadKeys sortedMap[uint64]   // ID of the latest load, by loadKey
+	jobs       sortedMap[*pb.Job]  // open and recently finished jobs, by job number
+	loads      sortedMap[*pb.Load] // batch loads and subtask attempts, by load ID
+	tableLoads sortedMap[*pb.Load] // the same loads, by table ID and load ID
+	loadKeys   sortedMap[uint64]   // ID of the latest load, by loadKey
 }
 
 // Jobs iterates over the jobs, oldest first.

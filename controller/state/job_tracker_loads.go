@@ -33,13 +33,7 @@ func (tr *jobTracker) JobLoads(job uint64) iter.Seq[*pb.Load] {
 
 // TableLoads iterates over the loads of a table, oldest first.
 func (tr *jobTracker) TableLoads(tableID uint32) iter.Seq[*pb.Load] {
-	return func(yield func(*pb.Load) bool) {
-		for l := range tr.Loads() {
-			if l.TableId == tableID && !yield(l) {
-				return
-			}
-		}
-	}
+	return valuesWithPrefix(tr.tableLoads, key32(tableID))
 }
 
 // LoadOfKey returns the latest load with the given idempotency key, or nil if there is none.
@@ -54,6 +48,7 @@ func (tr *jobTracker) LoadOfKey(tableID uint32, key string) *pb.Load {
 // SetLoad stores a load and indexes its key.
 func (tr *jobTracker) SetLoad(l *pb.Load) {
 	tr.loads.Set(key64(l.Id), l)
+	tr.tableLoads.Set(key32(l.TableId)+key64(l.Id), l)
 	if known, _ := tr.loadKeys.Get(loadKey(l.TableId, l.Key)); known <= l.Id {
 		tr.loadKeys.Set(loadKey(l.TableId, l.Key), l.Id)
 	}
@@ -62,6 +57,7 @@ func (tr *jobTracker) SetLoad(l *pb.Load) {
 // DropLoad deletes a load.
 func (tr *jobTracker) DropLoad(l *pb.Load) {
 	tr.loads.Delete(key64(l.Id))
+	tr.tableLoads.Delete(key32(l.TableId) + key64(l.Id))
 	if id, _ := tr.loadKeys.Get(loadKey(l.TableId, l.Key)); id == l.Id {
 		tr.loadKeys.Delete(loadKey(l.TableId, l.Key))
 	}

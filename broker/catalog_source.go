@@ -20,14 +20,12 @@ import (
 	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/settings"
-	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // source implements catalog.Source on the broker's view of the cluster.
@@ -339,6 +337,42 @@ const systemTableTimeout = 5 * time.Second
 // queryServers fetches a system table from all servers and calls row serially for each row. It
 // returns errors by server ID. Servers known to be unresponsive fail without a request.
 func (s *source) queryServers(ctx context.Context, table string, row func(instance string, b *column.Batch, i int)) map[string]error {
+	all := map[string][]string{}
+	for id, inst := range s.b.view.State().Instances {
+		if inst.Role == pb.Role_ROLE_SERVER {
+			all[id] = nil
+		}
+	}
+	return s.queryEach(ctx, table, all, row)
+}
+
+// segmentsPerRequest is how many segments a request for a system table names. Each can have 1,000
+// rejected records and need a read from the deep store, so this bounds the response's size and time.
+const segmentsPerRequest = 64
+
+// querySegments is like queryServers, for a system table that describes the contents of segments. It
+// asks the servers that serversOf returns for each segment, and fails if any of them fails.
+func (s *source) querySegments(ctx context.Context, table string, page []*pb.Segment, serversOf func(*pb.Segment) []string,
+	row func(instance string, b *column.Batch, i int)) error {
+	names := map[string][]string{}
+	for _, g := range page {
+		for _, id := range serversOf(g) {
+			names[id] = append(names[id], g.Name)
+		}
+	}
+	return errors.Join(slices.Collect(maps.Values(s.queryEach(ctx, table, names, row)))...)
+}
+
+// visibleSegments returns the visible segments of tables.
+func visibleSegments(tables ...*clusterview.Table) (out []*pb.Segment) {
+	for _, t := range tables {
+		out = append(out, t.Sorted()...)
+	}
+	return slices.DeleteFunc(out, func(g *pb.Segment) bool { return !clusterstate.Visible(g) })
+}
+
+// queryEach sends one request to each server in segments, with the segment names that it lists.
+func (s *source) queryEach(ctx context.Context, table string, segments map[string][]string, row func(instance string, b *column.Batch, i int)) map[string]error {
 	st, seen := s.b.view.State(), s.Observe(ctx, nil)
 	ctx, cancel := context.WithTimeout(ctx, systemTableTimeout)
 	defer cancel()
@@ -350,16 +384,13 @@ func (s *source) queryServers(ctx context.Context, table string, row func(instan
 		defer mu.Unlock()
 		failed[id] = err
 	}
-	for id, inst := range st.Instances {
-		if inst.Role != pb.Role_ROLE_SERVER {
-			continue
-		}
+	for id, names := range segments {
 		if seen[id].State == clusterstate.InstanceSilent {
 			fail(id, sqlerr.New(sqlerr.ConnectionFailure, "server %s is unresponsive", id))
 			continue
 		}
 		safego.Go(&wg, func() error {
-			b, err := s.queryServer(ctx, st, id, table)
+			b, err := s.queryServer(ctx, st, id, table, names)
 			if err != nil {
 				return err
 			}
@@ -379,12 +410,12 @@ func (s *source) queryServers(ctx context.Context, table string, row func(instan
 	return failed
 }
 
-func (s *source) queryServer(ctx context.Context, st *clusterview.State, id, table string) (*column.Batch, error) {
+func (s *source) queryServer(ctx context.Context, st *clusterview.State, id, table string, segments []string) (*column.Batch, error) {
 	srv, err := s.servers.Server(st, id)
 	if err != nil {
 		return nil, err
 	}
-	return srv.SystemTable(ctx, table)
+	return srv.SystemTable(ctx, table, segments...)
 }
 
 func text(b *column.Batch, col, i int) string { return string(b.Cols[col].Bytes(i)) }
@@ -426,31 +457,6 @@ func unreachableConsumers(st *clusterview.State, failed map[string]error) []cata
 		}
 	}
 	return out
-}
-
-// IngestionErrors implements catalog.Source.
-func (s *source) IngestionErrors(ctx context.Context) ([]catalog.IngestionError, error) {
-	var out []catalog.IngestionError
-	failed := s.queryServers(ctx, clusterstate.SystemIngestionErrors, func(_ string, b *column.Batch, i int) {
-		out = append(out, catalog.IngestionError{
-			Table: text(b, 0, i), Partition: int32(b.Cols[1].Int64s[i]), Offset: text(b, 2, i), At: micros(b.Cols[3].Int64s[i]),
-			Reason: text(b, 4, i), Record: []byte(text(b, 5, i)),
-		})
-	})
-	for _, t := range s.b.view.State().Tables {
-		for i := 0; i < len(t.Rejected) && t.Def != nil; i++ {
-			for _, r := range t.Rejected[i].Records {
-				e := bulk.Redacted(t.Def, segment.RowError{Reason: string(r.Reason), Sample: string(r.Sample)})
-				out = append(out, catalog.IngestionError{
-					Table: t.Name, Partition: int32(r.Partition), Offset: r.Offset, At: micros(r.TimeMicros), Reason: e.Reason, Record: []byte(e.Sample),
-				})
-			}
-		}
-	}
-	slices.SortFunc(out, func(a, b catalog.IngestionError) int {
-		return cmp.Or(strings.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition), a.At.Compare(b.At))
-	})
-	return out, replicaErrors(s.b.view.State(), failed)
 }
 
 // IngestionMismatches implements catalog.Source. It reports a column as never filled only if no

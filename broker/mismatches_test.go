@@ -44,7 +44,7 @@ type failingServer struct {
 	code codes.Code
 }
 
-func (s failingServer) SystemTable(context.Context, string) (*column.Batch, error) {
+func (s failingServer) SystemTable(context.Context, string, ...string) (*column.Batch, error) {
 	return nil, api.Plain(status.Error(s.code, "failed"))
 }
 

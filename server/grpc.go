@@ -190,7 +190,7 @@ func (g grpcServer) SystemTable(ctx context.Context, r *pb.SystemTableRequest) (
 	if err := checkVersion(r.ProtocolVersion); err != nil {
 		return nil, err
 	}
-	b, err := g.s.SystemTable(ctx, r.Table)
+	b, err := g.s.SystemTable(ctx, r.Table, r.Args...)
 	if err != nil {
 		return nil, status.Error(codes.NotFound, err.Error())
 	}

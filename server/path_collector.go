@@ -3,13 +3,12 @@ package server
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -68,113 +67,122 @@ func (c *pathCounts) add(p pathCount, limit int) {
 	}
 }
 
-// cacheKey identifies the counts of a column in a segment. A consuming segment only grows, so its
-// key has no row checksum.
-type cacheKey struct {
-	segment string
-	column  uint32
-	rowSum  uint64
-}
-
 // segmentCounts holds the JSON path counts of one column in one segment. rows is the number of rows
 // counted so far.
 type segmentCounts struct {
 	pathCounts
 	rows uint32
-	used bool // accessed by the current call of Rows; unused entries are evicted
+}
+
+// segmentPaths holds the counts of a segment's columns.
+type segmentPaths struct {
+	mu sync.Mutex
+	// rowSum is the row checksum of the counted segment. It is 0 for a consuming one, which only grows.
+	rowSum  uint64
+	columns map[uint32]*segmentCounts
 }
 
 // pathCollector caches the counts of each segment. A call of Rows that times out thus leaves less work
 // for the next one. The zero value is ready, and it is safe for concurrent use.
 type pathCollector struct {
-	mu    sync.Mutex
-	cache map[cacheKey]*segmentCounts
+	cache sync.Map // *segmentPaths by segment name
 }
 
-// Rows returns the rows of clusterstate.SystemJSONPaths. To count each segment once in the cluster,
-// it covers only the segments whose first serving replica is the server self.
-func (c *pathCollector) Rows(ctx context.Context, st *clusterview.State, self string, segments *segstore.Set) (*column.Batch, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.cache == nil {
-		c.cache = map[cacheKey]*segmentCounts{}
+// forget discards the counts of a segment that has left this server.
+func (c *pathCollector) forget(segment string) { c.cache.Delete(segment) }
+
+// tableColumn names a column in the rows of clusterstate.SystemJSONPaths.
+type tableColumn struct{ table, column string }
+
+// Rows returns the rows of clusterstate.SystemJSONPaths for the named segments.
+func (c *pathCollector) Rows(ctx context.Context, st *clusterview.State, segments *segstore.Set, names []string) (*column.Batch, error) {
+	bySegment, err := inspectSegments(ctx, segments, names, func(ctx context.Context, h *segstore.Handle) (map[tableColumn][]pathCount, error) {
+		return c.countSegment(ctx, st.Tables[h.TableID], segments, h)
+	})
+	if err != nil {
+		return nil, err
+	}
+	byColumn := map[tableColumn][]pathCount{}
+	for _, columns := range bySegment {
+		for col, counts := range columns {
+			byColumn[col] = append(byColumn[col], counts...)
+		}
 	}
 	out := instance.NewRows(schema.Text, schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64)
-	for _, t := range st.Tables {
-		if t.Def == nil {
-			continue
+	for col, all := range byColumn {
+		// Only maxPerTable paths are kept. Add the most frequent first, so that many rare JSON paths in
+		// old segments cannot crowd them out.
+		slices.SortStableFunc(all, func(a, b pathCount) int { return cmp.Compare(b.rows, a.rows) })
+		var total pathCounts
+		for _, p := range all {
+			total.add(p, maxPerTable)
 		}
-		for _, f := range t.Def.Schema.Fields {
-			if !shred.Supports(f.Type) {
-				continue
-			}
-			counts, err := c.countColumn(ctx, t, f.ID, self, segments)
-			if err != nil {
-				return nil, err
-			}
-			for _, p := range counts {
-				instance.AppendRow(out, t.Def.NameWithType(), f.Name, p.path, p.typ, p.rows, p.firstSeen)
-			}
+		for _, p := range total.list {
+			instance.AppendRow(out, col.table, col.column, p.path, p.typ, p.rows, p.firstSeen)
 		}
-	}
-	for key, counts := range c.cache {
-		if !counts.used {
-			delete(c.cache, key)
-		}
-		counts.used = false
 	}
 	return out, nil
 }
 
-func (c *pathCollector) countColumn(ctx context.Context, t *clusterview.Table, id uint32, self string, segments *segstore.Set) ([]pathCount, error) {
-	var all []pathCount
-	for _, g := range t.Sorted() {
-		h, serving := segments.Get(g.Name), clusterstate.Serving(g)
-		if h == nil || !clusterstate.Visible(g) || len(serving) == 0 || serving[0] != self {
+// countSegment returns the paths of each JSON column of a segment. t is nil if the table was dropped.
+func (c *pathCollector) countSegment(ctx context.Context, t *clusterview.Table, segments *segstore.Set, h *segstore.Handle) (map[tableColumn][]pathCount, error) {
+	g := t.Segment(h.Name)
+	if g == nil || t.Def == nil {
+		return nil, nil
+	}
+	cached, _ := c.cache.LoadOrStore(h.Name, &segmentPaths{})
+	if segments.Get(h.Name) == nil {
+		c.forget(h.Name) // the reconcile loop may have called forget already
+	}
+	paths := cached.(*segmentPaths)
+	paths.mu.Lock()
+	defer paths.mu.Unlock()
+	firstSeen := g.CreatedMicros
+	if oldest, _, ok := clusterstate.SegmentTimes(t.Def, g); ok {
+		firstSeen = oldest
+	}
+	out := map[tableColumn][]pathCount{}
+	for _, f := range t.Def.Schema.Fields {
+		if !shred.Supports(f.Type) {
 			continue
 		}
-		counts, err := c.countSegment(ctx, segments, h, id)
-		if err != nil {
-			return nil, fmt.Errorf("segment %s: %w", g.Name, err)
+		if !paths.isComplete(g, f.ID) {
+			if err := paths.update(ctx, segments, h, f.ID); err != nil {
+				return nil, err
+			}
 		}
-		firstSeen := g.CreatedMicros
-		if oldest, _, ok := clusterstate.SegmentTimes(t.Def, g); ok {
-			firstSeen = oldest
+		list := slices.Clone(paths.columns[f.ID].list)
+		for i := range list {
+			list[i].firstSeen = firstSeen
 		}
-		for _, p := range counts {
-			p.firstSeen = firstSeen
-			all = append(all, p)
-		}
+		out[tableColumn{t.Def.NameWithType(), f.Name}] = list
 	}
-	// Only maxPerTable paths are kept. Add the most frequent first, so that many rare JSON paths in
-	// old segments cannot crowd them out.
-	slices.SortStableFunc(all, func(a, b pathCount) int { return cmp.Compare(b.rows, a.rows) })
-	var total pathCounts
-	for _, p := range all {
-		total.add(p, maxPerTable)
-	}
-	return total.list, nil
+	return out, nil
 }
 
-func (c *pathCollector) countSegment(ctx context.Context, segments *segstore.Set, h *segstore.Handle, id uint32) ([]pathCount, error) {
+// isComplete reports whether all rows of a column of g are counted, so that g need not be opened.
+func (p *segmentPaths) isComplete(g *pb.Segment, id uint32) bool {
+	return p.rowSum != 0 && p.rowSum == g.RowSum && p.columns[id] != nil && uint64(p.columns[id].rows) == g.Rows
+}
+
+// update opens a segment and counts the remaining rows of a column.
+func (p *segmentPaths) update(ctx context.Context, segments *segstore.Set, h *segstore.Handle, id uint32) error {
 	seg, err := segments.Open(ctx, h, nil)
-	if missing := (*segstore.MissingError)(nil); errors.As(err, &missing) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
+	if err != nil {
+		return err
 	}
 	defer seg.Release()
-	key := cacheKey{segment: h.Name, column: id}
+	var rowSum uint64
 	if m := seg.Metadata(); !m.Consuming {
-		key.rowSum = m.RowSum
+		rowSum = m.RowSum
 	}
-	if c.cache[key] == nil {
-		c.cache[key] = &segmentCounts{}
+	if p.columns == nil || p.rowSum != rowSum {
+		p.rowSum, p.columns = rowSum, map[uint32]*segmentCounts{}
 	}
-	counts := c.cache[key]
-	counts.used = true
-	err = segment.Guard(func() error { return counts.catchUp(ctx, seg, id) })
-	return counts.list, err
+	if p.columns[id] == nil {
+		p.columns[id] = &segmentCounts{}
+	}
+	return segment.Guard(func() error { return p.columns[id].catchUp(ctx, seg, id) })
 }
 
 // catchUp counts the rows of seg that have not been counted yet.
@@ -202,7 +210,7 @@ func (c *segmentCounts) catchUp(ctx context.Context, seg segment.Segment, id uin
 		case costly:
 			// Parsing the column is too expensive. Do not advance c.rows, so that the paths are
 			// counted if the segment is later rewritten with JSON sub-columns, which keeps its
-			// cache key.
+			// row checksum.
 			return nil
 		case shredded:
 			// Start over, because this file may have replaced a segment that was partly counted.

@@ -46,10 +46,10 @@ func (f *fixture) ingest(t *testing.T, docs ...string) {
 	}
 }
 
-// counts returns the row counts that a server reports, by path and type.
-func (f *fixture) counts(t *testing.T, server string) map[string]int64 {
+// counts returns the row counts of a segment, by path and type.
+func (f *fixture) counts(t *testing.T, segment string) map[string]int64 {
 	t.Helper()
-	b, err := f.collector.Rows(t.Context(), f.state, server, f.segments)
+	b, err := f.collector.Rows(t.Context(), f.state, f.segments, []string{segment})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,23 +63,20 @@ func (f *fixture) counts(t *testing.T, server string) map[string]int64 {
 func TestGrowingSegmentCountsEachRowOnce(t *testing.T) {
 	f := newFixture(t)
 	f.ingest(t, `{"a": 1}`, `{"a": 1.5}`)
-	if got, want := f.counts(t, "a"), (map[string]int64{"$ object": 2, "$.a number": 2}); !maps.Equal(got, want) {
+	if got, want := f.counts(t, "seg"), (map[string]int64{"$ object": 2, "$.a number": 2}); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	f.ingest(t, `{"a": {"b": "x"}}`)
-	if got, want := f.counts(t, "a"), (map[string]int64{"$ object": 3, "$.a number": 2, "$.a object": 1, "$.a.b string": 1}); !maps.Equal(got, want) {
+	if got, want := f.counts(t, "seg"), (map[string]int64{"$ object": 3, "$.a number": 2, "$.a object": 1, "$.a.b string": 1}); !maps.Equal(got, want) {
 		t.Errorf("after another row: got %v, want %v", got, want)
 	}
 }
 
-func TestOnlyFirstReplicaCountsSegment(t *testing.T) {
+func TestOnlyNamedSegmentsAreCounted(t *testing.T) {
 	f := newFixture(t)
 	f.ingest(t, `{"a": 1}`)
-	if first, second := f.counts(t, "a"), f.counts(t, "b"); len(first) == 0 || len(second) != 0 {
-		t.Errorf("the first replica reports %v and the second %v", first, second)
-	}
-	if n := len(f.collector.cache); n != 0 {
-		t.Errorf("%d segments remain cached although they are no longer counted", n)
+	if named, other := f.counts(t, "seg"), f.counts(t, "other"); len(named) == 0 || len(other) != 0 {
+		t.Errorf("the segment has %v, and one that is not loaded has %v", named, other)
 	}
 }
 
@@ -88,9 +85,9 @@ func TestPathLimitKeepsCountingKnownPaths(t *testing.T) {
 	for i := range maxPerSegment {
 		f.ingest(t, fmt.Sprintf(`{"k%d": 1}`, i))
 	}
-	f.counts(t, "a")
+	f.counts(t, "seg")
 	f.ingest(t, `{"k0": 1, "late": 1}`)
-	if got := f.counts(t, "a"); len(got) != maxPerSegment || got["$.k0 number"] != 2 {
+	if got := f.counts(t, "seg"); len(got) != maxPerSegment || got["$.k0 number"] != 2 {
 		t.Errorf("got %d paths and %d rows with k0, want %d and 2", len(got), got["$.k0 number"], maxPerSegment)
 	}
 }

@@ -180,6 +180,8 @@ func (s *Server) reconcileSegments(list instance.Worklist) (settled []instance.S
 		}
 		switch {
 		case !assigned && h == nil:
+			s.jsonPaths.forget(item.Name)
+			s.consumers.ForgetSegment(item.Name)
 			settled = append(settled, item.SegmentID)
 		case !assigned:
 			s.dropUnassigned(list.State, seg, h)

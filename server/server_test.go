@@ -243,7 +243,11 @@ func testRejectedRecords(t *testing.T) {
 	c.awaitEvents(110)
 	check := func() {
 		t.Helper()
-		b, err := c.srv.SystemTable(context.Background(), clusterstate.SystemIngestionErrors)
+		var names []string
+		for _, h := range c.srv.segments.All() {
+			names = append(names, h.Name)
+		}
+		b, err := c.srv.SystemTable(context.Background(), clusterstate.SystemIngestionErrors, names...)
 		if err != nil || b.N != 3 {
 			t.Fatalf("%d errors, %v", b.N, err)
 		}

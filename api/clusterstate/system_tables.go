@@ -3,8 +3,8 @@ package clusterstate
 // System tables that servers provide (Server.SystemTable), with their columns
 // in order. Times are µs since 1970.
 const (
-	// SystemIngestionErrors lists stream records that failed to ingest. Its columns are: table
-	// text, partition int8, offset text, time int8, reason text, sample text, segment text.
+	// SystemIngestionErrors lists stream records that failed to ingest. Its columns are: segment
+	// text, partition int8, offset text, time int8, reason text, sample text.
 	SystemIngestionErrors = "ingestion_errors"
 	// SystemIngestionFields shows how the fields of stream records match table columns. Its columns
 	// are: table text, kind text (one of the Field constants), name text, rows read int8, since

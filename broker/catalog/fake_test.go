@@ -201,7 +201,9 @@ func (f *fakeSource) Consumers(context.Context) ([]Consumer, error) {
 	return []Consumer{{Table: "events_REALTIME", Instance: "Server_127.0.0.1_8098", Segment: "events__0__1", State: "CONSUMING",
 		Offset: "1010", Latest: "1010", LagMillis: -1, Rows: 10}}, nil
 }
-func (f *fakeSource) JSONPaths(context.Context) ([]JSONPath, error) { return nil, nil }
+func (f *fakeSource) JSONPaths(context.Context, TableFilter) func() ([]JSONPath, error) {
+	return func() ([]JSONPath, error) { return nil, nil }
+}
 
 func (f *fakeSource) IngestionMismatches(context.Context) ([]IngestionMismatch, error) {
 	return nil, nil
@@ -212,8 +214,12 @@ func (f *fakeSource) RemoteReads(context.Context) []RemoteReads {
 	return []RemoteReads{{Table: "events_REALTIME", Instance: "Server_a", Segments: 2, Requests: 7, Fetched: 900}}
 }
 
-func (f *fakeSource) IngestionErrors(context.Context) ([]IngestionError, error) {
-	return []IngestionError{{Table: "events_REALTIME", Offset: "77", At: now, Reason: "bad JSON", Record: []byte("{")}}, nil
+func (f *fakeSource) IngestionErrors(context.Context, TableFilter) func() ([]IngestionError, error) {
+	rest := []IngestionError{{Table: "events_REALTIME", Offset: "77", At: now, Reason: "bad JSON", Record: []byte("{")}}
+	return func() (page []IngestionError, _ error) {
+		page, rest = rest, nil
+		return page, nil
+	}
 }
 
 // fakeSession is a minimal session over a catalog.

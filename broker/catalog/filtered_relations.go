@@ -22,6 +22,8 @@ var filteredRelations = map[string]filteredBuilder{
 	"system.keys":                    inOneBatch(systemKeys),
 	"system.lineage":                 inOneBatch(systemLineage),
 	"system.segments":                systemSegments,
+	"system.ingestion_errors":        systemErrors,
+	"system.json_paths":              systemJSONPaths,
 }
 
 func inOneBatch(build func(*Catalog, *fn.Context, *relationDef, nameFilter) (*column.Batch, error)) filteredBuilder {

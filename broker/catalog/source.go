@@ -85,13 +85,14 @@ type Source interface {
 	Consumers(ctx context.Context) ([]Consumer, error)
 	// RemoteReads fetches the servers' statistics on deep store reads.
 	RemoteReads(ctx context.Context) []RemoteReads
-	// IngestionErrors fetches rejected records from the servers.
-	IngestionErrors(ctx context.Context) ([]IngestionError, error)
+	// IngestionErrors fetches rejected records from the servers. The function that it returns gives
+	// the next page, which is empty at the end.
+	IngestionErrors(ctx context.Context, want TableFilter) func() ([]IngestionError, error)
 	// IngestionMismatches lists the columns that have never received a value from the stream, and
 	// the record fields that match no column.
 	IngestionMismatches(ctx context.Context) ([]IngestionMismatch, error)
-	// JSONPaths fetches the paths of all jsonb columns from the servers.
-	JSONPaths(ctx context.Context) ([]JSONPath, error)
+	// JSONPaths fetches the paths of JSON columns from the servers, in pages like IngestionErrors.
+	JSONPaths(ctx context.Context, want TableFilter) func() ([]JSONPath, error)
 	// StreamReads fetches the servers' statistics on streams that bill for reads.
 	StreamReads(ctx context.Context) ([]StreamRead, error)
 }

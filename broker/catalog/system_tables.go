@@ -116,28 +116,34 @@ func systemConsumers(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch
 	return r.Done(nil), nil
 }
 
-func systemErrors(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
-	list, err := c.src.IngestionErrors(ctx)
-	if err != nil {
-		return nil, err
+func systemErrors(c *Catalog, ctx *fn.Context, d *relationDef, names nameFilter) batchIterator {
+	next := c.src.IngestionErrors(ctx, names.hasTable)
+	return func() (*column.Batch, error) {
+		page, err := next()
+		if len(page) == 0 || err != nil {
+			return nil, err
+		}
+		r := newRowset(d, "table_name", "partition", "offset_text", "occurred_at", "reason", "record")
+		for _, x := range page {
+			r.Add(x.Table, x.Partition, optional(x.Offset), x.At, x.Reason, x.Record)
+		}
+		return r.Done(nil), nil
 	}
-	r := newRowset(d, "table_name", "partition", "offset_text", "occurred_at", "reason", "record")
-	for _, x := range list {
-		r.Add(x.Table, x.Partition, optional(x.Offset), x.At, x.Reason, x.Record)
-	}
-	return r.Done(nil), nil
 }
 
-func systemJSONPaths(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
-	list, err := c.src.JSONPaths(ctx)
-	if err != nil {
-		return nil, err
+func systemJSONPaths(c *Catalog, ctx *fn.Context, d *relationDef, names nameFilter) batchIterator {
+	next := c.src.JSONPaths(ctx, names.hasTable)
+	return func() (*column.Batch, error) {
+		page, err := next()
+		if len(page) == 0 || err != nil {
+			return nil, err
+		}
+		r := newRowset(d, "table_name", "column_name", "path", "type", "rows", "frequency", "first_seen", "base_table_name")
+		for _, p := range page {
+			r.Add(p.Table, p.Column, p.Path, p.Type, p.Rows, p.Frequency, p.FirstSeen, rawName(p.Table))
+		}
+		return r.Done(nil), nil
 	}
-	r := newRowset(d, "table_name", "column_name", "path", "type", "rows", "frequency", "first_seen", "base_table_name")
-	for _, p := range list {
-		r.Add(p.Table, p.Column, p.Path, p.Type, p.Rows, p.Frequency, p.FirstSeen, rawName(p.Table))
-	}
-	return r.Done(nil), nil
 }
 
 func systemMismatches(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {

@@ -273,8 +273,8 @@ func (d *Dialer) Ping(ctx context.Context, st *clusterview.State, instance strin
 }
 
 // SystemTable implements Server.
-func (r *remote) SystemTable(ctx context.Context, name string) (*column.Batch, error) {
-	res, err := r.c.SystemTable(ctx, &pb.SystemTableRequest{ProtocolVersion: api.ProtocolVersion, Table: name})
+func (r *remote) SystemTable(ctx context.Context, name string, segments ...string) (*column.Batch, error) {
+	res, err := r.c.SystemTable(ctx, &pb.SystemTableRequest{ProtocolVersion: api.ProtocolVersion, Table: name, Args: segments})
 	if err != nil {
 		return nil, api.Plain(err)
 	}

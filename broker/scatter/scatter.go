@@ -46,8 +46,9 @@ type Server interface {
 	// that lacks segments returns an error with a MissingSegments method before it emits anything.
 	// On error, the statistics cover the work done so far.
 	Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
-	// SystemTable returns the server's rows of a system table.
-	SystemTable(ctx context.Context, name string) (*column.Batch, error)
+	// SystemTable returns the server's rows of a system table. For a table that describes the
+	// contents of segments, they cover only the named segments.
+	SystemTable(ctx context.Context, name string, segments ...string) (*column.Batch, error)
 	// Progress reports how current the server's stream partitions and cluster state are.
 	Progress(ctx context.Context) (*pb.ProgressResponse, error)
 }

@@ -80,7 +80,7 @@ func (s *server) Execute(ctx context.Context, _ string, f *plan.Fragment, emit f
 	return answer(f, emit)
 }
 
-func (s *server) SystemTable(context.Context, string) (*column.Batch, error) {
+func (s *server) SystemTable(context.Context, string, ...string) (*column.Batch, error) {
 	return nil, errors.New("not asked")
 }
 

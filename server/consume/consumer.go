@@ -96,10 +96,10 @@ func (s *Service) StartConsumer(t *clusterview.Table, seg *pb.Segment) {
 	}
 }
 
-// launch starts a consumer for seg unless one exists. Rows carried over from the previous segment
-// become its first rows.
+// launch starts a consumer for seg unless the segment is loaded. Rows carried over from the previous
+// segment become its first rows. The caller must have begun the segment's task.
 func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment, from *handoff) error {
-	if s.env.Draining.Load() {
+	if s.env.Draining.Load() || s.segments.Get(seg.Name) != nil {
 		return nil
 	}
 	table, cfg, dec, err := SegmentConfig(t, seg)

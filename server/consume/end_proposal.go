@@ -140,9 +140,6 @@ func (c *Consumer) startNext(next *pb.Segment, carried *carryOver) {
 		return
 	}
 	defer s.env.Tasks.End(next.Name, nil)
-	if s.segments.Get(next.Name) != nil {
-		return
-	}
 	t := s.env.View.State().Tables[next.TableId]
 	if t == nil || t.Def == nil || t.Def.Schema.Version < next.SchemaVersion {
 		return

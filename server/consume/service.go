@@ -199,6 +199,9 @@ func (s *Service) StopConsumer(name string) {
 	}
 }
 
+// ForgetSegment discards what the service remembers about a segment that has left this server.
+func (s *Service) ForgetSegment(name string) { s.copied.Delete(name) }
+
 // appendedWrites returns the next sequence number of each bucket that has a consumer here.
 func (s *Service) appendedWrites(table uint32) map[schema.Bucket]uint64 {
 	ends := map[schema.Bucket]uint64{}

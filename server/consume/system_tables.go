@@ -1,14 +1,9 @@
 package consume
 
 import (
-	"context"
-	"errors"
-
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
-	"github.com/alluviumdb/alluvium/server/segstore"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -19,29 +14,6 @@ func (s *Service) IngestionFields() *column.Batch {
 		rt.Fields.AppendRows(b, rt.Def())
 	}
 	return b
-}
-
-// IngestionErrors lists the rejected records of this server's segments. It skips staged and retired
-// segments, which cover the same records as a visible one.
-func (s *Service) IngestionErrors(ctx context.Context) (*column.Batch, error) {
-	b := instance.NewRows(schema.Text, schema.Int64, schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text)
-	st := s.env.View.State()
-	for _, h := range s.segments.All() {
-		if !h.Info().HasErrors || !clusterstate.Visible(st.Segment(h.TableID, h.Name)) {
-			continue
-		}
-		seg, err := s.segments.Open(ctx, h, nil)
-		if missing := (*segstore.MissingError)(nil); errors.As(err, &missing) {
-			continue // dropped meanwhile
-		} else if err != nil {
-			return nil, err
-		}
-		for _, e := range seg.Metadata().Errors {
-			instance.AppendRow(b, h.Table, int64(e.Partition), e.Offset, e.Time, e.Reason, e.Sample, h.Name)
-		}
-		seg.Release()
-	}
-	return b, nil
 }
 
 // ConsumerRows returns this server's rows of clusterstate.SystemConsumers.

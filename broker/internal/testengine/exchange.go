@@ -246,7 +246,7 @@ func (n *node) Execute(ctx context.Context, _ string, sent *plan.Fragment, emit 
 }
 
 // SystemTable implements scatter.Server.
-func (n *node) SystemTable(context.Context, string) (*column.Batch, error) {
+func (n *node) SystemTable(context.Context, string, ...string) (*column.Batch, error) {
 	return nil, errors.New("no system tables")
 }
 

@@ -102,7 +102,9 @@ func (c *Cluster) Settings() []catalog.Setting {
 func (c *Cluster) Consumers(context.Context) ([]catalog.Consumer, error) { return nil, nil }
 
 // JSONPaths implements catalog.Source.
-func (c *Cluster) JSONPaths(context.Context) ([]catalog.JSONPath, error) { return nil, nil }
+func (c *Cluster) JSONPaths(context.Context, catalog.TableFilter) func() ([]catalog.JSONPath, error) {
+	return func() ([]catalog.JSONPath, error) { return nil, nil }
+}
 
 // IngestionMismatches implements catalog.Source.
 func (c *Cluster) IngestionMismatches(context.Context) ([]catalog.IngestionMismatch, error) {
@@ -116,7 +118,9 @@ func (c *Cluster) StreamReads(context.Context) ([]catalog.StreamRead, error) { r
 func (c *Cluster) RemoteReads(context.Context) []catalog.RemoteReads { return nil }
 
 // IngestionErrors implements catalog.Source.
-func (c *Cluster) IngestionErrors(context.Context) ([]catalog.IngestionError, error) { return nil, nil }
+func (c *Cluster) IngestionErrors(context.Context, catalog.TableFilter) func() ([]catalog.IngestionError, error) {
+	return func() ([]catalog.IngestionError, error) { return nil, nil }
+}
 
 // Usage implements catalog.Source.
 func (c *Cluster) Usage(context.Context) ([]*pb.UsageRow, error) { return nil, nil }

@@ -62,7 +62,7 @@ type Record struct {
 	// KeySchema is the registry schema that Key refers to, or nil. It is set only for tombstones and
 	// change events.
 	KeySchema *WriterSchema
-	// Meta is nil unless the stream's config enables metadata.
+	// Meta is nil unless the stream's config enables metadata. Debezium's records always have their headers.
 	Meta *Metadata
 	// File is set if the record is a row of a file.
 	File *FileInfo

@@ -217,7 +217,8 @@ func randomSourceChange(rng *rand.Rand, table string, mayTruncate bool) string {
 // relayDebezium runs the connector and copies its events to Kafka. It returns after the first event.
 // Apart from enabling TRUNCATE events and flattening those of one table, the connector has its default settings.
 // It keeps its checkpoint in the file offsets, and lets PostgreSQL retain the log, so that it can resume from an older one.
-func relayDebezium(t *testing.T, producer *kgo.Client, offsets string) (kill func()) {
+// It stops copying at the first event whose key contains lostKey, and wait returns once it has killed the connector there.
+func relayDebezium(t *testing.T, producer *kgo.Client, offsets, lostKey string) (wait func()) {
 	properties := filepath.Join(t.TempDir(), "connector.properties")
 	if err := os.WriteFile(properties, fmt.Appendf(nil, `name=test
 connector.class=io.debezium.connector.postgresql.PostgresConnector
@@ -257,13 +258,20 @@ transforms.flatten.delete.tombstone.handling.mode=tombstone
 	go func() {
 		defer close(done)
 		for more := started; more; more = lines.Scan() {
-			fields := strings.SplitN(lines.Text(), "\t", 3)
+			fields := strings.SplitN(lines.Text(), "\t", 4)
+			if lostKey != "" && strings.Contains(fields[1], lostKey) {
+				_ = cmd.Process.Kill() // it fails only if the process has exited
+				break
+			}
 			r := &kgo.Record{Topic: fields[0]}
 			if fields[1] != "" {
 				r.Key = []byte(fields[1])
 			}
 			if fields[2] != "" {
 				r.Value = []byte(fields[2])
+			}
+			for name := range strings.FieldsSeq(fields[3]) {
+				r.Headers = append(r.Headers, kgo.RecordHeader{Key: name})
 			}
 			producer.Produce(t.Context(), r, nil) // a lost event fails the comparison
 		}
@@ -273,16 +281,13 @@ transforms.flatten.delete.tombstone.handling.mode=tombstone
 	if !started {
 		t.Fatal("the connector stopped before its first event")
 	}
-	return func() {
-		_ = cmd.Process.Kill() // it fails only if the process has exited
-		<-done
-	}
+	return func() { <-done }
 }
 
 // TestDebeziumConnector compares tables with their PostgreSQL sources after random changes. The topic
 // of items has one partition, and the others start with three and gain one. The events of flat are flattened.
 // Each source fills an upsert table and a system-versioned table. After the node has restarted, the
-// connector crashes and resends two rounds of changes.
+// connector crashes between the two events of a key change, and resends two rounds of changes.
 func TestDebeziumConnector(t *testing.T) {
 	if *debeziumJars == "" {
 		t.Skip("scripts/services/debezium.sh runs this test")
@@ -318,7 +323,6 @@ func TestDebeziumConnector(t *testing.T) {
 			script(t, source, randomSourceChange(rng, "items", true), randomSourceChange(rng, "spread", true), randomSourceChange(rng, "flat", false))
 		}
 	}
-	unexpectedErrors := "SELECT table_name, reason FROM system.ingestion_errors"
 	compare := func() {
 		t.Helper()
 		for _, table := range tables {
@@ -330,11 +334,11 @@ func TestDebeziumConnector(t *testing.T) {
 			awaitTextRows(t, conn, query, want...)
 			awaitTextRows(t, conn, strings.Replace(query, table, table+"_history", 1), want...)
 		}
-		awaitTextRows(t, conn, unexpectedErrors)
+		awaitTextRows(t, conn, "SELECT table_name, reason FROM system.ingestion_errors")
 	}
 	change(50) // rows for the connector's initial snapshot
 	offsets := filepath.Join(t.TempDir(), "offsets")
-	killConnector := relayDebezium(t, producer, offsets)
+	awaitCrash := relayDebezium(t, producer, offsets, "2000")
 	var checkpoint []byte
 	const rounds = 10
 	for round := range rounds {
@@ -360,13 +364,13 @@ func TestDebeziumConnector(t *testing.T) {
 			c.restart()
 			conn = c.connect()
 			compare()
-			// The restarted feeders do not remember the events that they skip, and report them.
-			unexpectedErrors += " WHERE reason NOT LIKE '%cannot confirm that it is a resent copy%'"
-			killConnector()
+			script(t, source, "INSERT INTO spread (id, changed, token, body) VALUES (1000, '2020-01-01', gen_random_uuid(), repeat('x', 9000))",
+				"UPDATE spread SET id = 2000 WHERE id = 1000")
+			awaitCrash()
 			if err := os.WriteFile(offsets, checkpoint, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			relayDebezium(t, producer, offsets)
+			relayDebezium(t, producer, offsets, "")
 		}
 	}
 }

@@ -25,7 +25,9 @@ type changeSource struct {
 	flatten    bool
 	rows       map[int]string // current rows by ID, as "id n body"
 	bodies     map[int]string
-	changes    int // number of changes so far
+	changes    int    // number of changes so far
+	header     string // of the records that are being sent
+	noHeaders  bool   // the stream drops headers, like Kinesis
 
 	// The position and commit time of the current change.
 	previousCommit, transaction, lsn int
@@ -39,10 +41,11 @@ type changeSource struct {
 type sourceRecord struct {
 	change, id int
 	value      string
+	header     string
 }
 
 func (s *changeSource) send(id int, value string) {
-	s.log = append(s.log, sourceRecord{s.changes, id, value})
+	s.log = append(s.log, sourceRecord{s.changes, id, value, s.header})
 	s.produce(s.log[len(s.log)-1])
 }
 
@@ -50,6 +53,9 @@ func (s *changeSource) produce(x sourceRecord) {
 	r, partition := ingest.Record{Timestamp: time.Now().UnixMicro()}, s.rng.IntN(s.partitions)
 	if x.id >= 0 {
 		r.Key, partition = fmt.Appendf(nil, `{"id":%d}`, x.id), x.id%s.partitions
+	}
+	if x.header != "" && !s.noHeaders {
+		r.Meta = &ingest.Metadata{Headers: []ingest.Header{{Key: x.header}}}
 	}
 	if x.value != "" {
 		r.Value = []byte(x.value)
@@ -95,8 +101,11 @@ func (s *changeSource) remove(id int) {
 
 func (s *changeSource) changeKey(from, to int) {
 	body := s.bodies[from]
+	s.header = "__debezium.newkey"
 	s.remove(from)
-	s.put("c", to, body, !s.flatten)
+	s.header = "__debezium.oldkey"
+	s.put("c", to, body, !s.flatten && (from >= 90 || s.rng.IntN(4) > 0))
+	s.header = ""
 }
 
 func (s *changeSource) change() {
@@ -140,29 +149,31 @@ func (s *changeSource) deliver() {
 	clear(s.unsent)
 }
 
-// crash makes changes of which one partition receives none. It ends before a key change that involves that
-// partition, because a row's omitted values are gone once only its delete has been applied.
+// crash delivers only a random number of the first records that the producer has buffered for each partition.
 func (s *changeSource) crash() {
-	lost := uint32(s.rng.IntN(s.partitions))
-	for range 25 {
-		before, records := maps.Clone(s.unsent), len(s.log)
-		if s.change(); len(s.log)-records == 3 && len(s.unsent[lost]) > len(before[lost]) {
-			s.unsent = before
-			break
-		}
+	for partition := range uint32(s.partitions) {
+		s.unsent[partition] = s.unsent[partition][:s.rng.IntN(len(s.unsent[partition])+1)]
 	}
-	delete(s.unsent, lost)
 	s.deliver()
 }
 
-// resend restarts the connector, which sends the changes after the given one again.
-func (s *changeSource) resend(checkpoint int) {
+// restart restarts the connector, which buffers the changes after the given one again.
+func (s *changeSource) restart(checkpoint int) {
 	time.Sleep(2 * time.Second)
 	s.log = slices.DeleteFunc(s.log, func(r sourceRecord) bool { return r.change <= checkpoint })
 	for _, r := range s.log {
 		s.produce(r)
 	}
+}
+
+func (s *changeSource) resend(checkpoint int) {
+	s.restart(checkpoint)
 	s.deliver()
+}
+
+func (s *changeSource) addPartition() {
+	s.stream.AddPartition(uint32(s.partitions))
+	s.partitions++
 }
 
 // A table equals the source of its change events, although the topic gains partitions, both while the
@@ -199,19 +210,17 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	}
 	grow := func() {
 		s.burst()
-		s.stream.AddPartition(uint32(s.partitions))
-		s.partitions++
+		s.addPartition()
 		s.burst()
 	}
 	rejected := 0
-	const unconfirmed = "reason LIKE '%cannot confirm%'" // a feeder skipped an event that it does not remember
 	check := func() {
 		t.Helper()
 		s.next()
 		s.put("c", 99, "end", false) // otherwise the table would match before it has read resent events
 		s.deliver()
 		awaitResult(t, w.conn, "SELECT id, n, body FROM copy ORDER BY id", strings.Join(slices.Sorted(maps.Values(s.rows)), ""))
-		awaitResult(t, w.conn, "SELECT count(*) FROM system.ingestion_errors WHERE NOT "+unconfirmed, fmt.Sprintln(rejected))
+		awaitResult(t, w.conn, "SELECT count(*) FROM system.ingestion_errors", fmt.Sprintln(rejected))
 	}
 	whileDown := func(f func()) {
 		for _, c := range w.servers {
@@ -251,12 +260,10 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	checkpoint := swap()
 	s.resend(checkpoint)
 	check()
-	awaitResult(t, w.conn, "SELECT count(*) FROM system.ingestion_errors", "0\n")
 	whileDown(func() { s.resend(checkpoint) })
 	check()
 	checkpoint = swap()
-	s.stream.AddPartition(uint32(s.partitions))
-	s.partitions++
+	s.addPartition()
 	s.resend(checkpoint)
 	check()
 
@@ -267,9 +274,19 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 		}
 		s.burst()
 		checkpoint = s.changes - s.rng.IntN(25)
-		if s.crash(); round%2 == 1 {
+		for range 25 {
+			s.change()
+		}
+		if s.crash(); s.rng.IntN(3) == 0 { // the connector crashes again while it resends
+			s.restart(checkpoint)
+			s.crash()
+		}
+		if round%2 == 1 {
 			time.Sleep(2 * time.Second)
 			whileDown(func() {})
+		}
+		if s.rng.IntN(3) == 0 {
+			s.addPartition()
 		}
 		s.resend(checkpoint)
 		check()
@@ -283,7 +300,7 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	check()
 	checkpoint = s.changes
 	s.next()
-	s.put("c", 90+s.partitions, "oversized", false)
+	s.put("c", 95, "oversized", false)
 	s.next()
 	s.put("u", 90, "oversized", false)
 	clear(s.unsent)
@@ -293,51 +310,86 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	s.resend(checkpoint)
 	check()
 
-	// A new feeder cannot tell such a record from a copy, and reports that it has skipped the record.
+	// A new feeder applies such a record too.
 	checkpoint = s.changes
 	s.next()
 	s.put("c", 92, "oversized", false)
 	clear(s.unsent)
-	delete(s.rows, 92)
 	s.next()
-	s.put("c", 92+s.partitions, "later", false)
-	check()
-	partition := uint32(92 % s.partitions)
-	_, offset, err := s.stream.Bounds(t.Context(), partition)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s.put("u", 99, "later", false)
+	s.deliver()
+	time.Sleep(2 * time.Second)
 	whileDown(func() { s.resend(checkpoint) })
 	check()
-	awaitResult(t, w.conn, fmt.Sprintf("SELECT %s FROM system.ingestion_errors WHERE partition = %d AND offset_text = '%s'",
-		unconfirmed, partition, s.stream.FormatOffset(offset)), "true\n")
 
-	// A crash loses only the delete of a key change. The insert is rejected, and succeeds when it is resent.
-	insertPair()
-	check()
-	checkpoint = s.changes
-	s.next()
-	s.changeKey(90, 93)
-	s.next()
-	s.put("c", 93+s.partitions, "later", false)
-	delete(s.unsent, uint32(90%s.partitions))
-	s.deliver()
-	rejected++
-	s.resend(checkpoint)
-	check()
+	// A crash loses either half of a key change, after which the old key is used again.
+	split := func(lost int) (checkpoint int) {
+		insertPair()
+		s.next()
+		s.remove(91)
+		check()
+		checkpoint = s.changes
+		s.next()
+		s.changeKey(90, 91)
+		s.next()
+		s.put("c", 90, "again", false)
+		delete(s.unsent, uint32(lost%s.partitions))
+		s.deliver()
+		return checkpoint
+	}
+	for lost := 90; lost <= 91; lost++ {
+		checkpoint = split(lost)
+		awaitResult(t, w.conn, "SELECT bool_or(error LIKE '%waiting for its other event%') FROM system.consumers", "true\n")
+		whileDown(func() { s.resend(checkpoint) })
+		check()
+	}
 
-	// A new feeder cannot recognize a swap that is resent to other partitions, but must not repeat it.
+	// A new feeder receives a swap again, in other partitions.
 	insertPair()
 	checkpoint = swap()
 	whileDown(func() {
-		for ; s.partitions < 12; s.partitions++ { // the keys all move to new partitions
-			s.stream.AddPartition(uint32(s.partitions))
-		}
+		s.addPartition()
 		s.resend(checkpoint)
 	})
-	delete(s.rows, 90)
-	delete(s.rows, 91)
-	rejected += 3
+	check()
+
+	// The table pauses if the values are gone, and a snapshot restores the row.
+	repair := func() {
+		t.Helper()
+		awaitResult(t, w.conn, "SELECT bool_and(state = 'PAUSED' AND error LIKE '%omits values%') FROM system.consumers WHERE partition < 99", "true\n")
+		first.call("POST", "/tables/copy/resumeConsumption", nil)
+		s.next()
+		s.put("r", 91, s.bodies[91], false)
+		rejected++
+		check()
+	}
+	s.noHeaders = true
+	s.resend(split(91))
+	repair()
+	s.noHeaders = false
+	if strings.Contains(options, "buckets") { // the rest is slow, and the same for all tables
+		return
+	}
+	split(90) // and the connector never sends the delete
+	time.Sleep(62 * time.Second)
+	s.next()
+	s.put("u", 90, "again", false)
+	s.deliver()
+	repair()
+
+	// The connector resends more key changes than a commit records. That is reported once.
+	checkpoint = s.changes
+	s.next()
+	s.put("u", 99, "before", false)
+	for range 70 {
+		for _, keys := range [][2]int{{90, 97}, {97, 90}, {91, 97}, {97, 91}} {
+			s.next()
+			s.changeKey(keys[0], keys[1])
+		}
+	}
+	check()
+	s.resend(checkpoint)
+	rejected++
 	check()
 }
 

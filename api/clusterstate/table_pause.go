@@ -37,6 +37,10 @@ const TableRepartitioned = "PARTITIONS_ADDED"
 // primary key was found in two partitions of its stream.
 const TableDuplicateKeys = "DUPLICATE_KEYS"
 
+// TableValuesMissing is the pause code of a table that could not apply a key change of its source,
+// because neither the change events nor the table have all values of the row.
+const TableValuesMissing = "VALUES_MISSING"
+
 // Paused returns a message that explains why a table is paused, disabled or locked.
 func Paused(table string, p *pb.TablePause) string {
 	if p.Code == TableLocked {

@@ -59,7 +59,7 @@ func isCombinable(c *pb.CommitWrites) bool {
 		return false
 	}
 	w := c.Tables[0]
-	return len(w.OffsetRanges) > 0 && !w.Truncate && w.Rollback == 0 && c.Info.Message == "" && len(c.Info.Reads) == 0
+	return len(w.OffsetRanges) > 0 && w.ChangeMarks == nil && !w.Truncate && w.Rollback == 0 && c.Info.Message == "" && len(c.Info.Reads) == 0
 }
 
 // propose merges a commit with the other proposals of the current round and returns its result. The

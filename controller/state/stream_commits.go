@@ -18,16 +18,16 @@ func fromStream(c *pb.CommitWrites) bool {
 	return slices.ContainsFunc(c.Tables, func(w *pb.TableWrites) bool { return len(w.OffsetRanges) > 0 })
 }
 
-// advanceOffsets validates ranges and advances the committed stream offsets in p.
-func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, ranges []*pb.OffsetRange) error {
-	if len(ranges) == 0 {
+// advanceOffsets validates the offset ranges of w and advances the committed stream offsets in p.
+func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, w *pb.TableWrites) error {
+	if len(w.OffsetRanges) == 0 {
 		return nil
 	}
 	if !tab.Temporal && !t.hasWritePartition(tab) {
 		return apierr.Invalid("table %q does not use transactional stream ingestion", tab.Name)
 	}
 	p.StreamPositions = slices.Clone(p.StreamPositions)
-	for _, r := range ranges {
+	for _, r := range w.OffsetRanges {
 		at := slices.IndexFunc(p.StreamPositions, func(pos *pb.StreamPosition) bool { return pos.Partition == r.To.GetPartition() })
 		switch {
 		case r.To == nil:
@@ -38,6 +38,9 @@ func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, ranges []*pb.OffsetR
 			return apierr.Conflict("partition %d of table %q is committed up to offset %s, but the new records start at offset %s",
 				r.To.Partition, tab.Name, offsetText(p.StreamPositions, at), r.From.GetOffsetText())
 		default:
+			if r.To.Moves != p.StreamPositions[at].Moves && p.ChangeMarks != nil { // the operator wants the events applied
+				p.ChangeMarks = &pb.ChangeMarks{Version: p.ChangeMarks.Version + 1}
+			}
 			p.StreamPositions[at] = r.To
 		}
 		for _, g := range r.Gaps {
@@ -45,6 +48,13 @@ func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, ranges []*pb.OffsetR
 			g.TableId, g.Partition = tab.Id, r.To.Partition
 			t.putGap(g)
 		}
+	}
+	if w.ChangeMarks != nil {
+		// The offsets do not reveal a competing feeder that has committed only other partitions.
+		if w.ChangeMarks.Version != p.ChangeMarks.GetVersion()+1 {
+			return apierr.Conflict("another server has committed change events to table %q", tab.Name)
+		}
+		p.ChangeMarks = w.ChangeMarks
 	}
 	return nil
 }

@@ -156,7 +156,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 		return apierr.Conflict("table %q has no servers ready to accept rows yet", tab.Name)
 	}
 	first = clone(first)
-	if err := t.advanceOffsets(tab, first, w.OffsetRanges); err != nil {
+	if err := t.advanceOffsets(tab, first, w); err != nil {
 		return err
 	}
 	changed := make([]*pb.Partition, clusterstate.Buckets(tab))

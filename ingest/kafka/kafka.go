@@ -51,7 +51,7 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFun
 		return nil, nil, fmt.Errorf("kafka: %w", err)
 	}
 	return &Source{
-		topic: cfg.Topic, committed: o.committed, metadata: cfg.Metadata, fetchBytes: o.fetchBytes, only: o.only,
+		topic: cfg.Topic, committed: o.committed, metadata: cfg.Metadata || cfg.Decoder == "debezium", fetchBytes: o.fetchBytes, only: o.only,
 		sharedClient: shared, admin: kadm.NewClient(shared.client), onRetry: onRetry, broker: o.broker, parkAfter: defaultParkAfter,
 	}, warnings, nil
 }

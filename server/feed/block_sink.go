@@ -34,10 +34,8 @@ type blockSink struct {
 	progress    *streams.Progress
 	switchTimer streams.SwitchTimer
 	flushed     atomic.Bool // the reader has stopped, and its parts are committed or discarded
-	// lane queues the partition's change events, and is nil for other records. deleted is the last record
-	// if that was a delete event, without its value.
-	lane    *lane
-	deleted *ingest.Record
+	lane        *lane       // queues the partition's change events; nil for other records
+	deletedKey  uint64      // see pb.StreamPosition
 	// unmatched counts the record fields without a matching column that have already been reported
 	// to FieldUsage.
 	unmatched int
@@ -54,9 +52,10 @@ type feedPart struct {
 	ends     bool // the part is a commit marker
 	message  string
 
-	startsCommit bool       // the rows must not share a commit with earlier rows
-	truncates    bool       // the part is a TRUNCATE event; implies startsCommit
-	omissions    []omission // the rows whose change events omit unchanged values, in row order
+	startsCommit bool            // the rows must not share a commit with earlier rows
+	truncates    bool            // the part is a TRUNCATE event; implies startsCommit
+	omissions    []omission      // the rows whose change events omit unchanged values, in row order
+	marks        *pb.ChangeMarks // as of the end of the part, but with the version that the session started from
 }
 
 // advance moves the position of a stream partition.
@@ -100,7 +99,7 @@ func (f *feeder) newBlockSink(p ingest.Partition, at *pb.StreamPosition) (r *blo
 		return nil, err
 	}
 	if f.changes != nil {
-		r.lane = f.changes.open(at, r.progress)
+		r.lane, r.deletedKey = f.changes.open(at, r.progress), at.DeletedKey
 	}
 	r.marker, err = newMarkerDetector(f.table.Config.Stream.Commits.Marker)
 	return r, err
@@ -137,14 +136,14 @@ func (r *blockSink) RateLimit() float64 {
 
 // position returns the commit position for an offset in the current stream.
 func (r *blockSink) position(at ingest.Offset, mark string) *pb.StreamPosition {
-	return r.f.movedPosition(r.at, at, r.reader.FormatOffset(at), mark)
+	return r.f.movedPosition(r.at, at, r.reader.FormatOffset(at), mark, r.deletedKey)
 }
 
 // movedPosition returns another position in the partition and stream of from.
-func (f *feeder) movedPosition(from *pb.StreamPosition, to ingest.Offset, text, mark string) *pb.StreamPosition {
+func (f *feeder) movedPosition(from *pb.StreamPosition, to ingest.Offset, text, mark string, deletedKey uint64) *pb.StreamPosition {
 	return &pb.StreamPosition{
 		Partition: from.Partition, Offset: []byte(to), OffsetText: text, Stream: from.Stream, Mark: mark, Moves: from.Moves,
-		ListedMillis: f.feed.listedMillis.Load(),
+		ListedMillis: f.feed.listedMillis.Load(), DeletedKey: deletedKey,
 	}
 }
 

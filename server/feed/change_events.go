@@ -1,13 +1,14 @@
 package feed
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
@@ -19,17 +20,15 @@ import (
 // changeEvent is a decoded record of a change stream, or the end of a fetched batch.
 type changeEvent struct {
 	ingest.Change
-	lane    *lane
-	order   eventOrder
-	arrived time.Time // when this server read the record
-	offset  ingest.Offset
-	next    ingest.Offset
-	format  func(ingest.Offset) string
-	// followsGap is true unless the offsets show that no record was removed shortly before this one.
-	followsGap bool
-	// The sequencer sets these when it releases the event.
-	key  string         // encoded primary key of the first row
-	mark *pb.ChangeMark // the lane's mark after the event
+	lane       *lane
+	order      eventOrder
+	arrived    time.Time // when this server read the record
+	offset     ingest.Offset
+	next       ingest.Offset
+	format     func(ingest.Offset) string
+	key        string // encoded primary key of the first row
+	deletedKey uint64 // see pb.StreamPosition
+	resent     bool   // the connector has gone back to send the event; set by the sequencer
 
 	// The event's rows are [first, first+n) of rows. An event without rows only moves the position.
 	rows     *column.Batch
@@ -49,15 +48,15 @@ const eventBytes = 336
 // changeEvents returns an event for each record of b, which has been decoded to rows.
 func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []changeEvent {
 	out, now, format := &r.out, time.Now(), r.reader.Source().FormatOffset
-	hasGap := r.reader.Source().Distance(ingest.Offset(r.at.Offset), b.Next) != int64(len(b.Records))
+	keys := rowblock.KeyColumns(r.f.table, rows)
 	reject := func(record int, reason string) writelog.RejectedRecords {
 		return r.reader.Rejections(r.f.table, b, ingest.Rejected{Record: record, Reason: reason})
 	}
 	events, redundant, first := make([]changeEvent, len(b.Records), len(b.Records)+1), make([]bool, len(b.Records)), 0
 	for i := range events {
 		e, rec := &events[i], &b.Records[i]
-		*e = changeEvent{Change: out.Changes[i], lane: r.lane, arrived: now, format: format, followsGap: hasGap, rows: rows, first: first, n: 1}
-		e.order = eventOrder{e.Position, time.UnixMicro(rec.Timestamp), e.Op == ingest.ChangeDelete || e.Op == ingest.ChangeTombstone}
+		*e = changeEvent{Change: out.Changes[i], lane: r.lane, arrived: now, format: format, rows: rows, first: first, n: 1}
+		e.order = eventOrder{e.Position, time.UnixMicro(rec.Timestamp), e.Op == ingest.ChangeDelete || e.Op == ingest.ChangeTombstone, hasKeyChangeHeader(rec)}
 		if i == 0 {
 			e.offset = b.Offset(0)
 		} else {
@@ -69,14 +68,17 @@ func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []chang
 		if out.RecordRows != nil {
 			e.n = int(out.RecordRows[i])
 		}
-		first += e.n
+		if first += e.n; e.n > 0 {
+			e.key = encodeKey(keys, e.first)
+		}
 		// Debezium follows a delete event with a tombstone, only so that Kafka can compact the key away.
-		if redundant[i] = e.Op == ingest.ChangeTombstone && r.deleted != nil && bytes.Equal(r.deleted.Key, rec.Key); redundant[i] {
+		if redundant[i] = e.Op == ingest.ChangeTombstone && r.deletedKey == xxhash.Sum64(rec.Key); redundant[i] {
 			e.n = 0
 		}
-		if r.deleted = nil; e.Op == ingest.ChangeDelete {
-			r.deleted = &ingest.Record{Key: bytes.Clone(rec.Key)}
+		if e.Op == ingest.ChangeDelete {
+			e.deletedKey = xxhash.Sum64(rec.Key)
 		}
+		r.deletedKey = e.deletedKey
 		switch {
 		case e.n == 0:
 		case e.Op == ingest.ChangeTruncate:
@@ -95,9 +97,10 @@ func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []chang
 
 // eventOrder is what decides the order of change events.
 type eventOrder struct {
-	position string    // see ingest.Change.Position
-	sent     time.Time // the record's timestamp, which is when the connector sent it
-	deletes  bool
+	position   string    // see ingest.Change.Position
+	sent       time.Time // the record's timestamp, which is when the connector sent it
+	deletes    bool
+	changesKey bool // see hasKeyChangeHeader
 }
 
 // before reports whether an event belongs before another one.
@@ -106,9 +109,10 @@ type eventOrder struct {
 // time. Positions go back when the connector resends events after a crash or fails over to another
 // database, and what it sends then is newer than everything that it has sent before.
 func (e eventOrder) before(o eventOrder) bool {
-	switch {
-	case e.sent.Sub(o.sent).Abs() <= reorderWindow && e.position != "" && o.position != "" && e.position != o.position:
+	switch together := e.sent.Sub(o.sent).Abs() <= reorderWindow && e.position != "" && o.position != ""; {
+	case together && e.position != o.position:
 		return e.position < o.position
+	case together && e.changesKey && o.changesKey: // the insert can have the earlier timestamp
 	case !e.sent.Equal(o.sent):
 		return e.sent.Before(o.sent)
 	}

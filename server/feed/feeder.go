@@ -101,6 +101,7 @@ type feeder struct {
 	blockCount     atomic.Uint64 // number of blocks created
 	partitionCount atomic.Int32  // number of partitions being read, across all servers
 	committedIndex atomic.Uint64 // log index of the session's last commit
+	markCommits    uint64        // number of commits with change marks; owned by runCommits
 }
 
 func (f *feeder) state() *clusterview.Table { return f.feed.state() }
@@ -167,8 +168,8 @@ func (fd *Feed) offsetResets() (n uint32) {
 }
 
 // propose commits c, retrying while the controllers are unavailable. Retries are safe because the
-// log accepts each offset range only once. The command also, unless nil, is applied atomically with c.
-func (f *feeder) propose(c *pb.CommitWrites, also *pb.Command) (index uint64, err error) {
+// log accepts each offset range only once. The commands in also are applied atomically with c.
+func (f *feeder) propose(c *pb.CommitWrites, also ...*pb.Command) (index uint64, err error) {
 	var wait retry.Backoff
 	for {
 		if err := f.ctx.Err(); err != nil {
@@ -179,8 +180,9 @@ func (f *feeder) propose(c *pb.CommitWrites, also *pb.Command) (index uint64, er
 		// must start after this commit, so the commit's outcome has to be known.
 		ctx, cancel := context.WithTimeout(f.feed.Ctx, instance.ProposeTimeout)
 		cmd := &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}}
-		if also != nil {
-			cmd = &pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{cmd, also}}}}
+		if len(also) > 0 {
+			c.Combine = nil
+			cmd = &pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: append([]*pb.Command{cmd}, also...)}}}
 		}
 		res, err := f.env.Controller.Propose(ctx, cmd)
 		cancel()

@@ -39,6 +39,7 @@ type microBatch struct {
 	bytes    int64 // memory used by the rows in parts
 	message  string
 	rejected writelog.RejectedRecords
+	pause    *pb.Command // if not nil, pauses the table together with the commit
 	// periodic is true if the micro-batch was closed because the commit interval elapsed. Only then
 	// may the leader delay the commit to combine it with other feeders' commits, because this
 	// feeder has nothing else to commit meanwhile.
@@ -127,11 +128,18 @@ func (f *feeder) commit(mb *microBatch) error {
 	if limits := f.commitLimits(); mb.periodic && limits.Marker == "" && f.feed.leases.hasPeers() {
 		proposal.Combine = &pb.CombineHint{Feeder: f.env.Instance.Id, IntervalMicros: limits.Time.Microseconds()}
 	}
-	var log *pb.Command
-	if len(list) == 0 && mb.rejected.Count > 0 {
-		log, proposal.Combine = blockstore.LogRejected(f.table.ID, mb.rejected.List), nil
+	if w.ChangeMarks = mb.all[len(mb.all)-1].marks; w.ChangeMarks != nil {
+		f.markCommits++
+		w.ChangeMarks.Version += f.markCommits
 	}
-	index, err := f.propose(proposal, log)
+	var also []*pb.Command
+	if len(list) == 0 && mb.rejected.Count > 0 {
+		also = append(also, blockstore.LogRejected(f.table.ID, mb.rejected.List))
+	}
+	if mb.pause != nil {
+		also = append(also, mb.pause)
+	}
+	index, err := f.propose(proposal, also...)
 	if err != nil {
 		if errors.Is(err, api.ErrConflict) { // another feeder has committed, or the schema has changed
 			retry.Sleep(f.ctx, f.svc.ElectionInterval/4)
@@ -145,6 +153,10 @@ func (f *feeder) commit(mb *microBatch) error {
 		for _, a := range p.advances {
 			a.report()
 		}
+	}
+	if mb.pause != nil {
+		f.feed.awaitState(f.ctx, f.obsolete)
+		return errSessionObsolete
 	}
 	return nil
 }

@@ -1,11 +1,14 @@
 package feed
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/server/writelog"
@@ -52,6 +55,13 @@ func (f *feeder) restoreOmitted(mb *microBatch, info *pb.CommitInfo) error {
 	for _, p := range mb.parts {
 		mb.rejected.Add(r.restore(p))
 	}
+	if e := r.lost; e != nil {
+		reason := fmt.Sprintf("the key change at offset %s of partition %d omits values that the table cannot restore, so the table lacks that row; "+
+			"resume the table and take an incremental snapshot, and set REPLICA IDENTITY FULL on the source table to prevent this",
+			e.format(e.offset), e.lane.progress.Partition)
+		pause := &pb.PauseTable{TableId: f.table.ID, Paused: true, Code: clusterstate.TableValuesMissing, Reason: reason}
+		mb.pause = &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}}
+	}
 	return nil
 }
 
@@ -76,6 +86,7 @@ type restorer struct {
 	f       *feeder
 	current map[string]version // latest row version, by encoded primary key
 	deleted version            // the row version that the previous change event deleted, if any
+	lost    *changeEvent       // the first key change whose values are missing
 }
 
 // restore replaces the rows of p with complete rows, and returns the events that it had to reject.
@@ -92,14 +103,20 @@ func (r *restorer) restore(p *feedPart) (rejected writelog.RejectedRecords) {
 		}
 		key := encodeKey(keys, row)
 		previous := r.current[key]
-		// The new key of a key change has a row only if the connector has sent the change before. That row
-		// has the values, whereas the old key may belong to another row by now.
-		if o.keyChange && previous.rows == nil {
+		changesKey := len(omitted) > 0 && (o.event.Op == ingest.ChangeInsert || o.event.order.changesKey)
+		if o.keyChange {
 			previous = r.deleted
+		} else if changesKey { // the new key may still have a row whose delete was lost
+			previous = version{}
 		}
 		if r.deleted = (version{}); len(omitted) > 0 && previous.rows == nil {
-			rejected.Add(o.event.rejected)
-			o.event.lane.progress.RecordRejected(o.event.rejected)
+			if changesKey {
+				r.lost = cmp.Or(r.lost, o.event)
+			}
+			if changesKey || !o.event.resent { // a resent update finds no row if a later event has deleted it
+				rejected.Add(o.event.rejected)
+				o.event.lane.progress.RecordRejected(o.event.rejected)
+			}
 			continue
 		}
 		for i, v := range out.Cols {

@@ -124,7 +124,7 @@ func (f *feeder) register(l streams.Listing) error {
 	if len(w.OffsetRanges) == 0 {
 		return nil
 	}
-	index, err := f.propose(&pb.CommitWrites{Tables: []*pb.TableWrites{w}}, nil)
+	index, err := f.propose(&pb.CommitWrites{Tables: []*pb.TableWrites{w}})
 	if err != nil {
 		return err
 	}

@@ -1,13 +1,14 @@
 package feed
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -36,10 +37,10 @@ const (
 // event that is late nevertheless, as after a producer's retry, is dropped if it has been superseded.
 //
 // INVARIANT: a commit covers a prefix of the merged order, so a new session continues from the committed
-// positions and needs no other state.
+// positions and marks, and needs no other state.
 type sequencer struct {
-	// changedKey is true if the mark of any partition has ChangedKey.
-	changedKey atomic.Bool
+	// awaiting is the half of a key change that waits for the other one, or nil.
+	awaiting atomic.Pointer[awaitedHalf]
 
 	f       *feeder
 	changed chan struct{} // signals run that a lane has changed
@@ -55,18 +56,13 @@ type sequencer struct {
 	held []*changeEvent
 	// The order of the latest event and of the latest TRUNCATE.
 	newest, lastTruncate eventOrder
-	recent               map[string]appliedEvent // the latest event of recent keys
-	seen                 map[uint64]bool         // the fingerprints of the events after the lanes' forgotten marks
-	truncated            *pb.ChangeMark          // the mark of the latest TRUNCATE
+	recent               map[string]eventOrder // the latest event of recent keys
+	marks                *pb.ChangeMarks       // nil until the first event with a WAL position
+	insertLane           *lane                 // if not nil, its next event is the second half of the latest one
+	reportedForgotten    bool                  // the latest event was skipped because of sourceMarks.hasForgotten
 	versions             versionTracker
 	part                 *feedPart              // the events that the batcher has not received yet
 	moved                map[*lane]*changeEvent // each lane's last event in part, unless an advance covers it
-}
-
-// appliedEvent is what the sequencer remembers of a key's latest event.
-type appliedEvent struct {
-	order eventOrder
-	mark  *pb.ChangeMark // nil if the event has no WAL position
 }
 
 // lane is the queue of one stream partition.
@@ -78,16 +74,13 @@ type lane struct {
 	ended     bool      // the batcher has received the end of the partition
 
 	at       *pb.StreamPosition // position after the lane's last advance; owned by sequencer.run
-	mark     *pb.ChangeMark     // after the lane's last released event; immutable, and replaced by sequencer.run
 	progress *streams.Progress
-	// forgotten is the mark up to which sequencer.recent lacks the lane's events.
-	forgotten *pb.ChangeMark
 }
 
 func newSequencer(f *feeder) *sequencer {
 	return &sequencer{
 		f: f, changed: make(chan struct{}, 1), lanes: map[uint32]*lane{}, lastEnd: time.Now(), part: &feedPart{}, moved: map[*lane]*changeEvent{},
-		recent: map[string]appliedEvent{}, seen: map[uint64]bool{},
+		recent: map[string]eventOrder{},
 	}
 }
 
@@ -95,17 +88,14 @@ func newSequencer(f *feeder) *sequencer {
 func (s *sequencer) open(at *pb.StreamPosition, progress *streams.Progress) *lane {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.changedKey.CompareAndSwap(false, at.ChangeMark.GetChangedKey())
-	l := &lane{at: at, mark: at.ChangeMark, forgotten: at.ChangeMark, progress: progress}
+	l := &lane{at: at, progress: progress}
 	s.lanes[at.Partition], s.ordered = l, append(slices.DeleteFunc(s.ordered, func(l *lane) bool { return l.ended }), l)
 	return l
 }
 
-// openLanes returns the lanes whose end the batcher has not received.
-func (s *sequencer) openLanes() []*lane {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(s.ordered), func(l *lane) bool { return l.ended })
+// isFull reports whether the reader of l must wait. The caller holds s.mu.
+func (s *sequencer) isFull(l *lane) bool {
+	return l.bytes > s.f.svc.MaxBufferedBytes/int64(len(s.lanes))
 }
 
 // enqueue adds the events of a batch, of which the last is its end. It then blocks while the lane is full.
@@ -119,7 +109,7 @@ func (s *sequencer) enqueue(ctx context.Context, l *lane, events []changeEvent) 
 	s.push(l, drainedAt, events...)
 	for {
 		s.mu.Lock()
-		blocked := l.bytes > s.f.svc.MaxBufferedBytes/int64(len(s.lanes)) || l.closed && !l.ended
+		blocked := s.isFull(l) || l.closed && !l.ended
 		s.mu.Unlock()
 		if !blocked || !retry.Sleep(ctx, pollInterval) {
 			return ctx.Err()
@@ -174,14 +164,22 @@ func (s *sequencer) step() (progressed bool, err error) {
 			return ok, err
 		}
 		return true, s.releaseHeld(nil)
-	case e.n > 0:
+	case e.needsOrder() && s.insertLane != nil:
+		s.insertLane = nil
+	case e.needsOrder():
 		// An earlier event may arrive between the first look at the lanes and the check.
 		if ok, err := s.isSettled(e); !ok || s.first() != e {
 			return ok, err
 		}
+		if s.awaitsOtherHalf(e) {
+			s.awaiting.CompareAndSwap(nil, &awaitedHalf{time.Now(), e.lane.at.Partition, e.format(e.offset)})
+			return false, nil
+		}
+		s.awaiting.Store(nil)
 	}
 	s.mu.Lock()
 	l := e.lane
+	e = &l.queue[0] // the queue may have moved before awaitsOtherHalf changed it
 	if l.queue, l.bytes = l.queue[1:], l.bytes-e.bytes; len(l.queue) == 0 {
 		l.queue = nil // free the rows of an idle partition
 	}
@@ -198,7 +196,7 @@ func (s *sequencer) first() (first *changeEvent) {
 			continue
 		}
 		e := &l.queue[0]
-		if e.n == 0 {
+		if !e.needsOrder() || l == s.insertLane {
 			return e
 		}
 		if first == nil || e.order.before(first.order) {
@@ -234,8 +232,7 @@ func (s *sequencer) isSettled(e *changeEvent) (bool, error) {
 	for _, p := range parts {
 		if s.lanes[p.ID] == nil {
 			if at := committedPositions(s.f.state())[p.ID]; at != nil && fullyCommitted(p, at) {
-				s.lanes[p.ID] = &lane{closed: true, ended: true, forgotten: at.ChangeMark}
-				s.changedKey.CompareAndSwap(false, at.ChangeMark.GetChangedKey())
+				s.lanes[p.ID] = &lane{closed: true, ended: true}
 			}
 		}
 	}
@@ -254,10 +251,9 @@ func (s *sequencer) isSettled(e *changeEvent) (bool, error) {
 
 // release adds the next event of the merged order to the part, or holds it back.
 func (s *sequencer) release(e *changeEvent) error {
-	if e.end == nil {
+	if e.n > 0 {
 		s.admit(e)
 	}
-	e.mark = e.lane.mark
 	switch {
 	case e.n == 0 && len(s.held) > 0:
 		s.held = append(s.held, e)
@@ -268,7 +264,6 @@ func (s *sequencer) release(e *changeEvent) error {
 	}
 	s.newest = e.order
 	if s.completesKeyChange(e) {
-		s.noteKeyChange(e)
 		return s.releaseHeld(e)
 	}
 	if err := s.releaseHeld(nil); err != nil {
@@ -288,65 +283,34 @@ func (s *sequencer) release(e *changeEvent) error {
 
 // admit removes the rows of e if it must have no effect. Otherwise it records e as applied.
 func (s *sequencer) admit(e *changeEvent) {
-	if e.n > 0 {
-		e.key = encodeKey(rowblock.KeyColumns(s.f.table, e.rows), e.first)
-	}
-	resent, truncates := e.n > 0 && s.isResent(e), e.Op == ingest.ChangeTruncate
-	e.lane.noteRecord(e, resent)
+	marks, truncates := s.marksOf(e), e.Op == ingest.ChangeTruncate
 	switch {
-	case e.n == 0:
-	case truncates && !resent && e.order.wasOvertakenBy(s.newest):
+	case marks.supersedes(e), marks.hasForgotten(e) && s.reportedForgotten:
+		e.n, e.rejected = 0, writelog.RejectedRecords{}
+	case marks.hasForgotten(e):
+		e.n, e.rejected, s.reportedForgotten = 0, e.forgottenReport(), true
+		e.lane.progress.RecordRejected(e.rejected)
+	case truncates && e.order.wasOvertakenBy(s.newest):
 		e.n = 0
 		e.lane.progress.RecordRejected(e.rejected)
-	case resent && e.Op != ingest.ChangeTombstone && !s.seen[e.fingerprint()]:
-		e.n, e.rejected = 0, e.unconfirmedCopy()
-		e.lane.progress.RecordRejected(e.rejected)
-	case resent || s.isStale(e):
+	case s.isStale(e):
 		e.n, e.rejected = 0, writelog.RejectedRecords{}
-	case truncates:
-		s.seen[e.fingerprint()] = true
-	default:
-		s.recordApplied(e)
+	case !truncates:
+		e.resent, s.reportedForgotten = e.rewinds(marks.GetLatest()), false
+		marks.recordEvent(e)
+		if e.n > 1 || len(s.recent) == maxTrackedKeys { // an event with several rows changes other keys too
+			s.recent = map[string]eventOrder{}
+		}
+		if e.Position != "" {
+			s.recent[e.key] = e.order
+		}
 	}
 }
 
 // isStale reports whether e comes too late to have an effect, because a later TRUNCATE or a later event of
 // its key has been applied.
 func (s *sequencer) isStale(e *changeEvent) bool {
-	return e.order.wasOvertakenBy(s.lastTruncate) || e.n == 1 && e.order.wasOvertakenBy(s.recent[e.key].order)
-}
-
-// recordApplied records e as the latest event of its partition and of its key.
-func (s *sequencer) recordApplied(e *changeEvent) {
-	if l := e.lane; !l.hasPassed(e) {
-		l.mark = e.markAfter(l.mark)
-	}
-	if e.n > 1 || len(s.recent) == maxTrackedKeys || len(s.seen) >= maxTrackedEvents { // an event with several rows changes other keys too
-		s.recent, s.seen = map[string]appliedEvent{}, map[uint64]bool{}
-		for _, l := range s.openLanes() {
-			if e.compareToMark(l.forgotten) > 0 {
-				l.forgotten = l.mark
-			}
-		}
-	}
-	if e.WAL.LSN != 0 {
-		s.seen[e.fingerprint()] = true
-	}
-	switch previous, known := s.recent[e.key]; {
-	case e.Position != "":
-		s.recent[e.key] = appliedEvent{e.order, e.markAfter(cmp.Or(previous.mark, e.lane.mark))}
-	case known:
-		s.recent[e.key] = appliedEvent{order: previous.order}
-	}
-}
-
-// completesKeyChange reports whether e needs values of the row that the held event deletes. The source
-// sends a change of the primary key as a delete and an insert with the same position.
-func (s *sequencer) completesKeyChange(e *changeEvent) bool {
-	if len(s.held) == 0 || e.Op != ingest.ChangeInsert || len(e.Unchanged) == 0 || s.mayBeResent(e) {
-		return false
-	}
-	return e.Position != "" && e.Position == s.held[0].Position || s.f.partitionCount.Load() == 1
+	return e.order.wasOvertakenBy(s.lastTruncate) || e.n == 1 && e.order.wasOvertakenBy(s.recent[e.key])
 }
 
 // releaseHeld adds the held events to the part. insert, if not nil, is the second half of their key change,
@@ -365,6 +329,12 @@ func (s *sequencer) releaseHeld(insert *changeEvent) error {
 	if err := s.startCommitIf(starts); err != nil {
 		return err
 	}
+	switch marks := s.marksOf(held[0]); {
+	case insert != nil && len(insert.Unchanged) > 0:
+		marks.recordKeyChange(held[0], insert)
+	case insert == nil && held[0].isHalf(): // a later copy must not take the values of another row with this key
+		marks.recordKeyChange(held[0])
+	}
 	for _, e := range held {
 		s.add(e, e == insert)
 	}
@@ -377,14 +347,8 @@ func (s *sequencer) truncate(e *changeEvent) error {
 		return err
 	}
 	s.lastTruncate, s.versions, s.part.truncates, s.moved[e.lane] = e.order, versionTracker{}, true, e
-	// If the TRUNCATE itself is resent, so are all later events, which must then be applied again.
 	clear(s.recent)
-	for _, l := range s.openLanes() {
-		if l.mark, l.forgotten = e.markAfter(l.mark), nil; l != e.lane {
-			s.moveLane(l, ingest.Offset(l.at.Offset), l.at.OffsetText, l.mark)
-		}
-	}
-	e.mark, s.truncated = e.lane.mark, e.lane.mark
+	s.marksOf(e).recordTruncate(e)
 	if t := s.f.table; !t.Model().KeepsHistory() {
 		marker := bucketRows{rows: rowblock.RunsOf(e.rows.Where(func(row int) bool { return row == e.first }))}
 		s.part.buckets, s.part.n = slices.Repeat([]bucketRows{marker}, int(t.Buckets())), 1
@@ -405,7 +369,6 @@ func (s *sequencer) startCommitIf(starts bool) error {
 func (s *sequencer) add(e *changeEvent, keyChange bool) {
 	p, l := s.part, e.lane
 	if a := e.end; a != nil {
-		a.to.ChangeMark = e.mark
 		a.from, l.at, p.advances = l.at, a.to, append(p.advances, a)
 		delete(s.moved, l)
 		return
@@ -424,18 +387,12 @@ func (s *sequencer) add(e *changeEvent, keyChange bool) {
 	}
 }
 
-// moveLane adds an advance of l to the part.
-func (s *sequencer) moveLane(l *lane, offset ingest.Offset, text string, mark *pb.ChangeMark) {
-	to := s.f.movedPosition(l.at, offset, text, l.at.Mark)
-	to.ChangeMark = mark
-	s.part.advances, l.at = append(s.part.advances, &advance{from: l.at, to: to, progress: l.progress}), to
-}
-
 // flush passes the part to the batcher, unless it is empty.
 func (s *sequencer) flush() error {
 	p := s.part
 	for l, e := range s.moved {
-		s.moveLane(l, e.next, e.format(e.next), e.mark)
+		to := s.f.movedPosition(l.at, e.next, e.format(e.next), l.at.Mark, e.deletedKey)
+		p.advances, l.at = append(p.advances, &advance{from: l.at, to: to, progress: l.progress}), to
 	}
 	if clear(s.moved); len(p.advances) == 0 {
 		return nil
@@ -446,7 +403,7 @@ func (s *sequencer) flush() error {
 			ended = append(ended, a.to.Partition)
 		}
 	}
-	s.part = &feedPart{}
+	s.part, p.marks = &feedPart{}, proto.CloneOf(s.marks)
 	err := s.f.addPart(s.f.ctx, p)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,10 +2,12 @@ package feed
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -52,8 +54,14 @@ func (fd *Feed) heldUp() time.Duration {
 	return 0
 }
 
-// stuckCommit returns an error if the commit in progress has taken longer than stuckCommitTime.
+// stuckCommit returns an error if the commit in progress has taken longer than stuckCommitTime, or if
+// the next one has waited that long for half of a key change.
 func (fd *Feed) stuckCommit() error {
+	if f := fd.session.Load(); f != nil && f.changes != nil {
+		if h := f.changes.awaiting.Load(); h != nil && time.Since(h.since) > stuckCommitTime {
+			return fmt.Errorf("the key change at offset %s of partition %d is waiting for its other event; check that the connector is running", h.offset, h.partition)
+		}
+	}
 	stuck := fd.heldUp()
 	if stuck <= stuckCommitTime {
 		return nil
@@ -108,10 +116,14 @@ func (fd *Feed) allSilent() (all bool) {
 // setInactive records that this server does not read the stream. If paused is true, the server is
 // still the table's feeder and keeps reporting its partitions, at their committed offsets.
 func (fd *Feed) setInactive(paused bool) {
-	if paused {
-		for _, at := range streamPositions(fd.state()) {
+	if t := fd.state(); paused && t != nil {
+		var why error // set if the pause requires a decision by an operator
+		if t.Pause().GetCode() == clusterstate.TableValuesMissing {
+			why = errors.New(t.Pause().Reason)
+		}
+		for _, at := range streamPositions(t) {
 			if !at.Done {
-				fd.progressOf(at).SetState(streams.ConsumerPaused, nil)
+				fd.progressOf(at).SetState(streams.ConsumerPaused, why)
 			}
 		}
 		return

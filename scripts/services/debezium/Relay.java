@@ -5,9 +5,10 @@ import java.io.FileReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.Properties;
+import java.util.stream.Collectors;
 
 /**
- * Runs a Debezium connector and prints one line per event: topic, key and value, separated by tabs.
+ * Runs a Debezium connector and prints one line per event: topic, key, value and header names, separated by tabs.
  * The value of a tombstone is empty. The argument is the connector's properties file.
  */
 public class Relay {
@@ -17,7 +18,8 @@ public class Relay {
     PrintStream out = new PrintStream(System.out, true, StandardCharsets.UTF_8);
     DebeziumEngine<ChangeEvent<String, String>> engine = DebeziumEngine.create(Json.class)
         .using(properties)
-        .notifying(e -> out.println(e.destination() + "\t" + orEmpty(e.key()) + "\t" + orEmpty(e.value())))
+        .notifying(e -> out.println(e.destination() + "\t" + orEmpty(e.key()) + "\t" + orEmpty(e.value()) + "\t"
+            + e.headers().stream().map(h -> h.getKey()).collect(Collectors.joining(" "))))
         .using((success, message, error) -> {
           System.err.println(message);
           if (error != null) {

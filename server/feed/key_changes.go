@@ -1,0 +1,128 @@
+package feed
+
+import (
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// Debezium sends a change of the primary key as a delete and an insert with the same position, and marks
+// both with a header. A crash of the connector can lose either half. The delete alone would discard the
+// values that the insert omits, so a half waits for the other one. If the connector goes back instead, it
+// sends both again, and the sequencer drops what the partition has received since the lone half. Nothing is
+// committed during the wait, so a new feeder comes to the same decision.
+
+// otherHalfTimeout is how far the connector's clock must have moved on before a half is applied alone.
+// Retention, compaction or a filter has then removed the other half.
+const otherHalfTimeout = time.Minute
+
+// awaitedHalf locates the half of a key change that has been waiting since a given time.
+type awaitedHalf struct {
+	since     time.Time
+	partition uint32
+	offset    string
+}
+
+// hasKeyChangeHeader reports whether Debezium has marked r as part of a key change.
+func hasKeyChangeHeader(r *ingest.Record) bool {
+	return r.Meta != nil && slices.ContainsFunc(r.Meta.Headers, func(h ingest.Header) bool {
+		return h.Key == "__debezium.newkey" || h.Key == "__debezium.oldkey"
+	})
+}
+
+// isHalf reports whether e is known to be one half of a key change in PostgreSQL.
+func (e *changeEvent) isHalf() bool { return e.order.changesKey && e.WAL.LSN != 0 }
+
+// needsOrder reports whether e must wait for its turn. A half without rows does, so that the other half finds it.
+func (e *changeEvent) needsOrder() bool { return e.n > 0 || e.isHalf() }
+
+// awaitsOtherHalf reports whether e, the first event of all lanes, must wait. It may instead drop the rows
+// of e in its queue, or set s.insertLane.
+func (s *sequencer) awaitsOtherHalf(e *changeEvent) bool {
+	if !e.isHalf() {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	insert := s.queuedInsert(e)
+	if insert == nil || insert.order.sent.Sub(e.order.sent) > reorderWindow { // a later insert may be a copy
+		resent, movedOn := s.lookAhead(e)
+		switch {
+		case resent != nil && e.lane.hasReached(resent):
+			e.lane.dropSentBefore(resent.order.sent.Add(-reorderWindow))
+			return false
+		case !e.lane.hasReached(insert) && !e.lane.hasReached(movedOn) && !s.isFull(e.lane):
+			return true
+		}
+	}
+	if insert != nil {
+		s.insertLane = insert.lane
+	}
+	return false
+}
+
+// queuedInsert returns the second half of the delete e, if it is next in its lane. The caller holds s.mu.
+func (s *sequencer) queuedInsert(e *changeEvent) *changeEvent {
+	for _, l := range s.ordered {
+		queue := l.queue
+		if l == e.lane {
+			queue = queue[1:]
+		}
+		i := slices.IndexFunc(queue, func(x changeEvent) bool { return x.needsOrder() })
+		if i >= 0 && e.order.deletes && queue[i].Op == ingest.ChangeInsert && queue[i].WAL == e.WAL {
+			return &queue[i]
+		}
+	}
+	return nil
+}
+
+// lookAhead searches the queues for an event that proves that the connector sends e again, and for one that
+// shows that the connector has long moved on. The caller holds s.mu.
+func (s *sequencer) lookAhead(e *changeEvent) (resent, movedOn *changeEvent) {
+	mark := e.mark()
+	for _, l := range s.ordered {
+		for i := range l.queue {
+			x := &l.queue[i]
+			switch order := x.compareToMark(mark); {
+			case x.WAL.Source != e.WAL.Source:
+			// An earlier event in another partition proves nothing, because it may just be late.
+			case x.rewinds(mark) && (order < 0 && l == e.lane || order == 0 && x.Op == e.Op):
+				return x, nil
+			case movedOn == nil && order > 0 && x.order.sent.Sub(e.order.sent) > otherHalfTimeout && x.Time-e.Time > otherHalfTimeout.Microseconds():
+				movedOn = x
+			}
+		}
+	}
+	return nil, movedOn
+}
+
+// hasReached reports whether the lane has queued its records up to the time of e, which may be nil.
+func (l *lane) hasReached(e *changeEvent) bool {
+	return e != nil && (l.closed || l.drainedAt.After(e.arrived.Add(reorderWindow)) ||
+		slices.ContainsFunc(l.queue, func(x changeEvent) bool { return !x.order.sent.Before(e.order.sent) }))
+}
+
+// dropSentBefore removes the rows of the first queued event, and of its connector's other events before a time.
+func (l *lane) dropSentBefore(t time.Time) {
+	for i := range l.queue {
+		if e := &l.queue[i]; e.WAL.LSN != 0 && e.WAL.Source == l.queue[0].WAL.Source && e.order.sent.Before(t) {
+			e.n, e.order.changesKey, e.rejected = 0, false, writelog.RejectedRecords{}
+		}
+	}
+}
+
+// completesKeyChange reports whether e inserts the row that the held event deletes.
+func (s *sequencer) completesKeyChange(e *changeEvent) bool {
+	switch {
+	case len(s.held) == 0 || e.Op != ingest.ChangeInsert:
+		return false
+	case e.isHalf():
+		return e.WAL == s.held[0].WAL
+	case len(e.Unchanged) == 0 || s.held[0].resent:
+		// Without the header, the first copy of the delete has not waited, and another row may have its key now.
+		return false
+	}
+	return e.Position == s.held[0].Position && (e.Position != "" || s.f.partitionCount.Load() == 1)
+}

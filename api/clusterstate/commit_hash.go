@@ -9,7 +9,7 @@ import (
 )
 
 // commitHashTag starts the input of every commit hash. It names the version of the hash format.
-const commitHashTag = "alluvium commit 1"
+const commitHashTag = "alluvium commit 2"
 
 // HashInput builds the input of a hash. docs/security/hash-format.md specifies the encoding.
 type HashInput []byte
@@ -72,6 +72,7 @@ func (h *HashInput) rowRange(t *pb.TableCommit) {
 	h.Number(uint64(len(t.GetBlocks())))
 	for _, block := range t.GetBlocks() {
 		h.Number(block.GetRows())
+		h.Number(uint64(block.GetSchemaVersion()))
 		h.Bytes(block.GetDigest())
 	}
 	r := t.GetRemoval()
@@ -82,6 +83,8 @@ func (h *HashInput) rowRange(t *pb.TableCommit) {
 	h.Number(r.Commit)
 	h.Number(flag(r.HasValid)<<1 | flag(r.Erased))
 	h.Number(uint64(r.Valid))
+	h.Bytes(r.Pins)
+	h.Bytes(r.PartialPins)
 	h.Number(r.Rows)
 	h.Bytes(r.Digest)
 	h.Bytes(r.Rest)
@@ -92,6 +95,26 @@ func (h *HashInput) rowRange(t *pb.TableCommit) {
 		h.Number(x.Last)
 		h.Bytes(x.Digest)
 	}
+}
+
+// PinDigests hashes the pins that retain all rows and, separately, those that retain only the rows of a
+// legal hold. A clone inherits only the former. The digest of no pins is nil.
+func PinDigests(pins []*pb.Pin) (whole, partial []byte) {
+	for _, p := range pins {
+		digest := &whole
+		if p.Hold != 0 {
+			digest = &partial
+		}
+		var h HashInput
+		h.Bytes(*digest)
+		h.Number(p.From)
+		h.Number(p.To)
+		h.Number(flag(p.HasValid))
+		h.Number(uint64(p.Valid))
+		h.Number(uint64(p.Hold))
+		*digest = h.Sum()
+	}
+	return whole, partial
 }
 
 func flag(on bool) uint64 {

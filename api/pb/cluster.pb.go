@@ -6118,7 +6118,10 @@ type Removal struct {
 	End    uint64 `protobuf:"varint,8,opt,name=end,proto3" json:"end,omitempty"`       // the digest in rest covers only rows below this sequence number
 	// Digests of the rows that rest covers, split by commit so that verification can report which
 	// commit was altered.
-	Remainders    []*Remainder `protobuf:"bytes,40,rep,name=remainders,proto3" json:"remainders,omitempty"`
+	Remainders []*Remainder `protobuf:"bytes,40,rep,name=remainders,proto3" json:"remainders,omitempty"`
+	// The digests of the new Horizon.pins; see clusterstate.PinDigests.
+	Pins          []byte `protobuf:"bytes,9,opt,name=pins,proto3" json:"pins,omitempty"`
+	PartialPins   []byte `protobuf:"bytes,10,opt,name=partial_pins,json=partialPins,proto3" json:"partial_pins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6216,11 +6219,28 @@ func (x *Removal) GetRemainders() []*Remainder {
 	return nil
 }
 
+func (x *Removal) GetPins() []byte {
+	if x != nil {
+		return x.Pins
+	}
+	return nil
+}
+
+func (x *Removal) GetPartialPins() []byte {
+	if x != nil {
+		return x.PartialPins
+	}
+	return nil
+}
+
 // CommitBlock is a range of a commit's rows, with the digest that VERIFY checks.
 type CommitBlock struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rows          uint64                 `protobuf:"varint,1,opt,name=rows,proto3" json:"rows,omitempty"`
-	Digest        []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Rows   uint64                 `protobuf:"varint,1,opt,name=rows,proto3" json:"rows,omitempty"`
+	Digest []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The schema version whose columns the digest covers. A transaction can alter a table between its
+	// writes, so this can be older than TableCommit.schema_version.
+	SchemaVersion uint32 `protobuf:"varint,3,opt,name=schema_version,json=schemaVersion,proto3" json:"schema_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6267,6 +6287,13 @@ func (x *CommitBlock) GetDigest() []byte {
 		return x.Digest
 	}
 	return nil
+}
+
+func (x *CommitBlock) GetSchemaVersion() uint32 {
+	if x != nil {
+		return x.SchemaVersion
+	}
+	return 0
 }
 
 // CommitInfo holds the client's metadata and preconditions for a commit.
@@ -19072,7 +19099,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0eschema_version\x18\x04 \x01(\rR\rschemaVersion\x12\x1a\n" +
 	"\brollback\x18\x05 \x01(\x04R\brollback\x128\n" +
 	"\x06blocks\x18\x06 \x03(\v2 .alluvium.cluster.v1.CommitBlockR\x06blocks\x126\n" +
-	"\aremoval\x18\a \x01(\v2\x1c.alluvium.cluster.v1.RemovalR\aremoval\"\xfe\x01\n" +
+	"\aremoval\x18\a \x01(\v2\x1c.alluvium.cluster.v1.RemovalR\aremoval\"\xb5\x02\n" +
 	"\aRemoval\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x1b\n" +
 	"\thas_valid\x18\x02 \x01(\bR\bhasValid\x12\x14\n" +
@@ -19084,10 +19111,14 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x03end\x18\b \x01(\x04R\x03end\x12>\n" +
 	"\n" +
 	"remainders\x18( \x03(\v2\x1e.alluvium.cluster.v1.RemainderR\n" +
-	"remainders\"9\n" +
+	"remainders\x12\x12\n" +
+	"\x04pins\x18\t \x01(\fR\x04pins\x12!\n" +
+	"\fpartial_pins\x18\n" +
+	" \x01(\fR\vpartialPins\"`\n" +
 	"\vCommitBlock\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xf0\x01\n" +
+	"\x06digest\x18\x02 \x01(\fR\x06digest\x12%\n" +
+	"\x0eschema_version\x18\x03 \x01(\rR\rschemaVersion\"\xf0\x01\n" +
 	"\n" +
 	"CommitInfo\x12\x16\n" +
 	"\x06author\x18\x01 \x01(\tR\x06author\x12\x18\n" +

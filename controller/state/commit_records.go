@@ -60,7 +60,7 @@ func (s *State) bucketChanges(tab *pb.Table, w *pb.TableWrites) (out []*pb.Table
 		for _, block := range w.Blocks {
 			if schema.Bucket(block.Bucket) == b {
 				c.EndSeq += block.Rows
-				c.Blocks = append(c.Blocks, &pb.CommitBlock{Rows: block.Rows, Digest: block.Digest})
+				c.Blocks = append(c.Blocks, &pb.CommitBlock{Rows: block.Rows, Digest: block.Digest, SchemaVersion: block.SchemaVersion})
 			}
 		}
 		if c.FirstSeq < c.EndSeq || c.Rollback > 0 {

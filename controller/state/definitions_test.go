@@ -15,7 +15,7 @@ func TestCommitHashIsStable(t *testing.T) {
 		TableId: 4, FirstSeq: 5, EndSeq: 6, SchemaVersion: 7, Rollback: 8, Blocks: []*pb.CommitBlock{{Rows: 1, Digest: []byte("d")}},
 		Removal: &pb.Removal{Erased: true, Rows: 9, Rest: []byte("r"), End: 6},
 	}}}
-	if got := hex.EncodeToString(clusterstate.CommitHash([]byte("p"), c)); got != "abeb88c2c46d35a366829c30b52b25f4b61685b9181351378fdbb0df3487f9fd" {
+	if got := hex.EncodeToString(clusterstate.CommitHash([]byte("p"), c)); got != "57a643f3f3eb3f56c3b3f398dea8ec5ad1293c22aa3f5e0aabb75bd7924b4e72" {
 		t.Errorf("got %s", got)
 	}
 }

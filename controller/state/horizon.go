@@ -33,7 +33,9 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	for b := schema.Bucket(1); b < clusterstate.Buckets(tab); b++ {
 		next.OtherWritten = append(next.OtherWritten, t.NextSeq(tab.Id, b))
 	}
-	t.recordTableChange(tab, &pb.Removal{Commit: next.Commit, HasValid: next.HasValid, Valid: next.Valid})
+	removal := &pb.Removal{Commit: next.Commit, HasValid: next.HasValid, Valid: next.Valid}
+	removal.Pins, removal.PartialPins = clusterstate.PinDigests(next.Pins)
+	t.recordTableChange(tab, removal)
 	tab = clone(tab)
 	tab.Horizon = next
 	t.setTable(tab)

@@ -160,23 +160,18 @@ func (d *digester) ends(v *column.Vector, n int) (from, to int) {
 // longDecimal is written in place of the scale byte to mark a decimal that is hashed as text.
 const longDecimal = math.MaxUint8
 
-// decimal hashes a number. It strips trailing zeros first, so that the digest does not depend on
-// the column's scale.
+// decimal hashes a number with its scale, because queries can tell 1.5 from 1.50.
 func (d *digester) decimal(x column.Decimal) {
 	if x.IsSpecial() || !x.Coef.IsInt64() {
-		short := column.NumericOf(x).Trimmed()
+		n := column.NumericOf(x)
 		var ok bool
-		if x, ok = short.Decimal(); !ok || x.IsSpecial() || !x.Coef.IsInt64() {
-			text := short.String()
+		if x, ok = n.Decimal(); !ok || x.IsSpecial() || !x.Coef.IsInt64() {
+			text := n.String()
 			d.buf = append(binary.AppendUvarint(append(d.buf, longDecimal), uint64(len(text))), text...)
 			return
 		}
 	}
-	c, scale := int64(x.Coef.Lo), x.Scale
-	for scale > 0 && c%10 == 0 {
-		c, scale = c/10, scale-1
-	}
-	d.buf = binary.AppendVarint(append(d.buf, scale), c)
+	d.buf = binary.AppendVarint(append(d.buf, x.Scale), int64(x.Coef.Lo))
 }
 
 // packed hashes integers in frame-of-reference encoding, digestRows at a time.

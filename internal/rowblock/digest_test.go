@@ -51,7 +51,7 @@ func TestDigestIgnoresEncoding(t *testing.T) {
 	}
 }
 
-// TestDigestsOfDecimals checks that digests do not depend on the column's scale.
+// TestDigestsOfDecimals checks that digests cover trailing zeros.
 func TestDigestsOfDecimals(t *testing.T) {
 	f := func(a, b string, same bool) {
 		t.Helper()
@@ -68,11 +68,12 @@ func TestDigestsOfDecimals(t *testing.T) {
 			t.Errorf("%s and %s have the same digest: %t", a, b, !same)
 		}
 	}
-	f("1.5", "1.50", true)
-	f("0", "0.00", true)
-	f("-100.0", "-100", true)
-	f("1000000000000000000", "1000000000000000000.00", true)
-	f("100000000000000000000", "100000000000000000000.0", true)
+	f("1.50", "01.50", true)
+	f("1.5", "1.50", false)
+	f("0", "0.00", false)
+	f("-100.0", "-100", false)
+	f("1000000000000000000", "1000000000000000000.00", false)
+	f("100000000000000000000", "100000000000000000000.0", false)
 	f("1.5", "1.05", false)
 	f("15", "1.5", false)
 	f("100000000000000000000", "10000000000000000000", false)

@@ -46,7 +46,7 @@ type RowVerifier struct {
 	Table  *pb.Table
 	Bucket schema.Bucket
 	// OnBlock, if set, receives each complete block that matches its digest.
-	OnBlock func(commit, firstSeq uint64, digest []byte, rows *column.Batch) error
+	OnBlock func(commit, firstSeq uint64, block *pb.CommitBlock, rows *column.Batch) error
 	// Verify sets these row counts. Verified rows match a digest, Removed rows were deleted by a
 	// recorded removal, and Uncovered rows have no digest to check against.
 	Verified, Removed, Uncovered uint64
@@ -61,9 +61,6 @@ type RowVerifier struct {
 type rowRange struct {
 	*pb.TableCommit
 	commit uint64
-	// firstVersion is the schema version before the commit. A transaction can alter the table between
-	// its writes, so each block has some version from firstVersion to SchemaVersion.
-	firstVersion uint32
 }
 
 // AddSegment adds the rows of a segment, which must stay open until Verify returns. It returns a
@@ -135,7 +132,6 @@ func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 	// A removal is the record of rows that were expired or erased. Only the latest one is needed,
 	// because it has digests of the remaining rows of all commits that have lost rows.
 	var removal *pb.Removal
-	version := uint32(1)
 	for c, err := range commits {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
@@ -145,8 +141,8 @@ func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 			if schema.BucketOfSeq(tc.FirstSeq) != v.Bucket || !clusterstate.OwnCommit(v.Table, tc.TableId, c.Number) {
 				continue
 			}
-			r := rowRange{tc, c.Number, min(version, tc.SchemaVersion)}
-			if version = tc.SchemaVersion; tc.Removal.GetRows() > 0 {
+			r := rowRange{tc, c.Number}
+			if tc.Removal.GetRows() > 0 {
 				removal = tc.Removal
 			}
 			selected, err := selects(r)
@@ -205,27 +201,24 @@ func (v *RowVerifier) checkBlocks(r rowRange, end uint64) error {
 }
 
 func (v *RowVerifier) checkBlock(r rowRange, b *pb.CommitBlock, rows []row) error {
-	for version := r.firstVersion; version <= r.SchemaVersion; version++ {
-		if err := v.useSchema(version); err != nil {
-			return err
-		}
-		batch, err := v.rows.read(rows)
-		if err != nil && !errors.Is(err, errColumnType) {
-			return fmt.Errorf("commit %d: %w", r.commit, err)
-		}
-		if err != nil || !rowblock.HasDigest(batch, b.Digest) {
-			continue
-		}
-		first := rows[0].seq
-		if version < r.SchemaVersion {
-			err = v.checkAddedColumns(r.commit, version, first, first+b.Rows)
-		}
-		if err == nil && v.OnBlock != nil {
-			err = v.OnBlock(r.commit, first, b.Digest, batch)
-		}
+	if err := v.useSchema(b.SchemaVersion); err != nil {
 		return err
 	}
-	return v.mismatch(r.commit, r.commit, "do not match their digest")
+	batch, err := v.rows.read(rows)
+	if err != nil && !errors.Is(err, errColumnType) {
+		return fmt.Errorf("commit %d: %w", r.commit, err)
+	}
+	if err != nil || !rowblock.HasDigest(batch, b.Digest) {
+		return v.mismatch(r.commit, r.commit, "do not match their digest")
+	}
+	first := rows[0].seq
+	if b.SchemaVersion < r.SchemaVersion {
+		err = v.checkAddedColumns(r.commit, b.SchemaVersion, first, first+b.Rows)
+	}
+	if err == nil && v.OnBlock != nil {
+		err = v.OnBlock(r.commit, first, b, batch)
+	}
+	return err
 }
 
 // addedColumn is a column that did not exist when some rows were written.

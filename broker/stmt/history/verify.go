@@ -130,7 +130,7 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 		buckets = append(buckets, &verification{table: t})
 	}
 	var before []byte
-	versions, own := slices.Repeat([]uint32{1}, len(buckets)), log.OwnCommits(t.ID)
+	own := log.OwnCommits(t.ID)
 	for x, err := range log.Commits(ctx) {
 		if err != nil {
 			return nil, 0, err
@@ -152,9 +152,8 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 			}
 			v := buckets[b]
 			if x.Number >= c.From && (c.To == 0 || x.Number <= c.To) {
-				v.todo = append(v.todo, checkedCommit{x.Number, tc, intact, versions[b]})
+				v.todo = append(v.todo, checkedCommit{x.Number, tc, intact})
 			}
-			versions[b] = tc.SchemaVersion
 			if tc.Removal.GetRows() > 0 {
 				v.removal, v.removedEnd = tc.Removal, max(v.removedEnd, tc.Removal.End)
 			}
@@ -167,13 +166,10 @@ type checkedCommit struct {
 	number uint64
 	*pb.TableCommit
 	intact bool // the record matches the hash chain
-	// firstVersion is the schema version before the commit. A transaction can alter the table between
-	// its writes, so each block has some version from firstVersion to SchemaVersion.
-	firstVersion uint32
 }
 
-// unmatchedBlock is a block whose rows do not match its digest under the final schema of its commit.
-type unmatchedBlock struct {
+// deferredBlock is a block that was written before its commit changed the columns.
+type deferredBlock struct {
 	*pb.CommitBlock
 	firstSeq uint64
 	commit   checkedCommit
@@ -193,8 +189,8 @@ type verification struct {
 	wrong   bool          // some block of the current commit does not match its digest
 	removed uint64        // number of the current commit's rows that were expired or erased
 	results []commitResult
-	// unmatched holds the blocks that may have been written before their commit changed the columns.
-	unmatched []unmatchedBlock
+	// deferred holds the blocks that must be read again with their own schema version.
+	deferred []deferredBlock
 
 	// Expiry and ERASE physically remove rows, after which a commit's original digests no longer
 	// match. removal is the latest commit log record of such a removal, or nil. left is the digest
@@ -218,7 +214,7 @@ func (v *verification) run(read func(*verification) error, whole bool) error {
 			return err
 		}
 	}
-	for _, b := range v.unmatched {
+	for _, b := range v.deferred {
 		if result := &v.results[b.result]; result.state == verified {
 			var err error
 			if result.state, err = v.recheck(read, b); err != nil {
@@ -230,21 +226,15 @@ func (v *verification) run(read func(*verification) error, whole bool) error {
 	return nil
 }
 
-// recheck reads a block with each earlier schema version of its commit. It returns verified if one of
-// them matches the digest, and otherwise digestMismatch.
-func (v *verification) recheck(read func(*verification) error, b unmatchedBlock) (string, error) {
-	for version := b.commit.firstVersion; version < b.commit.SchemaVersion; version++ {
-		rows := &pb.TableCommit{FirstSeq: b.firstSeq, EndSeq: b.firstSeq + b.Rows, SchemaVersion: version, Blocks: []*pb.CommitBlock{b.CommitBlock}}
-		alone := verification{table: v.table, todo: []checkedCommit{{number: b.commit.number, TableCommit: rows, intact: true, firstVersion: version}}}
-		if err := read(&alone); err != nil {
-			return "", err
-		}
-		if alone.results[0].state == verified {
-			return verified, nil
-		}
-		v.missing = v.missing || alone.missing
+// recheck reads a block with its own schema version, and returns verified or digestMismatch.
+func (v *verification) recheck(read func(*verification) error, b deferredBlock) (string, error) {
+	rows := &pb.TableCommit{FirstSeq: b.firstSeq, EndSeq: b.firstSeq + b.Rows, SchemaVersion: b.SchemaVersion, Blocks: []*pb.CommitBlock{b.CommitBlock}}
+	alone := verification{table: v.table, todo: []checkedCommit{{number: b.commit.number, TableCommit: rows, intact: true}}}
+	if err := read(&alone); err != nil {
+		return "", err
 	}
-	return digestMismatch, nil
+	v.missing = v.missing || alone.missing
+	return alone.results[0].state, nil
 }
 
 // read verifies the next group of consecutive commits that share a schema version.
@@ -341,11 +331,11 @@ func (v *verification) compare(b *pb.CommitBlock) {
 		there = uint64(v.rows.N)
 	}
 	switch c := v.todo[0]; {
-	case there == b.Rows && (there == 0 || rowblock.HasDigest(v.rows, b.Digest)):
-	case there == b.Rows && c.firstVersion < c.SchemaVersion:
-		v.unmatched = append(v.unmatched, unmatchedBlock{CommitBlock: b, firstSeq: v.first, commit: c, result: len(v.results)})
+	case b.Rows == 0:
+	case there == b.Rows && b.SchemaVersion != c.SchemaVersion:
+		v.deferred = append(v.deferred, deferredBlock{CommitBlock: b, firstSeq: v.first, commit: c, result: len(v.results)})
 	case there == b.Rows:
-		v.wrong = true
+		v.wrong = v.wrong || !rowblock.HasDigest(v.rows, b.Digest)
 	case v.removal == nil:
 		v.wrong, v.missing = true, true
 	case v.first+b.Rows > v.removedEnd && v.after < v.first+b.Rows-max(v.first, v.removedEnd):

@@ -90,9 +90,9 @@ func TestCommitThatChangesColumns(t *testing.T) {
 		}
 		return b
 	}
-	commit := &pb.TableCommit{EndSeq: 1, SchemaVersion: 3, Blocks: []*pb.CommitBlock{{Rows: 1, Digest: rowblock.Digest(row(10, 20))}}}
+	commit := &pb.TableCommit{EndSeq: 1, SchemaVersion: 3, Blocks: []*pb.CommitBlock{{Rows: 1, SchemaVersion: 2, Digest: rowblock.Digest(row(10, 20))}}}
 	for want, stored := range map[string][]int64{verified: {10, 20, 0}, digestMismatch: {10, 21, 0}} {
-		v := verification{todo: []checkedCommit{{number: 1, TableCommit: commit, intact: true, firstVersion: 1}}}
+		v := verification{todo: []checkedCommit{{number: 1, TableCommit: commit, intact: true}}}
 		err := v.run(func(v *verification) error {
 			const seq = 0
 			v.take(row(append(slices.Clone(stored[:v.todo[0].SchemaVersion]), seq)...), 0)

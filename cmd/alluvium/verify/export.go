@@ -30,12 +30,12 @@ func (v *verifier) exportCommit(c *pb.Commit) error {
 	return v.export("commit", json.RawMessage(text))
 }
 
-func (v *verifier) exportBlock(commit, firstSeq uint64, digest []byte, rows *column.Batch) error {
+func (v *verifier) exportBlock(commit, firstSeq uint64, block *pb.CommitBlock, rows *column.Batch) error {
 	var cols []exportedColumn
 	for _, c := range rows.Cols {
 		cols = append(cols, exportColumn(c))
 	}
-	return v.export("block", map[string]any{"commit": commit, "firstSeq": firstSeq, "digest": digest, "columns": cols})
+	return v.export("block", map[string]any{"commit": commit, "firstSeq": firstSeq, "schemaVersion": block.SchemaVersion, "digest": block.Digest, "columns": cols})
 }
 
 type exportedColumn struct {
@@ -69,7 +69,7 @@ func exportColumn(v *column.Vector) exportedColumn {
 		case schema.KindFloat64:
 			out.Values[i] = math.Float64bits(v.Float64s[i])
 		case schema.KindDecimal:
-			out.Values[i] = column.NumericOf(v.Decimals[i]).Trimmed().String()
+			out.Values[i] = column.NumericOf(v.Decimals[i]).String()
 		case schema.KindInterval:
 			out.Values[i] = []int64{int64(v.Intervals[i].Months), int64(v.Intervals[i].Days), v.Intervals[i].Micros}
 		case schema.KindBytes:

@@ -105,7 +105,7 @@ func testPythonVerifier(t *testing.T, opt Options, publicKey, receipt []byte) {
 	for _, tc := range []struct{ from, to, want string }{
 		{"", "", fmt.Sprintf("verified %d commits and 5003 rows", report.Commits)},
 		{`"author":"admin"`, `"author":"other"`, "does not match the signed head"},
-		{`"7500"`, `"7501"`, "commit 4: the rows do not match"},
+		{`"7500.00"`, `"7500.0"`, "commit 4: the rows do not match"},
 		{`"firstSeq":70368744177664`, `"firstSeq":0`, "commit 4: the rows do not match"},
 		{`"name":"price"`, `"name":"cost"`, "the result does not match"},
 		{"Asia/Tokyo", "Asia/Seoul", "invalid signature"},

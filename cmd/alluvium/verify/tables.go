@@ -103,43 +103,21 @@ func (t *tableCheck) checkRewritesSigned() error {
 	return t.checkSigned(last)
 }
 
-// checkPins checks that a tag or legal hold explains each range of commits that the table claims to have
-// exempted from expiry. A false pin would let a query read a commit whose rows are partly gone. The hash
-// chain has only the hash of a hold, so a hold explains any range.
+// checkPins checks the ranges of commits that the table claims to have exempted from expiry. A false pin
+// would let a query read a commit whose rows are partly gone.
 func (t *tableCheck) checkPins() error {
-	tags, holds := map[uint32]*clusterstate.Tag{}, map[uint32]bool{}
-	history := t.definitionHistory(t.report.Commits)
+	var signed *pb.Removal
+	commit, inherited := t.report.Commits, false
 	for number, tc := range t.ownCommits {
-		horizon := tc.Removal
-		if horizon == nil || horizon.Rows > 0 {
-			continue
-		}
-		for ; len(history) > 0 && history[0].Commit <= number; history = history[1:] {
-			switch d := history[0]; {
-			case d.Dropped:
-				delete(tags, d.Id)
-				delete(holds, d.Id)
-			case d.Kind == clusterstate.KindHold:
-				holds[d.Id] = true
-			case d.Kind == clusterstate.KindTag:
-				tags[d.Id], _ = clusterstate.ParseTagOrHold(&pb.SQLObject{Kind: d.Kind, Definition: d.Body})
-			}
-		}
-		tagged := map[uint64]bool{}
-		for _, tag := range tags {
-			if tag.Covers(tc.TableId) {
-				tagged[tag.Commit] = true
-			}
-		}
-		// What one move of the horizon has not spared, no later tag can bring back.
-		for _, p := range t.table.Horizon.GetPins() {
-			retained := p.From >= horizon.Commit && (!horizon.HasValid || p.HasValid && p.Valid >= horizon.Valid)
-			if !retained && len(holds) == 0 && (p.From != p.To || !tagged[p.From]) {
-				return forged(number, "no tag or legal hold has protected commits %d to %d of table %q from expiry", p.From, p.To, t.table.Name)
-			}
+		if tc.Removal != nil && tc.Removal.Rows == 0 {
+			signed, commit, inherited = tc.Removal, number, tc.TableId != t.table.Id
 		}
 	}
-	return nil
+	whole, partial := clusterstate.PinDigests(t.table.Horizon.GetPins())
+	if bytes.Equal(whole, signed.GetPins()) && (bytes.Equal(partial, signed.GetPartialPins()) || inherited && partial == nil) {
+		return nil
+	}
+	return forged(commit, "the commits of table %q that are exempt from expiry differ from what the commit recorded", t.table.Name)
 }
 
 // checkConfig checks that the table config has the table's type, and the bucket count recorded in

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment/format"
 )
@@ -66,7 +67,7 @@ func TestFalseMetadata(t *testing.T) {
 	expect(f, `have a value in column "late"`)
 }
 
-// TestFalsePin claims that a table has retained a commit that only another table's tag names.
+// TestFalsePin claims that a table has retained a commit that only another table's held tag names.
 func TestFalsePin(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -77,7 +78,7 @@ func TestFalsePin(t *testing.T) {
 		PUT INTO a VALUES (1, 1)
 		PUT INTO a VALUES (1, 2)
 		PUT INTO a VALUES (1, 3)
-		CREATE TAG 'other' ON b AT VERSION 1
+		CREATE TAG 'other' ON b AT VERSION 1 HOLD
 		CREATE TAG 'own' ON a AT VERSION 2
 		ALTER TABLE a RETAIN SYSTEM_TIME '1 second'
 		SELECT pg_sleep(1.1)
@@ -88,8 +89,44 @@ func TestFalsePin(t *testing.T) {
 	}
 	horizon := entities(f, (*pb.Change).GetTable)[0].Horizon
 	horizon.Pins = append(horizon.Pins, &pb.Pin{From: 1, To: 1})
-	if _, err := f.verify(); !strings.Contains(fmt.Sprint(err), "no tag or legal hold") {
+	if _, err := f.verify(); !strings.Contains(fmt.Sprint(err), "exempt from expiry") {
 		t.Errorf("false pin: got %v", err)
+	}
+}
+
+// TestAmbiguousValues makes changes that keep the order and the numeric value of everything in a block.
+func TestAmbiguousValues(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.run(`
+		CREATE TABLE moved (k int PRIMARY KEY, a int, b int) WITH SYSTEM VERSIONING
+		CREATE TABLE zeros (k int PRIMARY KEY, d numeric, wide numeric(30, 2), narrow numeric(9, 2), list numeric[]) WITH SYSTEM VERSIONING
+		BEGIN; PUT INTO moved VALUES (1, 10, 20); ALTER TABLE moved DROP COLUMN a; ALTER TABLE moved ADD COLUMN c int; COMMIT
+		PUT INTO zeros SELECT i, round(1.5, 1 + i % 3), round(2, i % 3), 3, ARRAY[0, 0.0, round(1, 50 + i % 2)] FROM generate_series(1, 300) i
+		ALTER TABLE zeros ALTER COLUMN narrow TYPE numeric
+		VERIFY zeros => 2 300 ok 3 0 ok`)
+	c.seal("zeros")
+	c.run("VERIFY zeros => 2 300 ok 3 0 ok")
+	c.seal("moved")
+	authentic := newForger(t, c.stop(), c.deep)
+	if _, err := authentic.verify(); err != nil {
+		t.Fatalf("authentic store: %v", err)
+	}
+	for table, values := range map[string]map[int]column.Value{
+		"moved": {1: column.IntValue(schema.Int32, 10), 2: column.IntValue(schema.Int32, 20)},
+		"zeros": {1: {Type: schema.Numeric, D: column.DecimalFromInt64(15, 1)}},
+	} {
+		f := authentic.attempt()
+		segs := slices.DeleteFunc(f.sealedSegments(), func(s *pb.Segment) bool { return s.TableId != f.st.TableByName(table).Id })
+		commit := f.rewriteSegment(segs[0], func(rows *column.Batch, _ int) []*column.Batch {
+			for i, x := range values {
+				rows.Cols[i] = column.NewConst(x, rows.N).Flatten()
+			}
+			return []*column.Batch{rows}
+		})
+		if _, err := f.verify(); !namesCommit(err, commit) || !strings.Contains(err.Error(), "do not match their digest") {
+			t.Errorf("%s: got %v", table, err)
+		}
 	}
 }
 

@@ -53,23 +53,24 @@ def varint(n): return uvarint(2 * n if n >= 0 else -2 * n - 1)
 
 
 def commit_hash(previous, c):
-    b = text("alluvium commit 1") + blob(previous) + num(c["number"], c["timeMicros"], c["index"])
+    b = text("alluvium commit 2") + blob(previous) + num(c["number"], c["timeMicros"], c["index"])
     b += text(c["author"], c["message"], c["token"]) + num(c["streamed"])
     b += counted(c["definitions"], lambda d: num(d["commit"], d["id"]) + text(d["kind"], d["name"]) + binary(d["body"]) + num(d["dropped"]))
     b += num(len(c["tables"]))
     for t in c["tables"]:
         b += num(t["tableId"], int(t["firstSeq"]) >> 46, t["firstSeq"], t["endSeq"], t["schemaVersion"], t["rollback"])
-        b += counted(t["blocks"], lambda x: num(x["rows"]) + binary(x["digest"]))
+        b += counted(t["blocks"], lambda x: num(x["rows"], x["schemaVersion"]) + binary(x["digest"]))
         r = t["removal"]
         b += num(r is not None)
         if r is not None:
-            b += num(r["commit"], 2 * r["hasValid"] + r["erased"], r["valid"], r["rows"]) + binary(r["digest"]) + binary(r["rest"]) + num(r["end"])
+            b += num(r["commit"], 2 * r["hasValid"] + r["erased"], r["valid"]) + binary(r["pins"]) + binary(r["partialPins"])
+            b += num(r["rows"]) + binary(r["digest"]) + binary(r["rest"]) + num(r["end"])
             b += counted(r["remainders"], lambda x: num(x["first"], x["last"]) + binary(x["digest"]))
     return sha(b)
 
 
 def positioned_digests(c, buckets):
-    """Yields the first sequence number and the digest of each block in commit c. Also updates
+    """Yields the first sequence number, schema version and digest of each block in commit c. Also updates
     buckets, which maps table IDs to bucket counts.
     """
     for d in c["definitions"]:
@@ -79,7 +80,7 @@ def positioned_digests(c, buckets):
         seq = int(t["firstSeq"])
         require(seq >> 46 < buckets.get(t["tableId"], 128), f"commit {c['number']}: the table has no such bucket")
         for b in t["blocks"]:
-            yield seq, b64decode(b["digest"])
+            yield seq, b["schemaVersion"], b64decode(b["digest"])
             seq += int(b["rows"])
 
 
@@ -135,7 +136,7 @@ def main(key_file, evidence_file, receipt_file=None):
         else:
             n = len(x["columns"][0]["values"])
             digest = b"\x01" + sha(uvarint(n) + b"".join(column(**c) for c in x["columns"]))
-            require((x["firstSeq"], digest) in digests[x["commit"]], f"commit {x['commit']}: the rows do not match their digest")
+            require((x["firstSeq"], x["schemaVersion"], digest) in digests[x["commit"]], f"commit {x['commit']}: the rows do not match their digest")
             rows += n
     if receipt_file:
         document = json.load(open(receipt_file, encoding="utf-8"))

@@ -52,6 +52,7 @@ require (
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.1.0
 	github.com/sqlc-dev/oliphant v0.2.0
+	github.com/transparency-dev/merkle v0.0.2
 	github.com/twmb/avro v1.11.0
 	github.com/twmb/franz-go v1.22.2
 	github.com/twmb/franz-go/pkg/kadm v1.19.0

@@ -86,7 +86,7 @@ type Config struct {
 	DeepStore objstore.Store
 	// DeepStoreURI is the location of DeepStore, with its options, which the leader tells the brokers.
 	DeepStoreURI string
-	// Signer signs the head of the hash chain over the commits of temporal tables, which makes
+	// Signer signs checkpoints of the commit log of temporal tables, which makes
 	// their history tamper-evident. If it is nil, nothing is signed.
 	Signer attestation.Signer
 	// Keys, if not nil, encrypts the Raft log and its snapshots, and enables per-table encryption

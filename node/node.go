@@ -68,7 +68,7 @@ type Config struct {
 	S3Endpoint  string
 	// Encryption is on when it has a ClusterKey.
 	Encryption Encryption
-	// SigningKey is the key that signs query receipts and the head of the commit hash chain:
+	// SigningKey is the key that signs query receipts and checkpoints of the commit log:
 	// file:<path>, aws-kms:<key>, or "" for none.
 	SigningKey string
 	// CopyDir is the directory that file:// locations may access; "" disables them.

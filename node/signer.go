@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
-// openSigner returns the signer for the heads of the commit hash chain and for query receipts, or
+// openSigner returns the signer for checkpoints of the commit log and for query receipts, or
 // nil if no key is configured.
 func (n *Node) openSigner() (attestation.Signer, error) {
 	switch provider, id, _ := strings.Cut(n.cfg.SigningKey, ":"); {

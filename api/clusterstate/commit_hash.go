@@ -32,13 +32,11 @@ func (h *HashInput) Sum() []byte {
 	return sum[:]
 }
 
-// CommitHash returns the SHA-256 of c chained to the previous commit's hash, which is nil for the
-// first commit. The latest hash therefore authenticates the whole history.
+// CommitHash returns the leaf hash of c in the Merkle tree of all commits (see CommitTree).
 // docs/security/hash-format.md specifies the format.
-func CommitHash(before []byte, c *pb.Commit) []byte {
-	var h HashInput
+func CommitHash(c *pb.Commit) []byte {
+	h := make(HashInput, 0, 512) // enough for a typical commit
 	h.Text(commitHashTag)
-	h.Bytes(before)
 	h.Number(c.GetNumber())
 	h.Number(uint64(c.GetTimeMicros()))
 	h.Number(c.GetIndex())
@@ -48,18 +46,22 @@ func CommitHash(before []byte, c *pb.Commit) []byte {
 	h.Number(flag(c.GetStreamed()))
 	h.Number(uint64(len(c.GetDefinitions())))
 	for _, d := range c.GetDefinitions() {
-		h.Number(d.Commit)
-		h.Number(uint64(d.Id))
-		h.Text(d.Kind)
-		h.Text(d.Name)
-		h.Bytes(d.Body)
-		h.Number(flag(d.Dropped))
+		h.definition(d)
 	}
 	h.Number(uint64(len(c.GetTables())))
 	for _, t := range c.GetTables() {
 		h.rowRange(t)
 	}
-	return h.Sum()
+	return hasher.HashLeaf(h)
+}
+
+func (h *HashInput) definition(d *pb.Definition) {
+	h.Number(d.Commit)
+	h.Number(uint64(d.Id))
+	h.Text(d.Kind)
+	h.Text(d.Name)
+	h.Bytes(d.Body)
+	h.Number(flag(d.Dropped))
 }
 
 func (h *HashInput) rowRange(t *pb.TableCommit) {
@@ -95,6 +97,17 @@ func (h *HashInput) rowRange(t *pb.TableCommit) {
 		h.Number(x.Last)
 		h.Bytes(x.Digest)
 	}
+}
+
+// DigestDefinitions extends the digest of all earlier changes to definitions, which is nil at first.
+func DigestDefinitions(digest []byte, changes ...*pb.Definition) []byte {
+	var h HashInput
+	for _, d := range changes {
+		h.Bytes(digest)
+		h.definition(d)
+		digest, h = h.Sum(), h[:0]
+	}
+	return digest
 }
 
 // PinDigests hashes the pins that retain all rows and, separately, those that retain only the rows of a

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
+	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -22,8 +23,12 @@ import (
 // match their pb.CommitRun summary.
 var ErrCommitRecords = errors.New("archived commit records are corrupt")
 
-// maxPackedCommits limits the decompressed size of one archive of commit records, in bytes.
+// maxPackedCommits limits the decompressed size of one page of commit records, in bytes.
 const maxPackedCommits = 1 << 30
+
+// commitsPerPage is the number of commits in each pb.CommitPage of a run but the last. It bounds the
+// unrelated commits that a reader of one commit must decode.
+const commitsPerPage = 32
 
 var (
 	commitPacker = sync.OnceValues(func() (*zstd.Encoder, error) {
@@ -35,11 +40,33 @@ var (
 )
 
 // PackCommits archives a non-empty list of consecutive commits. It returns their summary and their
-// full records in compressed form. before is the hash of the commit that precedes the list.
-func PackCommits(before []byte, list []*pb.Commit) (*pb.CommitRun, []byte, error) {
+// full records in compressed form.
+func PackCommits(list []*pb.Commit) (*pb.CommitRun, []byte, error) {
+	z, err := commitPacker()
+	if err != nil {
+		return nil, nil, err
+	}
+	packed, options := &pb.PackedCommits{}, protodelim.MarshalOptions{MarshalOptions: proto.MarshalOptions{Deterministic: true}}
+	for page := range slices.Chunk(list, commitsPerPage) {
+		var records bytes.Buffer
+		for _, c := range page {
+			bare := proto.CloneOf(c)
+			bare.Hash = nil
+			if _, err := options.MarshalTo(&records, bare); err != nil {
+				return nil, nil, err
+			}
+		}
+		packed.Pages = append(packed.Pages, &pb.CommitPage{Subtrees: subtreesOf(page), Records: z.EncodeAll(records.Bytes(), nil)})
+	}
+	data, err := options.Marshal(packed)
+	return SummarizeCommits(list), data, err
+}
+
+// SummarizeCommits returns the summary of a non-empty list of consecutive commits.
+func SummarizeCommits(list []*pb.Commit) *pb.CommitRun {
 	last := list[len(list)-1]
 	r := &pb.CommitRun{First: list[0].Number, Last: last.Number, LastMicros: last.TimeMicros, LastIndex: last.Index, Hash: last.Hash}
-	packed := &pb.PackedCommits{Before: before}
+	r.Subtrees = subtreesOf(list)
 	micros, index := int64(0), uint64(0)
 	for _, c := range list {
 		r.Times = binary.AppendUvarint(binary.AppendUvarint(r.Times, uint64(c.TimeMicros-micros)), c.Index-index)
@@ -51,19 +78,8 @@ func PackCommits(before []byte, list []*pb.Commit) (*pb.CommitRun, []byte, error
 		if c.Token != "" && !c.Streamed {
 			r.Tokens = append(r.Tokens, &pb.CommitToken{Token: c.Token, Number: c.Number, Content: CommitContent(c.Tables)})
 		}
-		bare := proto.CloneOf(c)
-		bare.Hash = nil
-		packed.Commits = append(packed.Commits, bare)
 	}
-	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(packed)
-	if err != nil {
-		return nil, nil, err
-	}
-	z, err := commitPacker()
-	if err != nil {
-		return nil, nil, err
-	}
-	return r, z.EncodeAll(data, nil), nil
+	return r
 }
 
 func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
@@ -86,22 +102,39 @@ func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
 	t.Last, t.EndSeq = number, c.EndSeq
 }
 
-// DecodeCommits decompresses and decodes the records that PackCommits produced, without verifying
-// them. The Hash field of the returned commits is not set.
-func DecodeCommits(records []byte) (*pb.PackedCommits, error) {
+// DecodeCommits decodes the records that PackCommits produced and computes their hashes, without
+// verifying them.
+func DecodeCommits(records []byte) (list []*pb.Commit, _ error) {
+	packed := &pb.PackedCommits{}
+	if err := proto.Unmarshal(records, packed); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCommitRecords, err)
+	}
+	for _, page := range packed.Pages {
+		commits, err := decodePage(page)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, commits...)
+	}
+	return list, nil
+}
+
+func decodePage(page *pb.CommitPage) (list []*pb.Commit, _ error) {
 	z, err := commitUnpacker()
 	if err != nil {
 		return nil, err
 	}
-	packed := &pb.PackedCommits{}
-	data, err := z.DecodeAll(records, nil)
-	if err == nil {
-		err = proto.Unmarshal(data, packed)
+	data, err := z.DecodeAll(page.Records, nil)
+	for in := bytes.NewReader(data); err == nil && in.Len() > 0 && len(list) < commitsPerPage; {
+		c := &pb.Commit{}
+		err = protodelim.UnmarshalOptions{MaxSize: int64(in.Len())}.UnmarshalFrom(in, c)
+		c.Hash = CommitHash(c)
+		list = append(list, c)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCommitRecords, err)
 	}
-	return packed, nil
+	return list, nil
 }
 
 // AllCommits iterates over the archived commits in runs and then over the commits in recent. It
@@ -132,24 +165,16 @@ func AllCommits(runs []*pb.CommitRun, recent iter.Seq[*pb.Commit], read func(*pb
 	}
 }
 
-// UnpackCommits is the inverse of PackCommits. It decodes the compressed commit records, recomputes
-// their hash chain, and checks the commit numbers and the final hash against the archive's summary
-// r.
+// UnpackCommits is the inverse of PackCommits. It checks the records against their summary r.
 func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
-	packed, err := DecodeCommits(records)
+	list, err := DecodeCommits(records)
 	if err != nil {
 		return nil, err
 	}
-	before := packed.Before
-	for _, c := range packed.Commits {
-		c.Hash = CommitHash(before, c)
-		before = c.Hash
+	if s := spanOf(r); !s.holds(list) {
+		return nil, s.corrupt()
 	}
-	if n := len(packed.Commits); n == 0 || packed.Commits[0].Number != r.GetFirst() ||
-		packed.Commits[n-1].Number != r.GetLast() || !bytes.Equal(before, r.GetHash()) {
-		return nil, fmt.Errorf("%w: the archive of commits %d to %d has the wrong commit numbers or hash", ErrCommitRecords, r.GetFirst(), r.GetLast())
-	}
-	return packed.Commits, nil
+	return list, nil
 }
 
 // CommitContent hashes a commit's changes to temporal tables, so that a retry of the commit can be

@@ -11,9 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// manyCommits returns a hash chain of n commits on two tables.
-func manyCommits(n int) (before []byte, list []*pb.Commit) {
-	hash := []byte("before")
+// manyCommits returns n commits on two tables.
+func manyCommits(n int) (list []*pb.Commit) {
 	seqs := map[uint32]uint64{1: 100, 2: 0}
 	for i := range n {
 		id := uint32(1 + i%3/2)
@@ -32,17 +31,17 @@ func manyCommits(n int) (before []byte, list []*pb.Commit) {
 		}
 		seqs[id] = tc.EndSeq
 		c.Tables = append(c.Tables, tc)
-		c.Hash = CommitHash(hash, c)
-		hash, list = c.Hash, append(list, c)
+		c.Hash = CommitHash(c)
+		list = append(list, c)
 	}
-	return []byte("before"), list
+	return list
 }
 
 // TestPackCommits archives commits with PackCommits. It checks that the resulting pb.CommitRun
 // describes them correctly, and that UnpackCommits restores them.
 func TestPackCommits(t *testing.T) {
-	before, list := manyCommits(50)
-	r, records, err := PackCommits(before, list)
+	list := manyCommits(50)
+	r, records, err := PackCommits(list)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,8 +73,8 @@ func TestPackCommits(t *testing.T) {
 	if len(r.Tokens) != 10 || r.Tokens[1].Token != "0:5" || r.Tokens[1].Number != 16 {
 		t.Errorf("tokens: %v", r.Tokens)
 	}
-	_, others := manyCommits(51)
-	_, other, err := PackCommits(before, others[1:])
+	others := manyCommits(51)
+	_, other, err := PackCommits(others[1:])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,8 +87,8 @@ func TestPackCommits(t *testing.T) {
 
 // FuzzCommitRun decodes arbitrary bytes as archived commits.
 func FuzzCommitRun(f *testing.F) {
-	before, list := manyCommits(9)
-	r, _, err := PackCommits(before, list)
+	list := manyCommits(9)
+	r, _, err := PackCommits(list)
 	if err != nil {
 		f.Fatal(err)
 	}

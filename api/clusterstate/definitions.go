@@ -21,7 +21,7 @@ const (
 )
 
 // Definitions holds the definitions of tables and SQL objects that exist as of one commit of the
-// hash chain, by object ID.
+// commit log, by object ID.
 type Definitions map[uint32]*pb.Definition
 
 // Apply records changes in order.
@@ -60,10 +60,10 @@ type Catalog interface {
 	Objects() iter.Seq[*pb.SQLObject]
 }
 
-// CoveredDefinitions returns the definitions in c that the tamper-evident hash chain of commits
+// CoveredDefinitions returns the definitions in c that the tamper-evident commit log
 // must record: temporal tables, tags, legal holds, functions, the views that read a temporal table,
-// the views that any of these use, and the views that the chain already has (recorded). Other views
-// are left out because the chain keeps every version forever.
+// the views that any of these use, and the views that the log already has (recorded). Other views
+// are left out because the log keeps every version forever.
 //
 // The Raft state machine calls this function, and all controllers must compute the same result.
 // Changing the result therefore requires a new command version.
@@ -102,7 +102,7 @@ func MayBeCovered(o *pb.SQLObject) bool {
 	return o.Kind == KindView || o.Kind == KindFunction || o.Kind == KindTag || o.Kind == KindHold
 }
 
-// objectBody returns the definition of an SQL object in the form that the hash chain records. For a
+// objectBody returns the definition of an SQL object in the form that the commit log records. For a
 // legal hold, only a hash of the definition is recorded, because its predicate can contain key
 // values that must be erased later.
 func objectBody(o *pb.SQLObject) []byte {
@@ -113,8 +113,8 @@ func objectBody(o *pb.SQLObject) []byte {
 	return hex.AppendEncode(nil, sum[:])
 }
 
-// tableBody serializes the definition of a temporal table for the tamper-evident hash chain of
-// commits. It includes what is needed to interpret the rows, such as the schema, but not the
+// tableBody serializes the definition of a temporal table for the tamper-evident commit log.
+// It includes what is needed to interpret the rows, such as the schema, but not the
 // retention or partitioning settings.
 func tableBody(t *pb.Table) []byte {
 	var config struct {

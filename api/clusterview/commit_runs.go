@@ -48,6 +48,17 @@ func (b *builder) addRun(r *pb.CommitRun) {
 // OldCommits returns the runs of archived commits in ascending order.
 func (s *State) OldCommits() []*pb.CommitRun { return s.commits.runs }
 
+// HasAllCommits is false only in the temporary node of an offline verification, which can have just the
+// commits that one query depends on. There, a timestamp resolves to the number before the next known
+// commit, at which the query's tables have the same content.
+func (s *State) HasAllCommits() bool {
+	count := uint64(s.commits.all.Len())
+	if runs := s.commits.runs; len(runs) > 0 {
+		count += runs[len(runs)-1].Last
+	}
+	return count == s.Head()
+}
+
 // searchRuns binary-searches the archived commits for the first one for which reached is true, and
 // returns the zero value if there is none. reached must also be true for all later commits.
 func (s *State) searchRuns(reached func(clusterstate.PastCommit) bool) clusterstate.PastCommit {

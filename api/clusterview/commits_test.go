@@ -59,7 +59,7 @@ func TestCommits(t *testing.T) {
 				continue
 			}
 			old := 1 + rng.IntN(len(whole)-1)
-			r, _, err := clusterstate.PackCommits(nil, whole[:old])
+			r, _, err := clusterstate.PackCommits(whole[:old])
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -139,7 +139,7 @@ func TestLongRuns(t *testing.T) {
 		commits = append(commits, &pb.Commit{Number: n, Index: 2 * n, TimeMicros: int64(n * n), Tables: []*pb.TableCommit{rows}})
 	}
 	for part := range slices.Chunk(commits, 384) {
-		r, _, err := clusterstate.PackCommits(nil, part)
+		r, _, err := clusterstate.PackCommits(part)
 		if err != nil {
 			t.Fatal(err)
 		}

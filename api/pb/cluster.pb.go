@@ -5289,7 +5289,7 @@ type Commit struct {
 	Message    string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
 	Token      string                 `protobuf:"bytes,6,opt,name=token,proto3" json:"token,omitempty"` // optional idempotency token
 	Tables     []*TableCommit         `protobuf:"bytes,7,rep,name=tables,proto3" json:"tables,omitempty"`
-	Hash       []byte                 `protobuf:"bytes,8,opt,name=hash,proto3" json:"hash,omitempty"` // SHA-256 of the previous commit's hash and the fields above
+	Hash       []byte                 `protobuf:"bytes,8,opt,name=hash,proto3" json:"hash,omitempty"` // leaf hash in the Merkle tree; see clusterstate.CommitHash
 	// The rows came from a stream. The token describes their offsets and is not used for
 	// deduplication.
 	Streamed      bool          `protobuf:"varint,9,opt,name=streamed,proto3" json:"streamed,omitempty"`
@@ -5398,7 +5398,7 @@ func (x *Commit) GetDefinitions() []*Definition {
 	return nil
 }
 
-// Definition records in the hash chain that a temporal table or a SQL object was created, changed
+// Definition records in the commit log that a temporal table or a SQL object was created, changed
 // or dropped.
 type Definition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5557,11 +5557,13 @@ type CommitRun struct {
 	LastIndex  uint64 `protobuf:"varint,4,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	Hash       []byte `protobuf:"bytes,5,opt,name=hash,proto3" json:"hash,omitempty"`
 	// The time and log index of each commit, as delta-encoded uvarints.
-	Times         []byte         `protobuf:"bytes,6,opt,name=times,proto3" json:"times,omitempty"`
-	Tables        []*TableRun    `protobuf:"bytes,7,rep,name=tables,proto3" json:"tables,omitempty"`
-	Tokens        []*CommitToken `protobuf:"bytes,8,rep,name=tokens,proto3" json:"tokens,omitempty"`
-	Object        string         `protobuf:"bytes,9,opt,name=object,proto3" json:"object,omitempty"`            // deep store key of the CommitRecords
-	Definitions   []*Definition  `protobuf:"bytes,40,rep,name=definitions,proto3" json:"definitions,omitempty"` // definition changes of all commits in the run, in order
+	Times       []byte         `protobuf:"bytes,6,opt,name=times,proto3" json:"times,omitempty"`
+	Tables      []*TableRun    `protobuf:"bytes,7,rep,name=tables,proto3" json:"tables,omitempty"`
+	Tokens      []*CommitToken `protobuf:"bytes,8,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	Object      string         `protobuf:"bytes,9,opt,name=object,proto3" json:"object,omitempty"`            // deep store key of the CommitRecords
+	Definitions []*Definition  `protobuf:"bytes,40,rep,name=definitions,proto3" json:"definitions,omitempty"` // definition changes of all commits in the run, in order
+	// The roots of the fewest perfect subtrees of the Merkle tree that cover the commits, left to right.
+	Subtrees      [][]byte `protobuf:"bytes,10,rep,name=subtrees,proto3" json:"subtrees,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5662,6 +5664,13 @@ func (x *CommitRun) GetObject() string {
 func (x *CommitRun) GetDefinitions() []*Definition {
 	if x != nil {
 		return x.Definitions
+	}
+	return nil
+}
+
+func (x *CommitRun) GetSubtrees() [][]byte {
+	if x != nil {
+		return x.Subtrees
 	}
 	return nil
 }
@@ -5900,11 +5909,11 @@ func (x *CommitToken) GetContent() []byte {
 }
 
 // CommitRecords holds the compressed commits of a CommitRun. Their hashes are omitted and
-// recomputed from the chain.
+// recomputed from the records.
 type CommitRecords struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"` // CommitRun.first of the run that these records belong to
-	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`    // zstd-compressed PackedCommits
+	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`    // an encoded PackedCommits
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5955,8 +5964,7 @@ func (x *CommitRecords) GetData() []byte {
 
 type PackedCommits struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Before        []byte                 `protobuf:"bytes,1,opt,name=before,proto3" json:"before,omitempty"` // hash of the preceding commit
-	Commits       []*Commit              `protobuf:"bytes,2,rep,name=commits,proto3" json:"commits,omitempty"`
+	Pages         []*CommitPage          `protobuf:"bytes,1,rep,name=pages,proto3" json:"pages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5991,16 +5999,62 @@ func (*PackedCommits) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
 }
 
-func (x *PackedCommits) GetBefore() []byte {
+func (x *PackedCommits) GetPages() []*CommitPage {
 	if x != nil {
-		return x.Before
+		return x.Pages
 	}
 	return nil
 }
 
-func (x *PackedCommits) GetCommits() []*Commit {
+// CommitPage holds consecutive commits that can be decoded and authenticated without the rest of their run.
+type CommitPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Subtrees      [][]byte               `protobuf:"bytes,1,rep,name=subtrees,proto3" json:"subtrees,omitempty"` // as in CommitRun
+	Records       []byte                 `protobuf:"bytes,2,opt,name=records,proto3" json:"records,omitempty"`   // size-delimited Commit messages, compressed with Zstandard
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommitPage) Reset() {
+	*x = CommitPage{}
+	mi := &file_pb_cluster_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommitPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommitPage) ProtoMessage() {}
+
+func (x *CommitPage) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	if x != nil {
-		return x.Commits
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommitPage.ProtoReflect.Descriptor instead.
+func (*CommitPage) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *CommitPage) GetSubtrees() [][]byte {
+	if x != nil {
+		return x.Subtrees
+	}
+	return nil
+}
+
+func (x *CommitPage) GetRecords() []byte {
+	if x != nil {
+		return x.Records
 	}
 	return nil
 }
@@ -6024,7 +6078,7 @@ type TableCommit struct {
 
 func (x *TableCommit) Reset() {
 	*x = TableCommit{}
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6036,7 +6090,7 @@ func (x *TableCommit) String() string {
 func (*TableCommit) ProtoMessage() {}
 
 func (x *TableCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6049,7 +6103,7 @@ func (x *TableCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCommit.ProtoReflect.Descriptor instead.
 func (*TableCommit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TableCommit) GetTableId() uint32 {
@@ -6128,7 +6182,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6140,7 +6194,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6153,7 +6207,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Removal) GetCommit() uint64 {
@@ -6247,7 +6301,7 @@ type CommitBlock struct {
 
 func (x *CommitBlock) Reset() {
 	*x = CommitBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6259,7 +6313,7 @@ func (x *CommitBlock) String() string {
 func (*CommitBlock) ProtoMessage() {}
 
 func (x *CommitBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6272,7 +6326,7 @@ func (x *CommitBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitBlock.ProtoReflect.Descriptor instead.
 func (*CommitBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CommitBlock) GetRows() uint64 {
@@ -6317,7 +6371,7 @@ type CommitInfo struct {
 
 func (x *CommitInfo) Reset() {
 	*x = CommitInfo{}
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6329,7 +6383,7 @@ func (x *CommitInfo) String() string {
 func (*CommitInfo) ProtoMessage() {}
 
 func (x *CommitInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6342,7 +6396,7 @@ func (x *CommitInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitInfo.ProtoReflect.Descriptor instead.
 func (*CommitInfo) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CommitInfo) GetAuthor() string {
@@ -6413,7 +6467,7 @@ type CommitKeys struct {
 
 func (x *CommitKeys) Reset() {
 	*x = CommitKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6425,7 +6479,7 @@ func (x *CommitKeys) String() string {
 func (*CommitKeys) ProtoMessage() {}
 
 func (x *CommitKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6438,7 +6492,7 @@ func (x *CommitKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitKeys.ProtoReflect.Descriptor instead.
 func (*CommitKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CommitKeys) GetTableId() uint32 {
@@ -6475,7 +6529,7 @@ type Writer struct {
 
 func (x *Writer) Reset() {
 	*x = Writer{}
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6487,7 +6541,7 @@ func (x *Writer) String() string {
 func (*Writer) ProtoMessage() {}
 
 func (x *Writer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6500,7 +6554,7 @@ func (x *Writer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Writer.ProtoReflect.Descriptor instead.
 func (*Writer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Writer) GetId() string {
@@ -6544,7 +6598,7 @@ type PartitionStop struct {
 
 func (x *PartitionStop) Reset() {
 	*x = PartitionStop{}
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6556,7 +6610,7 @@ func (x *PartitionStop) String() string {
 func (*PartitionStop) ProtoMessage() {}
 
 func (x *PartitionStop) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6569,7 +6623,7 @@ func (x *PartitionStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStop.ProtoReflect.Descriptor instead.
 func (*PartitionStop) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PartitionStop) GetSegment() string {
@@ -6615,7 +6669,7 @@ type PartitionResume struct {
 
 func (x *PartitionResume) Reset() {
 	*x = PartitionResume{}
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6627,7 +6681,7 @@ func (x *PartitionResume) String() string {
 func (*PartitionResume) ProtoMessage() {}
 
 func (x *PartitionResume) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6640,7 +6694,7 @@ func (x *PartitionResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionResume.ProtoReflect.Descriptor instead.
 func (*PartitionResume) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *PartitionResume) GetSegment() string {
@@ -6691,7 +6745,7 @@ type PartitionEnd struct {
 
 func (x *PartitionEnd) Reset() {
 	*x = PartitionEnd{}
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6703,7 +6757,7 @@ func (x *PartitionEnd) String() string {
 func (*PartitionEnd) ProtoMessage() {}
 
 func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6716,7 +6770,7 @@ func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionEnd.ProtoReflect.Descriptor instead.
 func (*PartitionEnd) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PartitionEnd) GetNextSequence() uint64 {
@@ -6765,7 +6819,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6777,7 +6831,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6790,7 +6844,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Gap) GetTableId() uint32 {
@@ -6882,7 +6936,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6894,7 +6948,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6907,7 +6961,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *User) GetName() string {
@@ -6992,7 +7046,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7004,7 +7058,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7017,7 +7071,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Membership) GetRole() string {
@@ -7066,7 +7120,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7078,7 +7132,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7091,7 +7145,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *WatchRequest) GetProtocolVersion() uint32 {
@@ -7162,7 +7216,7 @@ type WatchEvent struct {
 
 func (x *WatchEvent) Reset() {
 	*x = WatchEvent{}
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7174,7 +7228,7 @@ func (x *WatchEvent) String() string {
 func (*WatchEvent) ProtoMessage() {}
 
 func (x *WatchEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7187,7 +7241,7 @@ func (x *WatchEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEvent.ProtoReflect.Descriptor instead.
 func (*WatchEvent) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *WatchEvent) GetIndex() uint64 {
@@ -7261,7 +7315,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7273,7 +7327,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7286,7 +7340,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Change) GetDeleted() bool {
@@ -7574,7 +7628,7 @@ type SQLObject struct {
 
 func (x *SQLObject) Reset() {
 	*x = SQLObject{}
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7586,7 +7640,7 @@ func (x *SQLObject) String() string {
 func (*SQLObject) ProtoMessage() {}
 
 func (x *SQLObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7599,7 +7653,7 @@ func (x *SQLObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SQLObject.ProtoReflect.Descriptor instead.
 func (*SQLObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SQLObject) GetId() uint32 {
@@ -7694,7 +7748,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7706,7 +7760,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7719,7 +7773,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Job) GetId() string {
@@ -7859,7 +7913,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7871,7 +7925,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7884,7 +7938,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Setting) GetKey() string {
@@ -7911,7 +7965,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7923,7 +7977,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7936,7 +7990,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RegisterRequest) GetProtocolVersion() uint32 {
@@ -7964,7 +8018,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7976,7 +8030,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7989,7 +8043,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RegisterResponse) GetClusterId() string {
@@ -8029,7 +8083,7 @@ type SegmentReport struct {
 
 func (x *SegmentReport) Reset() {
 	*x = SegmentReport{}
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8041,7 +8095,7 @@ func (x *SegmentReport) String() string {
 func (*SegmentReport) ProtoMessage() {}
 
 func (x *SegmentReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8054,7 +8108,7 @@ func (x *SegmentReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentReport.ProtoReflect.Descriptor instead.
 func (*SegmentReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SegmentReport) GetName() string {
@@ -8142,7 +8196,7 @@ type ConsumerReport struct {
 
 func (x *ConsumerReport) Reset() {
 	*x = ConsumerReport{}
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8154,7 +8208,7 @@ func (x *ConsumerReport) String() string {
 func (*ConsumerReport) ProtoMessage() {}
 
 func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8167,7 +8221,7 @@ func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerReport.ProtoReflect.Descriptor instead.
 func (*ConsumerReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ConsumerReport) GetTableId() uint32 {
@@ -8333,7 +8387,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8345,7 +8399,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8358,7 +8412,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *HeartbeatRequest) GetProtocolVersion() uint32 {
@@ -8486,7 +8540,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8498,7 +8552,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8511,7 +8565,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *KeySample) GetTableId() uint32 {
@@ -8549,7 +8603,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8561,7 +8615,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8574,7 +8628,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Usage) GetCpu() float64 {
@@ -8628,7 +8682,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8640,7 +8694,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8653,7 +8707,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *HeartbeatResponse) GetLeaseMillis() int64 {
@@ -8713,7 +8767,7 @@ type ProposePartitionsRequest struct {
 
 func (x *ProposePartitionsRequest) Reset() {
 	*x = ProposePartitionsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8725,7 +8779,7 @@ func (x *ProposePartitionsRequest) String() string {
 func (*ProposePartitionsRequest) ProtoMessage() {}
 
 func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8738,7 +8792,7 @@ func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitionsRequest.ProtoReflect.Descriptor instead.
 func (*ProposePartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ProposePartitionsRequest) GetProtocolVersion() uint32 {
@@ -8811,7 +8865,7 @@ type EndSegmentRequest struct {
 
 func (x *EndSegmentRequest) Reset() {
 	*x = EndSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8823,7 +8877,7 @@ func (x *EndSegmentRequest) String() string {
 func (*EndSegmentRequest) ProtoMessage() {}
 
 func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8836,7 +8890,7 @@ func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentRequest.ProtoReflect.Descriptor instead.
 func (*EndSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *EndSegmentRequest) GetProtocolVersion() uint32 {
@@ -8961,7 +9015,7 @@ type EndSegmentResponse struct {
 
 func (x *EndSegmentResponse) Reset() {
 	*x = EndSegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8973,7 +9027,7 @@ func (x *EndSegmentResponse) String() string {
 func (*EndSegmentResponse) ProtoMessage() {}
 
 func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8986,7 +9040,7 @@ func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentResponse.ProtoReflect.Descriptor instead.
 func (*EndSegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *EndSegmentResponse) GetEnded() *Segment {
@@ -9029,7 +9083,7 @@ type PublishSegmentRequest struct {
 
 func (x *PublishSegmentRequest) Reset() {
 	*x = PublishSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9041,7 +9095,7 @@ func (x *PublishSegmentRequest) String() string {
 func (*PublishSegmentRequest) ProtoMessage() {}
 
 func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9054,7 +9108,7 @@ func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishSegmentRequest.ProtoReflect.Descriptor instead.
 func (*PublishSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PublishSegmentRequest) GetProtocolVersion() uint32 {
@@ -9178,7 +9232,7 @@ type DurableSegmentRequest struct {
 
 func (x *DurableSegmentRequest) Reset() {
 	*x = DurableSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9190,7 +9244,7 @@ func (x *DurableSegmentRequest) String() string {
 func (*DurableSegmentRequest) ProtoMessage() {}
 
 func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9203,7 +9257,7 @@ func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableSegmentRequest.ProtoReflect.Descriptor instead.
 func (*DurableSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DurableSegmentRequest) GetProtocolVersion() uint32 {
@@ -9271,7 +9325,7 @@ type SegmentResponse struct {
 
 func (x *SegmentResponse) Reset() {
 	*x = SegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9283,7 +9337,7 @@ func (x *SegmentResponse) String() string {
 func (*SegmentResponse) ProtoMessage() {}
 
 func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9296,7 +9350,7 @@ func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentResponse.ProtoReflect.Descriptor instead.
 func (*SegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SegmentResponse) GetSegment() *Segment {
@@ -9319,7 +9373,7 @@ type StopPartitionRequest struct {
 
 func (x *StopPartitionRequest) Reset() {
 	*x = StopPartitionRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9331,7 +9385,7 @@ func (x *StopPartitionRequest) String() string {
 func (*StopPartitionRequest) ProtoMessage() {}
 
 func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9344,7 +9398,7 @@ func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopPartitionRequest.ProtoReflect.Descriptor instead.
 func (*StopPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *StopPartitionRequest) GetProtocolVersion() uint32 {
@@ -9388,7 +9442,7 @@ type ServeSegmentsRequest struct {
 
 func (x *ServeSegmentsRequest) Reset() {
 	*x = ServeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9400,7 +9454,7 @@ func (x *ServeSegmentsRequest) String() string {
 func (*ServeSegmentsRequest) ProtoMessage() {}
 
 func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9413,7 +9467,7 @@ func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*ServeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ServeSegmentsRequest) GetProtocolVersion() uint32 {
@@ -9456,7 +9510,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9468,7 +9522,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9481,7 +9535,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ApplyRequest) GetProtocolVersion() uint32 {
@@ -9510,7 +9564,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9522,7 +9576,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9535,7 +9589,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ApplyResponse) GetIndex() uint64 {
@@ -9579,7 +9633,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9591,7 +9645,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9604,7 +9658,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *StatusRequest) GetLatest() bool {
@@ -9632,7 +9686,7 @@ type ReportSelection struct {
 
 func (x *ReportSelection) Reset() {
 	*x = ReportSelection{}
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9644,7 +9698,7 @@ func (x *ReportSelection) String() string {
 func (*ReportSelection) ProtoMessage() {}
 
 func (x *ReportSelection) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9657,7 +9711,7 @@ func (x *ReportSelection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSelection.ProtoReflect.Descriptor instead.
 func (*ReportSelection) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ReportSelection) GetReplicas() []*ReportSelection_Replica {
@@ -9693,7 +9747,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9705,7 +9759,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9718,7 +9772,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *StatusResponse) GetLeaderId() string {
@@ -9873,7 +9927,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9885,7 +9939,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9898,7 +9952,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -10971,7 +11025,7 @@ type AllocateSequence struct {
 
 func (x *AllocateSequence) Reset() {
 	*x = AllocateSequence{}
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10983,7 +11037,7 @@ func (x *AllocateSequence) String() string {
 func (*AllocateSequence) ProtoMessage() {}
 
 func (x *AllocateSequence) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10996,7 +11050,7 @@ func (x *AllocateSequence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateSequence.ProtoReflect.Descriptor instead.
 func (*AllocateSequence) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *AllocateSequence) GetObjectId() uint32 {
@@ -11033,7 +11087,7 @@ type CommitWrites struct {
 
 func (x *CommitWrites) Reset() {
 	*x = CommitWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11045,7 +11099,7 @@ func (x *CommitWrites) String() string {
 func (*CommitWrites) ProtoMessage() {}
 
 func (x *CommitWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11058,7 +11112,7 @@ func (x *CommitWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitWrites.ProtoReflect.Descriptor instead.
 func (*CommitWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CommitWrites) GetTables() []*TableWrites {
@@ -11129,7 +11183,7 @@ type CombineHint struct {
 
 func (x *CombineHint) Reset() {
 	*x = CombineHint{}
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11141,7 +11195,7 @@ func (x *CombineHint) String() string {
 func (*CombineHint) ProtoMessage() {}
 
 func (x *CombineHint) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11154,7 +11208,7 @@ func (x *CombineHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CombineHint.ProtoReflect.Descriptor instead.
 func (*CombineHint) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CombineHint) GetFeeder() string {
@@ -11184,7 +11238,7 @@ type RequestKey struct {
 
 func (x *RequestKey) Reset() {
 	*x = RequestKey{}
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11196,7 +11250,7 @@ func (x *RequestKey) String() string {
 func (*RequestKey) ProtoMessage() {}
 
 func (x *RequestKey) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11209,7 +11263,7 @@ func (x *RequestKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestKey.ProtoReflect.Descriptor instead.
 func (*RequestKey) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RequestKey) GetKey() []byte {
@@ -11251,7 +11305,7 @@ type ValidateReads struct {
 
 func (x *ValidateReads) Reset() {
 	*x = ValidateReads{}
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11263,7 +11317,7 @@ func (x *ValidateReads) String() string {
 func (*ValidateReads) ProtoMessage() {}
 
 func (x *ValidateReads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11276,7 +11330,7 @@ func (x *ValidateReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateReads.ProtoReflect.Descriptor instead.
 func (*ValidateReads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ValidateReads) GetTables() []*TableRead {
@@ -11300,7 +11354,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11312,7 +11366,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11325,7 +11379,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -11381,7 +11435,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11393,7 +11447,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11406,7 +11460,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Lock) GetShared() bool {
@@ -11476,7 +11530,7 @@ type LockOwner struct {
 
 func (x *LockOwner) Reset() {
 	*x = LockOwner{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11488,7 +11542,7 @@ func (x *LockOwner) String() string {
 func (*LockOwner) ProtoMessage() {}
 
 func (x *LockOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11501,7 +11555,7 @@ func (x *LockOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
 func (*LockOwner) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *LockOwner) GetLease() string {
@@ -11533,7 +11587,7 @@ type SessionLocks struct {
 
 func (x *SessionLocks) Reset() {
 	*x = SessionLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11545,7 +11599,7 @@ func (x *SessionLocks) String() string {
 func (*SessionLocks) ProtoMessage() {}
 
 func (x *SessionLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11558,7 +11612,7 @@ func (x *SessionLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLocks.ProtoReflect.Descriptor instead.
 func (*SessionLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *SessionLocks) GetSession() uint64 {
@@ -11605,7 +11659,7 @@ type LockLease struct {
 
 func (x *LockLease) Reset() {
 	*x = LockLease{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11617,7 +11671,7 @@ func (x *LockLease) String() string {
 func (*LockLease) ProtoMessage() {}
 
 func (x *LockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11630,7 +11684,7 @@ func (x *LockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockLease.ProtoReflect.Descriptor instead.
 func (*LockLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *LockLease) GetId() string {
@@ -11697,7 +11751,7 @@ type UpdateLocks struct {
 
 func (x *UpdateLocks) Reset() {
 	*x = UpdateLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11709,7 +11763,7 @@ func (x *UpdateLocks) String() string {
 func (*UpdateLocks) ProtoMessage() {}
 
 func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11722,7 +11776,7 @@ func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocks.ProtoReflect.Descriptor instead.
 func (*UpdateLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *UpdateLocks) GetLease() string {
@@ -11804,7 +11858,7 @@ type UpdateLocksResult struct {
 
 func (x *UpdateLocksResult) Reset() {
 	*x = UpdateLocksResult{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11816,7 +11870,7 @@ func (x *UpdateLocksResult) String() string {
 func (*UpdateLocksResult) ProtoMessage() {}
 
 func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11829,7 +11883,7 @@ func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocksResult.ProtoReflect.Descriptor instead.
 func (*UpdateLocksResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *UpdateLocksResult) GetOutcome() LockOutcome {
@@ -11850,7 +11904,7 @@ type ArchiveCommits struct {
 
 func (x *ArchiveCommits) Reset() {
 	*x = ArchiveCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11862,7 +11916,7 @@ func (x *ArchiveCommits) String() string {
 func (*ArchiveCommits) ProtoMessage() {}
 
 func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11875,7 +11929,7 @@ func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveCommits.ProtoReflect.Descriptor instead.
 func (*ArchiveCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ArchiveCommits) GetRun() *CommitRun {
@@ -11899,7 +11953,7 @@ type MoveInlineBlocks struct {
 
 func (x *MoveInlineBlocks) Reset() {
 	*x = MoveInlineBlocks{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11911,7 +11965,7 @@ func (x *MoveInlineBlocks) String() string {
 func (*MoveInlineBlocks) ProtoMessage() {}
 
 func (x *MoveInlineBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11924,7 +11978,7 @@ func (x *MoveInlineBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveInlineBlocks.ProtoReflect.Descriptor instead.
 func (*MoveInlineBlocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *MoveInlineBlocks) GetObject() string {
@@ -11951,7 +12005,7 @@ type RenewUploads struct {
 
 func (x *RenewUploads) Reset() {
 	*x = RenewUploads{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11963,7 +12017,7 @@ func (x *RenewUploads) String() string {
 func (*RenewUploads) ProtoMessage() {}
 
 func (x *RenewUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11976,7 +12030,7 @@ func (x *RenewUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewUploads.ProtoReflect.Descriptor instead.
 func (*RenewUploads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RenewUploads) GetObjects() []string {
@@ -11996,7 +12050,7 @@ type ExpireUploads struct {
 
 func (x *ExpireUploads) Reset() {
 	*x = ExpireUploads{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12008,7 +12062,7 @@ func (x *ExpireUploads) String() string {
 func (*ExpireUploads) ProtoMessage() {}
 
 func (x *ExpireUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12021,7 +12075,7 @@ func (x *ExpireUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireUploads.ProtoReflect.Descriptor instead.
 func (*ExpireUploads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ExpireUploads) GetBefore() uint64 {
@@ -12043,7 +12097,7 @@ type ReleasedFile struct {
 
 func (x *ReleasedFile) Reset() {
 	*x = ReleasedFile{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12055,7 +12109,7 @@ func (x *ReleasedFile) String() string {
 func (*ReleasedFile) ProtoMessage() {}
 
 func (x *ReleasedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12068,7 +12122,7 @@ func (x *ReleasedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedFile.ProtoReflect.Descriptor instead.
 func (*ReleasedFile) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ReleasedFile) GetUri() string {
@@ -12102,7 +12156,7 @@ type ForgetFiles struct {
 
 func (x *ForgetFiles) Reset() {
 	*x = ForgetFiles{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12114,7 +12168,7 @@ func (x *ForgetFiles) String() string {
 func (*ForgetFiles) ProtoMessage() {}
 
 func (x *ForgetFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12127,7 +12181,7 @@ func (x *ForgetFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetFiles.ProtoReflect.Descriptor instead.
 func (*ForgetFiles) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ForgetFiles) GetFiles() []*ReleasedFile {
@@ -12149,7 +12203,7 @@ type RestoreWindow struct {
 
 func (x *RestoreWindow) Reset() {
 	*x = RestoreWindow{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12161,7 +12215,7 @@ func (x *RestoreWindow) String() string {
 func (*RestoreWindow) ProtoMessage() {}
 
 func (x *RestoreWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12174,7 +12228,7 @@ func (x *RestoreWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreWindow.ProtoReflect.Descriptor instead.
 func (*RestoreWindow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *RestoreWindow) GetStartMicros() int64 {
@@ -12215,7 +12269,7 @@ type TableWindow struct {
 
 func (x *TableWindow) Reset() {
 	*x = TableWindow{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12227,7 +12281,7 @@ func (x *TableWindow) String() string {
 func (*TableWindow) ProtoMessage() {}
 
 func (x *TableWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12240,7 +12294,7 @@ func (x *TableWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWindow.ProtoReflect.Descriptor instead.
 func (*TableWindow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *TableWindow) GetTableId() uint32 {
@@ -12289,7 +12343,7 @@ type UploadLease struct {
 
 func (x *UploadLease) Reset() {
 	*x = UploadLease{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12301,7 +12355,7 @@ func (x *UploadLease) String() string {
 func (*UploadLease) ProtoMessage() {}
 
 func (x *UploadLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12314,7 +12368,7 @@ func (x *UploadLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadLease.ProtoReflect.Descriptor instead.
 func (*UploadLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *UploadLease) GetObject() string {
@@ -12356,7 +12410,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12368,7 +12422,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12381,7 +12435,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -12483,7 +12537,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12495,7 +12549,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12508,7 +12562,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -12587,7 +12641,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12599,7 +12653,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12612,7 +12666,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -12683,7 +12737,7 @@ type SegmentRows struct {
 
 func (x *SegmentRows) Reset() {
 	*x = SegmentRows{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12695,7 +12749,7 @@ func (x *SegmentRows) String() string {
 func (*SegmentRows) ProtoMessage() {}
 
 func (x *SegmentRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12708,7 +12762,7 @@ func (x *SegmentRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentRows.ProtoReflect.Descriptor instead.
 func (*SegmentRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SegmentRows) GetSegment() string {
@@ -12743,7 +12797,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12755,7 +12809,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12768,7 +12822,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -12794,7 +12848,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12806,7 +12860,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12819,7 +12873,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -12838,7 +12892,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12850,7 +12904,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12863,7 +12917,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -12885,7 +12939,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12897,7 +12951,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12910,7 +12964,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -12943,7 +12997,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12955,7 +13009,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12968,7 +13022,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -12990,7 +13044,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13002,7 +13056,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13015,7 +13069,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -13046,7 +13100,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13058,7 +13112,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13071,7 +13125,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -13137,7 +13191,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13149,7 +13203,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13162,7 +13216,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -13270,7 +13324,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13282,7 +13336,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13295,7 +13349,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -13328,7 +13382,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13340,7 +13394,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13353,7 +13407,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -13376,7 +13430,7 @@ type CounterpartConfig struct {
 
 func (x *CounterpartConfig) Reset() {
 	*x = CounterpartConfig{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13388,7 +13442,7 @@ func (x *CounterpartConfig) String() string {
 func (*CounterpartConfig) ProtoMessage() {}
 
 func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13401,7 +13455,7 @@ func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterpartConfig.ProtoReflect.Descriptor instead.
 func (*CounterpartConfig) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *CounterpartConfig) GetExpectedVersion() uint32 {
@@ -13437,7 +13491,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13449,7 +13503,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13462,7 +13516,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -13496,7 +13550,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13508,7 +13562,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13521,7 +13575,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -13545,7 +13599,7 @@ type DeleteTable struct {
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13557,7 +13611,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13570,7 +13624,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -13613,7 +13667,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13625,7 +13679,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13638,7 +13692,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -13675,7 +13729,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13687,7 +13741,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13700,7 +13754,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -13747,7 +13801,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13759,7 +13813,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13772,7 +13826,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -13822,7 +13876,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13834,7 +13888,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13847,7 +13901,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -13876,7 +13930,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13888,7 +13942,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13901,7 +13955,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -13932,7 +13986,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13944,7 +13998,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13957,7 +14011,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -14013,7 +14067,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14025,7 +14079,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14038,7 +14092,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -14065,7 +14119,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14077,7 +14131,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14090,7 +14144,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -14117,7 +14171,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14129,7 +14183,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14142,7 +14196,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -14173,7 +14227,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14185,7 +14239,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14198,7 +14252,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -14253,7 +14307,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14265,7 +14319,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14278,7 +14332,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -14308,7 +14362,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14320,7 +14374,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14333,7 +14387,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -14371,7 +14425,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14383,7 +14437,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14396,7 +14450,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -14444,7 +14498,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14456,7 +14510,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14469,7 +14523,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -14491,7 +14545,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14503,7 +14557,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14516,7 +14570,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -14558,7 +14612,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14570,7 +14624,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14583,7 +14637,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -14626,7 +14680,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14638,7 +14692,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14651,7 +14705,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -14735,7 +14789,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14747,7 +14801,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14760,7 +14814,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -14788,7 +14842,7 @@ type ReserveUpload struct {
 
 func (x *ReserveUpload) Reset() {
 	*x = ReserveUpload{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14800,7 +14854,7 @@ func (x *ReserveUpload) String() string {
 func (*ReserveUpload) ProtoMessage() {}
 
 func (x *ReserveUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14813,7 +14867,7 @@ func (x *ReserveUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveUpload.ProtoReflect.Descriptor instead.
 func (*ReserveUpload) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ReserveUpload) GetLoad() uint64 {
@@ -14841,7 +14895,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14853,7 +14907,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14866,7 +14920,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -14895,7 +14949,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14907,7 +14961,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14920,7 +14974,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -14955,7 +15009,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14967,7 +15021,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14980,7 +15034,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -15007,7 +15061,7 @@ type MarkLoadsCleaned struct {
 
 func (x *MarkLoadsCleaned) Reset() {
 	*x = MarkLoadsCleaned{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15019,7 +15073,7 @@ func (x *MarkLoadsCleaned) String() string {
 func (*MarkLoadsCleaned) ProtoMessage() {}
 
 func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15032,7 +15086,7 @@ func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkLoadsCleaned.ProtoReflect.Descriptor instead.
 func (*MarkLoadsCleaned) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *MarkLoadsCleaned) GetLoads() []uint64 {
@@ -15056,7 +15110,7 @@ type InstanceUpdate struct {
 
 func (x *InstanceUpdate) Reset() {
 	*x = InstanceUpdate{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15068,7 +15122,7 @@ func (x *InstanceUpdate) String() string {
 func (*InstanceUpdate) ProtoMessage() {}
 
 func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15081,7 +15135,7 @@ func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceUpdate.ProtoReflect.Descriptor instead.
 func (*InstanceUpdate) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *InstanceUpdate) GetId() string {
@@ -15129,7 +15183,7 @@ type UpdateInstances struct {
 
 func (x *UpdateInstances) Reset() {
 	*x = UpdateInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15141,7 +15195,7 @@ func (x *UpdateInstances) String() string {
 func (*UpdateInstances) ProtoMessage() {}
 
 func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15154,7 +15208,7 @@ func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateInstances.ProtoReflect.Descriptor instead.
 func (*UpdateInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *UpdateInstances) GetInstances() []*InstanceUpdate {
@@ -15173,7 +15227,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15185,7 +15239,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15198,7 +15252,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *TagList) GetTags() []string {
@@ -15219,7 +15273,7 @@ type SetInstancePartitions struct {
 
 func (x *SetInstancePartitions) Reset() {
 	*x = SetInstancePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15231,7 +15285,7 @@ func (x *SetInstancePartitions) String() string {
 func (*SetInstancePartitions) ProtoMessage() {}
 
 func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15244,7 +15298,7 @@ func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetInstancePartitions.ProtoReflect.Descriptor instead.
 func (*SetInstancePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *SetInstancePartitions) GetTableId() uint32 {
@@ -15272,7 +15326,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15284,7 +15338,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15297,7 +15351,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -15323,7 +15377,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15335,7 +15389,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15348,7 +15402,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -15412,7 +15466,7 @@ type SetJobStatus struct {
 
 func (x *SetJobStatus) Reset() {
 	*x = SetJobStatus{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15424,7 +15478,7 @@ func (x *SetJobStatus) String() string {
 func (*SetJobStatus) ProtoMessage() {}
 
 func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15437,7 +15491,7 @@ func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetJobStatus.ProtoReflect.Descriptor instead.
 func (*SetJobStatus) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *SetJobStatus) GetId() string {
@@ -15478,7 +15532,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15490,7 +15544,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15503,7 +15557,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -15568,7 +15622,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15580,7 +15634,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15593,7 +15647,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -15634,7 +15688,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15646,7 +15700,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15659,7 +15713,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *DeleteJobs) GetJobs() []uint64 {
@@ -15683,7 +15737,7 @@ type CachedResult struct {
 
 func (x *CachedResult) Reset() {
 	*x = CachedResult{}
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15695,7 +15749,7 @@ func (x *CachedResult) String() string {
 func (*CachedResult) ProtoMessage() {}
 
 func (x *CachedResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15708,7 +15762,7 @@ func (x *CachedResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedResult.ProtoReflect.Descriptor instead.
 func (*CachedResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *CachedResult) GetKey() string {
@@ -15786,7 +15840,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15798,7 +15852,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15811,7 +15865,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -16244,7 +16298,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16256,7 +16310,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16269,7 +16323,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -16326,7 +16380,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16338,7 +16392,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16351,7 +16405,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -16378,7 +16432,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16390,7 +16444,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16403,7 +16457,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -16429,7 +16483,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16441,7 +16495,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16454,7 +16508,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -16473,7 +16527,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16485,7 +16539,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16498,7 +16552,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -16524,7 +16578,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16536,7 +16590,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16549,7 +16603,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -16613,7 +16667,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16625,7 +16679,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16638,7 +16692,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -16682,7 +16736,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16694,7 +16748,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16707,7 +16761,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -16742,7 +16796,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16754,7 +16808,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16767,7 +16821,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -16806,7 +16860,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16818,7 +16872,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16831,7 +16885,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -16896,7 +16950,7 @@ type LeaseSubtasksRequest struct {
 
 func (x *LeaseSubtasksRequest) Reset() {
 	*x = LeaseSubtasksRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[178]
+	mi := &file_pb_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16908,7 +16962,7 @@ func (x *LeaseSubtasksRequest) String() string {
 func (*LeaseSubtasksRequest) ProtoMessage() {}
 
 func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[178]
+	mi := &file_pb_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16921,7 +16975,7 @@ func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSubtasksRequest.ProtoReflect.Descriptor instead.
 func (*LeaseSubtasksRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *LeaseSubtasksRequest) GetProtocolVersion() uint32 {
@@ -16968,7 +17022,7 @@ type LeaseSubtasksResponse struct {
 
 func (x *LeaseSubtasksResponse) Reset() {
 	*x = LeaseSubtasksResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[179]
+	mi := &file_pb_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16980,7 +17034,7 @@ func (x *LeaseSubtasksResponse) String() string {
 func (*LeaseSubtasksResponse) ProtoMessage() {}
 
 func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[179]
+	mi := &file_pb_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16993,7 +17047,7 @@ func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseSubtasksResponse.ProtoReflect.Descriptor instead.
 func (*LeaseSubtasksResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{179}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *LeaseSubtasksResponse) GetAttempts() []*SubtaskAttempt {
@@ -17023,7 +17077,7 @@ type SubtaskAttempt struct {
 
 func (x *SubtaskAttempt) Reset() {
 	*x = SubtaskAttempt{}
-	mi := &file_pb_cluster_proto_msgTypes[180]
+	mi := &file_pb_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17035,7 +17089,7 @@ func (x *SubtaskAttempt) String() string {
 func (*SubtaskAttempt) ProtoMessage() {}
 
 func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[180]
+	mi := &file_pb_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17048,7 +17102,7 @@ func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubtaskAttempt.ProtoReflect.Descriptor instead.
 func (*SubtaskAttempt) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{180}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *SubtaskAttempt) GetLoad() uint64 {
@@ -17147,7 +17201,7 @@ type ReportSubtaskRequest struct {
 
 func (x *ReportSubtaskRequest) Reset() {
 	*x = ReportSubtaskRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[181]
+	mi := &file_pb_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17159,7 +17213,7 @@ func (x *ReportSubtaskRequest) String() string {
 func (*ReportSubtaskRequest) ProtoMessage() {}
 
 func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[181]
+	mi := &file_pb_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17172,7 +17226,7 @@ func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSubtaskRequest.ProtoReflect.Descriptor instead.
 func (*ReportSubtaskRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{181}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *ReportSubtaskRequest) GetProtocolVersion() uint32 {
@@ -17262,7 +17316,7 @@ type ReportSubtaskResponse struct {
 
 func (x *ReportSubtaskResponse) Reset() {
 	*x = ReportSubtaskResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[182]
+	mi := &file_pb_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17274,7 +17328,7 @@ func (x *ReportSubtaskResponse) String() string {
 func (*ReportSubtaskResponse) ProtoMessage() {}
 
 func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[182]
+	mi := &file_pb_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17287,7 +17341,7 @@ func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSubtaskResponse.ProtoReflect.Descriptor instead.
 func (*ReportSubtaskResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{182}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ReportSubtaskResponse) GetLost() bool {
@@ -17323,7 +17377,7 @@ type ApplyDDLRequest struct {
 
 func (x *ApplyDDLRequest) Reset() {
 	*x = ApplyDDLRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[183]
+	mi := &file_pb_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17335,7 +17389,7 @@ func (x *ApplyDDLRequest) String() string {
 func (*ApplyDDLRequest) ProtoMessage() {}
 
 func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[183]
+	mi := &file_pb_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17348,7 +17402,7 @@ func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDDLRequest.ProtoReflect.Descriptor instead.
 func (*ApplyDDLRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{183}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ApplyDDLRequest) GetProtocolVersion() uint32 {
@@ -17412,7 +17466,7 @@ type ApplyDDLResponse struct {
 
 func (x *ApplyDDLResponse) Reset() {
 	*x = ApplyDDLResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[184]
+	mi := &file_pb_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17424,7 +17478,7 @@ func (x *ApplyDDLResponse) String() string {
 func (*ApplyDDLResponse) ProtoMessage() {}
 
 func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[184]
+	mi := &file_pb_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17437,7 +17491,7 @@ func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDDLResponse.ProtoReflect.Descriptor instead.
 func (*ApplyDDLResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{184}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *ApplyDDLResponse) GetIndex() uint64 {
@@ -17479,7 +17533,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[185]
+	mi := &file_pb_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17491,7 +17545,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[185]
+	mi := &file_pb_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17504,7 +17558,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{185}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -17544,7 +17598,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[186]
+	mi := &file_pb_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17556,7 +17610,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[186]
+	mi := &file_pb_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17569,7 +17623,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{186}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -17688,7 +17742,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[187]
+	mi := &file_pb_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17700,7 +17754,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[187]
+	mi := &file_pb_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17713,7 +17767,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{187}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -17777,7 +17831,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[188]
+	mi := &file_pb_cluster_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17789,7 +17843,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[188]
+	mi := &file_pb_cluster_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17802,7 +17856,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{188}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -17838,7 +17892,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[189]
+	mi := &file_pb_cluster_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17850,7 +17904,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[189]
+	mi := &file_pb_cluster_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17863,7 +17917,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{189}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -17896,7 +17950,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[190]
+	mi := &file_pb_cluster_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17908,7 +17962,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[190]
+	mi := &file_pb_cluster_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17921,7 +17975,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{190}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -17940,7 +17994,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[191]
+	mi := &file_pb_cluster_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17952,7 +18006,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[191]
+	mi := &file_pb_cluster_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17965,7 +18019,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{191}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -17995,7 +18049,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[192]
+	mi := &file_pb_cluster_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18007,7 +18061,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[192]
+	mi := &file_pb_cluster_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18020,7 +18074,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{192}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -18115,7 +18169,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[193]
+	mi := &file_pb_cluster_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18127,7 +18181,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[193]
+	mi := &file_pb_cluster_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18140,7 +18194,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{193}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -18200,7 +18254,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[194]
+	mi := &file_pb_cluster_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18212,7 +18266,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[194]
+	mi := &file_pb_cluster_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18225,7 +18279,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{194}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -18283,7 +18337,7 @@ type MaintainAudit struct {
 
 func (x *MaintainAudit) Reset() {
 	*x = MaintainAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[195]
+	mi := &file_pb_cluster_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18295,7 +18349,7 @@ func (x *MaintainAudit) String() string {
 func (*MaintainAudit) ProtoMessage() {}
 
 func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[195]
+	mi := &file_pb_cluster_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18308,7 +18362,7 @@ func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintainAudit.ProtoReflect.Descriptor instead.
 func (*MaintainAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{195}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *MaintainAudit) GetArchived() *AuditBlock {
@@ -18354,7 +18408,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[196]
+	mi := &file_pb_cluster_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18366,7 +18420,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[196]
+	mi := &file_pb_cluster_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18379,7 +18433,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{196}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -18435,7 +18489,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[197]
+	mi := &file_pb_cluster_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18447,7 +18501,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[197]
+	mi := &file_pb_cluster_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18460,7 +18514,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{197}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -18480,7 +18534,7 @@ type ReportSelection_Replica struct {
 
 func (x *ReportSelection_Replica) Reset() {
 	*x = ReportSelection_Replica{}
-	mi := &file_pb_cluster_proto_msgTypes[203]
+	mi := &file_pb_cluster_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18492,7 +18546,7 @@ func (x *ReportSelection_Replica) String() string {
 func (*ReportSelection_Replica) ProtoMessage() {}
 
 func (x *ReportSelection_Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[203]
+	mi := &file_pb_cluster_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18505,7 +18559,7 @@ func (x *ReportSelection_Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSelection_Replica.ProtoReflect.Descriptor instead.
 func (*ReportSelection_Replica) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91, 0}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92, 0}
 }
 
 func (x *ReportSelection_Replica) GetInstanceId() string {
@@ -19053,7 +19107,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\tRemainder\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x16\n" +
-	"\x06digest\x18\x03 \x01(\fR\x06digest\"\xeb\x02\n" +
+	"\x06digest\x18\x03 \x01(\fR\x06digest\"\x87\x03\n" +
 	"\tCommitRun\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1f\n" +
@@ -19066,7 +19120,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06tables\x18\a \x03(\v2\x1d.alluvium.cluster.v1.TableRunR\x06tables\x128\n" +
 	"\x06tokens\x18\b \x03(\v2 .alluvium.cluster.v1.CommitTokenR\x06tokens\x12\x16\n" +
 	"\x06object\x18\t \x01(\tR\x06object\x12A\n" +
-	"\vdefinitions\x18( \x03(\v2\x1f.alluvium.cluster.v1.DefinitionR\vdefinitions\"\xd6\x01\n" +
+	"\vdefinitions\x18( \x03(\v2\x1f.alluvium.cluster.v1.DefinitionR\vdefinitions\x12\x1a\n" +
+	"\bsubtrees\x18\n" +
+	" \x03(\fR\bsubtrees\"\xd6\x01\n" +
 	"\bTableRun\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
@@ -19088,10 +19144,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\acontent\x18\x03 \x01(\fR\acontent\"9\n" +
 	"\rCommitRecords\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"^\n" +
-	"\rPackedCommits\x12\x16\n" +
-	"\x06before\x18\x01 \x01(\fR\x06before\x125\n" +
-	"\acommits\x18\x02 \x03(\v2\x1b.alluvium.cluster.v1.CommitR\acommits\"\x93\x02\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"F\n" +
+	"\rPackedCommits\x125\n" +
+	"\x05pages\x18\x01 \x03(\v2\x1f.alluvium.cluster.v1.CommitPageR\x05pages\"B\n" +
+	"\n" +
+	"CommitPage\x12\x1a\n" +
+	"\bsubtrees\x18\x01 \x03(\fR\bsubtrees\x12\x18\n" +
+	"\arecords\x18\x02 \x01(\fR\arecords\"\x93\x02\n" +
 	"\vTableCommit\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1b\n" +
 	"\tfirst_seq\x18\x02 \x01(\x04R\bfirstSeq\x12\x17\n" +
@@ -20284,7 +20343,7 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 209)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 210)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.cluster.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.cluster.v1.SegmentStatus
@@ -20349,172 +20408,173 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*CommitToken)(nil),              // 60: alluvium.cluster.v1.CommitToken
 	(*CommitRecords)(nil),            // 61: alluvium.cluster.v1.CommitRecords
 	(*PackedCommits)(nil),            // 62: alluvium.cluster.v1.PackedCommits
-	(*TableCommit)(nil),              // 63: alluvium.cluster.v1.TableCommit
-	(*Removal)(nil),                  // 64: alluvium.cluster.v1.Removal
-	(*CommitBlock)(nil),              // 65: alluvium.cluster.v1.CommitBlock
-	(*CommitInfo)(nil),               // 66: alluvium.cluster.v1.CommitInfo
-	(*CommitKeys)(nil),               // 67: alluvium.cluster.v1.CommitKeys
-	(*Writer)(nil),                   // 68: alluvium.cluster.v1.Writer
-	(*PartitionStop)(nil),            // 69: alluvium.cluster.v1.PartitionStop
-	(*PartitionResume)(nil),          // 70: alluvium.cluster.v1.PartitionResume
-	(*PartitionEnd)(nil),             // 71: alluvium.cluster.v1.PartitionEnd
-	(*Gap)(nil),                      // 72: alluvium.cluster.v1.Gap
-	(*User)(nil),                     // 73: alluvium.cluster.v1.User
-	(*Membership)(nil),               // 74: alluvium.cluster.v1.Membership
-	(*WatchRequest)(nil),             // 75: alluvium.cluster.v1.WatchRequest
-	(*WatchEvent)(nil),               // 76: alluvium.cluster.v1.WatchEvent
-	(*Change)(nil),                   // 77: alluvium.cluster.v1.Change
-	(*SQLObject)(nil),                // 78: alluvium.cluster.v1.SQLObject
-	(*Job)(nil),                      // 79: alluvium.cluster.v1.Job
-	(*Setting)(nil),                  // 80: alluvium.cluster.v1.Setting
-	(*RegisterRequest)(nil),          // 81: alluvium.cluster.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 82: alluvium.cluster.v1.RegisterResponse
-	(*SegmentReport)(nil),            // 83: alluvium.cluster.v1.SegmentReport
-	(*ConsumerReport)(nil),           // 84: alluvium.cluster.v1.ConsumerReport
-	(*HeartbeatRequest)(nil),         // 85: alluvium.cluster.v1.HeartbeatRequest
-	(*KeySample)(nil),                // 86: alluvium.cluster.v1.KeySample
-	(*Usage)(nil),                    // 87: alluvium.cluster.v1.Usage
-	(*HeartbeatResponse)(nil),        // 88: alluvium.cluster.v1.HeartbeatResponse
-	(*ProposePartitionsRequest)(nil), // 89: alluvium.cluster.v1.ProposePartitionsRequest
-	(*EndSegmentRequest)(nil),        // 90: alluvium.cluster.v1.EndSegmentRequest
-	(*EndSegmentResponse)(nil),       // 91: alluvium.cluster.v1.EndSegmentResponse
-	(*PublishSegmentRequest)(nil),    // 92: alluvium.cluster.v1.PublishSegmentRequest
-	(*DurableSegmentRequest)(nil),    // 93: alluvium.cluster.v1.DurableSegmentRequest
-	(*SegmentResponse)(nil),          // 94: alluvium.cluster.v1.SegmentResponse
-	(*StopPartitionRequest)(nil),     // 95: alluvium.cluster.v1.StopPartitionRequest
-	(*ServeSegmentsRequest)(nil),     // 96: alluvium.cluster.v1.ServeSegmentsRequest
-	(*ApplyRequest)(nil),             // 97: alluvium.cluster.v1.ApplyRequest
-	(*ApplyResponse)(nil),            // 98: alluvium.cluster.v1.ApplyResponse
-	(*StatusRequest)(nil),            // 99: alluvium.cluster.v1.StatusRequest
-	(*ReportSelection)(nil),          // 100: alluvium.cluster.v1.ReportSelection
-	(*StatusResponse)(nil),           // 101: alluvium.cluster.v1.StatusResponse
-	(*Command)(nil),                  // 102: alluvium.cluster.v1.Command
-	(*AllocateSequence)(nil),         // 103: alluvium.cluster.v1.AllocateSequence
-	(*CommitWrites)(nil),             // 104: alluvium.cluster.v1.CommitWrites
-	(*CombineHint)(nil),              // 105: alluvium.cluster.v1.CombineHint
-	(*RequestKey)(nil),               // 106: alluvium.cluster.v1.RequestKey
-	(*ValidateReads)(nil),            // 107: alluvium.cluster.v1.ValidateReads
-	(*TableRead)(nil),                // 108: alluvium.cluster.v1.TableRead
-	(*Lock)(nil),                     // 109: alluvium.cluster.v1.Lock
-	(*LockOwner)(nil),                // 110: alluvium.cluster.v1.LockOwner
-	(*SessionLocks)(nil),             // 111: alluvium.cluster.v1.SessionLocks
-	(*LockLease)(nil),                // 112: alluvium.cluster.v1.LockLease
-	(*UpdateLocks)(nil),              // 113: alluvium.cluster.v1.UpdateLocks
-	(*UpdateLocksResult)(nil),        // 114: alluvium.cluster.v1.UpdateLocksResult
-	(*ArchiveCommits)(nil),           // 115: alluvium.cluster.v1.ArchiveCommits
-	(*MoveInlineBlocks)(nil),         // 116: alluvium.cluster.v1.MoveInlineBlocks
-	(*RenewUploads)(nil),             // 117: alluvium.cluster.v1.RenewUploads
-	(*ExpireUploads)(nil),            // 118: alluvium.cluster.v1.ExpireUploads
-	(*ReleasedFile)(nil),             // 119: alluvium.cluster.v1.ReleasedFile
-	(*ForgetFiles)(nil),              // 120: alluvium.cluster.v1.ForgetFiles
-	(*RestoreWindow)(nil),            // 121: alluvium.cluster.v1.RestoreWindow
-	(*TableWindow)(nil),              // 122: alluvium.cluster.v1.TableWindow
-	(*UploadLease)(nil),              // 123: alluvium.cluster.v1.UploadLease
-	(*TableWrites)(nil),              // 124: alluvium.cluster.v1.TableWrites
-	(*KeyWrites)(nil),                // 125: alluvium.cluster.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 126: alluvium.cluster.v1.WrittenKeys
-	(*SegmentRows)(nil),              // 127: alluvium.cluster.v1.SegmentRows
-	(*Bootstrap)(nil),                // 128: alluvium.cluster.v1.Bootstrap
-	(*PutInstance)(nil),              // 129: alluvium.cluster.v1.PutInstance
-	(*RemoveInstance)(nil),           // 130: alluvium.cluster.v1.RemoveInstance
-	(*PutSchema)(nil),                // 131: alluvium.cluster.v1.PutSchema
-	(*DeleteSchema)(nil),             // 132: alluvium.cluster.v1.DeleteSchema
-	(*CreateTable)(nil),              // 133: alluvium.cluster.v1.CreateTable
-	(*UpdateTable)(nil),              // 134: alluvium.cluster.v1.UpdateTable
-	(*ChangeTable)(nil),              // 135: alluvium.cluster.v1.ChangeTable
-	(*PutObject)(nil),                // 136: alluvium.cluster.v1.PutObject
-	(*DeleteObject)(nil),             // 137: alluvium.cluster.v1.DeleteObject
-	(*CounterpartConfig)(nil),        // 138: alluvium.cluster.v1.CounterpartConfig
-	(*MoveBoundary)(nil),             // 139: alluvium.cluster.v1.MoveBoundary
-	(*Batch)(nil),                    // 140: alluvium.cluster.v1.Batch
-	(*DeleteTable)(nil),              // 141: alluvium.cluster.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 142: alluvium.cluster.v1.ResumePartitions
-	(*PauseTable)(nil),               // 143: alluvium.cluster.v1.PauseTable
-	(*DisableTable)(nil),             // 144: alluvium.cluster.v1.DisableTable
-	(*CommitSegments)(nil),           // 145: alluvium.cluster.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 146: alluvium.cluster.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 147: alluvium.cluster.v1.OffsetMove
-	(*Placement)(nil),                // 148: alluvium.cluster.v1.Placement
-	(*ProposePartitions)(nil),        // 149: alluvium.cluster.v1.ProposePartitions
-	(*EndSegment)(nil),               // 150: alluvium.cluster.v1.EndSegment
-	(*Assignment)(nil),               // 151: alluvium.cluster.v1.Assignment
-	(*AssignSegments)(nil),           // 152: alluvium.cluster.v1.AssignSegments
-	(*ServeSegments)(nil),            // 153: alluvium.cluster.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 154: alluvium.cluster.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 155: alluvium.cluster.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 156: alluvium.cluster.v1.PutUser
-	(*PutSetting)(nil),               // 157: alluvium.cluster.v1.PutSetting
-	(*BeginLoad)(nil),                // 158: alluvium.cluster.v1.BeginLoad
-	(*StageSegment)(nil),             // 159: alluvium.cluster.v1.StageSegment
-	(*ReserveUpload)(nil),            // 160: alluvium.cluster.v1.ReserveUpload
-	(*CommitLoad)(nil),               // 161: alluvium.cluster.v1.CommitLoad
-	(*AbortLoad)(nil),                // 162: alluvium.cluster.v1.AbortLoad
-	(*RevertLoad)(nil),               // 163: alluvium.cluster.v1.RevertLoad
-	(*MarkLoadsCleaned)(nil),         // 164: alluvium.cluster.v1.MarkLoadsCleaned
-	(*InstanceUpdate)(nil),           // 165: alluvium.cluster.v1.InstanceUpdate
-	(*UpdateInstances)(nil),          // 166: alluvium.cluster.v1.UpdateInstances
-	(*TagList)(nil),                  // 167: alluvium.cluster.v1.TagList
-	(*SetInstancePartitions)(nil),    // 168: alluvium.cluster.v1.SetInstancePartitions
-	(*BeginJob)(nil),                 // 169: alluvium.cluster.v1.BeginJob
-	(*AdvanceJob)(nil),               // 170: alluvium.cluster.v1.AdvanceJob
-	(*SetJobStatus)(nil),             // 171: alluvium.cluster.v1.SetJobStatus
-	(*BeginSwap)(nil),                // 172: alluvium.cluster.v1.BeginSwap
-	(*StageSwap)(nil),                // 173: alluvium.cluster.v1.StageSwap
-	(*DeleteJobs)(nil),               // 174: alluvium.cluster.v1.DeleteJobs
-	(*CachedResult)(nil),             // 175: alluvium.cluster.v1.CachedResult
-	(*SnapshotRecord)(nil),           // 176: alluvium.cluster.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 177: alluvium.cluster.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 178: alluvium.cluster.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 179: alluvium.cluster.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 180: alluvium.cluster.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 181: alluvium.cluster.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 182: alluvium.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),             // 183: alluvium.cluster.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 184: alluvium.cluster.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 185: alluvium.cluster.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 186: alluvium.cluster.v1.ControllerMember
-	(*LeaseSubtasksRequest)(nil),     // 187: alluvium.cluster.v1.LeaseSubtasksRequest
-	(*LeaseSubtasksResponse)(nil),    // 188: alluvium.cluster.v1.LeaseSubtasksResponse
-	(*SubtaskAttempt)(nil),           // 189: alluvium.cluster.v1.SubtaskAttempt
-	(*ReportSubtaskRequest)(nil),     // 190: alluvium.cluster.v1.ReportSubtaskRequest
-	(*ReportSubtaskResponse)(nil),    // 191: alluvium.cluster.v1.ReportSubtaskResponse
-	(*ApplyDDLRequest)(nil),          // 192: alluvium.cluster.v1.ApplyDDLRequest
-	(*ApplyDDLResponse)(nil),         // 193: alluvium.cluster.v1.ApplyDDLResponse
-	(*CommitRecordsRequest)(nil),     // 194: alluvium.cluster.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 195: alluvium.cluster.v1.UsageCounts
-	(*UsageRow)(nil),                 // 196: alluvium.cluster.v1.UsageRow
-	(*RecordUsage)(nil),              // 197: alluvium.cluster.v1.RecordUsage
-	(*UsageMark)(nil),                // 198: alluvium.cluster.v1.UsageMark
-	(*UsageRequest)(nil),             // 199: alluvium.cluster.v1.UsageRequest
-	(*UsageRows)(nil),                // 200: alluvium.cluster.v1.UsageRows
-	(*AuditBlock)(nil),               // 201: alluvium.cluster.v1.AuditBlock
-	(*AuditHead)(nil),                // 202: alluvium.cluster.v1.AuditHead
-	(*RecordAudit)(nil),              // 203: alluvium.cluster.v1.RecordAudit
-	(*MaintainAudit)(nil),            // 204: alluvium.cluster.v1.MaintainAudit
-	(*AuditRequest)(nil),             // 205: alluvium.cluster.v1.AuditRequest
-	(*AuditPage)(nil),                // 206: alluvium.cluster.v1.AuditPage
-	nil,                              // 207: alluvium.cluster.v1.Table.SecretsEntry
-	nil,                              // 208: alluvium.cluster.v1.Table.TaskWatermarksEntry
-	nil,                              // 209: alluvium.cluster.v1.User.AttributesEntry
-	nil,                              // 210: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 211: alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
-	(*ReportSelection_Replica)(nil),  // 212: alluvium.cluster.v1.ReportSelection.Replica
-	nil,                              // 213: alluvium.cluster.v1.StatusResponse.SupersededRowsEntry
-	nil,                              // 214: alluvium.cluster.v1.UpdateTable.SecretsEntry
-	nil,                              // 215: alluvium.cluster.v1.ChangeTable.SecretsEntry
-	nil,                              // 216: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
-	nil,                              // 217: alluvium.cluster.v1.AuditHead.SentEntry
+	(*CommitPage)(nil),               // 63: alluvium.cluster.v1.CommitPage
+	(*TableCommit)(nil),              // 64: alluvium.cluster.v1.TableCommit
+	(*Removal)(nil),                  // 65: alluvium.cluster.v1.Removal
+	(*CommitBlock)(nil),              // 66: alluvium.cluster.v1.CommitBlock
+	(*CommitInfo)(nil),               // 67: alluvium.cluster.v1.CommitInfo
+	(*CommitKeys)(nil),               // 68: alluvium.cluster.v1.CommitKeys
+	(*Writer)(nil),                   // 69: alluvium.cluster.v1.Writer
+	(*PartitionStop)(nil),            // 70: alluvium.cluster.v1.PartitionStop
+	(*PartitionResume)(nil),          // 71: alluvium.cluster.v1.PartitionResume
+	(*PartitionEnd)(nil),             // 72: alluvium.cluster.v1.PartitionEnd
+	(*Gap)(nil),                      // 73: alluvium.cluster.v1.Gap
+	(*User)(nil),                     // 74: alluvium.cluster.v1.User
+	(*Membership)(nil),               // 75: alluvium.cluster.v1.Membership
+	(*WatchRequest)(nil),             // 76: alluvium.cluster.v1.WatchRequest
+	(*WatchEvent)(nil),               // 77: alluvium.cluster.v1.WatchEvent
+	(*Change)(nil),                   // 78: alluvium.cluster.v1.Change
+	(*SQLObject)(nil),                // 79: alluvium.cluster.v1.SQLObject
+	(*Job)(nil),                      // 80: alluvium.cluster.v1.Job
+	(*Setting)(nil),                  // 81: alluvium.cluster.v1.Setting
+	(*RegisterRequest)(nil),          // 82: alluvium.cluster.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 83: alluvium.cluster.v1.RegisterResponse
+	(*SegmentReport)(nil),            // 84: alluvium.cluster.v1.SegmentReport
+	(*ConsumerReport)(nil),           // 85: alluvium.cluster.v1.ConsumerReport
+	(*HeartbeatRequest)(nil),         // 86: alluvium.cluster.v1.HeartbeatRequest
+	(*KeySample)(nil),                // 87: alluvium.cluster.v1.KeySample
+	(*Usage)(nil),                    // 88: alluvium.cluster.v1.Usage
+	(*HeartbeatResponse)(nil),        // 89: alluvium.cluster.v1.HeartbeatResponse
+	(*ProposePartitionsRequest)(nil), // 90: alluvium.cluster.v1.ProposePartitionsRequest
+	(*EndSegmentRequest)(nil),        // 91: alluvium.cluster.v1.EndSegmentRequest
+	(*EndSegmentResponse)(nil),       // 92: alluvium.cluster.v1.EndSegmentResponse
+	(*PublishSegmentRequest)(nil),    // 93: alluvium.cluster.v1.PublishSegmentRequest
+	(*DurableSegmentRequest)(nil),    // 94: alluvium.cluster.v1.DurableSegmentRequest
+	(*SegmentResponse)(nil),          // 95: alluvium.cluster.v1.SegmentResponse
+	(*StopPartitionRequest)(nil),     // 96: alluvium.cluster.v1.StopPartitionRequest
+	(*ServeSegmentsRequest)(nil),     // 97: alluvium.cluster.v1.ServeSegmentsRequest
+	(*ApplyRequest)(nil),             // 98: alluvium.cluster.v1.ApplyRequest
+	(*ApplyResponse)(nil),            // 99: alluvium.cluster.v1.ApplyResponse
+	(*StatusRequest)(nil),            // 100: alluvium.cluster.v1.StatusRequest
+	(*ReportSelection)(nil),          // 101: alluvium.cluster.v1.ReportSelection
+	(*StatusResponse)(nil),           // 102: alluvium.cluster.v1.StatusResponse
+	(*Command)(nil),                  // 103: alluvium.cluster.v1.Command
+	(*AllocateSequence)(nil),         // 104: alluvium.cluster.v1.AllocateSequence
+	(*CommitWrites)(nil),             // 105: alluvium.cluster.v1.CommitWrites
+	(*CombineHint)(nil),              // 106: alluvium.cluster.v1.CombineHint
+	(*RequestKey)(nil),               // 107: alluvium.cluster.v1.RequestKey
+	(*ValidateReads)(nil),            // 108: alluvium.cluster.v1.ValidateReads
+	(*TableRead)(nil),                // 109: alluvium.cluster.v1.TableRead
+	(*Lock)(nil),                     // 110: alluvium.cluster.v1.Lock
+	(*LockOwner)(nil),                // 111: alluvium.cluster.v1.LockOwner
+	(*SessionLocks)(nil),             // 112: alluvium.cluster.v1.SessionLocks
+	(*LockLease)(nil),                // 113: alluvium.cluster.v1.LockLease
+	(*UpdateLocks)(nil),              // 114: alluvium.cluster.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 115: alluvium.cluster.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 116: alluvium.cluster.v1.ArchiveCommits
+	(*MoveInlineBlocks)(nil),         // 117: alluvium.cluster.v1.MoveInlineBlocks
+	(*RenewUploads)(nil),             // 118: alluvium.cluster.v1.RenewUploads
+	(*ExpireUploads)(nil),            // 119: alluvium.cluster.v1.ExpireUploads
+	(*ReleasedFile)(nil),             // 120: alluvium.cluster.v1.ReleasedFile
+	(*ForgetFiles)(nil),              // 121: alluvium.cluster.v1.ForgetFiles
+	(*RestoreWindow)(nil),            // 122: alluvium.cluster.v1.RestoreWindow
+	(*TableWindow)(nil),              // 123: alluvium.cluster.v1.TableWindow
+	(*UploadLease)(nil),              // 124: alluvium.cluster.v1.UploadLease
+	(*TableWrites)(nil),              // 125: alluvium.cluster.v1.TableWrites
+	(*KeyWrites)(nil),                // 126: alluvium.cluster.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 127: alluvium.cluster.v1.WrittenKeys
+	(*SegmentRows)(nil),              // 128: alluvium.cluster.v1.SegmentRows
+	(*Bootstrap)(nil),                // 129: alluvium.cluster.v1.Bootstrap
+	(*PutInstance)(nil),              // 130: alluvium.cluster.v1.PutInstance
+	(*RemoveInstance)(nil),           // 131: alluvium.cluster.v1.RemoveInstance
+	(*PutSchema)(nil),                // 132: alluvium.cluster.v1.PutSchema
+	(*DeleteSchema)(nil),             // 133: alluvium.cluster.v1.DeleteSchema
+	(*CreateTable)(nil),              // 134: alluvium.cluster.v1.CreateTable
+	(*UpdateTable)(nil),              // 135: alluvium.cluster.v1.UpdateTable
+	(*ChangeTable)(nil),              // 136: alluvium.cluster.v1.ChangeTable
+	(*PutObject)(nil),                // 137: alluvium.cluster.v1.PutObject
+	(*DeleteObject)(nil),             // 138: alluvium.cluster.v1.DeleteObject
+	(*CounterpartConfig)(nil),        // 139: alluvium.cluster.v1.CounterpartConfig
+	(*MoveBoundary)(nil),             // 140: alluvium.cluster.v1.MoveBoundary
+	(*Batch)(nil),                    // 141: alluvium.cluster.v1.Batch
+	(*DeleteTable)(nil),              // 142: alluvium.cluster.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 143: alluvium.cluster.v1.ResumePartitions
+	(*PauseTable)(nil),               // 144: alluvium.cluster.v1.PauseTable
+	(*DisableTable)(nil),             // 145: alluvium.cluster.v1.DisableTable
+	(*CommitSegments)(nil),           // 146: alluvium.cluster.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 147: alluvium.cluster.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 148: alluvium.cluster.v1.OffsetMove
+	(*Placement)(nil),                // 149: alluvium.cluster.v1.Placement
+	(*ProposePartitions)(nil),        // 150: alluvium.cluster.v1.ProposePartitions
+	(*EndSegment)(nil),               // 151: alluvium.cluster.v1.EndSegment
+	(*Assignment)(nil),               // 152: alluvium.cluster.v1.Assignment
+	(*AssignSegments)(nil),           // 153: alluvium.cluster.v1.AssignSegments
+	(*ServeSegments)(nil),            // 154: alluvium.cluster.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 155: alluvium.cluster.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 156: alluvium.cluster.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 157: alluvium.cluster.v1.PutUser
+	(*PutSetting)(nil),               // 158: alluvium.cluster.v1.PutSetting
+	(*BeginLoad)(nil),                // 159: alluvium.cluster.v1.BeginLoad
+	(*StageSegment)(nil),             // 160: alluvium.cluster.v1.StageSegment
+	(*ReserveUpload)(nil),            // 161: alluvium.cluster.v1.ReserveUpload
+	(*CommitLoad)(nil),               // 162: alluvium.cluster.v1.CommitLoad
+	(*AbortLoad)(nil),                // 163: alluvium.cluster.v1.AbortLoad
+	(*RevertLoad)(nil),               // 164: alluvium.cluster.v1.RevertLoad
+	(*MarkLoadsCleaned)(nil),         // 165: alluvium.cluster.v1.MarkLoadsCleaned
+	(*InstanceUpdate)(nil),           // 166: alluvium.cluster.v1.InstanceUpdate
+	(*UpdateInstances)(nil),          // 167: alluvium.cluster.v1.UpdateInstances
+	(*TagList)(nil),                  // 168: alluvium.cluster.v1.TagList
+	(*SetInstancePartitions)(nil),    // 169: alluvium.cluster.v1.SetInstancePartitions
+	(*BeginJob)(nil),                 // 170: alluvium.cluster.v1.BeginJob
+	(*AdvanceJob)(nil),               // 171: alluvium.cluster.v1.AdvanceJob
+	(*SetJobStatus)(nil),             // 172: alluvium.cluster.v1.SetJobStatus
+	(*BeginSwap)(nil),                // 173: alluvium.cluster.v1.BeginSwap
+	(*StageSwap)(nil),                // 174: alluvium.cluster.v1.StageSwap
+	(*DeleteJobs)(nil),               // 175: alluvium.cluster.v1.DeleteJobs
+	(*CachedResult)(nil),             // 176: alluvium.cluster.v1.CachedResult
+	(*SnapshotRecord)(nil),           // 177: alluvium.cluster.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 178: alluvium.cluster.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 179: alluvium.cluster.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 180: alluvium.cluster.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 181: alluvium.cluster.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 182: alluvium.cluster.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 183: alluvium.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),             // 184: alluvium.cluster.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 185: alluvium.cluster.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 186: alluvium.cluster.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 187: alluvium.cluster.v1.ControllerMember
+	(*LeaseSubtasksRequest)(nil),     // 188: alluvium.cluster.v1.LeaseSubtasksRequest
+	(*LeaseSubtasksResponse)(nil),    // 189: alluvium.cluster.v1.LeaseSubtasksResponse
+	(*SubtaskAttempt)(nil),           // 190: alluvium.cluster.v1.SubtaskAttempt
+	(*ReportSubtaskRequest)(nil),     // 191: alluvium.cluster.v1.ReportSubtaskRequest
+	(*ReportSubtaskResponse)(nil),    // 192: alluvium.cluster.v1.ReportSubtaskResponse
+	(*ApplyDDLRequest)(nil),          // 193: alluvium.cluster.v1.ApplyDDLRequest
+	(*ApplyDDLResponse)(nil),         // 194: alluvium.cluster.v1.ApplyDDLResponse
+	(*CommitRecordsRequest)(nil),     // 195: alluvium.cluster.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 196: alluvium.cluster.v1.UsageCounts
+	(*UsageRow)(nil),                 // 197: alluvium.cluster.v1.UsageRow
+	(*RecordUsage)(nil),              // 198: alluvium.cluster.v1.RecordUsage
+	(*UsageMark)(nil),                // 199: alluvium.cluster.v1.UsageMark
+	(*UsageRequest)(nil),             // 200: alluvium.cluster.v1.UsageRequest
+	(*UsageRows)(nil),                // 201: alluvium.cluster.v1.UsageRows
+	(*AuditBlock)(nil),               // 202: alluvium.cluster.v1.AuditBlock
+	(*AuditHead)(nil),                // 203: alluvium.cluster.v1.AuditHead
+	(*RecordAudit)(nil),              // 204: alluvium.cluster.v1.RecordAudit
+	(*MaintainAudit)(nil),            // 205: alluvium.cluster.v1.MaintainAudit
+	(*AuditRequest)(nil),             // 206: alluvium.cluster.v1.AuditRequest
+	(*AuditPage)(nil),                // 207: alluvium.cluster.v1.AuditPage
+	nil,                              // 208: alluvium.cluster.v1.Table.SecretsEntry
+	nil,                              // 209: alluvium.cluster.v1.Table.TaskWatermarksEntry
+	nil,                              // 210: alluvium.cluster.v1.User.AttributesEntry
+	nil,                              // 211: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 212: alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
+	(*ReportSelection_Replica)(nil),  // 213: alluvium.cluster.v1.ReportSelection.Replica
+	nil,                              // 214: alluvium.cluster.v1.StatusResponse.SupersededRowsEntry
+	nil,                              // 215: alluvium.cluster.v1.UpdateTable.SecretsEntry
+	nil,                              // 216: alluvium.cluster.v1.ChangeTable.SecretsEntry
+	nil,                              // 217: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	nil,                              // 218: alluvium.cluster.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.cluster.v1.Instance.role:type_name -> alluvium.cluster.v1.Role
 	11,  // 1: alluvium.cluster.v1.InstancePartitions.groups:type_name -> alluvium.cluster.v1.InstanceGroup
 	19,  // 2: alluvium.cluster.v1.Table.schema:type_name -> alluvium.cluster.v1.Schema
 	19,  // 3: alluvium.cluster.v1.Table.schema_history:type_name -> alluvium.cluster.v1.Schema
-	207, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
+	208, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
 	10,  // 5: alluvium.cluster.v1.Table.instance_partitions:type_name -> alluvium.cluster.v1.InstancePartitions
 	18,  // 6: alluvium.cluster.v1.Table.pause:type_name -> alluvium.cluster.v1.TablePause
 	18,  // 7: alluvium.cluster.v1.Table.disabled:type_name -> alluvium.cluster.v1.TablePause
-	208, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
+	209, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
 	17,  // 9: alluvium.cluster.v1.Table.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
 	16,  // 10: alluvium.cluster.v1.Table.pending:type_name -> alluvium.cluster.v1.PendingTable
 	14,  // 11: alluvium.cluster.v1.Table.horizon:type_name -> alluvium.cluster.v1.Horizon
@@ -20530,11 +20590,11 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	12,  // 21: alluvium.cluster.v1.Manifest.table:type_name -> alluvium.cluster.v1.Table
 	46,  // 22: alluvium.cluster.v1.Manifest.partitions:type_name -> alluvium.cluster.v1.Partition
 	23,  // 23: alluvium.cluster.v1.Manifest.segments:type_name -> alluvium.cluster.v1.Segment
-	72,  // 24: alluvium.cluster.v1.Manifest.gaps:type_name -> alluvium.cluster.v1.Gap
+	73,  // 24: alluvium.cluster.v1.Manifest.gaps:type_name -> alluvium.cluster.v1.Gap
 	25,  // 25: alluvium.cluster.v1.Manifest.offline:type_name -> alluvium.cluster.v1.Manifest
 	12,  // 26: alluvium.cluster.v1.DroppedTable.table:type_name -> alluvium.cluster.v1.Table
-	78,  // 27: alluvium.cluster.v1.DroppedTable.objects:type_name -> alluvium.cluster.v1.SQLObject
-	72,  // 28: alluvium.cluster.v1.DroppedTable.gaps:type_name -> alluvium.cluster.v1.Gap
+	79,  // 27: alluvium.cluster.v1.DroppedTable.objects:type_name -> alluvium.cluster.v1.SQLObject
+	73,  // 28: alluvium.cluster.v1.DroppedTable.gaps:type_name -> alluvium.cluster.v1.Gap
 	42,  // 29: alluvium.cluster.v1.DroppedTable.loads:type_name -> alluvium.cluster.v1.Load
 	32,  // 30: alluvium.cluster.v1.DroppedTableList.tables:type_name -> alluvium.cluster.v1.DroppedTableInfo
 	12,  // 31: alluvium.cluster.v1.DroppedTableInfo.table:type_name -> alluvium.cluster.v1.Table
@@ -20552,123 +20612,123 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	45,  // 43: alluvium.cluster.v1.Load.ranges:type_name -> alluvium.cluster.v1.RereadRange
 	44,  // 44: alluvium.cluster.v1.Load.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
 	43,  // 45: alluvium.cluster.v1.Load.signed_uploads:type_name -> alluvium.cluster.v1.SignedUpload
-	69,  // 46: alluvium.cluster.v1.Partition.stop:type_name -> alluvium.cluster.v1.PartitionStop
-	70,  // 47: alluvium.cluster.v1.Partition.resume:type_name -> alluvium.cluster.v1.PartitionResume
-	71,  // 48: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
+	70,  // 46: alluvium.cluster.v1.Partition.stop:type_name -> alluvium.cluster.v1.PartitionStop
+	71,  // 47: alluvium.cluster.v1.Partition.resume:type_name -> alluvium.cluster.v1.PartitionResume
+	72,  // 48: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
 	47,  // 49: alluvium.cluster.v1.Partition.stream_positions:type_name -> alluvium.cluster.v1.StreamPosition
 	48,  // 50: alluvium.cluster.v1.StreamPosition.change_mark:type_name -> alluvium.cluster.v1.ChangeMark
 	47,  // 51: alluvium.cluster.v1.OffsetRange.from:type_name -> alluvium.cluster.v1.StreamPosition
 	47,  // 52: alluvium.cluster.v1.OffsetRange.to:type_name -> alluvium.cluster.v1.StreamPosition
-	72,  // 53: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
+	73,  // 53: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
 	50,  // 54: alluvium.cluster.v1.WriteBlock.location:type_name -> alluvium.cluster.v1.BlockLocation
 	53,  // 55: alluvium.cluster.v1.RejectedRecords.records:type_name -> alluvium.cluster.v1.RejectedRecord
-	63,  // 56: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
+	64,  // 56: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
 	55,  // 57: alluvium.cluster.v1.Commit.definitions:type_name -> alluvium.cluster.v1.Definition
 	58,  // 58: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
 	60,  // 59: alluvium.cluster.v1.CommitRun.tokens:type_name -> alluvium.cluster.v1.CommitToken
 	55,  // 60: alluvium.cluster.v1.CommitRun.definitions:type_name -> alluvium.cluster.v1.Definition
 	59,  // 61: alluvium.cluster.v1.TableRun.marks:type_name -> alluvium.cluster.v1.CommitMark
-	54,  // 62: alluvium.cluster.v1.PackedCommits.commits:type_name -> alluvium.cluster.v1.Commit
-	65,  // 63: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
-	64,  // 64: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
+	63,  // 62: alluvium.cluster.v1.PackedCommits.pages:type_name -> alluvium.cluster.v1.CommitPage
+	66,  // 63: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
+	65,  // 64: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
 	56,  // 65: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
-	67,  // 66: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	74,  // 67: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
-	209, // 68: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
+	68,  // 66: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	75,  // 67: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
+	210, // 68: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
 	9,   // 69: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
-	77,  // 70: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
+	78,  // 70: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
 	9,   // 71: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
 	12,  // 72: alluvium.cluster.v1.Change.table:type_name -> alluvium.cluster.v1.Table
 	23,  // 73: alluvium.cluster.v1.Change.segment:type_name -> alluvium.cluster.v1.Segment
 	46,  // 74: alluvium.cluster.v1.Change.partition:type_name -> alluvium.cluster.v1.Partition
-	72,  // 75: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
-	73,  // 76: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
+	73,  // 75: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
+	74,  // 76: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
 	19,  // 77: alluvium.cluster.v1.Change.schema:type_name -> alluvium.cluster.v1.Schema
-	80,  // 78: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
-	79,  // 79: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
+	81,  // 78: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
+	80,  // 79: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
 	22,  // 80: alluvium.cluster.v1.Change.table_version:type_name -> alluvium.cluster.v1.TableVersion
 	51,  // 81: alluvium.cluster.v1.Change.write_block:type_name -> alluvium.cluster.v1.WriteBlock
-	78,  // 82: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
+	79,  // 82: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
 	40,  // 83: alluvium.cluster.v1.Change.history:type_name -> alluvium.cluster.v1.TableHistory
 	52,  // 84: alluvium.cluster.v1.Change.rejected:type_name -> alluvium.cluster.v1.RejectedRecords
 	54,  // 85: alluvium.cluster.v1.Change.commit:type_name -> alluvium.cluster.v1.Commit
 	57,  // 86: alluvium.cluster.v1.Change.commit_run:type_name -> alluvium.cluster.v1.CommitRun
 	4,   // 87: alluvium.cluster.v1.Job.status:type_name -> alluvium.cluster.v1.JobStatus
 	9,   // 88: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
-	83,  // 89: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
-	84,  // 90: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
-	210, // 91: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
-	87,  // 92: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
-	86,  // 93: alluvium.cluster.v1.HeartbeatRequest.key_samples:type_name -> alluvium.cluster.v1.KeySample
-	211, // 94: alluvium.cluster.v1.HeartbeatResponse.suspect_objects:type_name -> alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
+	84,  // 89: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
+	85,  // 90: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
+	211, // 91: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	88,  // 92: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
+	87,  // 93: alluvium.cluster.v1.HeartbeatRequest.key_samples:type_name -> alluvium.cluster.v1.KeySample
+	212, // 94: alluvium.cluster.v1.HeartbeatResponse.suspect_objects:type_name -> alluvium.cluster.v1.HeartbeatResponse.SuspectObjectsEntry
 	46,  // 95: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
-	72,  // 96: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
+	73,  // 96: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
 	24,  // 97: alluvium.cluster.v1.EndSegmentRequest.queried_paths:type_name -> alluvium.cluster.v1.QueriedPath
 	23,  // 98: alluvium.cluster.v1.EndSegmentResponse.ended:type_name -> alluvium.cluster.v1.Segment
 	23,  // 99: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
 	23,  // 100: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
-	100, // 101: alluvium.cluster.v1.StatusRequest.only:type_name -> alluvium.cluster.v1.ReportSelection
-	212, // 102: alluvium.cluster.v1.ReportSelection.replicas:type_name -> alluvium.cluster.v1.ReportSelection.Replica
-	85,  // 103: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
-	213, // 104: alluvium.cluster.v1.StatusResponse.superseded_rows:type_name -> alluvium.cluster.v1.StatusResponse.SupersededRowsEntry
-	128, // 105: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
-	129, // 106: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
-	130, // 107: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
-	131, // 108: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
-	132, // 109: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
-	133, // 110: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
-	141, // 111: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
-	149, // 112: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
-	150, // 113: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
-	92,  // 114: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
-	93,  // 115: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
-	152, // 116: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
-	154, // 117: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
-	155, // 118: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
-	156, // 119: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
-	157, // 120: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
-	158, // 121: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
-	159, // 122: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
-	161, // 123: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
-	162, // 124: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
-	164, // 125: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
-	134, // 126: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
-	160, // 127: alluvium.cluster.v1.Command.reserve_upload:type_name -> alluvium.cluster.v1.ReserveUpload
-	95,  // 128: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
-	142, // 129: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
-	153, // 130: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
-	169, // 131: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
-	170, // 132: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
-	171, // 133: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
-	166, // 134: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
-	168, // 135: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
-	135, // 136: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
-	143, // 137: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
-	145, // 138: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
-	146, // 139: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
-	140, // 140: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
-	172, // 141: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
-	173, // 142: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
+	101, // 101: alluvium.cluster.v1.StatusRequest.only:type_name -> alluvium.cluster.v1.ReportSelection
+	213, // 102: alluvium.cluster.v1.ReportSelection.replicas:type_name -> alluvium.cluster.v1.ReportSelection.Replica
+	86,  // 103: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
+	214, // 104: alluvium.cluster.v1.StatusResponse.superseded_rows:type_name -> alluvium.cluster.v1.StatusResponse.SupersededRowsEntry
+	129, // 105: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
+	130, // 106: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
+	131, // 107: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
+	132, // 108: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
+	133, // 109: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
+	134, // 110: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
+	142, // 111: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
+	150, // 112: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
+	151, // 113: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
+	93,  // 114: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
+	94,  // 115: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
+	153, // 116: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
+	155, // 117: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
+	156, // 118: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
+	157, // 119: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
+	158, // 120: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
+	159, // 121: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
+	160, // 122: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
+	162, // 123: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
+	163, // 124: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
+	165, // 125: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
+	135, // 126: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
+	161, // 127: alluvium.cluster.v1.Command.reserve_upload:type_name -> alluvium.cluster.v1.ReserveUpload
+	96,  // 128: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
+	143, // 129: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
+	154, // 130: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
+	170, // 131: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
+	171, // 132: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
+	172, // 133: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
+	167, // 134: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
+	169, // 135: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
+	136, // 136: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
+	144, // 137: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
+	146, // 138: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
+	147, // 139: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
+	141, // 140: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
+	173, // 141: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
+	174, // 142: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
 	44,  // 143: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
-	174, // 144: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
-	139, // 145: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
-	144, // 146: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
-	163, // 147: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
-	104, // 148: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
-	116, // 149: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
-	115, // 150: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
-	107, // 151: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
-	113, // 152: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
-	117, // 153: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
-	118, // 154: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	175, // 144: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
+	140, // 145: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
+	145, // 146: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
+	164, // 147: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
+	105, // 148: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
+	117, // 149: alluvium.cluster.v1.Command.move_inline_blocks:type_name -> alluvium.cluster.v1.MoveInlineBlocks
+	116, // 150: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
+	108, // 151: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
+	114, // 152: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
+	118, // 153: alluvium.cluster.v1.Command.renew_uploads:type_name -> alluvium.cluster.v1.RenewUploads
+	119, // 154: alluvium.cluster.v1.Command.expire_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
 	52,  // 155: alluvium.cluster.v1.Command.log_rejected:type_name -> alluvium.cluster.v1.RejectedRecords
-	120, // 156: alluvium.cluster.v1.Command.forget_files:type_name -> alluvium.cluster.v1.ForgetFiles
-	136, // 157: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
-	137, // 158: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
-	103, // 159: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
-	197, // 160: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
-	203, // 161: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
-	204, // 162: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
+	121, // 156: alluvium.cluster.v1.Command.forget_files:type_name -> alluvium.cluster.v1.ForgetFiles
+	137, // 157: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
+	138, // 158: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
+	104, // 159: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
+	198, // 160: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
+	204, // 161: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
+	205, // 162: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
 	33,  // 163: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
 	35,  // 164: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
 	36,  // 165: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
@@ -20677,153 +20737,153 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	29,  // 168: alluvium.cluster.v1.Command.purge_dropped_tables:type_name -> alluvium.cluster.v1.PurgeDroppedTables
 	38,  // 169: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
 	39,  // 170: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
-	124, // 171: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
-	66,  // 172: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
-	110, // 173: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
-	106, // 174: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
-	105, // 175: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
-	108, // 176: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
-	109, // 177: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
-	109, // 178: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
-	111, // 179: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
-	111, // 180: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
-	109, // 181: alluvium.cluster.v1.UpdateLocks.released:type_name -> alluvium.cluster.v1.Lock
+	125, // 171: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
+	67,  // 172: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
+	111, // 173: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
+	107, // 174: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
+	106, // 175: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
+	109, // 176: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
+	110, // 177: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
+	110, // 178: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
+	112, // 179: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
+	112, // 180: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
+	110, // 181: alluvium.cluster.v1.UpdateLocks.released:type_name -> alluvium.cluster.v1.Lock
 	5,   // 182: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
 	57,  // 183: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
 	51,  // 184: alluvium.cluster.v1.MoveInlineBlocks.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	119, // 185: alluvium.cluster.v1.ForgetFiles.files:type_name -> alluvium.cluster.v1.ReleasedFile
-	127, // 186: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
+	120, // 185: alluvium.cluster.v1.ForgetFiles.files:type_name -> alluvium.cluster.v1.ReleasedFile
+	128, // 186: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
 	51,  // 187: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
-	125, // 188: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
-	127, // 189: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
-	127, // 190: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	126, // 188: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
+	128, // 189: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	128, // 190: alluvium.cluster.v1.TableWrites.referenced_rows:type_name -> alluvium.cluster.v1.SegmentRows
 	49,  // 191: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
 	14,  // 192: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
-	73,  // 193: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
+	74,  // 193: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
 	9,   // 194: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
 	19,  // 195: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
 	12,  // 196: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
-	214, // 197: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
+	215, // 197: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
 	19,  // 198: alluvium.cluster.v1.ChangeTable.schema:type_name -> alluvium.cluster.v1.Schema
-	215, // 199: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
-	138, // 200: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
-	78,  // 201: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
-	216, // 202: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
+	216, // 199: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
+	139, // 200: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
+	79,  // 201: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
+	217, // 202: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
 	17,  // 203: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
 	17,  // 204: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
-	102, // 205: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
-	147, // 206: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
-	89,  // 207: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
-	148, // 208: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
-	90,  // 209: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
-	148, // 210: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
-	151, // 211: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
-	73,  // 212: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
-	73,  // 213: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
+	103, // 205: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
+	148, // 206: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
+	90,  // 207: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
+	149, // 208: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
+	91,  // 209: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
+	149, // 210: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
+	152, // 211: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
+	74,  // 212: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
+	74,  // 213: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
 	2,   // 214: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
 	23,  // 215: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
 	43,  // 216: alluvium.cluster.v1.ReserveUpload.upload:type_name -> alluvium.cluster.v1.SignedUpload
-	167, // 217: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
-	165, // 218: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
+	168, // 217: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
+	166, // 218: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
 	10,  // 219: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
-	79,  // 220: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
+	80,  // 220: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
 	4,   // 221: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
 	4,   // 222: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
 	44,  // 223: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
 	23,  // 224: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
-	177, // 225: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
-	77,  // 226: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
-	157, // 227: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
-	175, // 228: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
+	178, // 225: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
+	78,  // 226: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
+	158, // 227: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
+	176, // 228: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
 	23,  // 229: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
-	179, // 230: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
+	180, // 230: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
 	42,  // 231: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
-	178, // 232: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
-	68,  // 233: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
-	126, // 234: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
-	112, // 235: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
-	106, // 236: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
-	123, // 237: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
-	118, // 238: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
-	67,  // 239: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
-	196, // 240: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
-	198, // 241: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
-	201, // 242: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
-	198, // 243: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
-	202, // 244: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
+	179, // 232: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
+	69,  // 233: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
+	127, // 234: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
+	113, // 235: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
+	107, // 236: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
+	124, // 237: alluvium.cluster.v1.SnapshotRecord.upload_lease:type_name -> alluvium.cluster.v1.UploadLease
+	119, // 238: alluvium.cluster.v1.SnapshotRecord.expired_uploads:type_name -> alluvium.cluster.v1.ExpireUploads
+	68,  // 239: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	197, // 240: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
+	199, // 241: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
+	202, // 242: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
+	199, // 243: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
+	203, // 244: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
 	26,  // 245: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
 	27,  // 246: alluvium.cluster.v1.SnapshotRecord.dropped_table:type_name -> alluvium.cluster.v1.DroppedTable
 	23,  // 247: alluvium.cluster.v1.SnapshotRecord.dropped_segment:type_name -> alluvium.cluster.v1.Segment
 	38,  // 248: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
-	119, // 249: alluvium.cluster.v1.SnapshotRecord.released_file:type_name -> alluvium.cluster.v1.ReleasedFile
-	121, // 250: alluvium.cluster.v1.SnapshotRecord.restore_window:type_name -> alluvium.cluster.v1.RestoreWindow
-	122, // 251: alluvium.cluster.v1.SnapshotRecord.table_window:type_name -> alluvium.cluster.v1.TableWindow
-	186, // 252: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
-	189, // 253: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
+	120, // 249: alluvium.cluster.v1.SnapshotRecord.released_file:type_name -> alluvium.cluster.v1.ReleasedFile
+	122, // 250: alluvium.cluster.v1.SnapshotRecord.restore_window:type_name -> alluvium.cluster.v1.RestoreWindow
+	123, // 251: alluvium.cluster.v1.SnapshotRecord.table_window:type_name -> alluvium.cluster.v1.TableWindow
+	187, // 252: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
+	190, // 253: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
 	12,  // 254: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
 	23,  // 255: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
 	23,  // 256: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
 	12,  // 257: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
 	6,   // 258: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
 	23,  // 259: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
-	102, // 260: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
-	102, // 261: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
-	124, // 262: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
-	102, // 263: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
-	77,  // 264: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
+	103, // 260: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
+	103, // 261: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
+	125, // 262: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
+	103, // 263: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
+	78,  // 264: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
 	7,   // 265: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
-	195, // 266: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
-	196, // 267: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
-	196, // 268: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
-	217, // 269: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
-	201, // 270: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
-	201, // 271: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
-	192, // 272: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
-	81,  // 273: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
-	85,  // 274: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
-	75,  // 275: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
-	89,  // 276: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
-	90,  // 277: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
-	92,  // 278: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
-	93,  // 279: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
-	97,  // 280: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
-	97,  // 281: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
-	99,  // 282: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
-	182, // 283: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
-	184, // 284: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
-	155, // 285: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
-	95,  // 286: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
-	180, // 287: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
-	96,  // 288: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
-	187, // 289: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
-	190, // 290: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
-	194, // 291: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
+	196, // 266: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
+	197, // 267: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
+	197, // 268: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
+	218, // 269: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
+	202, // 270: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
+	202, // 271: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
+	193, // 272: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
+	82,  // 273: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
+	86,  // 274: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
+	76,  // 275: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
+	90,  // 276: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
+	91,  // 277: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
+	93,  // 278: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
+	94,  // 279: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
+	98,  // 280: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
+	98,  // 281: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
+	100, // 282: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
+	183, // 283: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
+	185, // 284: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
+	156, // 285: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
+	96,  // 286: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
+	181, // 287: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
+	97,  // 288: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
+	188, // 289: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
+	191, // 290: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
+	195, // 291: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
 	30,  // 292: alluvium.cluster.v1.Controller.ListDroppedTables:input_type -> alluvium.cluster.v1.DroppedTablesRequest
-	199, // 293: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
-	205, // 294: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
-	193, // 295: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
-	82,  // 296: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
-	88,  // 297: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
-	76,  // 298: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
-	98,  // 299: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
-	91,  // 300: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
-	94,  // 301: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	94,  // 302: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
-	98,  // 303: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
-	98,  // 304: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
-	101, // 305: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
-	183, // 306: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
-	185, // 307: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
-	98,  // 308: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	98,  // 309: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
-	181, // 310: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
-	98,  // 311: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	188, // 312: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
-	191, // 313: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
+	200, // 293: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
+	206, // 294: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
+	194, // 295: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
+	83,  // 296: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
+	89,  // 297: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
+	77,  // 298: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
+	99,  // 299: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
+	92,  // 300: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
+	95,  // 301: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	95,  // 302: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	99,  // 303: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
+	99,  // 304: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
+	102, // 305: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
+	184, // 306: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
+	186, // 307: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
+	99,  // 308: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	99,  // 309: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
+	182, // 310: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
+	99,  // 311: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	189, // 312: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
+	192, // 313: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
 	61,  // 314: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
 	31,  // 315: alluvium.cluster.v1.Controller.ListDroppedTables:output_type -> alluvium.cluster.v1.DroppedTableList
-	200, // 316: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
-	206, // 317: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
+	201, // 316: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
+	207, // 317: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
 	295, // [295:318] is the sub-list for method output_type
 	272, // [272:295] is the sub-list for method input_type
 	272, // [272:272] is the sub-list for extension type_name
@@ -20837,7 +20897,7 @@ func file_pb_cluster_proto_init() {
 		return
 	}
 	file_pb_cluster_proto_msgTypes[11].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[68].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[69].OneofWrappers = []any{
 		(*Change_Instance)(nil),
 		(*Change_Table)(nil),
 		(*Change_Segment)(nil),
@@ -20855,9 +20915,9 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[83].OneofWrappers = []any{}
 	file_pb_cluster_proto_msgTypes[84].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[93].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[85].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[94].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),
 		(*Command_RemoveInstance)(nil),
@@ -20925,8 +20985,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_PutPart)(nil),
 		(*Command_JoinParts)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[156].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[167].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[157].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[168].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -20961,7 +21021,7 @@ func file_pb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   209,
+			NumMessages:   210,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

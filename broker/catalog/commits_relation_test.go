@@ -40,7 +40,6 @@ func newLog(t *testing.T) (commitlog.Log, *archive) {
 	a := &archive{runs: map[uint64][]byte{}}
 	var changes []*pb.Change
 	var recent []*pb.Commit
-	var hash, archived []byte
 	for n := uint64(1); n <= 5050; n++ {
 		c := &pb.Commit{
 			Number: n, Index: n, TimeMicros: int64(n) * 1e6, Author: fmt.Sprint("user", n%3), Token: fmt.Sprint("file", n),
@@ -49,13 +48,13 @@ func newLog(t *testing.T) (commitlog.Log, *archive) {
 		if n%2520 == 0 {
 			c.Tables[0].Rollback = 7
 		}
-		c.Hash = clusterstate.CommitHash(hash, c)
-		if hash, recent = c.Hash, append(recent, c); len(recent) == 100 {
-			run, records, err := clusterstate.PackCommits(archived, recent)
+		c.Hash = clusterstate.CommitHash(c)
+		if recent = append(recent, c); len(recent) == 100 {
+			run, records, err := clusterstate.PackCommits(recent)
 			if err != nil {
 				t.Fatal(err)
 			}
-			a.runs[run.First], archived, recent = records, hash, nil
+			a.runs[run.First], recent = records, nil
 			changes = append(changes, &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: run}})
 		}
 	}

@@ -74,16 +74,9 @@ func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	data, ok := l.Cache.packed.get(r)
-	if !ok {
-		res, err := l.Controller.ReadCommits(ctx, &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: r.First})
-		if err != nil {
-			if ctx.Err() != nil {
-				return nil, ctx.Err()
-			}
-			return nil, sqlerr.New(sqlerr.IOError, "could not read the records of commits %d to %d: %w", r.First, r.Last, err)
-		}
-		data = res.Data
+	data, err := l.fetch(ctx, r)
+	if err != nil {
+		return nil, err
 	}
 	list, err := clusterstate.UnpackCommits(r, data)
 	if errors.Is(err, clusterstate.ErrCommitRecords) {
@@ -98,6 +91,21 @@ func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error)
 	l.Cache.packed.put(r, data, len(data))
 	l.Cache.records.put(r, list, bytes)
 	return list, nil
+}
+
+// fetch returns the compressed records of an archive, without verifying them.
+func (l Log) fetch(ctx context.Context, r *pb.CommitRun) ([]byte, error) {
+	if data, ok := l.Cache.packed.get(r); ok {
+		return data, nil
+	}
+	res, err := l.Controller.ReadCommits(ctx, &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: r.First})
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		return nil, sqlerr.New(sqlerr.IOError, "could not read the records of commits %d to %d: %w", r.First, r.Last, err)
+	}
+	return res.Data, nil
 }
 
 // runSummary holds the Summary (author, message and tables) of each commit in an archive

@@ -12,8 +12,10 @@ import (
 	"sort"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // Log reads the commits of one cluster state. Callers must not modify the records.
@@ -69,13 +71,22 @@ func (l Log) Record(ctx context.Context, number uint64) (*pb.Commit, error) {
 func (l Log) Summary(ctx context.Context, number uint64) (Summary, error) {
 	r := l.runOf(number)
 	if r == nil {
-		return Summarize(l.State.Commit(number)), nil
+		c := l.State.Commit(number)
+		if c == nil && 0 < number && number <= l.State.Head() { // see clusterview.State.HasAllCommits
+			return Summary{}, sqlerr.New(sqlerr.UnknownCommit, "the record of commit %d is not available", number)
+		}
+		return Summarize(c), nil
 	}
 	s, err := l.summarize(ctx, r)
 	if err != nil {
 		return Summary{}, err
 	}
 	return s.distinct[s.codes[number-r.First]], nil
+}
+
+// Tree returns the Merkle tree of the commits, which uses ctx to fetch archives.
+func (l Log) Tree(ctx context.Context) (*clusterstate.CommitTree, error) {
+	return clusterstate.NewCommitTree(l.State.OldCommits(), l.State.Commit, func(r *pb.CommitRun) ([]byte, error) { return l.fetch(ctx, r) })
 }
 
 // TableNames returns the names of the tables that have not been dropped. The result is not nil.

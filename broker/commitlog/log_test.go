@@ -35,7 +35,6 @@ func newLog(t *testing.T) (Log, *fakeController) {
 	controller := &fakeController{archives: map[uint64][]byte{}}
 	var changes []*pb.Change
 	var recent []*pb.Commit
-	var hash, archivedHash []byte
 	for n := uint64(1); n <= 10; n++ {
 		c := &pb.Commit{
 			Number: n, Index: n, TimeMicros: int64(n), Author: fmt.Sprint("user", n%3), Token: fmt.Sprint("file", n%7),
@@ -44,13 +43,13 @@ func newLog(t *testing.T) (Log, *fakeController) {
 		if n%5 == 0 {
 			c.Tables[0].Rollback = 1
 		}
-		c.Hash = clusterstate.CommitHash(hash, c)
-		if hash, recent = c.Hash, append(recent, c); len(recent) == 4 {
-			run, data, err := clusterstate.PackCommits(archivedHash, recent)
+		c.Hash = clusterstate.CommitHash(c)
+		if recent = append(recent, c); len(recent) == 4 {
+			run, data, err := clusterstate.PackCommits(recent)
 			if err != nil {
 				t.Fatal(err)
 			}
-			controller.archives[run.First], archivedHash, recent = data, hash, nil
+			controller.archives[run.First], recent = data, nil
 			changes = append(changes, &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: run}})
 		}
 	}

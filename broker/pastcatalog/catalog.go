@@ -1,5 +1,5 @@
 // Package pastcatalog resolves names against past definitions of tables, views and functions. The
-// definitions are recorded in the hash chain, the tamper-evident log of commits to temporal tables.
+// definitions are recorded in the tamper-evident log of commits to temporal tables.
 // The package serves queries as of a tag (a named commit) and queries for a receipt (a signed
 // record of a result that must remain reproducible).
 //
@@ -32,7 +32,7 @@ type Source struct {
 	State   func() *clusterview.State
 }
 
-// version is the catalog as of one commit in the hash chain.
+// version is the catalog as of one commit in the commit log.
 type version struct {
 	st   *clusterview.State
 	defs clusterstate.Definitions

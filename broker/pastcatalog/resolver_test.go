@@ -22,7 +22,7 @@ type noUsers struct{ catalog.Source }
 
 func (noUsers) Users() []*pb.User { return nil }
 
-// newState returns a hash chain in which commit 2 creates the tag "release" for commit 1. Each view
+// newState returns a commit log in which commit 2 creates the tag "release" for commit 1. Each view
 // has one column, whose name shows whether it was defined before or after the tag.
 func newState() *clusterview.State {
 	view := func(id uint32, name, col, refs string) *pb.Definition {

@@ -54,7 +54,7 @@ func (f *roleFlags) common(cmd *cobra.Command) {
 	addEncryptionFlags(cmd, &f.cfg.Encryption)
 	fs.StringVar(&f.cfg.SigningKey, "signing-key", "",
 		"ECDSA P-256 signing key, as file:<path> or aws-kms:<ID, ARN or alias/name>. "+
-			"Controllers use it to sign the hash chain of bitemporal tables. Brokers use it to sign query receipts")
+			"Controllers use it to sign the commit log of bitemporal tables. Brokers use it to sign query receipts")
 	fs.DurationVar(&f.cfg.Encryption.CheckEvery, "key-check-interval", keyring.DefaultCheckEvery,
 		"interval between checks that the encryption keys are accessible")
 }

@@ -162,12 +162,12 @@ func printRestoreReport(out io.Writer, res *recovery.Restored, dir string, dry b
 	for _, t := range res.Tables {
 		printRestoredTable(out, t)
 	}
-	for _, cluster := range slices.Sorted(maps.Keys(res.LostHeads)) {
-		fmt.Fprintf(out, "WARNING: cluster %s has signed commit %d, which is not part of the restored history.\n", cluster, res.LostHeads[cluster])
+	for _, cluster := range slices.Sorted(maps.Keys(res.LostCheckpoints)) {
+		fmt.Fprintf(out, "WARNING: cluster %s has signed commit %d, which is not part of the restored history.\n", cluster, res.LostCheckpoints[cluster])
 		fmt.Fprintf(out, "  alluvium verify will fail unless the auditor passes --allow-fork %s.\n", cluster)
 	}
-	if res.HeadsError != nil {
-		fmt.Fprintf(out, "WARNING: could not compare the restored history with all signed heads: %v\n", res.HeadsError)
+	if res.CheckpointsError != nil {
+		fmt.Fprintf(out, "WARNING: could not compare the restored history with all checkpoints: %v\n", res.CheckpointsError)
 	}
 	if len(res.Users) > 0 {
 		fmt.Fprintf(out, "These users need a new password: %s\n", strings.Join(res.Users, ", "))

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -21,10 +22,10 @@ import (
 )
 
 type verifyFlags struct {
-	cfg             node.Config
-	opt             verify.Options
-	keys            []string
-	receipt, export string
+	cfg                         node.Config
+	opt                         verify.Options
+	keys                        []string
+	receipt, checkpoint, export string
 }
 
 func newVerify() *cobra.Command {
@@ -34,7 +35,7 @@ func newVerify() *cobra.Command {
 		Long: `Verify bitemporal tables or a receipt offline.
 
 The command needs only two things: read access to the deep store (or a copy of it), and the public
-key that matches the cluster's --signing-key. It checks the hash chain against every signed head,
+key that matches the cluster's --signing-key. It checks the commit log against every checkpoint,
 and then the tags, the definitions, the rows, and the stored statistics and indexes. If you do not
 name any tables, it checks all bitemporal tables. With --receipt, it checks the tables used by the
 receipt's query, and recomputes and prints the result. Read the warnings: they list the erasures,
@@ -45,7 +46,7 @@ Exit status:
   1  verification could not be completed
   2  a row, commit, definition, statistic, index, signature or result has been changed
   3  the public key is wrong
-  4  the hash chain is incomplete: it ends before the receipt's commit or before a signed commit
+  4  the commit log is incomplete: it ends before the receipt's commit or before a signed commit
   5  the data that the receipt is based on has expired
   6  the data that the receipt is based on has been erased or dropped
   7  some commits are not signed`,
@@ -68,6 +69,8 @@ Exit status:
 	fs.StringSliceVar(&f.keys, "public-key", nil,
 		"file with a trusted public key in PEM or DER format; if the key has been rotated, repeat this flag for each key")
 	fs.StringVar(&f.receipt, "receipt", "", "file with the output of a RECEIPT statement")
+	fs.StringVar(&f.checkpoint, "checkpoint", "",
+		"file from heads/ that you saved after an earlier verification; the commit log must extend it, and older checkpoints are not read")
 	fs.StringVar(&f.opt.Cluster, "cluster", "", "ID of the cluster to verify; needed if the deep store holds several clusters")
 	fs.BoolVar(&f.opt.AllowUnsigned, "allow-unsigned", false, "accept recent commits that have not been signed yet; a busy cluster always has some")
 	fs.BoolVar(&f.opt.AllowUnverifiedIndexes, "allow-unverified-indexes", false,
@@ -77,7 +80,7 @@ Exit status:
 	fs.Int64Var(&f.opt.MemoryBytes, "memory-bytes", 0,
 		"available memory, which limits the decoded size of a segment; 0 means the memory of the machine or container")
 	fs.StringVar(&f.export, "export", "",
-		"write the commits, the rows and the latest signature of the hash chain to this file, so that an independent tool can verify them")
+		"write the commits, the rows, the latest checkpoint and the proofs to this file, so that an independent tool can verify them")
 	addEncryptionFlags(cmd, &f.cfg.Encryption)
 	addAcceptClearFlag(cmd, &f.cfg.Encryption)
 	return cmd
@@ -103,6 +106,11 @@ func (f *verifyFlags) run(ctx context.Context) (_ *verify.Report, err error) {
 	if f.receipt != "" {
 		if f.opt.Receipt, err = os.ReadFile(f.receipt); err != nil {
 			return nil, fmt.Errorf("--receipt: %w", err)
+		}
+	}
+	if f.checkpoint != "" {
+		if f.opt.Checkpoint, err = os.ReadFile(f.checkpoint); err != nil {
+			return nil, fmt.Errorf("--checkpoint: %w", err)
 		}
 	}
 	if f.export != "" {
@@ -144,9 +152,14 @@ func verifyExitCode(err error) int {
 }
 
 func printVerifyReport(out io.Writer, r *verify.Report) {
-	fmt.Fprintf(out, "Cluster %s: the hash chain of %s is intact.\n", r.Cluster, cli.CountOf(r.Commits, "commit"))
-	if h := r.Head; h != nil {
-		fmt.Fprintf(out, "Commit %d was signed at %s with hash %s.\n", h.Commit, h.SignedAt.Format(time.RFC3339), h.Hash)
+	if r.Checked == r.Commits {
+		fmt.Fprintf(out, "Cluster %s: the log of %s is intact.\n", r.Cluster, cli.CountOf(r.Commits, "commit"))
+	} else {
+		fmt.Fprintf(out, "Cluster %s: the commits that the receipt depends on are intact (%d of %d).\n", r.Cluster, r.Checked, r.Commits)
+	}
+	if c := r.Checkpoint; c != nil {
+		fmt.Fprintf(out, "Commit %d was signed at %s with root %s in %s.\n", c.Commit, c.SignedAt.Format(time.RFC3339),
+			base64.StdEncoding.EncodeToString(c.Root), printable(attestation.CheckpointKey(c.Cluster, c.Commit)))
 	}
 	if r.Signed < r.Commits {
 		fmt.Fprintf(out, "WARNING: commits %d to %d are not signed.\n", r.Signed+1, r.Commits)

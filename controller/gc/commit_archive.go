@@ -36,11 +36,11 @@ func (c *Collector) RunCommitArchiver(ctx context.Context) {
 // key is deterministic, so a retry overwrites the object of an interrupted attempt.
 func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 	for {
-		before, list := c.Cluster.State().CommitLog().OldCommits(min(commitsPerRun, keep), keep)
+		list := c.Cluster.State().CommitLog().OldCommits(min(commitsPerRun, keep), keep)
 		if len(list) == 0 {
 			return nil
 		}
-		run, records, err := clusterstate.PackCommits(before, list)
+		run, records, err := clusterstate.PackCommits(list)
 		if err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ type Archive struct {
 	UploadDir string
 	Secret    string
 	DeepStore objstore.Store     // receives the archive
-	Signer    attestation.Signer // signs the commit hash chain; nil disables signing
+	Signer    attestation.Signer // signs the commit log; nil disables signing
 	TempFS    vfs.FS
 	Now       func() time.Time
 
@@ -62,7 +62,7 @@ const (
 type archiver struct {
 	arc      *Archive
 	states   *archive.Writer
-	archived chan *state.State // passes archived states to the headSigner; nil if signing is off
+	archived chan *state.State // passes archived states to the checkpointSigner; nil if signing is off
 	wg       sync.WaitGroup    // the goroutines that Run has started
 }
 
@@ -83,7 +83,7 @@ func (arc *Archive) Run(ctx context.Context) {
 	a.wg.Go(func() { (&scrubber{arc: arc}).run(objstore.WithPurpose(ctx, objstore.PurposeScrub)) })
 	if arc.Signer != nil {
 		a.archived = make(chan *state.State)
-		a.wg.Go(func() { (&headSigner{arc: arc}).run(ctx, a.archived) })
+		a.wg.Go(func() { (&checkpointSigner{arc: arc}).run(ctx, a.archived) })
 	}
 	// The first round starts at once, because a restore cannot return to before the first snapshot.
 	for more := true; more; more = arc.Cluster.Sleep(ctx, Period) {
@@ -128,7 +128,7 @@ func (a *archiver) runRound(ctx context.Context) error {
 	select {
 	case a.archived <- st:
 	default:
-		// The goroutine that signs the commit hash chain is busy. It will sign a later archived
+		// The goroutine that signs the commit log is busy. It will sign a later archived
 		// state instead.
 	}
 
@@ -192,7 +192,7 @@ func (arc *Archive) ArchiveOnClose() {
 		err = a.states.Write(ctx, st)
 	}
 	if err == nil {
-		(&headSigner{arc: arc}).signIfChanged(ctx, st)
+		(&checkpointSigner{arc: arc}).signIfChanged(ctx, st)
 	}
 	if err != nil && !errors.Is(err, archive.ErrForked) { // expected if the leader has archived a newer state
 		arc.Log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(),

@@ -74,10 +74,10 @@ type Restored struct {
 	LostEntries []raft.LostEntry
 	// Tables is empty without a deep store.
 	Tables []RestoredTable
-	// LostHeads holds, by cluster ID, the last signed commit that the new timeline lacks or contradicts.
-	LostHeads map[string]uint64
-	// HeadsError is set if not all signed heads could be compared. That does not prevent a recovery.
-	HeadsError error
+	// LostCheckpoints holds, by cluster ID, the last signed commit that the new timeline lacks or contradicts.
+	LostCheckpoints map[string]uint64
+	// CheckpointsError is set if not all checkpoints could be compared. That does not prevent a recovery.
+	CheckpointsError error
 	// Users lists the users who need a new password. If no administrator can log in, the first
 	// controller creates the user "admin" with the password from its configuration.
 	Users []string
@@ -115,7 +115,7 @@ func Restore(ctx context.Context, cfg RestoreConfig) (*Restored, error) {
 		return nil, errors.New("could not decrypt the credentials in the deep store: the cluster secret is missing or wrong")
 	}
 	if cfg.DeepStore != nil {
-		res.HeadsError = res.compareHeads(ctx, st, cfg.DeepStore)
+		res.CheckpointsError = res.compareCheckpoints(ctx, st, cfg.DeepStore)
 		if st, err = res.inspectTables(ctx, st, cfg); err != nil {
 			return nil, err
 		}

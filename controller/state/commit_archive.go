@@ -94,19 +94,21 @@ func (l *CommitLog) RunAt(first uint64) *pb.CommitRun {
 	return nil
 }
 
-// OldCommits returns the oldest n unarchived commits and the hash of their predecessor. It returns
-// nil if fewer than keep would remain.
-func (l *CommitLog) OldCommits(n, keep int) (before []byte, list []*pb.Commit) {
+// OldCommits returns the oldest n unarchived commits. It returns nil if fewer than keep would remain, or
+// if the log is an excerpt (see clusterview.State.HasAllCommits).
+func (l *CommitLog) OldCommits(n, keep int) (list []*pb.Commit) {
 	if l.commits.Len() < n+keep {
-		return nil, nil
+		return nil
 	}
 	for c := range l.All() {
 		if list = append(list, c); len(list) == n {
 			break
 		}
 	}
-	last, _ := l.runs.Get(key64(list[0].Number - 1))
-	return last.GetHash(), list
+	if first := list[0].Number; first+uint64(l.commits.Len()) != l.head+1 || first > 1 && l.runOf(first-1) == nil {
+		return nil
+	}
+	return list
 }
 
 // Archive replaces the oldest commits with a run, their compact archived form.

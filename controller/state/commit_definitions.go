@@ -23,7 +23,7 @@ func (l *CommitLog) addDefinitions(changes []*pb.Definition) {
 
 // WithDefinitions adds the catalog definitions that a command changed to the command's commit c. If
 // c is nil, it creates a commit when needed. It compares the catalogs before and after the command,
-// so that no kind of DDL can bypass the commit hash chain.
+// so that no kind of DDL can bypass the commit log.
 //
 // Creating a table needs no commit, because an empty table affects no result. DDL also needs no
 // commit until the cluster has its first temporal table. Such definitions are recorded at the start

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Temporal tables are append-only, and hash-chained commits identify their past versions. A log
+// Temporal tables are append-only, and numbered commits identify their past versions. A log
 // entry creates at most one commit, however many tables it writes. The state machine assigns the
 // commit's number, time and hash, because they depend on the previous commit, which the proposer
 // cannot know.
@@ -45,7 +45,7 @@ func (l *CommitLog) LastChange(tableID uint32) uint64 {
 	return last
 }
 
-// DropTable forgets the LastChange and the key hashes of a table. Its commits stay in the hash chain.
+// DropTable forgets the LastChange and the key hashes of a table. Its commits stay in the commit log.
 func (l *CommitLog) DropTable(tableID uint32) {
 	l.lastChange.Delete(key32(tableID))
 	l.dropKeys(tableID)
@@ -56,7 +56,7 @@ func (l *CommitLog) Append(e logEntry, c *pb.Commit) {
 	last := l.Commit(l.head)
 	c.Number, c.Index = l.head+1, e.Index
 	c.TimeMicros = max(e.Command.TimeMicros, last.GetTimeMicros()+1)
-	c.Hash = clusterstate.CommitHash(last.GetHash(), c)
+	c.Hash = clusterstate.CommitHash(c)
 	l.Add(c)
 	l.recordKeys(e, c)
 	e.Emit(commitEntity(c))

@@ -56,7 +56,7 @@ func (h *history) commit(micros int64, info *pb.CommitInfo, tables ...*pb.TableW
 }
 
 // TestCommits checks that commits to temporal tables get consecutive numbers and increasing
-// timestamps, and form a valid hash chain.
+// timestamps, and have valid hashes.
 func TestCommits(t *testing.T) {
 	h := newHistory(t)
 	first := h.commit(1000, &pb.CommitInfo{Author: "ann", Message: "feed"}, h.writes(h.a, 3, "x"), h.writes(h.b, 2, "y"))
@@ -81,12 +81,10 @@ func TestCommits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var before []byte
 	for c := range st.commits.All() {
-		if !bytes.Equal(c.Hash, clusterstate.CommitHash(before, c)) {
-			t.Errorf("commit %d breaks the hash chain", c.Number)
+		if !bytes.Equal(c.Hash, clusterstate.CommitHash(c)) {
+			t.Errorf("commit %d has the wrong hash", c.Number)
 		}
-		before = c.Hash
 	}
 	h.st = st // continue from the restored state
 	if next := h.commit(1, nil, h.writes(h.b, 1, "q")); next.Number != 4 || next.TimeMicros != 5001 {

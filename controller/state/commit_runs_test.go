@@ -16,8 +16,8 @@ import (
 // archive returns the command that archives the oldest n commits.
 func (h *history) archive(n int, object string) *pb.Command {
 	h.t.Helper()
-	before, list := h.st.commits.OldCommits(n, 1)
-	r, _, err := clusterstate.PackCommits(before, list)
+	list := h.st.commits.OldCommits(n, 1)
+	r, _, err := clusterstate.PackCommits(list)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -44,8 +44,8 @@ func TestOldCommits(t *testing.T) {
 	gap := h.archive(2, "x")
 	gap.GetArchiveCommits().Run.First++
 	h.rejected(api.ErrConflict, "do not match the oldest", gap)
-	if before, list := h.st.commits.OldCommits(2, 2); list != nil {
-		t.Errorf("%d of 3 commits would be archived, after hash %x", len(list), before)
+	if list := h.st.commits.OldCommits(2, 2); list != nil {
+		t.Errorf("%d of 3 commits would be archived", len(list))
 	}
 	last := h.archive(2, "x").GetArchiveCommits()
 	last.Run.Last, last.Run.Hash = 10, h.st.commits.Commit(10).Hash
@@ -78,7 +78,7 @@ func TestOldCommits(t *testing.T) {
 			t.Errorf("%v, want the code %d", err, code)
 		}
 	}
-	if c := h.commit(99, nil, &pb.TableWrites{TableId: h.a, Rollback: 2}); c.Number != 11 || !bytes.Equal(c.Hash, clusterstate.CommitHash(whole[9].Hash, c)) {
+	if c := h.commit(99, nil, &pb.TableWrites{TableId: h.a, Rollback: 2}); c.Number != 11 || !bytes.Equal(c.Hash, clusterstate.CommitHash(c)) {
 		t.Errorf("the commit after the archived runs is %v", c)
 	}
 	h.rejected(api.ErrNotFound, "commit 12 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 12}))
@@ -107,8 +107,8 @@ func BenchmarkStreamedCommits(b *testing.B) {
 		whole += size(c)
 	}
 	for b.Loop() {
-		before, list := h.st.commits.OldCommits(commits, 1)
-		r, records, err := clusterstate.PackCommits(before, list)
+		list := h.st.commits.OldCommits(commits, 1)
+		r, records, err := clusterstate.PackCommits(list)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -15,13 +15,13 @@ func TestCommitHashIsStable(t *testing.T) {
 		TableId: 4, FirstSeq: 5, EndSeq: 6, SchemaVersion: 7, Rollback: 8, Blocks: []*pb.CommitBlock{{Rows: 1, Digest: []byte("d")}},
 		Removal: &pb.Removal{Erased: true, Rows: 9, Rest: []byte("r"), End: 6},
 	}}}
-	if got := hex.EncodeToString(clusterstate.CommitHash([]byte("p"), c)); got != "57a643f3f3eb3f56c3b3f398dea8ec5ad1293c22aa3f5e0aabb75bd7924b4e72" {
+	if got := hex.EncodeToString(clusterstate.CommitHash(c)); got != "3b112a01bd1714bbe74e0ea6a888b71bb6575c38bb69a558be28ef7c9c3bfdf4" {
 		t.Errorf("got %s", got)
 	}
 }
 
-// TestRecordedDefinitions checks that each change to a view adds only that view to the commit hash
-// chain, and that the recorded definitions survive archiving and a snapshot.
+// TestRecordedDefinitions checks that each change to a view adds only that view to the commit
+// log, and that the recorded definitions survive archiving and a snapshot.
 func TestRecordedDefinitions(t *testing.T) {
 	h := newHistory(t)
 	put := func(body string) *pb.Commit {

@@ -49,7 +49,7 @@ func (s *State) removesHistory(l *pb.Load) (may, erases bool) {
 	return kind == schema.TaskExpireHistory || kind == schema.TaskErase, kind == schema.TaskErase
 }
 
-// recordRemoval adds a commit to the hash chain when a task replaces the segments of a temporal
+// recordRemoval adds a commit to the commit log when a task replaces the segments of a temporal
 // table's bucket with segments that omit expired or erased rows.
 func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	tab := t.Table(l.TableId)

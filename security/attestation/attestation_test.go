@@ -23,13 +23,13 @@ func TestEnvelope(t *testing.T) {
 	if _, err := ParsePrivateKey(public); err == nil || keys.Add(private) == nil {
 		t.Error("accepted the wrong kind of key")
 	}
-	e, err := Sign(t.Context(), signer, &Head{Commit: 7})
-	var head Head
-	if err := errors.Join(err, e.Open(keys, &head)); err != nil || head.Commit != 7 {
-		t.Fatal(head, err)
+	e, err := Sign(t.Context(), signer, &Checkpoint{Commit: 7})
+	var checkpoint Checkpoint
+	if err := errors.Join(err, e.Open(keys, &checkpoint)); err != nil || checkpoint.Commit != 7 {
+		t.Fatal(checkpoint, err)
 	}
 	if e.Open(keys, &Receipt{}) == nil {
-		t.Error("opened a head as a receipt")
+		t.Error("opened a checkpoint as a receipt")
 	}
 	if e.Type = (&Receipt{}).documentType(); !errors.Is(e.Open(keys, &Receipt{}), ErrBadSignature) {
 		t.Error("the signature does not cover the type")

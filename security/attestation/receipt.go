@@ -21,13 +21,29 @@ type Receipt struct {
 	// Tables lists the IDs of the tables that the query reads.
 	Tables     []uint32 `json:"tables"`
 	ResultHash string   `json:"resultHash"`
-	// Head and HeadHash identify the latest commit when the receipt was issued.
-	Head     uint64    `json:"head"`
-	HeadHash string    `json:"headHash"`
-	IssuedAt time.Time `json:"issuedAt"`
+	// Head is the latest commit when the receipt was issued, and Root the root of the tree of that size.
+	Head uint64 `json:"head"`
+	Root []byte `json:"root"`
+	// Inclusion proves that commit Snapshot, whose hash is SnapshotHash, is in that tree.
+	SnapshotHash []byte    `json:"snapshotHash"`
+	Inclusion    [][]byte  `json:"inclusion"`
+	IssuedAt     time.Time `json:"issuedAt"`
 }
 
-func (*Receipt) documentType() string { return "alluvium receipt 1" }
+func (*Receipt) documentType() string { return "alluvium receipt 2" }
+
+// Prove sets Root, SnapshotHash and Inclusion.
+func (r *Receipt) Prove(tree *clusterstate.CommitTree) error {
+	c, err := tree.Commit(r.Snapshot)
+	if err != nil {
+		return err
+	}
+	r.SnapshotHash = c.Hash
+	if r.Inclusion, err = tree.ProveInclusion(r.Snapshot, r.Head); err == nil {
+		r.Root, err = tree.Root(r.Head)
+	}
+	return err
+}
 
 // SignedReceipt is the document that the RECEIPT statement returns. The signature covers the result
 // through its hash, so the holder can remove the result.

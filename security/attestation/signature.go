@@ -1,4 +1,4 @@
-// Package attestation defines the signed documents about the hash chain of temporal tables: chain heads
+// Package attestation defines the signed documents about the commit log of temporal tables: checkpoints
 // and query receipts. Signatures are ECDSA with P-256 and SHA-256. docs/security/hash-format.md
 // specifies the formats, which third parties implement and which therefore must not change.
 package attestation
@@ -77,7 +77,7 @@ func fingerprint(publicKey []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Document is a *Head or a *Receipt.
+// Document is a *Checkpoint or a *Receipt.
 type Document interface{ documentType() string }
 
 // Envelope is a signed document. The payload is JSON inside a string, so that reformatting the

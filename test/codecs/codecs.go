@@ -13,7 +13,7 @@ import (
 // "receive on synctest channel from outside bubble".
 func Init() {
 	audit.Unpack(nil, audit.Pack([]byte("{}\n")))
-	if run, records, err := clusterstate.PackCommits(nil, []*pb.Commit{{Number: 1}}); err == nil {
+	if run, records, err := clusterstate.PackCommits([]*pb.Commit{{Number: 1}}); err == nil {
 		clusterstate.UnpackCommits(run, records)
 	}
 }

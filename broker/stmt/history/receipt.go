@@ -2,7 +2,6 @@ package history
 
 import (
 	"cmp"
-	"encoding/hex"
 	"encoding/json"
 	"time"
 
@@ -45,7 +44,7 @@ func issueReceipt(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	st := env.Past.State()
 	receipt := &attestation.Receipt{
 		Cluster: st.ClusterID, Statement: c.Query, Settings: map[string]string{}, Snapshot: cmp.Or(c.From, st.Head()),
-		Head: st.Head(), HeadHash: hex.EncodeToString(st.Commit(st.Head()).GetHash()), IssuedAt: env.Now().UTC(),
+		Head: st.Head(), IssuedAt: env.Now().UTC(),
 	}
 	if receipt.Snapshot == 0 || receipt.Snapshot > st.Head() {
 		return sqlerr.New(sqlerr.UnknownCommit, "commit %d does not exist: the latest commit is %d", max(receipt.Snapshot, 1), st.Head())
@@ -71,6 +70,15 @@ func issueReceipt(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	receipt.Tables, receipt.ResultHash = tables, result.Hash()
+	if st.HasAllCommits() { // otherwise a verifier is asking, and needs only the result
+		tree, err := env.Past.Catalog.Commits().Tree(ex.Ctx)
+		if err == nil {
+			err = receipt.Prove(tree)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	signed, err := attestation.Sign(ex.Ctx, env.Signer, receipt)
 	if err != nil {
 		return sqlerr.New(sqlerr.SystemError, "could not sign the receipt: %w", err)

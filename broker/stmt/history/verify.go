@@ -30,7 +30,7 @@ var verifyColumns = []plan.OutCol{{Name: "commit", Type: schema.Int64}, {Name: "
 // Values of the state column of VERIFY.
 const (
 	verified       = "ok"
-	brokenChain    = "commit record does not match the previous record in the hash chain"
+	corruptRecord  = "commit record does not match its hash"
 	digestMismatch = "rows do not match the digest recorded at commit"
 	partlyRemoved  = "ok, excluding %d removed rows"
 	partlyChecked  = "%d rows were removed: run VERIFY on all commits to verify the remaining rows"
@@ -38,7 +38,7 @@ const (
 
 // severities lists the outcomes of VERIFY from least to most severe. Each hash bucket of a table is
 // verified separately, and a commit reports the most severe outcome among its buckets.
-var severities = []string{verified, partlyRemoved, partlyChecked, digestMismatch, brokenChain}
+var severities = []string{verified, partlyRemoved, partlyChecked, digestMismatch, corruptRecord}
 
 // commitResult is the outcome of verifying one commit, either within one hash bucket of the table
 // or combined over all buckets.
@@ -73,8 +73,8 @@ func combineResults(results []commitResult) *column.Batch {
 	return out
 }
 
-// verifyTable executes VERIFY. It recomputes the hash chain of all commits, and compares the
-// table's rows with the digests in the chain.
+// verifyTable executes VERIFY. It recomputes the hashes of all commits, and compares the
+// table's rows with their digests.
 func verifyTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	t, err := temporalTable(env, ex, c.Table)
 	if err != nil {
@@ -123,24 +123,23 @@ func verifyTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 // because it may be caused by rows being removed concurrently.
 const verifyAttempts = 3
 
-// planVerification recomputes the hash chain of all commits. It returns one verification per hash
+// planVerification recomputes the hashes of all commits. It returns one verification per hash
 // bucket of t, listing the commits between c.From and c.To to check, and the latest commit number.
 func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log txn.CommitLog) (buckets []*verification, head uint64, _ error) {
 	for range t.Buckets() {
 		buckets = append(buckets, &verification{table: t})
 	}
-	var before []byte
 	own := log.OwnCommits(t.ID)
 	for x, err := range log.Commits(ctx) {
 		if err != nil {
 			return nil, 0, err
 		}
-		intact := bytes.Equal(clusterstate.CommitHash(before, x), x.Hash)
-		before, head = x.Hash, x.Number
+		intact := bytes.Equal(clusterstate.CommitHash(x), x.Hash)
+		head = x.Number
 		if !intact && !slices.ContainsFunc(x.Tables, func(tc *pb.TableCommit) bool { return own(tc.TableId, x.Number) }) {
 			// The corrupt commit belongs to other tables, so VERIFY has no result row in which to
 			// report it. Fail the statement instead.
-			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "verification failed for commit %d: %s", x.Number, brokenChain)
+			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "verification failed for commit %d: %s", x.Number, corruptRecord)
 		}
 		for _, tc := range x.Tables {
 			if !own(tc.TableId, x.Number) {
@@ -165,7 +164,7 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 type checkedCommit struct {
 	number uint64
 	*pb.TableCommit
-	intact bool // the record matches the hash chain
+	intact bool // the record matches its hash
 }
 
 // deferredBlock is a block that was written before its commit changed the columns.
@@ -411,7 +410,7 @@ func (v *verification) end() {
 	state := verified
 	switch {
 	case !c.intact:
-		state = brokenChain
+		state = corruptRecord
 	case v.wrong:
 		state = digestMismatch
 	}

@@ -28,7 +28,7 @@ const password = "verification-test-password"
 
 // cluster is a standalone node with a signing key, and a session on it.
 type cluster struct {
-	t         *testing.T
+	t         testing.TB
 	node      *node.Node
 	deep      string // deep store directory
 	publicKey []byte // public half of the signing key, PEM-encoded
@@ -48,20 +48,20 @@ func check(err error) {
 	}
 }
 
-func newKey(t *testing.T) (file string, public []byte) {
+func newKey(t testing.TB) (file string, public []byte) {
 	file = filepath.Join(t.TempDir(), "key.pem")
 	der := must(x509.MarshalPKIXPublicKey(&must(generateKey(file)).PublicKey))
 	return file, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})
 }
 
-func startCluster(t *testing.T) *cluster {
+func startCluster(t testing.TB) *cluster {
 	keyFile, public := newKey(t)
 	c := &cluster{t: t, deep: t.TempDir(), publicKey: public, keyFile: keyFile}
 	return c.start(t.TempDir())
 }
 
 // restore starts a new timeline from the given deep store, with the signing key of c.
-func (c *cluster) restore(t *testing.T, deep string) (*cluster, *recovery.Restored) {
+func (c *cluster) restore(t testing.TB, deep string) (*cluster, *recovery.Restored) {
 	cfg := node.Config{DataDir: t.TempDir(), DeepStore: "file://" + deep, Logger: slog.New(slog.DiscardHandler)}
 	res := must(node.Restore(t.Context(), cfg, recovery.RestoreOptions{}))
 	return (&cluster{t: t, deep: deep, publicKey: c.publicKey, keyFile: c.keyFile}).start(cfg.DataDir), res

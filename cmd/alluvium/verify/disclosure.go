@@ -4,10 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
+	"sort"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -33,8 +34,14 @@ func (v *verifier) warn(format string, args ...any) {
 	v.report.Warnings = append(v.report.Warnings, fmt.Sprintf(format, args...))
 }
 
+func (v *verifier) warnOnce(format string, args ...any) {
+	if !slices.Contains(v.report.Warnings, fmt.Sprintf(format, args...)) {
+		v.warn(format, args...)
+	}
+}
+
 func (v *verifier) timeOf(commit uint64) time.Time {
-	return time.UnixMicro(v.commits[commit-1].TimeMicros).UTC()
+	return time.UnixMicro(v.commit(commit).TimeMicros).UTC()
 }
 
 func (v *verifier) warnAbout(commit uint64, format string, args ...any) {
@@ -52,7 +59,7 @@ func (t *tableCheck) discloseErasures() {
 
 // discloseDroppedTables reports the tables whose rows can no longer be verified.
 func (v *verifier) discloseDroppedTables() {
-	for _, d := range v.definitionHistory(v.report.Commits) {
+	for _, d := range v.definitions {
 		if d.Dropped && d.Kind == clusterstate.KindTable && v.st.Table(d.Id) == nil && (len(v.Tables) == 0 || slices.Contains(v.Tables, d.Name)) {
 			v.warnAbout(d.Commit, "dropped table %q", d.Name)
 		}
@@ -60,17 +67,14 @@ func (v *verifier) discloseDroppedTables() {
 }
 
 // definitionHistory returns the changes to definitions up to a commit, oldest first.
-func (v *verifier) definitionHistory(commit uint64) (history []*pb.Definition) {
-	for _, c := range v.commits[:commit] {
-		history = append(history, c.Definitions...)
-	}
-	return history
+func (v *verifier) definitionHistory(commit uint64) []*pb.Definition {
+	return v.definitions[:sort.Search(len(v.definitions), func(i int) bool { return v.definitions[i].Commit > commit })]
 }
 
 // discloseDefinitions reports the tags that the receipt's statement names, and the changes to the
 // objects that it depends on.
 func (v *verifier) discloseDefinitions() {
-	r, history := v.report.Receipt, v.definitionHistory(v.report.Commits)
+	r, history := v.report.Receipt, v.definitions
 	used, then := v.dependencies(history), clusterstate.Definitions{}
 	then.Apply(v.definitionHistory(r.Snapshot)...)
 	oldest := r.Snapshot // the oldest commit whose definitions the statement reads
@@ -145,9 +149,8 @@ func nameInSQL(d *pb.Definition) string {
 	return name
 }
 
-var separators = regexp.MustCompile(`[^\pL\pN_]+`)
-
 // words returns the words of text in lower case, with one space before, between and after them.
 func words(text string) string {
-	return separators.ReplaceAllString(" "+strings.ToLower(text)+" ", " ")
+	list := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsNumber(r) && r != '_' })
+	return " " + strings.Join(append(list, ""), " ")
 }

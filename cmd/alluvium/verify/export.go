@@ -1,10 +1,13 @@
 package verify
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"math"
 
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -13,21 +16,57 @@ import (
 
 // export writes a line of the evidence file that docs/security/hash-format.md specifies.
 func (v *verifier) export(kind string, value any) error {
-	if v.Export == nil {
-		return nil
+	if m, ok := value.(proto.Message); ok {
+		text, err := protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(m)
+		if err != nil {
+			return err
+		}
+		value = json.RawMessage(text)
 	}
 	return json.NewEncoder(v.Export).Encode(map[string]any{kind: value})
 }
 
-func (v *verifier) exportCommit(c *pb.Commit) error {
+// exportLog writes the commits that were read, and the proofs that tie them to the signatures.
+func (v *verifier) exportLog(context.Context) error {
 	if v.Export == nil {
 		return nil
 	}
-	text, err := protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(c)
+	root, err := v.tree.Root(v.report.Commits)
+	if err = cmp.Or(err, v.export("log", map[string]any{"size": v.report.Commits, "root": root})); err != nil {
+		return err
+	}
+	for _, c := range v.commits {
+		if err = v.export("commit", c); err == nil && v.excerpt != nil {
+			err = v.exportProof("inclusion", c.Number, v.tree.ProveInclusion)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, d := range v.definitions {
+		if err := v.export("definition", d); err != nil {
+			return err
+		}
+	}
+	for _, c := range v.checkpoints {
+		if c.saved || c.Checkpoint == v.report.Checkpoint {
+			if err := cmp.Or(v.export("checkpoint", c.signed), v.exportProof("consistency", c.Commit, v.tree.ProveConsistency)); err != nil {
+				return err
+			}
+		}
+	}
+	if r := v.report.Receipt; r != nil {
+		return v.exportProof("consistency", r.Head, v.tree.ProveConsistency)
+	}
+	return nil
+}
+
+func (v *verifier) exportProof(kind string, commit uint64, prove func(commit, size uint64) ([][]byte, error)) error {
+	proof, err := prove(commit, v.report.Commits)
 	if err != nil {
 		return err
 	}
-	return v.export("commit", json.RawMessage(text))
+	return v.export(kind, map[string]any{"commit": commit, "proof": proof})
 }
 
 func (v *verifier) exportBlock(commit, firstSeq uint64, block *pb.CommitBlock, rows *column.Batch) error {

@@ -35,7 +35,7 @@ import (
 
 // forger rewrites a deep store with the production encoders, so that all checksums are valid.
 type forger struct {
-	t       *testing.T
+	t       testing.TB
 	opt     Options
 	dir     string
 	st      *state.State // the original, unforged state
@@ -43,7 +43,7 @@ type forger struct {
 	rng     *rand.Rand
 }
 
-func newForger(t *testing.T, opt Options, dir string) *forger {
+func newForger(t testing.TB, opt Options, dir string) *forger {
 	f := &forger{t: t, opt: opt, dir: dir, st: must(archive.Read(t.Context(), opt.Store, "", "")), rng: rand.New(rand.NewPCG(1, 2))}
 	var exported bytes.Buffer
 	check(f.st.Export(&exported, false))
@@ -79,16 +79,14 @@ func pick[T any](f *forger, list []T) T { return list[f.rng.IntN(len(list))] }
 // runKey is the deep store key of the commits that write archives.
 const runKey = "commits/run"
 
-// write recomputes the hash chain, archives its first commits and stores the state.
+// write recomputes the hashes, archives the first commits and stores the state.
 func (f *forger) write(archived int) {
 	commits, records := entities(f, (*pb.Change).GetCommit), slices.Clone(f.records)
-	var hash []byte
 	for _, c := range commits {
-		hash = clusterstate.CommitHash(hash, c)
-		c.Hash = hash
+		c.Hash = clusterstate.CommitHash(c)
 	}
 	if archived > 0 {
-		run, data, err := clusterstate.PackCommits(nil, commits[:archived])
+		run, data, err := clusterstate.PackCommits(commits[:archived])
 		check(err)
 		run.Object = runKey
 		check(os.MkdirAll(filepath.Join(f.dir, filepath.Dir(runKey)), 0o700))

@@ -213,14 +213,14 @@ func (f *forger) segmentBytes() (what string, undo func()) {
 	return what, undo
 }
 
-// objectBytes changes a byte in a block of unsealed rows, in the archived commits or in a signed head.
+// objectBytes changes a byte in a block of unsealed rows, in the archived commits or in a checkpoint.
 func (f *forger) objectBytes() (what string, undo func()) {
 	blocks := entities(f, (*pb.Change).GetWriteBlock)
 	if b := pick(f, blocks); len(b.Data) > 0 && f.rng.IntN(2) == 0 {
 		return fmt.Sprintf("block %s: byte %d", b.Id, f.changeByte(b.Data)), func() {}
 	}
 	stored := pick(f, slices.DeleteFunc(blocks, func(b *pb.WriteBlock) bool { return len(b.Data) > 0 })).Location
-	key := pick(f, []string{runKey, stored.Object, pick(f, must(attestation.ListHeads(f.t.Context(), f.opt.Store, "")))})
+	key := pick(f, []string{runKey, stored.Object, pick(f, must(attestation.ListCheckpoints(f.t.Context(), f.opt.Store, "")))})
 	undo = f.editFile(key, func(data []byte) []byte {
 		what = fmt.Sprintf("object %s: byte %d", key, f.changeByte(data))
 		if key == stored.Object {

@@ -86,7 +86,7 @@ func TestReceipts(t *testing.T) {
 	truncated := f.attempt()
 	truncated.records = slices.DeleteFunc(truncated.records, func(r *pb.SnapshotRecord) bool { return r.GetEntity().GetCommit().GetNumber() > 3 })
 	truncated.write(0)
-	expect("truncated before the signed head", opt, nil, ErrTruncated)
+	expect("truncated before the checkpoint", opt, nil, ErrTruncated)
 	check(os.RemoveAll(filepath.Join(c.deep, "heads")))
 	expect("truncated before the receipt", opt, valid, ErrTruncated)
 	f.attempt().write(0)
@@ -94,29 +94,34 @@ func TestReceipts(t *testing.T) {
 	expect("unsigned drop", opt, dropped, ErrUnsigned)
 }
 
-func testPythonVerifier(t *testing.T, opt Options, publicKey, receipt []byte) {
+// runPython runs the independent verifier, after replacing the first occurrence of a text in each file.
+func runPython(t *testing.T, from, to string, files ...[]byte) ([]byte, error) {
 	python, err := exec.LookPath("python3")
 	if err != nil {
 		t.Skip(err)
 	}
+	args := []string{"testdata/verify.py"}
+	for _, data := range files {
+		path := filepath.Join(t.TempDir(), "input")
+		check(os.WriteFile(path, bytes.Replace(data, []byte(from), []byte(to), 1), 0o600))
+		args = append(args, path)
+	}
+	return exec.Command(python, args...).CombinedOutput()
+}
+
+func testPythonVerifier(t *testing.T, opt Options, publicKey, receipt []byte) {
 	var evidence bytes.Buffer
 	opt.Export, opt.Tables = &evidence, []string{"renamed"}
 	report := must(Run(t.Context(), opt))
 	for _, tc := range []struct{ from, to, want string }{
 		{"", "", fmt.Sprintf("verified %d commits and 5003 rows", report.Commits)},
-		{`"author":"admin"`, `"author":"other"`, "does not match the signed head"},
+		{`"author":"admin"`, `"author":"other"`, "does not match the root"},
 		{`"7500.00"`, `"7500.0"`, "commit 4: the rows do not match"},
 		{`"firstSeq":70368744177664`, `"firstSeq":0`, "commit 4: the rows do not match"},
 		{`"name":"price"`, `"name":"cost"`, "the result does not match"},
 		{"Asia/Tokyo", "Asia/Seoul", "invalid signature"},
 	} {
-		args := []string{"testdata/verify.py"}
-		for _, data := range [][]byte{publicKey, evidence.Bytes(), receipt} {
-			path := filepath.Join(t.TempDir(), "input")
-			check(os.WriteFile(path, bytes.Replace(data, []byte(tc.from), []byte(tc.to), 1), 0o600))
-			args = append(args, path)
-		}
-		out, err := exec.Command(python, args...).CombinedOutput()
+		out, err := runPython(t, tc.from, tc.to, publicKey, evidence.Bytes(), receipt)
 		if !strings.Contains(string(out), tc.want) || (err == nil) != (tc.from == "") {
 			t.Errorf("got %s (%v), want %s", out, err, tc.want)
 		}

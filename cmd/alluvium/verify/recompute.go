@@ -38,6 +38,13 @@ import (
 func (v *verifier) checkResult(ctx context.Context) error {
 	r := v.report.Receipt
 	again, err := v.recompute(ctx)
+	if v.excerpt != nil && (err != nil || again.Result.Hash() != r.ResultHash) {
+		// The query may need more than the excerpt, for example a tag whose name it computes.
+		if err := v.checkWholeLog(ctx); err != nil {
+			return err
+		}
+		again, err = v.recompute(ctx)
+	}
 	var failed *pgconn.PgError
 	switch {
 	// If rows were expired or erased since the receipt was issued, the query can fail with
@@ -80,9 +87,9 @@ func (v *verifier) checkResult(ctx context.Context) error {
 // the tables and satisfies matches. It returns 0 if there is none.
 func (v *verifier) laterRemoval(tables []uint32, matches func(*pb.Removal) bool) (commit uint64) {
 	r := v.report.Receipt
-	for _, c := range v.commits[r.Head:] {
+	for _, c := range v.commits {
 		for _, tc := range c.Tables {
-			if tc.Removal != nil && matches(tc.Removal) && slices.Contains(tables, tc.TableId) {
+			if c.Number > r.Head && tc.Removal != nil && matches(tc.Removal) && slices.Contains(tables, tc.TableId) {
 				commit = c.Number
 			}
 		}
@@ -111,6 +118,10 @@ func (v *verifier) recompute(ctx context.Context) (*attestation.SignedReceipt, e
 		Secret:             rand.Text(),
 		AdminPassword:      rand.Text(),
 		Logger:             slog.New(slog.DiscardHandler),
+	}
+	// Remove what an earlier node has left.
+	if err := errors.Join(os.RemoveAll(cfg.DataDir), os.RemoveAll(filepath.Join(v.localStore(), "state"))); err != nil {
+		return nil, err
 	}
 	if _, err := generateKey(keyFile); err != nil {
 		return nil, err
@@ -184,12 +195,17 @@ func (v *verifier) exportState(out *bytes.Buffer) error {
 		entities = append(entities, &pb.Change{Entity: &pb.Change_Table{Table: t}})
 	}
 	for o := range v.st.Objects() {
-		if o.Kind == clusterstate.KindTag || o.Kind == clusterstate.KindHold {
+		if (o.Kind == clusterstate.KindTag || o.Kind == clusterstate.KindHold) && v.excerpt.includes(o.Kind, o.Id) {
 			o = &pb.SQLObject{Id: o.Id, Version: 1, Kind: o.Kind, Name: o.Name, Definition: o.Definition}
 			entities = append(entities, &pb.Change{Entity: &pb.Change_Object{Object: o}})
 		}
 	}
 	for _, c := range v.commits {
+		if len(c.Definitions) > 0 {
+			// The excerpt may lack the commit that dropped a tag, so the query must not see its creation.
+			c = proto.CloneOf(c)
+			c.Definitions = slices.DeleteFunc(c.Definitions, func(d *pb.Definition) bool { return !v.excerpt.includes(d.Kind, d.Id) })
+		}
 		entities = append(entities, &pb.Change{Entity: &pb.Change_Commit{Commit: c}})
 	}
 	records := []*pb.SnapshotRecord{

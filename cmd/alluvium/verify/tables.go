@@ -121,7 +121,7 @@ func (t *tableCheck) checkPins() error {
 }
 
 // checkConfig checks that the table config has the table's type, and the bucket count recorded in
-// the hash chain. Queries use the config to locate keys, so a forged count could hide rows.
+// the commit log. Queries use the config to locate keys, so a forged count could hide rows.
 func (t *tableCheck) checkConfig() error {
 	def, err := clusterstate.DecodeTable(t.table)
 	if err != nil {
@@ -278,7 +278,7 @@ func (t *tableCheck) ownCommits(yield func(uint64, *pb.TableCommit) bool) {
 }
 
 // checkBounds compares the bucket's row count and the table's retention horizon with the values in
-// the hash chain. Forging either could hide rows from queries.
+// the commit log. Forging either could hide rows from queries.
 func (c *bucketCheck) checkBounds() error {
 	b := c.rows.Bucket
 	last, written := c.report.Commits, b.FirstSeq()

@@ -169,8 +169,8 @@ func TestAbandonedTimeline(t *testing.T) {
 		t.Errorf("without the state of the signed commit: got %v", err)
 	}
 	fork, second := c.restore(t, c.deep)
-	if len(first.LostHeads) != 0 || len(second.LostHeads) != 1 || second.LostHeads[first.Cluster] != 2 {
-		t.Errorf("lost heads: got %v and %v", first.LostHeads, second.LostHeads)
+	if len(first.LostCheckpoints) != 0 || len(second.LostCheckpoints) != 1 || second.LostCheckpoints[first.Cluster] != 2 {
+		t.Errorf("lost heads: got %v and %v", first.LostCheckpoints, second.LostCheckpoints)
 	}
 	fork.run("PUT INTO p VALUES (3)\nPUT INTO p VALUES (4)")
 	fork.shutDown()

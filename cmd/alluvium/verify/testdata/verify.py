@@ -4,6 +4,7 @@ Usage: verify.py PUBLIC_KEY.pem EVIDENCE.jsonl [RECEIPT.json]
 """
 import hashlib, json, struct, sys
 from base64 import b64decode
+from collections import Counter, defaultdict
 
 # NIST P-256 (FIPS 186-4, D.1.2.3).
 P = 2**256 - 2**224 + 2**192 + 2**96 - 1
@@ -52,10 +53,48 @@ def uvarint(n): return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + uvari
 def varint(n): return uvarint(2 * n if n >= 0 else -2 * n - 1)
 
 
-def commit_hash(previous, c):
-    b = text("alluvium commit 2") + blob(previous) + num(c["number"], c["timeMicros"], c["index"])
+def definition(d): return num(d["commit"], d["id"]) + text(d["kind"], d["name"]) + binary(d["body"]) + num(d["dropped"])
+def parent(left, right): return sha(b"\x01" + left + right)
+def split(size): return 1 << (size - 1).bit_length() - 1
+
+
+def tree_root(leaves):
+    if len(leaves) == 1:
+        return leaves[0]
+    k = split(len(leaves))
+    return parent(tree_root(leaves[:k]), tree_root(leaves[k:]))
+
+
+def inclusion_root(index, size, leaf, proof):
+    """Returns the root that an inclusion proof implies (RFC 9162, 2.1.3.1)."""
+    require((size == 1) == (not proof) and 0 <= index < size, "malformed inclusion proof")
+    if size == 1:
+        return leaf
+    k, sibling = split(size), b64decode(proof[-1])
+    if index < k:
+        return parent(inclusion_root(index, k, leaf, proof[:-1]), sibling)
+    return parent(sibling, inclusion_root(index - k, size - k, leaf, proof[:-1]))
+
+
+def consistency_roots(older, size, known, proof):
+    """Returns the old and the new root that a consistency proof implies (RFC 9162, 2.1.4.1). known is
+    the old root while the old tree is a prefix of the subtree, and otherwise None.
+    """
+    if older == size:
+        require(len(proof) == (0 if known else 1), "malformed consistency proof")
+        return (known or b64decode(proof[0]),) * 2
+    k, sibling = split(size), b64decode(proof[-1])
+    if older <= k:
+        old, new = consistency_roots(older, k, known, proof[:-1])
+        return old, parent(new, sibling)
+    old, new = consistency_roots(older - k, size - k, None, proof[:-1])
+    return parent(sibling, old), parent(sibling, new)
+
+
+def commit_hash(c):
+    b = text("alluvium commit 2") + num(c["number"], c["timeMicros"], c["index"])
     b += text(c["author"], c["message"], c["token"]) + num(c["streamed"])
-    b += counted(c["definitions"], lambda d: num(d["commit"], d["id"]) + text(d["kind"], d["name"]) + binary(d["body"]) + num(d["dropped"]))
+    b += counted(c["definitions"], definition)
     b += num(len(c["tables"]))
     for t in c["tables"]:
         b += num(t["tableId"], int(t["firstSeq"]) >> 46, t["firstSeq"], t["endSeq"], t["schemaVersion"], t["rollback"])
@@ -66,7 +105,7 @@ def commit_hash(previous, c):
             b += num(r["commit"], 2 * r["hasValid"] + r["erased"], r["valid"]) + binary(r["pins"]) + binary(r["partialPins"])
             b += num(r["rows"]) + binary(r["digest"]) + binary(r["rest"]) + num(r["end"])
             b += counted(r["remainders"], lambda x: num(x["first"], x["last"]) + binary(x["digest"]))
-    return sha(b)
+    return sha(b"\x00" + b)
 
 
 def positioned_digests(c, buckets):
@@ -121,31 +160,71 @@ def result_hash(result):
     return sha(counted(result["columns"], lambda c: text(c["name"], c["type"])) + b"".join(map(blob, rows))).hex()
 
 
+class Log:
+    """The commits of an evidence file, checked against the root that the file claims."""
+
+    def __init__(self, lines):
+        self.size, self.root = lines["log"][0]["size"], b64decode(lines["log"][0]["root"])
+        self.commits = {int(c["number"]): c for c in lines["commit"]}
+        self.definitions = lines["definition"]
+        self.consistency = {x["commit"]: x["proof"] for x in lines["consistency"]}
+        self.whole = list(self.commits) == list(range(1, self.size + 1))
+        self.leaves = [commit_hash(c) for c in self.commits.values()]
+        if self.whole:
+            roots = {tree_root(self.leaves)}
+        else:
+            proofs = {x["commit"]: x["proof"] for x in lines["inclusion"]}
+            roots = {inclusion_root(n - 1, self.size, leaf, proofs[n]) for n, leaf in zip(self.commits, self.leaves)}
+        require(roots == {self.root}, "a commit does not match the root")
+
+    def extends(self, size, root):
+        if size in self.consistency:
+            return size <= self.size and consistency_roots(size, self.size, root, self.consistency[size]) == (root, self.root)
+        return self.whole and size <= self.size and tree_root(self.leaves[:size]) == root
+
+    def check_totals(self, checkpoint, tables):
+        size, digest, tables = checkpoint["commit"], b"", set(tables)
+        for d in self.definitions:
+            if int(d["commit"]) <= size:
+                digest = sha(blob(digest) + definition(d))
+        require(digest == b64decode(checkpoint["definitions"] or ""), "a definition is missing or changed")
+        for d in self.definitions + [d for c in self.commits.values() for d in c["definitions"]]:
+            if d["id"] in tables and not d["dropped"]:
+                tables.update(table for table, _ in json.loads(b64decode(d["body"]))["ancestors"])
+        found = Counter(t["tableId"] for n, c in self.commits.items() if n <= size for t in c["tables"])
+        signed = Counter({int(table): n for table, n in checkpoint["entries"].items()})
+        require(found == signed if self.whole else all(found[t] == signed[t] for t in tables), "a commit is missing")
+
+
 def main(key_file, evidence_file, receipt_file=None):
     key = b64decode("".join(line for line in open(key_file) if "-----" not in line))
-    hashes, digests, buckets, signed, rows = [b""], [set()], {}, 0, 0
+    lines = defaultdict(list)
     for line in open(evidence_file, encoding="utf-8"):
         [(kind, x)] = json.loads(line).items()
-        if kind == "commit":
-            hashes.append(commit_hash(hashes[-1], x))
-            digests.append(set(positioned_digests(x, buckets)))
-        elif kind == "head":
-            head = open_envelope(x, "alluvium chain head 1", key)
-            signed = head["commit"]
-            require(signed < len(hashes) and hashes[signed].hex() == head["hash"], "the chain does not match the signed head")
-        else:
-            n = len(x["columns"][0]["values"])
-            digest = b"\x01" + sha(uvarint(n) + b"".join(column(**c) for c in x["columns"]))
-            require((x["firstSeq"], x["schemaVersion"], digest) in digests[x["commit"]], f"commit {x['commit']}: the rows do not match their digest")
-            rows += n
+        lines[kind].append(x)
+    log, signed, counted_to, tables, buckets, rows = Log(lines), 0, 0, [], {}, 0
+    require(log.whole or receipt_file, "a commit is missing")
     if receipt_file:
         document = json.load(open(receipt_file, encoding="utf-8"))
-        receipt = open_envelope(document, "alluvium receipt 1", key)
-        require(receipt["head"] < len(hashes) and hashes[receipt["head"]].hex() == receipt["headHash"], "the chain does not match the receipt")
-        require(result_hash(document["result"]) == receipt["resultHash"], "the result does not match the receipt")
-        signed = max(signed, receipt["head"])
-    require(signed == len(hashes) - 1 > 0, f"the commits after {signed} are not signed")
-    print(f"verified {signed} commits and {rows} rows")
+        r = open_envelope(document, "alluvium receipt 2", key)
+        signed, root, tables = r["head"], b64decode(r["root"]), r["tables"]
+        require(inclusion_root(r["snapshot"] - 1, signed, b64decode(r["snapshotHash"]), r["inclusion"]) == root, "invalid inclusion proof")
+        require(log.extends(signed, root), "the log does not match the receipt")
+        require(result_hash(document["result"]) == r["resultHash"], "the result does not match the receipt")
+    for x in lines["checkpoint"]:
+        checkpoint = open_envelope(x, "alluvium checkpoint 2", key)
+        require(log.extends(checkpoint["commit"], b64decode(checkpoint["root"])), "the log does not match the checkpoint")
+        log.check_totals(checkpoint, tables)
+        counted_to = max(counted_to, checkpoint["commit"])
+    require(all(n + 1 in log.commits for n in range(counted_to, log.size)), "a commit is missing")
+    require(max(signed, counted_to) == log.size, "the latest commits are not signed")
+    digests = {n: set(positioned_digests(c, buckets)) for n, c in log.commits.items()}
+    for x in lines["block"]:
+        n = len(x["columns"][0]["values"])
+        digest = b"\x01" + sha(uvarint(n) + b"".join(column(**c) for c in x["columns"]))
+        require((x["firstSeq"], x["schemaVersion"], digest) in digests[x["commit"]], f"commit {x['commit']}: the rows do not match their digest")
+        rows += n
+    print(f"verified {len(log.commits)} commits and {rows} rows")
 
 
 if __name__ == "__main__":

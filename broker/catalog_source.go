@@ -87,6 +87,9 @@ func objectsOf(st *clusterview.State) []*pb.SQLObject {
 	return slices.SortedFunc(maps.Values(st.Objects), func(a, b *pb.SQLObject) int { return cmp.Compare(a.Id, b.Id) })
 }
 
+// Tags implements catalog.Source.
+func (s *source) Tags() clusterview.Tags { return s.b.view.State().Tags }
+
 // Database implements catalog.Source.
 func (s *source) Database() string { return Database }
 

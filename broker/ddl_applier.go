@@ -117,6 +117,9 @@ func (s *sessionSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
 	return objectsOf(s.b.view.State().With(s.changes)), s.temps
 }
 
+// Tags implements catalog.Source.
+func (s *sessionSource) Tags() clusterview.Tags { return s.b.view.State().With(s.changes).Tags }
+
 // Users implements catalog.Source.
 func (s *sessionSource) Users() []*pb.User {
 	return slices.Collect(maps.Values(s.b.view.State().With(s.changes).Users))

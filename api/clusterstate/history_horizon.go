@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -37,6 +38,9 @@ type Tag struct {
 	Related []uint32 `json:"related,omitempty"`
 	Note    string   `json:"note,omitempty"`
 }
+
+// TagKey returns the key under which a tag is indexed. Names that differ only in case conflict.
+func TagKey(name string) string { return strings.ToLower(name) }
 
 // Covers reports whether the tag protects a table's history from expiry. t may be nil.
 func (t *Tag) Covers(table uint32) bool {

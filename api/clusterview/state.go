@@ -107,8 +107,9 @@ type State struct {
 	Settings map[string]string
 	Gaps     []*pb.Gap
 	Jobs     map[uint64]*pb.Job // long-running operations of the controller, by job number
-	// Objects holds the SQL objects other than tables, by ID.
+	// Objects holds the SQL objects other than tables and tags, by ID.
 	Objects map[uint32]*pb.SQLObject
+	Tags    Tags
 	// Synced is false until the first complete snapshot has been received.
 	Synced bool
 	// Steady is the Raft log index of the last change other than a SQL row write or commit. Servers
@@ -211,6 +212,19 @@ type builder struct {
 	unlinked bool
 }
 
+func (b *builder) objectChanged(o *pb.SQLObject, deleted bool) {
+	b.TablesVersion++
+	if o.Kind == clusterstate.KindTag {
+		b.Tags = b.Tags.with(o, deleted)
+		return
+	}
+	b.Objects = maps.Clone(b.Objects) // rarely changes, so clone on every change
+	if b.Objects == nil {
+		b.Objects = map[uint32]*pb.SQLObject{}
+	}
+	put(b.Objects, o.Id, o, deleted)
+}
+
 func (b *builder) change(c *pb.Change) {
 	switch e := c.Entity.(type) {
 	case *pb.Change_Table:
@@ -266,12 +280,7 @@ func (b *builder) change(c *pb.Change) {
 		}
 		put(b.Jobs, e.Job.Number, e.Job, c.Deleted)
 	case *pb.Change_Object:
-		b.TablesVersion++
-		b.Objects = maps.Clone(b.Objects) // rarely changes, so clone on every change
-		if b.Objects == nil {
-			b.Objects = map[uint32]*pb.SQLObject{}
-		}
-		put(b.Objects, e.Object.Id, e.Object, c.Deleted)
+		b.objectChanged(e.Object, c.Deleted)
 	case *pb.Change_Commit:
 		b.addCommit(e.Commit)
 	case *pb.Change_CommitRun:

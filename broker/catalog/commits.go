@@ -68,6 +68,9 @@ func (c *Catalog) TemporalTableIDs() (ids []uint32) {
 // objectsOfKind returns the objects of a kind sorted by name, and the table names by ID.
 func (c *Catalog) objectsOfKind(kind string) ([]*pb.SQLObject, map[uint32]string) {
 	objects, _ := c.src.Objects()
+	if kind == KindTag {
+		objects = slices.Collect(c.Tags().All())
+	}
 	tables, _ := c.src.Tables()
 	names := map[uint32]string{}
 	for _, t := range tables {

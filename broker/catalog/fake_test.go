@@ -162,6 +162,7 @@ func (f *fakeSource) Jobs() []Job {
 		Progress: `{"a":1}`,
 	}}
 }
+func (f *fakeSource) Tags() clusterview.Tags              { return clusterview.Tags{} }
 func (f *fakeSource) Commits() commitlog.Log              { return commitlog.Log{State: &clusterview.State{}} }
 func (f *fakeSource) Erasures(*clusterstate.Tag) []uint64 { return nil }
 func (f *fakeSource) Lineage(TableFilter) []LineageEntry  { return nil }

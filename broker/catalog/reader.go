@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -60,6 +61,7 @@ type DefinitionReader interface {
 	ByTableID(id uint32) *ResolvedRelation
 	Columns(rel *ResolvedRelation) *schema.Table
 	Objects() []*pb.SQLObject
+	Tags() clusterview.Tags
 	Object(id uint32) *pb.SQLObject
 	TableID(raw string) uint32
 	HasRelation(space, name string) bool

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -78,22 +79,36 @@ func (e *entry) resolved() *ResolvedRelation {
 	return rel
 }
 
-// Objects returns all SQL objects other than tables, sorted by ID.
+// Objects returns all SQL objects other than tables and tags, sorted by ID.
 func (c *Catalog) Objects() []*pb.SQLObject {
 	objects, _ := c.src.Objects()
 	return objects
 }
+
+// Tags returns the tags.
+func (c *Catalog) Tags() clusterview.Tags { return c.src.Tags() }
 
 // Object returns the object with an id, nil for none.
 func (c *Catalog) Object(id uint32) *pb.SQLObject {
 	if o := c.snapshot().objects[id]; o != nil {
 		return o.SQLObject
 	}
+	if id == 0 { // an object that is being created
+		return nil
+	}
+	for o := range c.Tags().All() {
+		if o.Id == id {
+			return o
+		}
+	}
 	return nil
 }
 
 // ObjectNamed returns the object that has the given kind and name in the cluster state, or nil.
 func (c *Catalog) ObjectNamed(kind, raw string) *pb.SQLObject {
+	if kind == KindTag {
+		return c.Tags().Named(raw)
+	}
 	for _, o := range c.Objects() {
 		if o.Kind == kind && strings.EqualFold(o.Name, raw) {
 			return o

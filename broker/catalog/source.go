@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/locks"
@@ -19,9 +20,11 @@ type Source interface {
 	// Tables returns the tables as the broker knows them and a version that
 	// changes whenever they do. Both tables of a hybrid pair are listed.
 	Tables() (tables []*schema.Table, version uint64)
-	// Objects returns the SQL objects other than tables, and the session's temporary tables. The
+	// Objects returns the SQL objects other than tables and tags, and the session's temporary tables. The
 	// version that Tables returns also changes when either list changes.
 	Objects() ([]*pb.SQLObject, []*plan.Virtual)
+	// Tags returns the tags. The version that Tables returns also changes with them.
+	Tags() clusterview.Tags
 	// Missing is called for an unknown table name. It waits briefly for the broker to catch up with
 	// the controllers. If the table belongs to another tenant, it returns an error that names that
 	// tenant's brokers.

@@ -35,8 +35,9 @@ func (r *Resolver) tagEpochs() []*epoch {
 			changes = append(changes, d.Commit)
 			continue
 		}
-		tag, _ := clusterstate.ParseTagOrHold(st.Objects[d.Id])
-		if tag == nil {
+		o := st.Tags.Named(d.Name)
+		tag, _ := clusterstate.ParseTagOrHold(o)
+		if tag == nil || o.Id != d.Id {
 			continue
 		}
 		tagged, _ := slices.BinarySearch(changes, tag.Commit+1)

@@ -347,10 +347,8 @@ func (tr *timeResolver) tag(p plan.TimePoint) (*clusterstate.Tag, error) {
 			return tag, nil
 		}
 	}
-	for _, o := range tr.st.Objects {
-		if o.Kind == catalog.KindTag && o.Name == name {
-			return catalog.ParseTag(o)
-		}
+	if o := tr.st.Tags.Named(name); o != nil && o.Name == name {
+		return catalog.ParseTag(o)
 	}
 	return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", name).WithHint("Query system.tags to list the existing tags.")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"iter"
-	"maps"
 	"slices"
 	"time"
 
@@ -94,7 +93,7 @@ func (w *Writer) Erasures(tag *clusterstate.Tag) (all []uint64) {
 }
 
 // Objects implements txn.HistoryPruner.
-func (w *Writer) Objects() iter.Seq[*pb.SQLObject] { return maps.Values(w.view.State().Objects) }
+func (w *Writer) Objects() iter.Seq[*pb.SQLObject] { return w.view.State().ObjectsAndTags() }
 
 // AwaitErasure implements txn.HistoryPruner. It waits until the table has no running purge job. It
 // does not wait for a paused job: the caller's attempt to start a new purge then fails with an

@@ -94,7 +94,7 @@ func (m *modelCache) of(st *state.State) *access.Model {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.state != st {
-		m.state, m.model = st, access.New(st.Users(), st.Objects(), m.model)
+		m.state, m.model = st, access.New(st.Users(), st.ObjectsExceptTags(), m.model)
 	}
 	return m.model
 }

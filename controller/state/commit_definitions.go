@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -12,13 +13,34 @@ import (
 
 // addDefinitions updates the recorded definitions. Earlier states share the map, so it is copied.
 func (l *CommitLog) addDefinitions(changes []*pb.Definition) {
-	if len(changes) == 0 {
+	if changes = withoutTags(changes); len(changes) == 0 {
 		return
 	}
 	next := clusterstate.Definitions{}
 	maps.Copy(next, l.definitions)
 	next.Apply(changes...)
 	l.definitions = next
+}
+
+func withoutTags(changes []*pb.Definition) []*pb.Definition {
+	return slices.DeleteFunc(slices.Clone(changes), func(d *pb.Definition) bool { return d.Kind == clusterstate.KindTag })
+}
+
+// changedCatalog is the catalog of a state without the tags that a command has left alone.
+type changedCatalog struct {
+	*State
+	touched map[uint32]bool
+}
+
+// Objects implements clusterstate.Catalog.
+func (c changedCatalog) Objects() iter.Seq[*pb.SQLObject] {
+	objects := slices.Collect(c.ObjectsExceptTags())
+	for _, id := range slices.Sorted(maps.Keys(c.touched)) {
+		if o := c.Object(id); o.GetKind() == clusterstate.KindTag {
+			objects = append(objects, o)
+		}
+	}
+	return slices.Values(objects)
 }
 
 // WithDefinitions adds the catalog definitions that a command changed to the command's commit c. If
@@ -28,7 +50,7 @@ func (l *CommitLog) addDefinitions(changes []*pb.Definition) {
 // Creating a table needs no commit, because an empty table affects no result. DDL also needs no
 // commit until the cluster has its first temporal table. Such definitions are recorded at the start
 // of a later commit.
-func (l *CommitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after clusterstate.Catalog, changes []*pb.Change) *pb.Commit {
+func (l *CommitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after *State, changes []*pb.Change) *pb.Commit {
 	touched := map[uint32]bool{}
 	for _, change := range changes {
 		if o := change.GetObject(); o != nil && clusterstate.MayBeCovered(o) {
@@ -43,8 +65,8 @@ func (l *CommitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after
 	if c == nil && l.head == 0 && !hasTemporalTable(before) {
 		return nil
 	}
-	old := clusterstate.CoveredDefinitions(before, l.definitions)
-	changed := old.ChangesTo(clusterstate.CoveredDefinitions(after, old))
+	old := clusterstate.CoveredDefinitions(changedCatalog{before, touched}, l.definitions)
+	changed := old.ChangesTo(clusterstate.CoveredDefinitions(changedCatalog{after, touched}, old))
 	var summary []string
 	for _, d := range changed {
 		if touched[d.Id] && (d.Kind != clusterstate.KindTable || old[d.Id] != nil) {
@@ -60,7 +82,12 @@ func (l *CommitLog) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after
 	if c.Message == "" && len(c.Tables) == 0 {
 		c.Message = strings.Join(summary, "; ")
 	}
-	c.Definitions = append(l.definitions.ChangesTo(old), changed...)
+	// Only the first commit can find tags that no commit has recorded.
+	c.Definitions = withoutTags(l.definitions.ChangesTo(old))
+	if l.head == 0 {
+		c.Definitions = l.definitions.ChangesTo(clusterstate.CoveredDefinitions(before, nil))
+	}
+	c.Definitions = append(c.Definitions, changed...)
 	for _, d := range c.Definitions {
 		d.Commit = l.head + 1
 	}

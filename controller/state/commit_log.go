@@ -28,8 +28,8 @@ type CommitLog struct {
 	lastChange sortedMap[uint64] // number of each table's latest commit, by table ID
 	head       uint64
 
-	// definitions holds the catalog definitions as of the latest commit. Earlier states share the
-	// map, so it is never modified in place.
+	// definitions holds the catalog definitions as of the latest commit, except for tags. Earlier
+	// states share the map, so it is never modified in place.
 	definitions clusterstate.Definitions
 }
 

@@ -3,8 +3,10 @@ package state
 import (
 	"bytes"
 	"encoding/hex"
+	"fmt"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
@@ -53,4 +55,33 @@ func TestRecordedDefinitions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// TestTagsAreRecordedOneByOne checks the index of tag names, and that the work for a new tag does not grow
+// with the number of tags.
+func TestTagsAreRecordedOneByOne(t *testing.T) {
+	h := newHistory(t)
+	h.commit(1, nil, h.writes(h.a, 1, "x"))
+	put := func(old *pb.SQLObject, name string) *pb.Command {
+		o := &pb.SQLObject{Id: old.GetId(), Kind: clusterstate.KindTag, Name: name, Definition: []byte(`{"tag":{"commit":1}}`)}
+		return &pb.Command{Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: o, ExpectedVersion: old.GetVersion()}}}
+	}
+	allocations := func() float64 {
+		return testing.AllocsPerRun(10, func() { h.st.Apply(h.st.Index+1, put(nil, "new")) })
+	}
+	few := allocations()
+	for i := range 200 {
+		h.must(put(nil, fmt.Sprint("t", i)))
+	}
+	if many := allocations(); many > few+100 {
+		t.Errorf("a tag takes %v allocations at first, and %v after 200 tags", few, many)
+	}
+	tag := h.st.objects.Named(clusterstate.KindTag, "t7")
+	h.rejected(api.ErrConflict, "already exists", put(nil, "T7"))
+	h.rejected(api.ErrInvalid, "cannot replace", put(tag, "renamed"))
+	h.must(&pb.Command{Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: tag.Id}}})
+	if c := h.st.commits.Commit(202); c.GetMessage() != "DROP TAG t7" || len(c.Definitions) != 1 {
+		t.Errorf("after DROP TAG: %v", c)
+	}
+	h.must(put(nil, "T7"))
 }

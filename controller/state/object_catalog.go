@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -18,6 +19,9 @@ import (
 // objectCatalog holds the SQL objects other than tables, and enforces their dependencies.
 type objectCatalog struct {
 	byID sortedMap[*pb.SQLObject]
+	// Tags accumulate, while other objects are few. These maps divide byID, so that DDL need not visit
+	// the tags: tags is keyed by clusterstate.TagKey, and others by ID. A tag is never renamed.
+	tags, others sortedMap[*pb.SQLObject]
 }
 
 // relationKinds are the object kinds that share a namespace with tables.
@@ -31,6 +35,11 @@ func objectChange(o *pb.SQLObject) *pb.Change {
 // All iterates over the SQL objects other than tables, in ID order.
 func (objs *objectCatalog) All() iter.Seq[*pb.SQLObject] { return valuesWithPrefix(objs.byID, "") }
 
+// ExceptTags is like All, but omits tags. A tag uses no other object.
+func (objs *objectCatalog) ExceptTags() iter.Seq[*pb.SQLObject] {
+	return valuesWithPrefix(objs.others, "")
+}
+
 // Get returns the object with that id, nil if there is none.
 func (objs *objectCatalog) Get(id uint32) *pb.SQLObject {
 	o, _ := objs.byID.Get(key32(id))
@@ -38,18 +47,32 @@ func (objs *objectCatalog) Get(id uint32) *pb.SQLObject {
 }
 
 // Restore stores an object without notifying watchers.
-func (objs *objectCatalog) Restore(o *pb.SQLObject) { objs.byID.Set(key32(o.GetId()), o) }
+func (objs *objectCatalog) Restore(o *pb.SQLObject) {
+	objs.byID.Set(key32(o.GetId()), o)
+	index, key := objs.indexOf(o)
+	index.Set(key, o)
+}
+
+func (objs *objectCatalog) indexOf(o *pb.SQLObject) (index *sortedMap[*pb.SQLObject], key string) {
+	if o.GetKind() == clusterstate.KindTag {
+		return &objs.tags, clusterstate.TagKey(o.Name)
+	}
+	return &objs.others, key32(o.GetId())
+}
 
 // Set stores an object without validating it.
 func (objs *objectCatalog) Set(e logEntry, o *pb.SQLObject) {
-	objs.byID.Set(key32(o.Id), o)
+	objs.Restore(o)
 	e.Emit(objectChange(o))
 }
 
-// Named finds an object by kind and case-insensitive name. A scan suffices, because objects
-// are few and DDL is rare.
+// Named finds an object by kind and case-insensitive name.
 func (objs *objectCatalog) Named(kind, name string) *pb.SQLObject {
-	for o := range objs.All() {
+	if kind == clusterstate.KindTag {
+		o, _ := objs.tags.Get(clusterstate.TagKey(name))
+		return o
+	}
+	for o := range objs.ExceptTags() {
 		if o.Kind == kind && strings.EqualFold(o.Name, name) {
 			return o
 		}
@@ -82,6 +105,8 @@ func (objs *objectCatalog) Delete(e logEntry, c *pb.DeleteObject) (proto.Message
 
 func (objs *objectCatalog) drop(e logEntry, o *pb.SQLObject) {
 	objs.byID.Delete(key32(o.Id))
+	index, key := objs.indexOf(o)
+	index.Delete(key)
 	c := objectChange(o)
 	c.Deleted = true
 	e.Emit(c)
@@ -99,7 +124,7 @@ func droppedWith(o *pb.SQLObject, to uint32) bool {
 
 // CheckUnused fails if a dependent object prevents dropping id.
 func (objs *objectCatalog) CheckUnused(id uint32, what string) error {
-	for o := range objs.All() {
+	for o := range objs.ExceptTags() {
 		if !droppedWith(o, id) && slices.Contains(o.Uses, id) {
 			return apierr.Conflict("cannot drop %s because %s %s depends on it", what, o.Kind, o.Name)
 		}
@@ -109,7 +134,7 @@ func (objs *objectCatalog) CheckUnused(id uint32, what string) error {
 
 // OwnedBy returns the objects that DropDependents would drop, each after its owner.
 func (objs *objectCatalog) OwnedBy(id uint32) (owned []*pb.SQLObject) {
-	for o := range objs.All() {
+	for o := range objs.ExceptTags() {
 		if droppedWith(o, id) && slices.Contains(o.Uses, id) {
 			owned = append(append(owned, o), objs.OwnedBy(o.Id)...)
 		}
@@ -119,7 +144,7 @@ func (objs *objectCatalog) OwnedBy(id uint32) (owned []*pb.SQLObject) {
 
 // DropDependents drops the objects owned by a table or object.
 func (objs *objectCatalog) DropDependents(e logEntry, id uint32) {
-	for o := range objs.All() { // the map is copy-on-write, so the loop may modify it
+	for o := range objs.ExceptTags() { // the map is copy-on-write, so the loop may modify it
 		if droppedWith(o, id) && slices.Contains(o.Uses, id) {
 			objs.drop(e, o)
 		}
@@ -139,7 +164,7 @@ func (objs *objectCatalog) AdvanceSequence(c *pb.AllocateSequence) (proto.Messag
 	}
 	o = proto.CloneOf(o)
 	o.Allocated += c.Count
-	objs.byID.Set(key32(o.Id), o)
+	objs.Restore(o)
 	return o, nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/security/access"
@@ -15,6 +16,9 @@ import (
 
 // Objects iterates over the SQL objects other than tables, in ID order.
 func (s *State) Objects() iter.Seq[*pb.SQLObject] { return s.objects.All() }
+
+// ObjectsExceptTags is like Objects, but its cost does not grow with the number of tags.
+func (s *State) ObjectsExceptTags() iter.Seq[*pb.SQLObject] { return s.objects.ExceptTags() }
 
 // Object returns the object with that id, nil if there is none.
 func (s *State) Object(id uint32) *pb.SQLObject { return s.objects.Get(id) }
@@ -67,8 +71,11 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	return &pb.SQLObject{Id: next.Id, Kind: next.Kind, Name: next.Name, Owner: next.Owner, Version: next.Version}, nil
 }
 
-// checkObjectName rejects an object whose name is in use.
+// checkObjectName rejects an object whose name is in use, and the renaming of a tag.
 func (s *State) checkObjectName(o *pb.SQLObject) error {
+	if old := s.Object(o.Id); old != nil && (old.Kind == clusterstate.KindTag || o.Kind == clusterstate.KindTag) && (old.Kind != o.Kind || old.Name != o.Name) {
+		return apierr.Invalid("cannot replace %s %q with %s %q", old.Kind, old.Name, o.Kind, o.Name)
+	}
 	if same := s.objects.Named(o.Kind, o.Name); same != nil && same.Id != o.Id {
 		return apierr.Conflict("%s %q already exists", o.Kind, same.Name)
 	}

@@ -3,7 +3,6 @@ package visibility
 import (
 	"context"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -310,7 +309,7 @@ func validSpan(r plan.TimeSpan) temporal.Span {
 func (f *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
 	st, asked := f.env.View.State(), leaf.Temporal
 	to := &pb.Horizon{Commit: uint64(asked.System.From), HasValid: asked.Valid != plan.Always, Valid: asked.Valid.From}
-	next := clusterstate.NextHorizon(t.Horizon(), to, leaf.Table.ID, maps.Values(st.Objects))
+	next := clusterstate.NextHorizon(t.Horizon(), to, leaf.Table.ID, st.ObjectsAndTags())
 	if next == nil {
 		next = t.Horizon()
 	}

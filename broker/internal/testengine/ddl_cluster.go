@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -199,6 +200,11 @@ func (o *overlay) Objects() (objects []*pb.SQLObject, temps []*plan.Virtual) {
 		}
 	}
 	return objects, o.temps
+}
+
+func (o *overlay) Tags() clusterview.Tags {
+	objects := slices.DeleteFunc(slices.Clone(o.committed.with(o.uncommitted...)), func(e *pb.Change) bool { return e.GetObject() == nil })
+	return (&clusterview.State{}).With(objects).Tags
 }
 
 func (o *overlay) Users() (users []*pb.User) {

@@ -61,6 +61,9 @@ func (c *Cluster) Routes() []catalog.Route { return nil }
 // Commits implements catalog.Source.
 func (c *Cluster) Commits() commitlog.Log { return commitlog.Log{State: &clusterview.State{}} }
 
+// Tags implements catalog.Source.
+func (c *Cluster) Tags() clusterview.Tags { return clusterview.Tags{} }
+
 // Erasures implements catalog.Source.
 func (c *Cluster) Erasures(*clusterstate.Tag) []uint64 { return nil }
 

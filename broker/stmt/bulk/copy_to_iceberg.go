@@ -290,10 +290,7 @@ func (ci *copyToIceberg) commit(env *stmt.Env, ex *stmt.Execution) (*iceberg.Sna
 			"alluvium.author": c.Author, "alluvium.message": c.Message,
 		}
 	}
-	for _, o := range env.Catalog().Objects() {
-		if o.Kind != catalog.KindTag {
-			continue
-		}
+	for o := range env.Catalog().Tags().All() {
 		tag, err := catalog.ParseTag(o)
 		if err != nil {
 			return nil, nil, err

@@ -33,7 +33,9 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	for b := schema.Bucket(1); b < clusterstate.Buckets(tab); b++ {
 		next.OtherWritten = append(next.OtherWritten, t.NextSeq(tab.Id, b))
 	}
-	t.recordTableChange(tab, &pb.Removal{Commit: next.Commit, HasValid: next.HasValid, Valid: next.Valid})
+	removal := &pb.Removal{Commit: next.Commit, HasValid: next.HasValid, Valid: next.Valid}
+	removal.Pins, removal.PartialPins = clusterstate.PinDigests(next.Pins)
+	t.recordTableChange(tab, removal)
 	tab = clone(tab)
 	tab.Horizon = next
 	t.setTable(tab)
@@ -47,7 +49,7 @@ func (s *State) removesHistory(l *pb.Load) (may, erases bool) {
 	return kind == schema.TaskExpireHistory || kind == schema.TaskErase, kind == schema.TaskErase
 }
 
-// recordRemoval adds a commit to the hash chain when a task replaces the segments of a temporal
+// recordRemoval adds a commit to the commit log when a task replaces the segments of a temporal
 // table's bucket with segments that omit expired or erased rows.
 func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	tab := t.Table(l.TableId)

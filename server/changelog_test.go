@@ -353,6 +353,24 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	})
 	check()
 
+	// A snapshot row is sent in the same instant as a key change, to the partition of its insert.
+	insertPair()
+	s.next()
+	s.remove(91)
+	check()
+	s.next()
+	s.put("r", 91-s.partitions, "snapshot", false)
+	s.changeKey(90, 91)
+	s.deliver()
+	awaitResult(t, w.conn, "SELECT id FROM copy WHERE id IN (90, 91)", "91\n")
+
+	// An inserted value that equals the placeholder is rejected, and does not pause the table.
+	s.next()
+	s.put("c", 96, "", true)
+	delete(s.rows, 96)
+	rejected++
+	check()
+
 	// The table pauses if the values are gone, and a snapshot restores the row.
 	repair := func() {
 		t.Helper()

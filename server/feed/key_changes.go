@@ -41,7 +41,7 @@ func (e *changeEvent) needsOrder() bool { return e.n > 0 || e.isHalf() }
 // awaitsOtherHalf reports whether e, the first event of all lanes, must wait. It may instead drop the rows
 // of e in its queue, or set s.insertLane.
 func (s *sequencer) awaitsOtherHalf(e *changeEvent) bool {
-	if !e.isHalf() {
+	if !e.isHalf() || s.completesKeyChange(e) || e.Op == ingest.ChangeInsert && len(e.Unchanged) == 0 {
 		return false
 	}
 	s.mu.Lock()
@@ -53,7 +53,7 @@ func (s *sequencer) awaitsOtherHalf(e *changeEvent) bool {
 		case resent != nil && e.lane.hasReached(resent):
 			e.lane.dropSentBefore(resent.order.sent.Add(-reorderWindow))
 			return false
-		case !e.lane.hasReached(insert) && !e.lane.hasReached(movedOn) && !s.isFull(e.lane):
+		case !e.lane.hasReached(insert) && !e.lane.hasReached(movedOn) && !s.cannotReadOn(e.lane):
 			return true
 		}
 	}
@@ -61,6 +61,40 @@ func (s *sequencer) awaitsOtherHalf(e *changeEvent) bool {
 		s.insertLane = insert.lane
 	}
 	return false
+}
+
+// cannotReadOn reports whether full queues keep the half at the head of l from ever seeing the events that
+// would end its wait. The caller holds s.mu.
+func (s *sequencer) cannotReadOn(l *lane) bool {
+	h := s.awaiting.Load()
+	return s.isFull(l) || h != nil && l.drainedAt.Sub(h.since) > otherHalfTimeout && slices.ContainsFunc(s.ordered, s.isFull)
+}
+
+// eventBeforeInsert returns the head of another lane if the second half of e is queued behind it, or nil.
+// Such an event, for example a snapshot row of the same millisecond, must not separate the halves. e may
+// be nil. The caller holds s.mu.
+func (s *sequencer) eventBeforeInsert(e *changeEvent) *changeEvent {
+	if e == nil || !e.isHalf() || !e.order.deletes {
+		return nil
+	}
+	for _, l := range s.ordered {
+		for i := 0; i < len(l.queue) && l.queue[i].order.sent.Sub(e.order.sent) <= reorderWindow; i++ {
+			if x := &l.queue[i]; x.isHalf() {
+				if i > 0 && x.Op == ingest.ChangeInsert && x.WAL == e.WAL {
+					return &l.queue[0]
+				}
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// mayChangeKey reports whether e, which omits values, may be the insert of a key change. Otherwise the
+// source row just contains the text of Debezium's placeholder, which must not pause the table. Only Kafka
+// carries headers, and a transform can remove them, which matters only after a crash of the connector.
+func (e *changeEvent) mayChangeKey(streamKind string) bool {
+	return e.order.changesKey || e.Op == ingest.ChangeInsert && (streamKind != "kafka" || e.resent)
 }
 
 // queuedInsert returns the second half of the delete e, if it is next in its lane. The caller holds s.mu.

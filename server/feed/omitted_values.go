@@ -110,7 +110,7 @@ func (r *restorer) restore(p *feedPart) (rejected writelog.RejectedRecords) {
 			previous = version{}
 		}
 		if r.deleted = (version{}); len(omitted) > 0 && previous.rows == nil {
-			if changesKey {
+			if o.keyChange || o.event.mayChangeKey(r.f.table.Config.Stream.Kind) {
 				r.lost = cmp.Or(r.lost, o.event)
 			}
 			if changesKey || !o.event.resent { // a resent update finds no row if a later event has deleted it

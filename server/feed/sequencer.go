@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -203,7 +204,7 @@ func (s *sequencer) first() (first *changeEvent) {
 			first = e
 		}
 	}
-	return first
+	return cmp.Or(s.eventBeforeInsert(first), first)
 }
 
 // isSettled reports whether every partition either has a queued event or cannot have one that belongs

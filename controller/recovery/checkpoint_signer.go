@@ -10,6 +10,8 @@ import (
 	"maps"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -78,6 +80,11 @@ func (s *checkpointSigner) sign(ctx context.Context, st *state.State) (err error
 	if log.Head() <= s.last.Commit { // another controller has already signed this commit
 		return nil
 	}
+	if s.last.Commit == 0 {
+		if err := checkSummaries(ctx, s.arc.DeepStore, log); err != nil {
+			return err
+		}
+	}
 	next, err := s.nextCheckpoint(ctx, st)
 	if err != nil {
 		return err
@@ -95,6 +102,26 @@ func (s *checkpointSigner) sign(ctx context.Context, st *state.State) (err error
 		return err
 	}
 	s.last = next
+	return nil
+}
+
+// checkSummaries compares the summaries of archived commits with their records. A restored cluster takes
+// the summaries from the deep store, where nothing authenticates them, and is about to sign their totals.
+func checkSummaries(ctx context.Context, deep objstore.Store, log *state.CommitLog) error {
+	for _, run := range log.RunsFrom(0) {
+		records, err := ReadCommitRecords(ctx, deep, run)
+		if err != nil {
+			return err
+		}
+		commits, err := clusterstate.UnpackCommits(run, records)
+		if err != nil {
+			return err
+		}
+		want := clusterstate.SummarizeCommits(commits)
+		if want.Object, want.Tokens = run.Object, run.Tokens; !proto.Equal(want, run) {
+			return fmt.Errorf("the summary of commits %d to %d differs from their records; run alluvium verify", run.First, run.Last)
+		}
+	}
 	return nil
 }
 

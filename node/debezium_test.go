@@ -318,9 +318,9 @@ func TestDebeziumConnector(t *testing.T) {
 		script(t, conn, strings.Replace(history, "WITH", "WITH SYSTEM VERSIONING WITH", 1))
 	}
 	script(t, source, "ALTER TABLE flat REPLICA IDENTITY FULL") // a flattened key change does not say which row had the omitted values
-	change := func(n int) {
+	change := func(n int, truncate bool) {
 		for range n {
-			script(t, source, randomSourceChange(rng, "items", true), randomSourceChange(rng, "spread", true), randomSourceChange(rng, "flat", false))
+			script(t, source, randomSourceChange(rng, "items", truncate), randomSourceChange(rng, "spread", truncate), randomSourceChange(rng, "flat", false))
 		}
 	}
 	compare := func() {
@@ -336,13 +336,13 @@ func TestDebeziumConnector(t *testing.T) {
 		}
 		awaitTextRows(t, conn, "SELECT table_name, reason FROM system.ingestion_errors")
 	}
-	change(50) // rows for the connector's initial snapshot
+	change(50, true) // rows for the connector's initial snapshot
 	offsets := filepath.Join(t.TempDir(), "offsets")
 	awaitCrash := relayDebezium(t, producer, offsets, "2000")
 	var checkpoint []byte
 	const rounds = 10
 	for round := range rounds {
-		change(*debeziumChanges / rounds)
+		change(*debeziumChanges/rounds, round > 0) // a TRUNCATE would hide the earlier rows from the running snapshot
 		if round == 2 { // add partitions while events are arriving
 			added, err := kadm.NewClient(producer).UpdatePartitions(t.Context(), 4, "shop.public.spread", "shop.public.flat")
 			if err = cmp.Or(err, added.Error()); err != nil {

@@ -16,7 +16,7 @@ public class Relay {
     Properties properties = new Properties();
     properties.load(new FileReader(args[0]));
     PrintStream out = new PrintStream(System.out, true, StandardCharsets.UTF_8);
-    DebeziumEngine<ChangeEvent<String, String>> engine = DebeziumEngine.create(Json.class)
+    DebeziumEngine<ChangeEvent<String, String>> engine = DebeziumEngine.create(Json.class, Json.class, Json.class)
         .using(properties)
         .notifying(e -> out.println(e.destination() + "\t" + orEmpty(e.key()) + "\t" + orEmpty(e.value()) + "\t"
             + e.headers().stream().map(h -> h.getKey()).collect(Collectors.joining(" "))))

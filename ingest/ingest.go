@@ -287,6 +287,22 @@ type Decoded struct {
 	Changes []Change
 }
 
+// RowsOf returns the number of rows that record i has produced.
+func (d *Decoded) RowsOf(i int) int {
+	if d.RecordRows == nil {
+		return 1
+	}
+	return int(d.RecordRows[i])
+}
+
+// Column returns column i of the rows, whether or not they are in Runs.
+func (d *Decoded) Column(i int) *column.Encoded {
+	if d.Runs != nil {
+		return &d.Runs[i]
+	}
+	return &column.Encoded{N: d.Rows.N, Values: d.Rows.Cols[i]}
+}
+
 // ChangeOp is what a change event did to the source table.
 type ChangeOp uint8
 

@@ -73,26 +73,38 @@ func (s *sampler) read(ctx context.Context, src Source, part uint32) error {
 	if err != nil || at == end {
 		return err
 	}
-	r, err := src.Open(ctx, part, Position{Offset: at})
+	short, cancel := context.WithTimeout(ctx, sampleTime)
+	defer cancel()
+	err = Scan(short, src, part, at, end, func(r *Record) bool {
+		s.add(r.Text())
+		return !s.full()
+	})
+	if short.Err() != nil {
+		return ctx.Err()
+	}
+	return err
+}
+
+// Scan passes the records of a partition from offset at to f, which must not retain them. It stops when f
+// returns false, or after the batch that reaches end. If end is empty, it stops when it has caught up.
+func Scan(ctx context.Context, src Source, partition uint32, at, end Offset, f func(*Record) (more bool)) error {
+	r, err := src.Open(ctx, partition, Position{Offset: at})
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	short, cancel := context.WithTimeout(ctx, sampleTime)
-	defer cancel()
-	for !s.full() && (end == "" || at < end) {
-		b, err := r.Fetch(short)
+	for end == "" || at < end {
+		b, err := r.Fetch(ctx)
 		switch {
-		case errors.Is(err, ErrEndOfPartition), err != nil && short.Err() != nil && ctx.Err() == nil:
+		case errors.Is(err, ErrEndOfPartition), err == nil && len(b.Records) == 0 && b.Lag == 0:
 			return nil
 		case err != nil:
 			return err
 		}
-		for _, rec := range b.Records {
-			s.add(rec.Text())
-		}
-		if len(b.Records) == 0 && b.Lag == 0 {
-			return nil // caught up
+		for i := range b.Records {
+			if !f(&b.Records[i]) {
+				return nil
+			}
 		}
 		at = b.Next
 	}

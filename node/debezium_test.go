@@ -342,7 +342,8 @@ func TestDebeziumConnector(t *testing.T) {
 	var checkpoint []byte
 	const rounds = 10
 	for round := range rounds {
-		change(*debeziumChanges/rounds, round > 0) // a TRUNCATE would hide the earlier rows from the running snapshot
+		// In the first round, a TRUNCATE would hide the earlier rows from the running snapshot.
+		change(*debeziumChanges/rounds, round > 0)
 		if round == 2 { // add partitions while events are arriving
 			added, err := kadm.NewClient(producer).UpdatePartitions(t.Context(), 4, "shop.public.spread", "shop.public.flat")
 			if err = cmp.Or(err, added.Error()); err != nil {

@@ -88,135 +88,111 @@ func (d *jsonDecoder) planAvro(t *avroschema.Type, n *node) avroStep {
 }
 
 func (r *avroRows) read(b []byte) (reason string) {
-	var err error
-	if r.addsDefaults {
-		r.in.Reset(b)
-		if r.resolved, err = r.in.appendWithDefaults(r.resolved[:0], r.root.typ, 0); err != nil {
-			return "malformed Avro: " + err.Error()
+	if r.in.Reset(b); r.addsDefaults {
+		if r.resolved = r.in.appendWithDefaults(r.resolved[:0], r.root.typ, 0); r.in.Err == nil {
+			b = append(r.resolved, r.in.b...) // surplus bytes are rejected below
+			r.in.Reset(b)
 		}
-		b = append(r.resolved, r.in.b...) // surplus bytes are rejected below
 	}
-	r.in.Reset(b)
 	r.d.root.at.begin()
 	row := true
 	if r.envelope != nil {
-		row, reason, err = r.change()
-	} else if reason, err = r.value(&r.root, 0); r.d.changes != nil {
+		row, reason = r.change()
+	} else if reason = r.value(&r.root, 0); r.d.changes != nil {
 		r.d.changes.noteFlattened()
 	}
 	switch {
-	case err != nil:
-		return "malformed Avro: " + err.Error()
+	case r.in.Err != nil:
+		return "malformed Avro: " + r.in.Err.Error()
 	case reason != "" || !row:
 		return reason
 	case r.in.Remaining() > 0:
 		return fmt.Sprintf("malformed Avro: %d unexpected bytes after the record", r.in.Remaining())
 	}
-	if reason := r.d.endRow(); reason != "" {
-		return reason
-	}
-	return r.d.checkExpansion(len(b))
+	return r.d.endRow(len(b))
 }
 
-func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
+func (r *avroRows) value(s *avroStep, depth int) (reason string) {
 	n, t := s.node, s.typ
 	switch {
 	case n == nil:
-		return "", r.in.Skip(t, depth)
+		r.in.skip(t, depth)
+		return ""
 	case t.Kind == avroschema.Union:
-		i, err := r.in.Branch(t)
-		if err != nil {
-			return "", err
+		if i := r.in.index(len(t.Options), "union branch"); i >= 0 {
+			return r.value(&s.children[i], depth+1)
 		}
-		return r.value(&s.children[i], depth+1)
+		return ""
 	case n.items != nil || t.Kind == avroschema.Map && (len(n.children) > 0 || r.d.keepsUnknown(n)):
 		return r.document(s, depth)
 	}
 	at := r.in.b
 	for _, to := range n.targets {
 		if r.in.b = at; to.keepsNested(n) {
-			if err := r.in.Skip(t, depth); err != nil {
-				return "", err
-			}
-			continue
-		}
-		if reason, err = r.in.Fill(t, to.beginValue(), depth); err != nil {
-			return "", err
-		}
-		if reason != "" && r.d.beginMisfit(to) {
+			r.in.skip(t, depth)
+		} else if reason = r.in.fill(t, to.beginValue(), depth); reason != "" && r.d.beginMisfit(to) {
 			r.in.b = at
-			reason, err = r.unknown(t, depth)
+			reason = r.unknown(t, depth)
 		} else {
 			reason = to.rejection(reason)
 		}
-		if reason != "" || err != nil {
-			return reason, err
+		if reason != "" {
+			return reason
 		}
 	}
 	if len(s.children) == 0 && len(n.targets) > 0 {
-		return "", nil
+		return ""
 	}
 	if r.in.b = at; len(s.children) == 0 {
-		return "", r.in.Skip(t, depth)
+		r.in.skip(t, depth)
 	}
-	for i := 0; i < len(s.children) && reason == "" && err == nil; i++ {
+	for i := 0; i < len(s.children) && reason == "" && r.in.Err == nil; i++ {
 		kid := &s.children[i]
 		if dbz := r.d.changes; dbz != nil && n == &r.d.root && kid.node != nil && r.atPlaceholder(kid.typ) {
-			reason, err = dbz.noteUnchanged(kid.node), r.in.Skip(kid.typ, depth+1)
+			reason = dbz.noteUnchanged(kid.node)
+			r.in.skip(kid.typ, depth+1)
 		} else if kid.node == nil && r.d.beginUnknown(n, t.Fields[i].Name) {
-			reason, err = r.unknown(kid.typ, depth+1)
+			reason = r.unknown(kid.typ, depth+1)
 		} else {
-			reason, err = r.value(kid, depth+1)
+			reason = r.value(kid, depth+1)
 		}
 	}
-	return reason, err
+	return reason
 }
 
 // unknown reads a value and appends it to the row's unknown fields, after its name.
-func (r *avroRows) unknown(t *avroschema.Type, depth int) (reason string, err error) {
-	text, reason, err := r.in.toJSON(t, false, depth)
+func (r *avroRows) unknown(t *avroschema.Type, depth int) (reason string) {
+	text, reason := r.in.toJSON(t, false, depth)
 	root := r.d.root.at
 	if root.unknown = append(root.unknown, text...); len(root.unknown) > maxTextBytes {
-		return "", errLongText
+		r.in.fail(errLongText)
 	}
-	return reason, err
+	return reason
 }
 
 // atPlaceholder reports whether the next value is Debezium's placeholder for an unchanged value.
 func (r *avroRows) atPlaceholder(t *avroschema.Type) bool {
-	var ahead AvroReader
-	ahead.Reset(r.in.b[:min(len(r.in.b), maxPlaceholderBytes)])
-	if t.Kind == avroschema.Union {
-		i, err := ahead.Branch(t)
-		if err != nil {
-			return false
-		}
-		t = t.Options[i]
-	}
-	if t.Kind == avroschema.Array || t.Kind == avroschema.Map {
-		ahead.steps, ahead.json = maxPlaceholderBytes, r.in.json
-		text, _, err := ahead.toJSON(t, false, 0)
+	ahead := AvroReader{b: r.in.b[:min(len(r.in.b), maxPlaceholderBytes)], steps: maxPlaceholderBytes, json: r.in.json}
+	switch t = ahead.begin(t, 0); t.Kind {
+	case avroschema.Array, avroschema.Map:
+		text, _ := ahead.toJSON(t, false, 0)
 		r.in.json = ahead.json // keep the buffer
-		return err == nil && isPlaceholder(text)
+		return isPlaceholder(text)
+	case avroschema.String, avroschema.Bytes:
+		b := ahead.Sized()
+		return string(b) == placeholder || string(b) == placeholderMap
 	}
-	if t.Kind != avroschema.String && t.Kind != avroschema.Bytes {
-		return false
-	}
-	b, err := ahead.sized()
-	return err == nil && (string(b) == placeholder || string(b) == placeholderMap)
+	return false
 }
 
 // document converts an Avro value to JSON and passes it to the JSON decoder. It is used for maps
 // whose keys are columns, and for unnested arrays.
-func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
-	text, reason, err := r.in.toJSON(s.typ, true, depth)
-	if reason != "" || err != nil {
-		return reason, err
+func (r *avroRows) document(s *avroStep, depth int) (reason string) {
+	text, reason := r.in.toJSON(s.typ, true, depth)
+	if r.d.Typed = true; reason == "" {
+		return r.d.readValue(text, s.node)
 	}
-	if r.d.Typed = true; r.d.member(text, 0, s.node, 0) < 0 {
-		return r.d.reason(), nil
-	}
-	return "", nil
+	return reason
 }
 
 // avroEnvelope is the decoding plan for a Debezium change event.
@@ -251,21 +227,19 @@ func isAvroText(t *avroschema.Type) bool {
 }
 
 // change decodes a Debezium event. row is false if the event produces no row.
-func (r *avroRows) change() (row bool, reason string, err error) {
+func (r *avroRows) change() (row bool, reason string) {
 	e := r.envelope
 	for i := range e.fields {
 		e.starts[i] = r.in.b
-		if err := r.in.Skip(e.fields[i].Type, 1); err != nil {
-			return false, "", err
-		}
+		r.in.skip(e.fields[i].Type, 1)
 	}
 	end := r.in.b
-	if r.in.b = e.starts[e.op]; r.in.resolve(e.fields[e.op].Type).Kind != avroschema.String {
-		return false, "the change event has no operation", nil
+	if r.seek(e.op).Kind != avroschema.String {
+		return false, "the change event has no operation"
 	}
-	op, err := r.in.sized()
-	if err != nil || string(op) == opMessage {
-		return false, "", err
+	op := r.in.Sized()
+	if string(op) == opMessage {
+		return false, ""
 	}
 	dbz := r.d.changes
 	dbz.source = r.sourceInfo()
@@ -275,67 +249,45 @@ func (r *avroRows) change() (row bool, reason string, err error) {
 	if kind == ingest.ChangeDelete {
 		body, at = &e.rows[0], e.before
 	}
-	if kind != ingest.ChangeTruncate {
-		ahead := AvroReader{b: e.starts[at]}
-		switch r.in.b = ahead.b; ahead.resolve(body.typ).Kind {
-		case avroschema.Null:
-			reason = dbz.noRow(e.fields[at].Name)
-		case avroschema.String:
-			var document []byte
-			if document, err = ahead.sized(); err == nil {
-				reason = dbz.mongoDocument(document)
-			}
-		default:
-			reason, err = r.value(body, 1)
-		}
-		if reason != "" || err != nil {
-			return false, reason, err
-		}
+	switch t := r.seek(at); {
+	case kind == ingest.ChangeTruncate:
+	case t.Kind == avroschema.Null:
+		reason = dbz.noRow(e.fields[at].Name)
+	case t.Kind == avroschema.String:
+		reason = dbz.mongoDocument(r.in.Sized())
+	default:
+		r.in.b = e.starts[at]
+		reason = r.value(body, 1)
+	}
+	if reason != "" {
+		return false, reason
 	}
 	r.in.b = end
-	return true, dbz.fillMetadata(op), nil
+	return true, dbz.fillMetadata(op)
+}
+
+// seek moves to the value of a field of the current change event, and returns its type.
+func (r *avroRows) seek(field int) *avroschema.Type {
+	r.in.b = r.envelope.starts[field]
+	return r.in.begin(r.envelope.fields[field].Type, 1)
 }
 
 // sourceInfo reads the source block of the current change event, which is known to be well-formed.
 func (r *avroRows) sourceInfo() (info sourceInfo) {
-	e := r.envelope
-	if e.source < 0 {
+	if r.envelope.source < 0 {
 		return info
 	}
-	var in AvroReader
-	in.Reset(e.starts[e.source])
-	for _, f := range in.resolve(e.fields[e.source].Type).Fields {
-		var text []byte
-		var err error
-		switch t := in.resolve(f.Type); t.Kind {
+	for _, f := range r.seek(r.envelope.source).Fields {
+		switch t := r.in.begin(f.Type, 2); t.Kind {
 		case avroschema.String:
-			text, err = in.sized()
+			info.set(f.Name, r.in.Sized())
 		case avroschema.Int, avroschema.Long:
-			var v int64
-			v, err = in.long()
-			text = strconv.AppendInt(nil, v, 10)
+			info.set(f.Name, strconv.AppendInt(nil, r.in.Long(), 10))
 		default:
-			err = in.Skip(t, 1)
-		}
-		if err != nil {
-			break
-		}
-		if text != nil {
-			info.set(f.Name, text)
+			r.in.skip(t, 2)
 		}
 	}
 	return info
-}
-
-// resolve returns the type of the next value. If t is a union, it reads the branch.
-func (a *AvroReader) resolve(t *avroschema.Type) *avroschema.Type {
-	if t.Kind != avroschema.Union {
-		return t
-	}
-	if i, err := a.Branch(t); err == nil {
-		return t.Options[i]
-	}
-	return t
 }
 
 // targetsOf returns the columns that are filled from the given record key.

@@ -76,12 +76,9 @@ func (t *target) fromCell(s []byte) string {
 		return t.fromText(s, s)
 	}
 	sub := jsonscan.Scanner{MaxDepth: t.maxDepth}
-	if i := jsonscan.SkipSpace(s, 0); i < len(s) {
-		if end := sub.Skip(s, i, 0); end >= 0 && jsonscan.SkipSpace(s, end) == len(s) {
-			return t.fromJSON(s)
-		}
-	}
 	switch {
+	case sub.Valid(s):
+		return t.fromJSON(s)
 	case t.pinot:
 		t.text = AppendQuoted(t.text[:0], s)
 		return t.putJSON(t.text)

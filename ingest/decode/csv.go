@@ -125,7 +125,7 @@ func (r *csvRows) row(b []byte) (rest []byte, reason string) {
 	case cells != len(r.columns):
 		return nil, fmt.Sprintf("malformed CSV: found %d fields, but the header has %d", cells, len(r.columns))
 	}
-	return rest, r.d.endRow()
+	return rest, r.d.endRow(len(b))
 }
 
 func (r *csvRows) isNull(cell []byte, quoted bool) bool {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -239,7 +240,7 @@ type jsonEvent struct {
 // object.
 func (e *jsonEvent) parse(s *jsonscan.Scanner, b []byte) bool {
 	*e = jsonEvent{}
-	end := s.Members(b, jsonscan.SkipSpace(b, 0), func(key, value []byte) bool {
+	end := s.Members(b, jsontext.SkipSpace(b, 0), func(key, value []byte) bool {
 		switch string(key) {
 		case "schema":
 			e.schema = value
@@ -259,7 +260,7 @@ func (e *jsonEvent) parse(s *jsonscan.Scanner, b []byte) bool {
 		e.unwrapped = true
 		return true
 	})
-	return end >= 0 && jsonscan.SkipSpace(b, end) == len(b)
+	return end >= 0 && jsontext.SkipSpace(b, end) == len(b)
 }
 
 // isEnvelope distinguishes a change event from a flattened row that has a column named op.
@@ -312,10 +313,7 @@ func (dbz *debezium) readTyped(b []byte, typ *connectType) (reason string) {
 		reason = dbz.envelope(&e, typ)
 	}
 	if reason == "" {
-		reason = dbz.d.endRow()
-	}
-	if reason == "" {
-		reason = dbz.d.checkExpansion(size)
+		reason = dbz.d.endRow(size)
 	}
 	return reason
 }
@@ -376,13 +374,13 @@ func (dbz *debezium) value(b []byte, typ *connectType, n *node) (reason string) 
 	hasPaths := len(n.children) > 0 || n.items != nil
 	switch {
 	case n != &d.root && (typ == nil || !typ.logical || b[0] == 'n'):
-		return dbz.plain(b, n)
+		return d.readValue(b, n)
 	case hasPaths && b[0] == '"' && typ.Name == connectJSON:
 		doc := bytes.TrimSpace(jsonscan.Unescape(nil, b[1:len(b)-1]))
 		if d.Skip(doc, 0, 0) != len(doc) {
 			return n.key + ": the value is not valid JSON"
 		}
-		return dbz.plain(doc, n)
+		return d.readValue(doc, n)
 	case b[0] == '{' && (len(n.children) > 0 || n == &d.root):
 		reason = dbz.fields(b, typ, n)
 	case b[0] == '[' && n.items != nil:
@@ -401,14 +399,6 @@ func (dbz *debezium) value(b []byte, typ *connectType, n *node) (reason string) 
 		}
 	}
 	return reason
-}
-
-// plain reads a value that needs no conversion.
-func (dbz *debezium) plain(b []byte, n *node) string {
-	if dbz.d.member(b, 0, n, 1) < 0 {
-		return dbz.d.reason()
-	}
-	return ""
 }
 
 // fields reads the members of an object.
@@ -455,7 +445,7 @@ func (dbz *debezium) fillOmitted(b []byte, typ *connectType, object uint64) stri
 			kid = d.aliased(kid, object, b, 0)
 		}
 		if kid != nil && len(kid.targets) > 0 {
-			if reason := dbz.plain(jsonNull, kid); reason != "" {
+			if reason := d.readValue(jsonNull, kid); reason != "" {
 				return reason
 			}
 		}
@@ -485,9 +475,7 @@ func (dbz *debezium) fill(f *Filler, b []byte, typ *connectType) string {
 func (dbz *debezium) fillArrayAsJSON(f *Filler, b []byte, items *connectType) string {
 	doc := []byte{'['}
 	reason := dbz.d.EachElement(b, func(element []byte) string {
-		if len(doc) > 1 {
-			doc = append(doc, ',')
-		}
+		doc = AppendComma(doc, len(doc) > 1)
 		dbz.text.Reset()
 		if reason := dbz.fill(dbz.text, element, items); reason != "" {
 			return reason

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtime"
@@ -25,7 +26,6 @@ import (
 type Filler struct {
 	t      *target // builds the field's column
 	e      *target // appends single values: t itself, or t.elem if the column is a list
-	ticks  *timeParser
 	inList bool
 	buf    []byte
 }
@@ -39,22 +39,7 @@ func NewFiller(f *schema.Field, opt Options) (*Filler, error) {
 	if err != nil {
 		return nil, fmt.Errorf("field %q: %w", f.Name, err)
 	}
-	fl, err := fillerOf(t, f)
-	if err != nil {
-		return nil, fmt.Errorf("field %q: %w", f.Name, err)
-	}
-	return fl, nil
-}
-
-func fillerOf(t *target, f *schema.Field) (fl *Filler, err error) {
-	fl = &Filler{t: t, e: t}
-	if t.elem != nil {
-		fl.e = t.elem
-	}
-	if fl.e.op == opInt && f.Format.Kind != schema.FormatSimpleDate {
-		fl.ticks, err = newTimeParser(f.Format)
-	}
-	return fl, err
+	return t.filler, nil
 }
 
 // Tolerate applies Options.Lenient to the result of a value method. If the rejected value may be
@@ -81,11 +66,8 @@ func (f *Filler) takesLiteral() bool { return f.t != f.e && !f.inList && !f.e.pi
 // Document appends a JSON value as the JSON decoder would. Invalid JSON is treated as a string.
 func (f *Filler) Document(b []byte) string {
 	d := jsonDecoder{Scanner: jsonscan.Scanner{MaxDepth: f.e.maxDepth}}
-	i := jsonscan.SkipSpace(b, 0)
-	if i == len(b) {
-		return f.Text(b)
-	}
-	if end := d.Skip(b, i, 0); end < 0 || jsonscan.SkipSpace(b, end) < len(b) {
+	i := jsontext.SkipSpace(b, 0)
+	if !d.Valid(b) {
 		return f.Text(b)
 	}
 	if !f.List() || f.inList {
@@ -101,7 +83,7 @@ func (f *Filler) Reset() { f.t.reset() }
 
 // Finish returns the column, valid until the next Reset.
 func (f *Filler) Finish() *column.Vector {
-	f.t.finish()
+	NormalizeNulls(f.t.vec)
 	return f.t.vec
 }
 
@@ -109,7 +91,7 @@ func (f *Filler) Finish() *column.Vector {
 func (f *Filler) Len() int { return f.t.vec.N }
 
 // Bytes estimates the memory used by the values appended so far.
-func (f *Filler) Bytes() int { return vectorBytes(f.e.vec) }
+func (f *Filler) Bytes() int { return VectorBytes(f.e.vec) }
 
 // Truncate drops the values from row n on.
 func (f *Filler) Truncate(n int) { truncate(f.t.vec, n) }
@@ -127,6 +109,15 @@ func (f *Filler) EndList(reason string) string {
 		truncate(v, v.N)
 	}
 	return reason
+}
+
+// PutList appends a list of n elements, which put appends one by one.
+func (f *Filler) PutList(n int, put func(i int) (reason string)) (reason string) {
+	f.BeginList()
+	for i := 0; i < n && reason == ""; i++ {
+		reason = put(i)
+	}
+	return f.EndList(reason)
 }
 
 // done completes a value, wrapping it in a one-element list if necessary.
@@ -244,19 +235,11 @@ func appendFloat(dst []byte, v float64, bits int) []byte {
 // Decimal appends a number with a scale.
 func (f *Filler) Decimal(d column.Decimal) string {
 	f.buf = append(f.buf[:0], d.String()...)
-	if d.IsSpecial() {
-		return f.Text(f.buf)
-	}
 	return f.done(f.e.fromNumber(f.buf))
 }
 
 // Bool appends a boolean.
-func (f *Filler) Bool(v bool) string {
-	if v {
-		return f.done(f.e.fromBool("true"))
-	}
-	return f.done(f.e.fromBool("false"))
-}
+func (f *Filler) Bool(v bool) string { return f.done(f.e.fromBool(strconv.FormatBool(v))) }
 
 // Binary appends raw bytes to a BYTES field, or 16 bytes to a UUID field. Otherwise it behaves like
 // Text.
@@ -303,8 +286,8 @@ func (f *Filler) Instant(micros int64) string {
 	case t.op == opFloat64: // ingestion transforms expect timestamps as DOUBLE milliseconds
 		t.putFloat64(float64(micros) / 1000)
 		return f.done("")
-	case t.op == opInt && f.ticks != nil:
-		if v := f.ticks.ticks(micros); t.putInt(v) {
+	case t.op == opInt && t.time != nil:
+		if v := t.time.ticks(micros); t.putInt(v) {
 			return f.done("")
 		}
 	}
@@ -319,7 +302,7 @@ func (f *Filler) Date(days int32) string {
 		if !ValidDate(days) {
 			return "the date is out of range"
 		}
-		t.putDate(days)
+		t.putInt32(days)
 		return f.done("")
 	case opText, opJSON:
 		return f.textOf(schema.Date, int64(days))

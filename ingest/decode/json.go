@@ -2,13 +2,16 @@ package decode
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"strconv"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/ingest/payload"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -34,7 +37,6 @@ type jsonDecoder struct {
 	cols     []*column.Vector
 	variable []*column.Vector // variable-size vectors of cols: strings and list elements
 	maxBytes int
-	unknown  func(key []byte)
 	// requireMatch rejects a row in which no field matches a column (Options.RequireMatch).
 	requireMatch bool
 	exported     bool // Options.Exported
@@ -86,12 +88,9 @@ func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 }
 
 func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
-	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, avro: opt.Avro, exported: opt.Exported, levels: []*level{{}}}
+	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, avro: opt.Avro, exported: opt.Exported, levels: []*level{{}}}
 	d.schema, d.root.at, d.alwaysTyped = s, d.levels[0], opt.Typed
-	d.MaxDepth = opt.MaxDepth
-	if d.MaxDepth <= 0 {
-		d.MaxDepth = DefaultMaxDepth
-	}
+	d.MaxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	if opt.TimeColumn != "" && s.Index(opt.TimeColumn) < 0 {
 		return nil, fmt.Errorf("time column %q is not in the schema", opt.TimeColumn)
 	}
@@ -113,10 +112,7 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 	if err != nil {
 		return err
 	}
-	if t.filler, err = fillerOf(t, f); err != nil {
-		return err
-	}
-	t.column, t.scalar().owner = len(d.cols), t
+	t.column = len(d.cols)
 	if e := t.scalar(); e.typ.ID == schema.TypeJSONB && !e.unchecked {
 		e.parser = &d.parser
 	}
@@ -196,7 +192,7 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	}
 	d.filled = d.filled[:0]
 	for _, t := range d.targets {
-		t.finish()
+		NormalizeNulls(t.vec)
 		d.filled = append(d.filled, t.vec.N > t.absent)
 	}
 	out.Filled, out.Unmatched = d.filled, d.unmatched
@@ -236,6 +232,14 @@ func (d *jsonDecoder) discardRecord() {
 	}
 }
 
+// readValue reads a JSON value within a record of another format into the columns at and below n.
+func (d *jsonDecoder) readValue(b []byte, n *node) (reason string) {
+	if d.member(b, 0, n, 1) < 0 {
+		return d.reason()
+	}
+	return ""
+}
+
 // decodeRecord appends a record's rows. It returns a rejection reason, or "" on success.
 func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if r.File != d.file.info {
@@ -270,7 +274,7 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 
 // read implements valueReader, for JSON.
 func (d *jsonDecoder) read(b []byte) string {
-	i := jsonscan.SkipSpace(b, 0)
+	i := jsontext.SkipSpace(b, 0)
 	if i == len(b) {
 		return "record is empty"
 	}
@@ -289,7 +293,7 @@ func (d *jsonDecoder) read(b []byte) string {
 			}
 			return d.reason()
 		}
-		i = jsonscan.SkipSpace(b, i)
+		i = jsontext.SkipSpace(b, i)
 	}
 	return d.checkExpansion(len(b))
 }
@@ -309,6 +313,14 @@ func (d *jsonDecoder) reason() string {
 func (d *jsonDecoder) reject(t *target, msg string) int {
 	d.failed, d.ErrMsg = t, msg
 	return -1
+}
+
+// converted returns end, the position after a value of t, unless there is a reason to reject the value.
+func (d *jsonDecoder) converted(t *target, end int, reason string) int {
+	if reason != "" {
+		return d.reject(t, reason)
+	}
+	return end
 }
 
 // oneRow reads the value of one row, which is an object unless a field takes
@@ -391,7 +403,7 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 		return d.TooDeep(i)
 	}
 	start := i - 1
-	if i = jsonscan.SkipSpace(b, i); i < len(b) && b[i] == '}' {
+	if i = jsontext.SkipSpace(b, i); i < len(b) && b[i] == '}' {
 		return i + 1
 	}
 	d.objects++
@@ -403,9 +415,11 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 		member := i
 		i++
 		kid := *guess
-		if q := quotedKey(kid); len(q) > 0 && len(b)-i >= len(q) && string(b[i:i+len(q)]) == q {
-			i += len(q)
-		} else if kid, i = d.key(b, i, n); i < 0 {
+		if kid != nil && kid.quoted != "" && len(b)-i >= len(kid.quoted) && string(b[i:i+len(kid.quoted)]) == kid.quoted {
+			i += len(kid.quoted)
+		} else if key, end := d.unquote(b, member); end >= 0 { // the key differs from the predicted one
+			kid, i = d.lookup(n, key), end
+		} else {
 			return -1
 		}
 		if i = d.Colon(b, i); i < 0 {
@@ -431,7 +445,7 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 		}
 		// Fast path: handle the common separator without a call.
 		if i < len(b) && b[i] == ',' {
-			i = jsonscan.SkipSpace(b, i+1)
+			i = jsontext.SkipSpace(b, i+1)
 			continue
 		}
 		var last bool
@@ -439,29 +453,6 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 			return i
 		}
 	}
-}
-
-func quotedKey(n *node) string {
-	if n == nil {
-		return ""
-	}
-	return n.quoted
-}
-
-// key is the slow path for an object key that differs from the predicted key. i is the position
-// after the opening quote. key returns the matching node (see lookup) and the position after the
-// closing quote.
-func (d *jsonDecoder) key(b []byte, i int, n *node) (*node, int) {
-	end, escaped := d.Text(b, i)
-	if end < 0 {
-		return nil, -1
-	}
-	key := b[i:end]
-	if escaped {
-		d.value = jsonscan.Unescape(d.value[:0], key)
-		key = d.value
-	}
-	return d.lookup(n, key), end + 1
 }
 
 // member reads the JSON value that corresponds to a node of the path trie.
@@ -558,9 +549,7 @@ func (d *jsonDecoder) list(b []byte, i int, t *target, depth int) int {
 		if s, i = d.unquote(b, i+bytes.IndexByte(b[i:], '"')); i < 0 {
 			return -1
 		}
-		if msg := t.elem.elementsFromCell(s, 0); msg != "" {
-			return d.reject(t, msg)
-		}
+		i = d.converted(t, i, t.elem.elementsFromCell(s, 0))
 	case b[i] != '[':
 		i = d.scalar(b, i, t.elem, depth)
 	default:
@@ -578,10 +567,7 @@ func (d *jsonDecoder) null(b []byte, i int, t *target) int {
 	if i = d.Literal(b, i, "null"); i < 0 {
 		return -1
 	}
-	if reason := t.replace(&t.null); reason != "" {
-		return d.reject(t, reason)
-	}
-	return i
+	return d.converted(t, i, t.replace(&t.null))
 }
 
 // scalar reads a JSON value of any kind and appends it to t as a single value.
@@ -608,34 +594,26 @@ func (d *jsonDecoder) scalar(b []byte, i int, t *target, depth int) int {
 
 // unquote returns the value of the string at b[i], and the position after it or -1.
 func (d *jsonDecoder) unquote(b []byte, i int) ([]byte, int) {
-	end, _ := d.Text(b, i+1)
-	if end < 0 {
+	end, escaped := d.Text(b, i+1)
+	switch {
+	case end < 0:
 		return nil, -1
+	case !escaped:
+		return b[i+1 : end], end + 1
 	}
 	d.value = jsonscan.Unescape(d.value[:0], b[i+1:end])
 	return d.value, end + 1
 }
 
 func (d *jsonDecoder) stringValue(b []byte, i int, t *target) int {
-	end, escaped := d.Text(b, i+1)
-	if end < 0 {
+	s, end := d.unquote(b, i)
+	switch {
+	case end < 0:
 		return -1
+	case t.op == opBytes && d.changes != nil: // without a schema, Debezium's bytes are hexadecimal
+		return d.converted(t, end, t.fromHex(s))
 	}
-	s := b[i+1 : end]
-	if escaped {
-		d.value = jsonscan.Unescape(d.value[:0], s)
-		s = d.value
-	}
-	var msg string
-	if t.op == opBytes && d.changes != nil { // without a schema, Debezium's bytes are hexadecimal
-		msg = t.fromHex(s)
-	} else {
-		msg = t.fromText(s, b[i:end+1])
-	}
-	if msg != "" {
-		return d.reject(t, msg)
-	}
-	return end + 1
+	return d.converted(t, end, t.fromText(s, b[i:end]))
 }
 
 func (d *jsonDecoder) numberValue(b []byte, i int, t *target) int {
@@ -648,25 +626,16 @@ func (d *jsonDecoder) numberValue(b []byte, i int, t *target) int {
 	if end < 0 {
 		return -1
 	}
-	if msg := t.fromNumber(b[i:end]); msg != "" {
-		return d.reject(t, msg)
-	}
-	return end
+	return d.converted(t, end, t.fromNumber(b[i:end]))
 }
 
 func (d *jsonDecoder) boolean(b []byte, i int, t *target) int {
-	word := "false"
-	if b[i] == 't' {
-		word = "true"
-	}
+	word := strconv.FormatBool(b[i] == 't')
 	end := d.Literal(b, i, word)
 	if end < 0 {
 		return -1
 	}
-	if msg := t.fromBool(word); msg != "" {
-		return d.reject(t, msg)
-	}
-	return end
+	return d.converted(t, end, t.fromBool(word))
 }
 
 // composite reads an object or array into a text or JSON field.
@@ -693,10 +662,7 @@ func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
 	default:
 		msg = t.fromJSON(d.untag(raw))
 	}
-	if msg != "" {
-		return d.reject(t, msg)
-	}
-	return end
+	return d.converted(t, end, msg)
 }
 
 // integerFast reads a JSON integer of at most 18 digits, without a fraction or exponent, in one pass.

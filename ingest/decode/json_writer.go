@@ -151,11 +151,8 @@ func (d *jsonDecoder) tagged(b []byte, i int, t *target) int {
 		return -1
 	}
 	f := &d.typed
-	f.t, f.e, f.ticks = t, t, t.owner.filler.ticks
-	if reason := d.fillTagged(f, b[i], b[i+1:end]); reason != "" {
-		return d.reject(t, reason)
-	}
-	return end
+	f.t, f.e = t, t
+	return d.converted(t, end, d.fillTagged(f, b[i], b[i+1:end]))
 }
 
 // fillTagged appends value, a valid JSON string or number. It takes a value that does not match its tag as text.

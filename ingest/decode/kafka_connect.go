@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 	"github.com/alluviumdb/alluvium/query/pgtime"
@@ -170,7 +170,7 @@ func (t *connectType) fillScalar(f *Filler, b []byte) string {
 		if err := json.Unmarshal(b, &d); err != nil {
 			return f.e.cannotConvert("object", b)
 		}
-		return fillConnectDecimal(f, d.Value, d.Scale)
+		return PutDecimal(f, d.Value, d.Scale)
 	}
 	if v, ok := parseInt(b); ok {
 		if reason, ok := fillConnectInt(f, t.Name, v); ok {
@@ -181,10 +181,7 @@ func (t *connectType) fillScalar(f *Filler, b []byte) string {
 }
 
 func (t *connectType) fillString(f *Filler, raw []byte) string {
-	s := raw[1 : len(raw)-1]
-	if bytes.IndexByte(s, '\\') >= 0 {
-		s = jsonscan.Unescape(nil, s)
-	}
+	s := jsontext.Unquote(raw)
 	if t.Name != connectDecimal && (t.Type != "bytes" || !f.AcceptsBinary()) {
 		return fillConnectString(f, t.Name, s)
 	}
@@ -199,7 +196,7 @@ func (t *connectType) fillString(f *Filler, raw []byte) string {
 	if err != nil {
 		return "the decimal's schema has no scale"
 	}
-	return fillConnectDecimal(f, b, scale)
+	return PutDecimal(f, b, scale)
 }
 
 func parseInt(b []byte) (int64, bool) {
@@ -300,28 +297,4 @@ func parseZonedTimestamp(s []byte) (micros int64, ok bool) {
 	cycles := pgtime.FloorDiv(year-2000, cycleYears)
 	micros, ok = timetext.ParseTimestamp(append(strconv.AppendInt(nil, year-cycles*cycleYears, 10), s[end:]...), nil)
 	return micros + cycles*cycleDays*pgtime.MicrosPerDay, ok
-}
-
-// maxDecimalBytes bounds the unscaled value of a decimal, whose conversion takes quadratic time.
-const maxDecimalBytes = 512
-
-// decimalText formats unscaled × 10^-scale, where unscaled is big-endian two's complement.
-func decimalText(unscaled []byte, scale int64) ([]byte, error) {
-	if scale >= 0 && scale <= schema.MaxPrecision {
-		if d, err := BigEndianDecimal(unscaled, uint8(scale)); err == nil {
-			return []byte(d.String()), nil
-		}
-	}
-	if len(unscaled) > maxDecimalBytes || scale < math.MinInt16 || scale > math.MaxInt16 {
-		return nil, errDecimal
-	}
-	return fmt.Appendf(nil, "%de%d", bigEndianInt(unscaled), -scale), nil
-}
-
-func fillConnectDecimal(f Scalars, unscaled []byte, scale int64) string {
-	text, err := decimalText(unscaled, scale)
-	if err != nil {
-		return err.Error()
-	}
-	return f.Number(text)
 }

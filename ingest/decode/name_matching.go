@@ -54,7 +54,7 @@ func (n *node) alias(key []byte) *node {
 
 // find returns the child that a key matches, nil if there is none.
 func (n *node) find(key []byte) *node {
-	k := n.entry(key)
+	k := n.entries[string(key)]
 	if k == nil {
 		k = n.alias(key)
 	}
@@ -67,13 +67,10 @@ func (n *node) find(key []byte) *node {
 // lookup resolves a record's key under n. It returns a child of n, a cached node for a key that is
 // not in the schema (see node.foreign), or nil for an unmatched key that is not cached.
 func (d *jsonDecoder) lookup(n *node, key []byte) *node {
-	if k := n.entry(key); k != nil || len(n.children) == 0 && n != &d.root {
+	if k := n.entries[string(key)]; k != nil || len(n.children) == 0 && n != &d.root {
 		return k
 	}
 	alias := n.alias(key)
-	if alias == nil && n == &d.root && d.unknown != nil && !n.stored && !d.keepsUnknown(n) {
-		d.unknown(key)
-	}
 	if d.foreignKeys == maxForeignKeys || len(key) > maxForeignKeyBytes {
 		return alias
 	}
@@ -84,7 +81,7 @@ func (d *jsonDecoder) lookup(n *node, key []byte) *node {
 	} else if !n.stored && !d.keepsUnknown(n) {
 		d.unmatched = append(d.unmatched, strings.ToValidUTF8(strings.ReplaceAll(n.path+k.key, "\x00", ""), ""))
 	}
-	n.insert(k)
+	n.entries[k.key] = k
 	d.foreignKeys++
 	return k
 }

@@ -70,17 +70,3 @@ func TestUnmatchedNestedFields(t *testing.T) {
 		t.Errorf("unmatched fields %q", out.Unmatched)
 	}
 }
-
-// TestKeyHashCoversWholeKey checks that every byte of a key affects its hash. Otherwise similar
-// keys would collide, and each lookup would scan all cached keys.
-func TestKeyHashCoversWholeKey(t *testing.T) {
-	for size := 4; size <= 40; size++ {
-		for i := range size {
-			key := make([]byte, size)
-			before := keyHash(key)
-			if key[i]++; keyHash(key) == before {
-				t.Errorf("byte %d of %d does not affect the hash", i, size)
-			}
-		}
-	}
-}

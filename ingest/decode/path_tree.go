@@ -1,10 +1,10 @@
 package decode
 
 import (
-	"encoding/binary"
-	"math/bits"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 )
 
 // node is a key in the trie of the schema's paths. The decoder walks the trie along with the record
@@ -41,11 +41,7 @@ type node struct {
 	// spelling. absentIn is that of the last object known to lack it.
 	exactIn, absentIn uint64
 
-	// table is an open-addressing hash table of the children and of cached non-schema keys. It is
-	// indexed by keyHash, and its length is a power of two.
-	table   []*node
-	shift   uint
-	entries int // number of entries in table
+	entries map[string]*node // the children, and cached keys that are not in the schema
 	// folded maps lower-case keys to alias nodes for the children that match case-insensitively.
 	folded map[string]*node
 
@@ -84,20 +80,10 @@ func (n *node) takesPlainJSON() bool {
 
 func newNode(key string) *node {
 	k := &node{key: key}
-	if isPlain(key) {
+	if end, _ := jsonb.SkipUnescaped([]byte(key), 0); end == len(key) && utf8.ValidString(key) {
 		k.quoted = key + `"`
 	}
 	return k
-}
-
-// isPlain reports whether key needs no escaping in JSON.
-func isPlain(key string) bool {
-	for i := range len(key) {
-		if key[i] < ' ' || key[i] == '"' || key[i] == '\\' {
-			return false
-		}
-	}
-	return utf8.ValidString(key)
 }
 
 // seal builds the lookup tables after all paths have been added.
@@ -109,17 +95,17 @@ func (n *node) seal() {
 		n.items.seal()
 		n.unnests = true
 	}
+	n.entries = map[string]*node{}
 	if len(n.children) == 0 {
 		return
 	}
-	n.resize(len(n.children))
 	n.folded = map[string]*node{}
 	for i, k := range n.children {
 		k.path, k.stored = n.path+k.key+".", n.stored
 		k.seal()
 		n.leaves = append(n.leaves, k.leaves...)
 		n.unnests = n.unnests || k.unnests
-		n.insert(k)
+		n.entries[k.key] = k
 		k.next = n.children[(i+1)%len(n.children)]
 		// If several keys differ only by case, the first one in the schema wins.
 		if low := strings.ToLower(k.key); isFolded(k.key) && n.folded[low] == nil {
@@ -127,58 +113,4 @@ func (n *node) seal() {
 		}
 	}
 	n.first = n.children[0]
-}
-
-// resize rebuilds the hash table so that the given number of keys fills at most half of it.
-func (n *node) resize(keys int) {
-	old, width := n.table, bits.Len(uint(2*keys-1))
-	n.table, n.shift, n.entries = make([]*node, 1<<width), uint(64-width), 0
-	for _, k := range old {
-		if k != nil {
-			n.insert(k)
-		}
-	}
-}
-
-func (n *node) insert(k *node) {
-	if 2*(n.entries+1) > len(n.table) {
-		n.resize(n.entries + 1)
-	}
-	h := keyHash([]byte(k.key)) >> n.shift
-	for n.table[h] != nil {
-		h = (h + 1) & uint64(len(n.table)-1)
-	}
-	n.table[h] = k
-	n.entries++
-}
-
-// entry returns the child or cached non-schema key that matches exactly, or nil if there is none.
-func (n *node) entry(key []byte) *node {
-	if len(n.table) == 0 {
-		return nil
-	}
-	for h := keyHash(key) >> n.shift; ; h = (h + 1) & uint64(len(n.table)-1) {
-		if k := n.table[h]; k == nil || k.key == string(key) {
-			return k
-		}
-	}
-}
-
-// keyHash hashes a key. It covers the middle of long keys, because generated keys often differ only
-// there and hundreds of them can be cached.
-func keyHash(key []byte) uint64 {
-	var a, b uint64
-	switch n := len(key); {
-	case n >= 8:
-		a, b = binary.LittleEndian.Uint64(key), binary.LittleEndian.Uint64(key[n-8:])
-		for i := 8; i < n-8; i += 8 {
-			a = bits.RotateLeft64(a*0x9E3779B97F4A7C15, 29) ^ binary.LittleEndian.Uint64(key[i:])
-		}
-	case n >= 4:
-		a, b = uint64(binary.LittleEndian.Uint32(key)), uint64(binary.LittleEndian.Uint32(key[n-4:]))
-	case n > 0:
-		a, b = uint64(key[0]), uint64(key[n/2])<<8|uint64(key[n-1])
-	}
-	hi, lo := bits.Mul64(a^0x9E3779B97F4A7C15, (b+uint64(len(key)))^0xD1B54A32D192ED03)
-	return (hi ^ lo) * 0x9E3779B97F4A7C15
 }

@@ -35,6 +35,8 @@ type protobufRows struct {
 	messages map[protoreflect.MessageDescriptor]*protoMessage
 	values   []protoValue // stack of the fields of the messages being read
 	json     JSONWriter
+	// err is the first fault of the current record. From then on, all messages are empty.
+	err error
 	// last caches the latest record's message type, and lastIndex its encoded message index.
 	last      *protoMessage
 	lastIndex []byte
@@ -127,23 +129,17 @@ func (r *protobufRows) selectMessage(name string) error {
 	wanted := strings.Split(strings.ReplaceAll(name, "$", "."), ".")
 	var best []protoreflect.MessageDescriptor
 	bestScore := 1
-	var visit func(in protoreflect.MessageDescriptors, outer []string)
-	visit = func(in protoreflect.MessageDescriptors, outer []string) {
-		for i := range in.Len() {
-			m := in.Get(i)
-			path := append(slices.Clip(outer), string(m.Name()))
-			switch score := nameScore(path, wanted); {
-			case string(m.FullName()) == strings.TrimPrefix(name, "."):
-				best, bestScore = append(best[:0], m), math.MaxInt
-			case score > bestScore:
-				best, bestScore = append(best[:0], m), score
-			case score == bestScore:
-				best = append(best, m)
-			}
-			visit(m.Messages(), path)
+	for _, m := range appendMessages(nil, r.file.Messages()) {
+		nested := strings.TrimPrefix(string(m.FullName()), string(r.file.Package())+".")
+		switch score := nameScore(strings.Split(nested, "."), wanted); {
+		case string(m.FullName()) == strings.TrimPrefix(name, "."):
+			best, bestScore = append(best[:0], m), math.MaxInt
+		case score > bestScore:
+			best, bestScore = append(best[:0], m), score
+		case score == bestScore:
+			best = append(best, m)
 		}
 	}
-	visit(r.file.Messages(), nil)
 	switch len(best) {
 	case 0:
 		return fmt.Errorf("message %s is not defined", wanted[len(wanted)-1])
@@ -209,48 +205,42 @@ func (r *protobufRows) fieldOf(fd protoreflect.FieldDescriptor) protoField {
 	return f
 }
 
-func (r *protobufRows) read(b []byte) string {
-	r.d.Typed = true
-	reason, err := r.record(b)
-	if err != nil {
-		return "malformed Protobuf: " + err.Error()
+func (r *protobufRows) read(b []byte) (reason string) {
+	m, b, err := r.readMessageIndex(b)
+	if r.err, r.d.Typed = err, true; err == nil {
+		reason = r.record(m, b)
+	}
+	if r.err != nil {
+		return "malformed Protobuf: " + r.err.Error()
 	}
 	return reason
 }
 
-func (r *protobufRows) record(b []byte) (reason string, err error) {
-	m, b, err := r.readMessageIndex(b)
-	if err != nil {
-		return "", err
-	}
+func (r *protobufRows) fail(err error) { r.err = cmp.Or(r.err, err) }
+
+func (r *protobufRows) record(m *protoMessage, b []byte) (reason string) {
 	r.json.Buf, r.values = r.json.Buf[:0], r.values[:0]
 	root := &r.d.root
 	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct || r.d.keepsUnknown(root) {
 		// A column needs the whole record, so convert the message to JSON and decode that.
 		r.json.Typed = !root.takesPlainJSON()
-		if err := r.message(m, b, root, 0); err != nil {
-			return "", err
+		if r.message(m, b, root, 0); r.err != nil {
+			return ""
 		}
-		return r.d.read(r.json.Buf), nil
+		return r.d.read(r.json.Buf)
 	}
-	values, err := r.split(m, b, 0)
-	if err != nil {
-		return "", err
-	}
+	values := r.split(m, b, 0)
 	root.at.begin()
 	for _, f := range m.wantedBy(r.d) {
 		var own []protoValue
 		if own, values = valuesOf(f.protoField, values); len(own) == 0 && f.mayBeNull {
 			continue
 		}
-		if reason, err = r.put(f, own); reason != "" || err != nil {
-			return reason, err
+		if reason = r.put(f, own); reason != "" {
+			return reason
 		}
 	}
-	if reason := r.d.endRow(); reason != "" {
-		return reason, nil
-	}
-	return r.d.checkExpansion(max(len(b), len(r.json.Buf))), nil
+	return r.d.endRow(max(len(b), len(r.json.Buf)))
 }
 
 func (m *protoMessage) wantedBy(d *jsonDecoder) []wantedField {
@@ -281,60 +271,57 @@ func (f *protoField) isScalar() bool {
 }
 
 // put appends a top-level field to its columns.
-func (r *protobufRows) put(f wantedField, values []protoValue) (reason string, err error) {
+func (r *protobufRows) put(f wantedField, values []protoValue) (reason string) {
 	if f.to != nil {
 		if v := f.merged(values); v.wire == f.wire {
-			reason, err = r.fill(f.protoField, v, f.to.beginValue())
-			return f.to.rejection(reason), err
+			return f.to.rejection(r.fill(f.protoField, v, f.to.beginValue()))
 		}
 	}
 	from := len(r.json.Buf)
 	r.json.Typed = f.message == nil || !f.node.takesPlainJSON()
-	if err = r.field(f.protoField, values, f.node, 0); err == nil && r.d.member(r.json.Buf, from, f.node, 1) < 0 {
-		reason = r.d.reason()
+	if r.field(f.protoField, values, f.node, 0); r.err == nil {
+		reason = r.d.readValue(r.json.Buf[from:], f.node)
 	}
-	return reason, err
+	return reason
 }
 
 // fill appends v, which is a scalar or a Timestamp of the field's wire type.
-func (r *protobufRows) fill(f *protoField, v protoValue, to Scalars) (reason string, err error) {
+func (r *protobufRows) fill(f *protoField, v protoValue, to Scalars) (reason string) {
 	switch f.kind {
 	case protoreflect.StringKind:
 		if !utf8.Valid(v.b) {
-			return "", fmt.Errorf("%s is not valid UTF-8", f.name)
+			r.fail(fmt.Errorf("%s is not valid UTF-8", f.name))
+			return ""
 		}
-		return to.Text(v.b), nil
+		return to.Text(v.b)
 	case protoreflect.BytesKind:
-		return to.Binary(v.b), nil
+		return to.Binary(v.b)
 	case protoreflect.BoolKind:
-		return to.Bool(v.x != 0), nil
+		return to.Bool(v.x != 0)
 	case protoreflect.FloatKind:
-		return to.Float(float64(math.Float32frombits(uint32(v.x))), 32), nil
+		return to.Float(float64(math.Float32frombits(uint32(v.x))), 32)
 	case protoreflect.DoubleKind:
-		return to.Float(math.Float64frombits(v.x), 64), nil
+		return to.Float(math.Float64frombits(v.x), 64)
 	case protoreflect.Int64Kind, protoreflect.Sfixed64Kind:
-		return to.Int(int64(v.x)), nil
+		return to.Int(int64(v.x))
 	case protoreflect.Sint32Kind:
-		return to.Int(protowire.DecodeZigZag(v.x & math.MaxUint32)), nil
+		return to.Int(protowire.DecodeZigZag(v.x & math.MaxUint32))
 	case protoreflect.Sint64Kind:
-		return to.Int(protowire.DecodeZigZag(v.x)), nil
+		return to.Int(protowire.DecodeZigZag(v.x))
 	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
-		return to.Int(int64(uint32(v.x))), nil
+		return to.Int(int64(uint32(v.x)))
 	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
-		return PutUnsigned(to, v.x), nil
+		return PutUnsigned(to, v.x)
 	case protoreflect.EnumKind:
 		if name := f.enum[int32(v.x)]; name != nil {
-			return to.Text(name), nil
+			return to.Text(name)
 		}
 	case protoreflect.MessageKind, protoreflect.GroupKind:
-		values, err := r.split(f.message, v.b, 1)
-		if err != nil {
-			return "", err
-		}
+		values := r.split(f.message, v.b, 1)
 		r.values = r.values[:len(r.values)-len(values)]
-		return f.message.putTimestamp(values, to)
+		return r.putTimestamp(f.message, values, to)
 	}
-	return to.Int(int64(int32(v.x))), nil
+	return to.Int(int64(int32(v.x)))
 }
 
 // readMessageIndex returns the record's message type. Schema registry serializers prefix the
@@ -354,29 +341,21 @@ func (r *protobufRows) readMessageIndex(b []byte) (m *protoMessage, rest []byte,
 		return r.last, b[len(r.lastIndex):], nil
 	}
 	var md protoreflect.MessageDescriptor
-	all := b
-	next := func() int64 {
-		v, n := binary.Varint(b)
-		if n <= 0 {
-			return -1
-		}
-		b = b[n:]
-		return v
-	}
-	in, steps := r.file.Messages(), next()
+	prefix := AvroReader{b: b} // the indexes are encoded like the integers of Avro
+	in, steps := r.file.Messages(), prefix.Long()
 	for k := int64(0); k < max(steps, 1); k++ {
 		at := steps // with zero indexes in the prefix, select the file's first message type
 		if steps > 0 {
-			at = next()
+			at = prefix.Long()
 		}
-		if at < 0 || at >= int64(in.Len()) {
+		if at < 0 || at >= int64(in.Len()) || prefix.Err != nil {
 			return nil, nil, errMessageIndex
 		}
 		md = in.Get(int(at))
 		in = md.Messages()
 	}
-	r.last, r.lastIndex = r.messageOf(md), append(r.lastIndex[:0], all[:len(all)-len(b)]...)
-	return r.last, b, nil
+	r.last, r.lastIndex = r.messageOf(md), append(r.lastIndex[:0], b[:len(b)-len(prefix.b)]...)
+	return r.last, prefix.b, nil
 }
 
 // consume reads one value of wire type v.wire. It returns the length, or a negative number on
@@ -402,15 +381,15 @@ func (v *protoValue) consume(b []byte) (n int) {
 }
 
 // split pushes a message's fields onto r.values and returns them sorted by field number.
-func (r *protobufRows) split(m *protoMessage, b []byte, depth int) ([]protoValue, error) {
+func (r *protobufRows) split(m *protoMessage, b []byte, depth int) []protoValue {
 	if depth > r.d.MaxDepth {
-		return nil, errors.New("a message is nested too deeply")
+		r.fail(errors.New("a message is nested too deeply"))
 	}
 	if len(r.json.Buf) > maxTextBytes {
-		return nil, errLongText
+		r.fail(errLongText)
 	}
 	from, sorted := len(r.values), true
-	for len(b) > 0 {
+	for len(b) > 0 && r.err == nil {
 		var v protoValue
 		var n int
 		if v.number, v.wire, n = protowire.ConsumeTag(b); n >= 0 {
@@ -418,7 +397,8 @@ func (r *protobufRows) split(m *protoMessage, b []byte, depth int) ([]protoValue
 			n = v.consume(b)
 		}
 		if n < 0 {
-			return nil, errors.New("a field is truncated or has an invalid wire type")
+			r.fail(errors.New("a field is truncated or has an invalid wire type"))
+			break
 		}
 		sorted = sorted && (len(r.values) == from || r.values[len(r.values)-1].number <= v.number)
 		r.values, b = append(r.values, v), b[n:]
@@ -430,7 +410,7 @@ func (r *protobufRows) split(m *protoMessage, b []byte, depth int) ([]protoValue
 	if !sorted {
 		slices.SortStableFunc(own, func(a, b protoValue) int { return cmp.Compare(a.number, b.number) })
 	}
-	return own, nil
+	return own
 }
 
 // dropReplaced removes the values of a oneof that a later value of another member replaces, as in
@@ -470,17 +450,12 @@ func valuesOf(f *protoField, all []protoValue) (own, rest []protoValue) {
 
 // message appends a Protobuf message to r.json.Buf as JSON. It includes only the fields that columns at
 // or below n use, or all fields if n is nil.
-func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) error {
-	values, err := r.split(m, b, depth)
-	if err != nil {
-		return err
-	}
+func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) {
+	values := r.split(m, b, depth)
 	defer func(before int) { r.values = r.values[:before] }(len(r.values) - len(values))
 	parts := n != nil && len(n.children) > 0
-	if m.known != notKnown && (!parts || m.known.isJSON()) {
-		if done, err := r.wellKnown(m, values, depth); done || err != nil {
-			return err
-		}
+	if r.err != nil || m.known != notKnown && (!parts || m.known.isJSON()) && r.wellKnown(m, values, depth) {
+		return
 	}
 	r.json.Buf = append(r.json.Buf, '{')
 	for i := range m.fields {
@@ -500,13 +475,10 @@ func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) er
 			continue
 		}
 		r.json.Buf = append(r.json.Buf, f.key...)
-		if err := r.field(f, own, kid, depth); err != nil {
-			return err
-		}
+		r.field(f, own, kid, depth)
 		r.json.Buf = append(r.json.Buf, ',')
 	}
 	r.close('}')
-	return nil
 }
 
 // close removes a trailing comma and appends the closing bracket.
@@ -517,17 +489,17 @@ func (r *protobufRows) close(bracket byte) {
 	r.json.Buf = append(r.json.Buf, bracket)
 }
 
-func (r *protobufRows) field(f *protoField, values []protoValue, n *node, depth int) error {
+func (r *protobufRows) field(f *protoField, values []protoValue, n *node, depth int) {
 	switch {
 	case f.isMap:
-		return r.entries(f, values, depth)
-	case f.list:
-		if n != nil && len(n.targets) == 0 {
-			return r.list(f, values, n.items, depth)
-		}
-		return r.list(f, values, nil, depth)
+		r.entries(f, values, depth)
+	case !f.list:
+		r.value(f, f.merged(values), n, depth)
+	case n != nil && len(n.targets) == 0:
+		r.list(f, values, n.items, depth)
+	default:
+		r.list(f, values, nil, depth)
 	}
-	return r.value(f, f.merged(values), n, depth)
 }
 
 // merged returns the value of a non-repeated field. The last scalar wins, and occurrences of a message
@@ -549,7 +521,7 @@ func (f *protoField) merged(values []protoValue) protoValue {
 	return v
 }
 
-func (r *protobufRows) list(f *protoField, values []protoValue, n *node, depth int) error {
+func (r *protobufRows) list(f *protoField, values []protoValue, n *node, depth int) {
 	r.json.Buf = append(r.json.Buf, '[')
 	for _, v := range values {
 		packed, b := v.wire == protowire.BytesType && f.wire != protowire.BytesType && f.message == nil, v.b
@@ -558,29 +530,24 @@ func (r *protobufRows) list(f *protoField, values []protoValue, n *node, depth i
 				v.wire = f.wire
 				size := v.consume(b)
 				if size < 0 {
-					return fmt.Errorf("%s is truncated", f.name)
+					r.fail(fmt.Errorf("%s is truncated", f.name))
+					return
 				}
 				b = b[size:]
 			}
-			if err := r.value(f, v, n, depth); err != nil {
-				return err
-			}
+			r.value(f, v, n, depth)
 			r.json.Buf = append(r.json.Buf, ',')
 		}
 	}
 	r.close(']')
-	return nil
 }
 
 // entries appends the entries of a Protobuf map to r.json.Buf as a JSON object.
-func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) error {
+func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) {
 	key, value := &f.message.fields[0], &f.message.fields[1]
 	r.json.Buf = append(r.json.Buf, '{')
 	for _, e := range entries {
-		values, err := r.split(f.message, e.b, depth+1)
-		if err != nil {
-			return err
-		}
+		values := r.split(f.message, e.b, depth+1)
 		k, rest := valuesOf(key, values)
 		v, _ := valuesOf(value, rest)
 		quote := ""
@@ -588,26 +555,22 @@ func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) e
 			quote = `"`
 		}
 		r.json.Buf = append(r.json.Buf, quote...)
-		if err := r.value(key, key.merged(k), nil, depth); err != nil {
-			return err
-		}
+		r.value(key, key.merged(k), nil, depth)
 		r.json.Buf = append(append(r.json.Buf, quote...), ':')
-		if err := r.value(value, value.merged(v), nil, depth+1); err != nil {
-			return err
-		}
+		r.value(value, value.merged(v), nil, depth+1)
 		r.json.Buf, r.values = append(r.json.Buf, ','), r.values[:len(r.values)-len(values)]
 	}
 	r.close('}')
-	return nil
 }
 
-func (r *protobufRows) value(f *protoField, v protoValue, n *node, depth int) error {
+func (r *protobufRows) value(f *protoField, v protoValue, n *node, depth int) {
 	switch {
+	case r.err != nil:
 	case v.wire != f.wire:
-		return fmt.Errorf("the wire type of field %s does not match its declared type %v", f.name, f.kind)
+		r.fail(fmt.Errorf("the wire type of field %s does not match its declared type %v", f.name, f.kind))
 	case f.message != nil:
-		return r.message(f.message, v.b, n, depth+1)
+		r.message(f.message, v.b, n, depth+1)
+	default:
+		r.fill(f, v, &r.json) // a JSONWriter rejects no value
 	}
-	_, err := r.fill(f, v, &r.json) // a JSONWriter rejects no value
-	return err
 }

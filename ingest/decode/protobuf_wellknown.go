@@ -65,12 +65,12 @@ func (m *protoMessage) last(i int, values []protoValue) protoValue {
 }
 
 // putTimestamp appends the value of a Timestamp.
-func (m *protoMessage) putTimestamp(values []protoValue, to Scalars) (reason string, err error) {
+func (r *protobufRows) putTimestamp(m *protoMessage, values []protoValue, to Scalars) (reason string) {
 	seconds, nanos := int64(m.last(0, values).x), int64(m.last(1, values).x)
 	if seconds < -maxMillis/2000 || seconds > maxMillis/2000 || nanos < 0 || nanos >= 1e9 {
-		return "", errors.New("a timestamp is out of range")
+		r.fail(errors.New("a timestamp is out of range"))
 	}
-	return to.Instant(seconds*1e6 + NanosToMicros(nanos)), nil
+	return to.Instant(seconds*1e6 + NanosToMicros(nanos))
 }
 
 // fromDuration appends the JSON form of a Duration, which is that of any other message, to an interval column.
@@ -85,18 +85,17 @@ func (t *target) fromDuration(raw []byte) string {
 
 // wellKnown writes a message of a well-known type as its value. If done is false, the message has
 // to be written as an object.
-func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, depth int) (done bool, err error) {
+func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, depth int) (done bool) {
 	part := func(i int) int32 { return int32(m.last(i, values).x) }
 	switch m.known {
 	case knownTimestamp:
-		_, err = m.putTimestamp(values, &r.json)
-		return true, err
+		r.putTimestamp(m, values, &r.json)
 	case knownDuration:
-		return false, nil
+		return false
 	case knownDate:
 		if part(0) == 0 || part(1) == 0 || part(2) == 0 {
 			// A partial date, such as an anniversary without a year, is written as a JSON object.
-			return false, nil
+			return false
 		}
 		r.json.Buf = fmt.Appendf(r.json.Buf, `"%04d-%02d-%02d"`, part(0), part(1), part(2))
 	case knownTimeOfDay:
@@ -106,27 +105,27 @@ func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, depth int
 		}
 		r.json.Buf = append(r.json.Buf, '"')
 	case knownDecimal:
-		text, err := decimalText(m.last(0, values).b, int64(part(2)))
-		r.json.Buf = append(r.json.Buf, text...)
-		return true, err
+		if PutDecimal(&r.json, m.last(0, values).b, int64(part(2))) != "" {
+			r.fail(errDecimal)
+		}
 	case knownValue:
-		return true, r.jsonValue(m, values, depth)
+		r.jsonValue(m, values, depth)
 	default:
 		// Wrappers, Struct and ListValue are written as the value of their only field.
 		own, _ := valuesOf(&m.fields[0], values)
-		return true, r.field(&m.fields[0], own, nil, depth)
+		r.field(&m.fields[0], own, nil, depth)
 	}
-	return true, nil
+	return true
 }
 
 // jsonValue writes a google.protobuf.Value as JSON. The message's fields form a oneof, whose first
 // field stands for null.
-func (r *protobufRows) jsonValue(m *protoMessage, values []protoValue, depth int) error {
+func (r *protobufRows) jsonValue(m *protoMessage, values []protoValue, depth int) {
 	for i := 1; i < len(m.fields); i++ {
 		if own, _ := valuesOf(&m.fields[i], values); len(own) > 0 {
-			return r.field(&m.fields[i], own, nil, depth)
+			r.field(&m.fields[i], own, nil, depth)
+			return
 		}
 	}
 	r.json.Buf = append(r.json.Buf, "null"...)
-	return nil
 }

@@ -2,12 +2,14 @@ package decode
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
@@ -42,13 +44,18 @@ func PutUnsigned(to Scalars, v uint64) string {
 	return to.Int(int64(v))
 }
 
-// PutDecimal appends a decimal whose unscaled value is in big-endian two's complement.
-func PutDecimal(to Scalars, unscaled []byte, scale uint8) string {
-	d, err := BigEndianDecimal(unscaled, scale)
-	if err != nil {
-		return err.Error()
+// maxDecimalBytes bounds the unscaled value of a decimal, whose conversion takes quadratic time.
+const maxDecimalBytes = 512
+
+// PutDecimal appends unscaled × 10^-scale, where unscaled is in big-endian two's complement.
+func PutDecimal(to Scalars, unscaled []byte, scale int64) string {
+	if d, err := BigEndianDecimal(unscaled, uint8(scale)); err == nil && scale >= 0 && scale <= schema.MaxPrecision {
+		return to.Decimal(d)
 	}
-	return to.Decimal(d)
+	if len(unscaled) > maxDecimalBytes || scale < math.MinInt16 || scale > math.MaxInt16 {
+		return errDecimal.Error()
+	}
+	return to.Number(fmt.Appendf(nil, "%de%d", bigEndianInt(unscaled), -scale))
 }
 
 // PutDate appends a date in days since 1970, which may be out of range.

@@ -1,6 +1,7 @@
 package decode
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
@@ -57,16 +59,13 @@ type target struct {
 	filler        *Filler // appends values from non-JSON formats to this column
 	absent        int     // number of missing values in the batch, including those of rejected rows
 
-	owner *target // the enclosing list's target for a list element; otherwise this target
-
 	lo, hi    int64 // range of valid values for opInt
 	maxLength int   // opText: longer strings are truncated; 0 means no limit
 	length    int   // opText: n of VARCHAR(n) or CHAR(n); longer strings are rejected
 	padded    bool  // opText: pad with spaces, for CHAR(n)
 	time      *timeParser
-	text      []byte        // scratch buffer
-	nulls     column.Bitmap // reusable buffer for vec.Nulls
-	maxDepth  int           // opJSON: maximum nesting depth of JSON embedded in a string
+	text      []byte // scratch buffer
+	maxDepth  int    // opJSON: maximum nesting depth of JSON embedded in a string
 
 	verbatim  bool // json column that keeps its whitespace (Options.VerbatimJSON)
 	unchecked bool // jsonb column that is exempt from jsonb.Check (Options.UncheckedJSONB)
@@ -97,6 +96,7 @@ func newTarget(f *schema.Field, opt Options) (*target, error) {
 		t.vec = column.New(f.Type, 0)
 		t.vec.Elems = elem.vec
 	}
+	t.filler = &Filler{t: t, e: t.scalar()}
 	if err := t.setReplacements(f, opt); err != nil || !f.FromArrival {
 		return t, err
 	}
@@ -173,10 +173,8 @@ func (t *target) tolerate() bool {
 
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
 	lenient := opt.ContinueOnErrorFor(f)
-	t := &target{name: f.Name, typ: typ, pinot: !opt.PostgresInput, lenient: lenient, automatic: f.Automatic, maxDepth: opt.MaxDepth}
-	if t.maxDepth <= 0 {
-		t.maxDepth = DefaultMaxDepth
-	}
+	t := &target{name: f.Name, typ: typ, pinot: !opt.PostgresInput, lenient: lenient, automatic: f.Automatic}
+	t.maxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	t.vec = column.New(typ, 0)
 	t.keepsTags = typ.ID == schema.TypeNested || opt.TypedJSON != nil && opt.TypedJSON(f)
 	switch typ.ID {
@@ -222,7 +220,7 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 	default:
 		return nil, fmt.Errorf("JSON input is not supported for columns of type %s", typ)
 	}
-	if t.op == opDate || t.op == opInstant || f.FromArrival {
+	if t.op == opDate || t.op == opInstant || t.op == opInt && f.Format.Kind != schema.FormatSimpleDate {
 		reader, err := newTimeParser(f.Format)
 		if err != nil {
 			return nil, err
@@ -242,11 +240,7 @@ func (t *target) checkArrival(f *schema.Field) error {
 	case t.op == opInt && f.Format.Kind != schema.FormatSimpleDate:
 		return nil
 	}
-	return fmt.Errorf("cannot store the record's arrival time in a column of type %s with format %v", f.Type, formatName(f.Format))
-}
-
-func formatName(f schema.TimeFormat) string {
-	return [...]string{"TIMESTAMP", "EPOCH", "SIMPLE_DATE_FORMAT"}[f.Kind%3]
+	return fmt.Errorf("cannot store the record's arrival time in a column of type %s with format %v", f.Type, f.Format)
 }
 
 // appendArrival appends the stream record's timestamp. It returns false if the column's type cannot
@@ -254,8 +248,7 @@ func formatName(f schema.TimeFormat) string {
 func (t *target) appendArrival(micros int64) bool {
 	switch t.op {
 	case opInstant:
-		t.vec.Int64s = append(t.vec.Int64s, micros)
-		t.vec.N++
+		t.putInt64(micros)
 		return true
 	case opDate:
 		return t.putDays(micros)
@@ -269,11 +262,10 @@ func (t *target) putInt(v int64) bool {
 		return false
 	}
 	if t.typ.ID == schema.TypeInt64 {
-		t.vec.Int64s = append(t.vec.Int64s, v)
+		t.putInt64(v)
 	} else {
-		t.vec.Int32s = append(t.vec.Int32s, int32(v))
+		t.putInt32(int32(v))
 	}
-	t.vec.N++
 	return true
 }
 
@@ -297,8 +289,8 @@ func (t *target) putFloat32(v float32) {
 	t.vec.N++
 }
 
-func (t *target) putDate(days int32) {
-	t.vec.Int32s = append(t.vec.Int32s, days)
+func (t *target) putInt32(v int32) {
+	t.vec.Int32s = append(t.vec.Int32s, v)
 	t.vec.N++
 }
 
@@ -308,7 +300,7 @@ func (t *target) putDays(micros int64) bool {
 	if days < pgtime.MinDay || !pgtime.Finite(micros) {
 		return false
 	}
-	t.putDate(int32(days))
+	t.putInt32(int32(days))
 	return true
 }
 
@@ -335,30 +327,22 @@ func clip[T string | []byte](text T, limit int) string {
 // reset empties the column for a new batch and keeps its memory.
 func (t *target) reset() {
 	t.absent = 0
-	if t.vec.Nulls == nil {
-		t.vec.Nulls = t.nulls
-	}
 	if t.elem != nil {
 		t.elem.reset()
 	}
 	t.vec.Reset(t.typ)
 }
 
-// finish makes the null bitmap either nil or long enough for all rows.
-func (t *target) finish() {
-	if t.elem != nil {
-		t.elem.finish()
-	}
-	v := t.vec
-	if !v.Nulls.Any() {
-		if v.Nulls != nil {
-			t.nulls = v.Nulls[:0]
+// NormalizeNulls makes the null bitmaps of v and its elements either nil or long enough for all rows, as
+// segments require.
+func NormalizeNulls(v *column.Vector) {
+	for ; v != nil; v = v.Elems {
+		if !v.Nulls.Any() {
+			v.Nulls = nil
 		}
-		v.Nulls = nil
-		return
-	}
-	for len(v.Nulls) < column.Words(v.N) {
-		v.Nulls = append(v.Nulls, 0)
+		for v.Nulls != nil && len(v.Nulls) < column.Words(v.N) {
+			v.Nulls = append(v.Nulls, 0)
+		}
 	}
 }
 
@@ -370,38 +354,18 @@ func truncate(v *column.Vector, n int) {
 		}
 		return
 	}
-	clearFrom(v.Nulls, n)
+	kernel.Trim(v.Nulls, n)
 	v.N = n
 	switch v.Kind() {
-	case schema.KindBool:
-		v.Bools = v.Bools[:n]
-	case schema.KindInt32:
-		v.Int32s = v.Int32s[:n]
-	case schema.KindInt64:
-		v.Int64s = v.Int64s[:n]
-	case schema.KindFloat32:
-		v.Float32s = v.Float32s[:n]
-	case schema.KindFloat64:
-		v.Float64s = v.Float64s[:n]
-	case schema.KindDecimal:
-		v.Decimals = v.Decimals[:n]
-	case schema.KindInterval:
-		v.Intervals = v.Intervals[:n]
 	case schema.KindBytes:
 		v.Offsets = v.Offsets[:n+1]
 		v.Data = v.Data[:v.Offsets[n]]
 	case schema.KindList:
 		v.Offsets = v.Offsets[:n+1]
 		truncate(v.Elems, int(v.Offsets[n]))
+	default:
+		nulls := v.Nulls
+		v.Resize(n)
+		v.Nulls = nulls
 	}
-}
-
-// clearFrom clears the bits of b from n on.
-func clearFrom(b column.Bitmap, n int) {
-	w := n >> 6
-	if w >= len(b) {
-		return
-	}
-	b[w] &= 1<<(uint(n)&63) - 1
-	clear(b[w+1:])
 }

@@ -14,8 +14,7 @@ var temporalOps = [...]string{schema.OpPut: "PUT", schema.OpDelete: "DELETE", sc
 func (t *target) rowOperationFromText(s, raw []byte) string {
 	for op, name := range temporalOps {
 		if strings.EqualFold(string(s), name) {
-			t.vec.Int32s = append(t.vec.Int32s, int32(op))
-			t.vec.N++
+			t.putInt32(int32(op))
 			return ""
 		}
 	}

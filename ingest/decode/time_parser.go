@@ -34,21 +34,12 @@ func newTimeParser(f schema.TimeFormat) (*timeParser, error) {
 	case schema.FormatSimpleDate:
 		p.pattern, err = timetext.CompilePattern(f.Pattern, f.Zone)
 	case schema.FormatEpoch:
-		p.nanos, err = tickNanos(f)
+		size, unit := max(f.Size, 1), int64(f.Unit.Duration())
+		if p.nanos = size * unit; size > math.MaxInt64/unit {
+			err = fmt.Errorf("EPOCH format with unit %d and size %d is not supported", f.Unit, f.Size)
+		}
 	}
 	return p, err
-}
-
-// tickNanos returns the time unit of an EPOCH format in nanoseconds.
-func tickNanos(f schema.TimeFormat) (int64, error) {
-	units := [...]time.Duration{schema.UnitMillis: time.Millisecond, schema.UnitNanos: time.Nanosecond,
-		schema.UnitMicros: time.Microsecond, schema.UnitSeconds: time.Second, schema.UnitMinutes: time.Minute,
-		schema.UnitHours: time.Hour, schema.UnitDays: 24 * time.Hour}
-	size := max(f.Size, 1)
-	if int(f.Unit) >= len(units) || size > math.MaxInt64/int64(units[f.Unit]) {
-		return 0, fmt.Errorf("EPOCH format with unit %d and size %d is not supported", f.Unit, f.Size)
-	}
-	return size * int64(units[f.Unit]), nil
 }
 
 // timeFromText appends a date or timestamp that is given as text.
@@ -56,7 +47,7 @@ func (t *target) timeFromText(s []byte) string {
 	p, v := t.time, t.vec
 	if p.lastN > 0 && bytes.Equal(s, p.last[:p.lastN]) {
 		if t.op == opDate {
-			t.putDate(int32(p.lastValue))
+			t.putInt32(int32(p.lastValue))
 		} else {
 			t.putInt64(p.lastValue)
 		}

@@ -207,13 +207,19 @@ func (d *jsonDecoder) overflows(r *ingest.Record, rows int) bool {
 	// format can expand to a long list or string, and so can a JSON number with a large exponent.
 	if r.Schema != nil || d.plain != nil || d.parser.Expanded() {
 		for _, v := range d.variable {
-			size += vectorBytes(v)
+			size += VectorBytes(v)
 		}
 	}
 	return size > ingest.MaxRepeatedBytes || rows*len(d.targets) > maxBatchValues
 }
 
-func vectorBytes(v *column.Vector) int { return 8*v.N + len(v.Data) }
+// VectorBytes estimates the memory that the values of v take.
+func VectorBytes(v *column.Vector) int {
+	if v == nil {
+		return 0
+	}
+	return 8*v.N + len(v.Data) + VectorBytes(v.Elems)
+}
 
 // RangeBytes estimates the memory size of the values [from, to) of v.
 func RangeBytes(v *column.Vector, from, to int) int {
@@ -275,9 +281,5 @@ func (t *target) repeatValues(below []uint32) {
 	}
 	t.wide.Reset(t.typ)
 	t.wide.ExtendEach(t.vec, below)
-	if v := t.wide; !v.HasNulls() {
-		v.Nulls = nil
-	} else if missing := column.Words(v.N) - len(v.Nulls); missing > 0 {
-		v.Nulls = append(v.Nulls, make(column.Bitmap, missing)...)
-	}
+	NormalizeNulls(t.wide)
 }

@@ -126,8 +126,8 @@ func (t *target) rejection(reason string) string {
 	return t.name + ": " + reason
 }
 
-// endRow finishes a row whose values were appended through Fillers.
-func (d *jsonDecoder) endRow() string {
+// endRow finishes a row whose values were appended through Fillers. size is that of its record, in bytes.
+func (d *jsonDecoder) endRow(size int) string {
 	if !d.fillPartitions() {
 		return d.reason()
 	}
@@ -137,5 +137,5 @@ func (d *jsonDecoder) endRow() string {
 	if !d.end(d.root.at) {
 		return d.reason()
 	}
-	return ""
+	return d.checkExpansion(size)
 }

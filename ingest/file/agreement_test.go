@@ -370,8 +370,8 @@ func TestTimesOutOfRange(t *testing.T) {
 		v := column.New(nativeType(leaf.Physical), 2)
 		v.Append(column.Value{I: valid})
 		v.Append(column.Value{I: invalid})
-		if _, bad, err := c.Convert(v); err != nil || bad.Get(0) || !bad.Get(1) {
-			t.Errorf("%d and %d as %s: the rejected values are %b (%v)", valid, invalid, typ, bad, err)
+		if _, bad := c.Convert(v); bad.Get(0) || !bad.Get(1) {
+			t.Errorf("%d and %d as %s: the rejected values are %b", valid, invalid, typ, bad)
 		}
 	}
 	date := parquetLeaf{Physical: parquet.Types.Int32, Logical: logicalType{Kind: logicalDate}}

@@ -3,7 +3,6 @@ package file
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -32,32 +31,13 @@ type avroReader struct {
 	blockBytes int // the memory reserved for a decompressed block
 }
 
-// newAvroReader opens a file and reads its header. The caller must close the reader.
-func newAvroReader(ctx context.Context, in Input, opt Options) (*avroReader, error) {
-	s, err := openStream(ctx, in, opt)
-	if err != nil {
-		return nil, err
-	}
-	r := &avroReader{stream: s}
-	if err := r.header(); err != nil {
-		r.close()
-		return nil, r.wrapError(err)
-	}
-	return r, nil
-}
-
 var errNotRecord = fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", ErrMismatch)
 
-func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
-	r, err := newAvroReader(ctx, in, opt)
-	if err != nil {
-		return nil, err
-	}
+func (r *avroReader) readAs(s *schema.Schema, opt Options) (Reader, error) {
 	if err := r.checkColumns(s, opt); err != nil {
-		r.close()
 		return nil, r.wrapError(err)
 	}
-	return newRecordReader(in, s, opt, r.stream, r.eachRecord)
+	return newRecordReader(r.in, s, opt, r.stream, r.eachRecord)
 }
 
 // checkColumns fails if the file's schema shows that no row can fit s, as the CSV and Parquet readers do.
@@ -94,9 +74,9 @@ func (r *avroReader) eachRecord(each EachRecord) error {
 		}
 		for block.Reset(data); count > 0; count-- {
 			r.row++
-			object, err := block.Raw(r.root)
-			if err != nil {
-				return r.wrapError(corrupt(err))
+			object := block.Raw(r.root)
+			if block.Err != nil {
+				return r.wrapError(corrupt(block.Err))
 			}
 			record = append(record[:ingest.FrameBytes], object...)
 			if err := each(ingest.Record{Value: record, Schema: writer, File: info}); err != nil {
@@ -120,73 +100,43 @@ func (r *avroReader) hasBlock() bool {
 
 // wrapError adds the file name and row to an error that lacks them.
 func (r *avroReader) wrapError(err error) error {
-	if _, named := errors.AsType[*Error](err); named {
-		return err
-	}
-	return &Error{Path: r.in.Path, Row: r.row, Err: err}
+	return located(Error{Path: r.in.Path, Row: r.row}, err)
 }
 
-// take returns the next n bytes of the file.
-func (r *avroReader) take(n int) ([]byte, error) {
-	if n < 0 || n > r.in.recordLimit() {
-		return nil, corruptf("invalid block size of %d bytes", n)
-	}
-	for len(r.buf)-r.at < n {
+// parse consumes what read reads. It calls read again with more of the file until read succeeds.
+func (r *avroReader) parse(read func(*decode.AvroReader)) error {
+	for in := new(decode.AvroReader); ; {
+		in.Reset(r.buf[r.at:])
+		if read(in); in.Err == nil {
+			r.at = len(r.buf) - in.Remaining()
+			return nil
+		}
 		if !r.fill() {
-			if r.err != nil {
-				return nil, r.err
-			}
-			return nil, corruptf("unexpected end of file")
+			return cmp.Or(r.err, corruptf("unexpected end of file: %v", in.Err))
 		}
 	}
-	b := r.buf[r.at : r.at+n]
-	r.at += n
-	return b, nil
-}
-
-// long reads a zigzag varint of the container format.
-func (r *avroReader) long() (int64, error) {
-	if len(r.buf)-r.at < binary.MaxVarintLen64 {
-		r.fill()
-	}
-	v, rest, err := zigzag(r.buf[r.at:])
-	if err != nil {
-		return 0, cmp.Or(r.err, err)
-	}
-	r.at = len(r.buf) - len(rest)
-	return v, nil
-}
-
-// sized reads a length, and returns that many bytes plus the given number of trailing bytes.
-func (r *avroReader) sized(trailing int) ([]byte, error) {
-	size, err := r.long()
-	if err != nil {
-		return nil, err
-	}
-	if size < 0 || size > maxRecordBytes {
-		return nil, corruptf("invalid size of %d bytes", size)
-	}
-	return r.take(int(size) + trailing)
 }
 
 func (r *avroReader) header() error {
-	magic, err := r.take(4)
+	const magic = "Obj\x01"
+	if !bytes.HasPrefix(r.buf, []byte(magic)) {
+		return cmp.Or(r.err, corruptf("not an Avro object container file"))
+	}
+	r.at = len(magic)
+	err := r.parse(func(in *decode.AvroReader) {
+		in.Blocks(func() {
+			switch key, value := in.Sized(), in.Sized(); string(key) {
+			case "avro.schema":
+				r.schema = string(value)
+			case "avro.codec":
+				r.codec = string(value)
+			}
+		})
+		copy(r.sync[:], in.Take(int64(len(r.sync))))
+	})
 	if err != nil {
 		return err
 	}
-	if string(magic) != "Obj\x01" {
-		return corruptf("not an Avro object container file")
-	}
-	meta, err := r.metadata()
-	if err != nil {
-		return err
-	}
-	mark, err := r.take(16)
-	if err != nil {
-		return err
-	}
-	copy(r.sync[:], mark)
-	r.schema, r.codec = string(meta["avro.schema"]), string(meta["avro.codec"])
 	switch r.codec {
 	case "", "null", "deflate", "snappy", "zstandard":
 	default:
@@ -198,52 +148,21 @@ func (r *avroReader) header() error {
 	return nil
 }
 
-func (r *avroReader) metadata() (map[string][]byte, error) {
-	meta := map[string][]byte{}
-	for {
-		n, err := r.long()
-		if err != nil || n == 0 {
-			return meta, err
-		}
-		if n < 0 {
-			// A negative count is followed by the block's size in bytes, which is not needed.
-			n = -n
-			if _, err := r.long(); err != nil {
-				return nil, err
-			}
-		}
-		for ; n > 0; n-- {
-			var pair [2][]byte
-			for i := range pair {
-				b, err := r.sized(0)
-				if err != nil {
-					return nil, err
-				}
-				pair[i] = bytes.Clone(b)
-			}
-			if key := string(pair[0]); key == "avro.codec" || key == "avro.schema" {
-				meta[key] = pair[1]
-			}
-		}
-	}
-}
-
 // nextBlock returns the number of objects in the next block, and their bytes, which are valid until the next call.
 func (r *avroReader) nextBlock() (count int64, data []byte, err error) {
-	if count, err = r.long(); err != nil {
+	var sync []byte
+	err = r.parse(func(in *decode.AvroReader) { count, data, sync = in.Long(), in.Sized(), in.Take(int64(len(r.sync))) })
+	if err != nil {
 		return 0, nil, err
 	}
-	if data, err = r.sized(len(r.sync)); err != nil {
-		return 0, nil, err
-	}
-	size := len(data) - len(r.sync)
+	size := len(data)
 	if count < 0 || size == 0 && count > 1<<20 {
 		return 0, nil, corruptf("invalid block header: object count %d, size %d bytes", count, size)
 	}
-	if !bytes.Equal(data[size:], r.sync[:]) {
+	if !bytes.Equal(sync, r.sync[:]) {
 		return 0, nil, corruptf("a block is not followed by the sync marker")
 	}
-	data, err = r.unpack(data[:size])
+	data, err = r.unpack(data)
 	return count, data, err
 }
 
@@ -262,34 +181,23 @@ func (r *avroReader) unpack(b []byte) ([]byte, error) {
 	}
 }
 
-func (r *avroReader) decompressWithin(b []byte, limit int) ([]byte, error) {
+func (r *avroReader) decompressWithin(b []byte, limit int) (out []byte, err error) {
 	switch r.codec {
 	case "deflate":
-		out, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), int64(limit)+1))
-		if err != nil {
-			return nil, corrupt(err)
-		}
-		if len(out) > limit {
-			return nil, tooLarge("a block", limit)
-		}
-		return out, nil
+		out, err = io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), int64(limit)+1))
 	case "zstandard":
-		z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(limit)))
-		if err != nil {
-			return nil, err
-		}
+		z, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(limit))) // fails only for invalid options
 		defer z.Close()
-		out, err := z.DecodeAll(b, nil)
-		if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) {
-			return nil, tooLarge("a block", limit)
-		} else if err != nil {
-			return nil, corrupt(err)
-		}
-		return out, nil
+		out, err = z.DecodeAll(b, nil)
 	case "snappy":
-		return unpackSnappy(b, limit)
+		out, err = unpackSnappy(b, limit)
+	default:
+		return b, nil
 	}
-	return b, nil
+	if len(out) > limit || errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) {
+		return nil, tooLarge("a block", limit)
+	}
+	return out, corrupt(err)
 }
 
 // unpackSnappy reads a block that ends in a checksum of its content.
@@ -298,17 +206,12 @@ func unpackSnappy(b []byte, limit int) ([]byte, error) {
 		return nil, corruptf("invalid snappy block size of %d bytes", len(b))
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
-	if n, err := snappy.DecodedLen(body); err != nil {
-		return nil, corruptf("invalid snappy block")
-	} else if n > limit {
+	if n, _ := snappy.DecodedLen(body); n > limit { // Decode reports an invalid length
 		return nil, tooLarge("a block", limit)
 	}
 	out, err := snappy.Decode(nil, body)
-	if err != nil {
-		return nil, corrupt(err)
-	}
-	if crc32.ChecksumIEEE(out) != sum {
+	if err == nil && crc32.ChecksumIEEE(out) != sum {
 		return nil, corruptf("snappy block checksum mismatch")
 	}
-	return out, nil
+	return out, err
 }

@@ -12,34 +12,33 @@ import (
 )
 
 // blob is the opened content of an input.
-type blob interface {
+type blob struct {
 	Content
-	Close() error
+	owned io.Closer // nil if the content belongs to the caller or to Options.Stores
+}
+
+func (b blob) Close() error {
+	if b.owned == nil {
+		return nil
+	}
+	return b.owned.Close()
 }
 
 func openBlob(ctx context.Context, in Input, opt Options) (blob, error) {
 	if opt.content != nil {
-		return opt.content, nil
+		return blob{Content: opt.content}, nil
 	}
 	if opt.Stores != nil && (opt.Stores.remote != nil || strings.HasPrefix(in.Path, "s3://")) {
-		return opt.Stores.blob(ctx, in)
+		c, err := opt.Stores.content(ctx, in)
+		return blob{Content: c}, err
 	}
 	if strings.HasPrefix(in.Path, "s3://") {
-		base, key, err := splitURI(in.Path)
-		if err != nil {
-			return nil, err
-		}
-		store, err := objstore.Open(ctx, base, opt.S3)
-		if err != nil {
-			return nil, err
-		}
-		return &s3Object{store: store, key: key}, nil
+		own := NewStores(opt.S3)
+		c, err := own.openDirect(ctx, in)
+		return blob{c, own}, err
 	}
 	f, err := cmp.Or(opt.FS, vfs.OS).Open(in.Path)
-	if err != nil {
-		return nil, stripPath(err)
-	}
-	return &vfsFile{f}, nil
+	return blob{&vfsFile{f}, f}, stripPath(err)
 }
 
 func unexpectedEOF(err error) error {
@@ -49,7 +48,7 @@ func unexpectedEOF(err error) error {
 	return err
 }
 
-// vfsFile is a blob of the local file system or of Options.FS.
+// vfsFile is a file of the local file system or of Options.FS.
 type vfsFile struct{ f vfs.File }
 
 func (f *vfsFile) ReadAt(_ context.Context, p []byte, off int64) error {
@@ -62,13 +61,10 @@ func (f *vfsFile) Stream(context.Context) (io.ReadCloser, error) {
 	return io.NopCloser(io.NewSectionReader(f.f, 0, size)), err
 }
 
-func (f *vfsFile) Close() error { return f.f.Close() }
-
-// s3Object is a blob in S3.
+// s3Object is a file in S3.
 type s3Object struct {
-	store  objstore.Store
-	key    string
-	shared bool // store belongs to Options.Stores, which closes it
+	store objstore.Store
+	key   string
 }
 
 func (o *s3Object) ReadAt(ctx context.Context, p []byte, off int64) error {
@@ -80,10 +76,3 @@ func (o *s3Object) ReadAt(ctx context.Context, p []byte, off int64) error {
 }
 
 func (o *s3Object) Stream(ctx context.Context) (io.ReadCloser, error) { return o.store.Get(ctx, o.key) }
-
-func (o *s3Object) Close() error {
-	if o.shared {
-		return nil
-	}
-	return o.store.Close()
-}

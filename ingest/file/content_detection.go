@@ -91,25 +91,11 @@ func looksLikeText(head []byte) bool {
 	return true
 }
 
-// wideText detects UTF-16 and UTF-32. It returns nil for other text.
+// wideText detects UTF-16 and UTF-32 from a BOM, and UTF-16 with mostly Latin text also from alternating
+// zero bytes. It returns nil for other text.
 func wideText(head []byte) encoding.Encoding {
 	if bytes.HasPrefix(head, []byte{0xff, 0xfe, 0, 0}) || bytes.HasPrefix(head, []byte{0, 0, 0xfe, 0xff}) {
 		return utf32.UTF32(utf32.BigEndian, utf32.UseBOM)
-	}
-	if order, ok := utf16Order(head); ok {
-		return unicode.UTF16(order, unicode.UseBOM)
-	}
-	return nil
-}
-
-// utf16Order detects UTF-16 and its byte order from a BOM or, for mostly Latin text, from
-// alternating zero bytes.
-func utf16Order(head []byte) (unicode.Endianness, bool) {
-	if bytes.HasPrefix(head, []byte{0xff, 0xfe}) {
-		return unicode.LittleEndian, true
-	}
-	if bytes.HasPrefix(head, []byte{0xfe, 0xff}) {
-		return unicode.BigEndian, true
 	}
 	head = head[:min(len(head), 64)&^1]
 	zeros := [2]int{}
@@ -119,14 +105,12 @@ func utf16Order(head []byte) (unicode.Endianness, bool) {
 		}
 	}
 	switch half := len(head) / 2; {
-	case half < 2 || min(zeros[0], zeros[1]) > 0:
-		return unicode.BigEndian, false
-	case zeros[1] > half*3/4:
-		return unicode.LittleEndian, true
-	case zeros[0] > half*3/4:
-		return unicode.BigEndian, true
+	case bytes.HasPrefix(head, []byte{0xff, 0xfe}), half >= 2 && zeros[0] == 0 && zeros[1] > half*3/4:
+		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)
+	case bytes.HasPrefix(head, []byte{0xfe, 0xff}), half >= 2 && zeros[1] == 0 && zeros[0] > half*3/4:
+		return unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
 	}
-	return unicode.BigEndian, false
+	return nil
 }
 
 // decodeText transcodes CSV and JSON to UTF-8 from the named or detected encoding.

@@ -28,21 +28,13 @@ type csvReader struct {
 	sawQuotes bool
 }
 
-// newCSVReader opens a file, detects its dialect and reads its column names. The caller must close the reader.
-func newCSVReader(ctx context.Context, in Input, opt Options) (*csvReader, error) {
-	s, err := openStream(ctx, in, opt)
-	if err != nil {
-		return nil, err
-	}
-	r := &csvReader{stream: s, rows: &rowFiller{in: in}, opt: opt}
-	r.skipBOM()
+// newCSVReader detects the dialect of a file and reads its column names.
+func newCSVReader(s *stream, opt Options) (r *csvReader, err error) {
+	r = &csvReader{stream: s, rows: &rowFiller{in: s.in}, opt: opt}
 	r.delimiterLine()
-	r.csvSplitter = detectDialect(in.Path, r.buf[r.at:], r.opt).newSplitter()
-	if r.names, err = r.readNames(); err != nil {
-		r.close()
-		return nil, err
-	}
-	return r, nil
+	r.csvSplitter = detectDialect(s.in.Path, r.buf[r.at:], r.opt).newSplitter()
+	r.names, err = r.readNames()
+	return r, err
 }
 
 // delimiterLine consumes a leading spreadsheet directive such as "sep=;". An explicit
@@ -79,19 +71,11 @@ func (r *csvReader) readNames() (names []string, err error) {
 
 const notUTF8 = "text is not valid UTF-8; specify the file's encoding, for example --encoding windows-1252"
 
-func openCSV(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
-	r, err := newCSVReader(ctx, in, opt)
-	if err != nil {
-		return nil, err
-	}
+func (r *csvReader) readAs(s *schema.Schema, opt Options) (Reader, error) {
 	if s = decode.WithOwnColumns(s, decode.CSVRow(r.names)); s.UnknownFieldsColumn() >= 0 {
-		return newRecordReader(in, s, opt, r.stream, r.eachRecord)
+		return newRecordReader(r.in, s, opt, r.stream, r.eachRecord)
 	}
-	if err := r.bind(s); err != nil {
-		r.close()
-		return nil, err
-	}
-	return r, nil
+	return r, r.bind(s)
 }
 
 // bind maps the file's columns to the fields of s.

@@ -1,6 +1,8 @@
 package file
 
 import (
+	"cmp"
+	"iter"
 	"path"
 	"slices"
 
@@ -32,12 +34,12 @@ func detectDialect(name string, head []byte, opt Options) dialect {
 	}}
 	if opt.Delimiter != 0 {
 		d.Delimiter = opt.Delimiter
-		return d.withEscape(head, opt).withQuoting(head)
+		return d.withEscape(head).withQuoting(head)
 	}
 	best, base := 1, d
 	for _, delim := range []byte(string(usual) + delimiters) {
 		base.Delimiter = delim
-		try := base.withEscape(head, opt).withQuoting(head)
+		try := base.withEscape(head).withQuoting(head)
 		n := try.columns(head, len(opt.Header))
 		if n > best {
 			best, d = n, try
@@ -54,16 +56,11 @@ func detectDialect(name string, head []byte, opt Options) dialect {
 // doubled delimiter such as ||.
 func (d dialect) isDoubled(head []byte) bool {
 	s := d.newSplitter()
-	for at, k := 0, 0; at < len(head) && k < dialectRecords; k++ {
-		size, status := s.Split(head[at:])
-		if status != csvtext.OK {
+	for k, status := range s.records(head) {
+		switch {
+		case status != csvtext.OK || k == dialectRecords:
 			return k > 1
-		}
-		at += size
-		if s.blank() {
-			continue
-		}
-		if len(s.Fields)%2 == 0 {
+		case len(s.Fields)%2 == 0:
 			return false
 		}
 		for i := 1; i < len(s.Fields); i += 2 {
@@ -93,20 +90,12 @@ func lineEnd(head []byte) byte {
 }
 
 // withEscape enables backslash escapes if head fails to parse at a quote that follows a backslash.
-func (d dialect) withEscape(head []byte, opt Options) dialect {
-	if opt.Escape != 0 {
-		return d
-	}
+func (d dialect) withEscape(head []byte) dialect {
 	s := d.newSplitter()
-	for at := 0; at < len(head); {
-		n, status := s.Split(head[at:])
+	for _, status := range s.records(head) {
 		if status == csvtext.TextAfterQuote && s.BackslashQuote {
-			d.Escape = '\\'
+			d.Escape = cmp.Or(d.Escape, '\\')
 		}
-		if status != csvtext.OK {
-			break
-		}
-		at += n
 	}
 	return d
 }
@@ -114,17 +103,12 @@ func (d dialect) withEscape(head []byte, opt Options) dialect {
 // withQuoting returns the dialect without quoting if the text is tab-separated, its first record
 // has no quoted cell, and a later quote is a syntax error.
 func (d dialect) withQuoting(head []byte) dialect {
-	if d.Delimiter != '\t' {
-		return d
-	}
 	s := d.newSplitter()
-	for at := 0; at < len(head); {
-		n, status := s.Split(head[at:])
-		d.NoQuotes = d.NoQuotes || status == csvtext.TextAfterQuote
-		if status != csvtext.OK || at == 0 && s.anyQuoted() {
+	for k, status := range s.records(head) {
+		if d.Delimiter != '\t' || k == 0 && status == csvtext.OK && s.anyQuoted() {
 			break
 		}
-		at += n
+		d.NoQuotes = d.NoQuotes || status == csvtext.TextAfterQuote
 	}
 	return d
 }
@@ -133,27 +117,20 @@ func (d dialect) withQuoting(head []byte) dialect {
 // each other or with a nonzero want.
 func (d dialect) columns(head []byte, want int) int {
 	s := d.newSplitter()
-	n := want
-	for at, k := 0, 0; at < len(head) && k < dialectRecords; k++ {
-		size, status := s.Split(head[at:])
-		if status != csvtext.OK {
-			if status == csvtext.TextAfterQuote {
+	for k, status := range s.records(head) {
+		switch {
+		case k == dialectRecords:
+			return want
+		case status == csvtext.TextAfterQuote:
+			return 0
+		case status == csvtext.OK && !s.blank(): // head can end with an incomplete record
+			want = cmp.Or(want, len(s.Fields))
+			if s.trim(want); len(s.Fields) != want {
 				return 0
 			}
-			break // incomplete record at the end of head
-		}
-		at += size
-		if s.blank() {
-			continue
-		}
-		if n == 0 {
-			n = len(s.Fields)
-		}
-		if s.trim(n); len(s.Fields) != n {
-			return 0
 		}
 	}
-	return n
+	return want
 }
 
 // maxCells limits the number of cells in a record. A parsed cell takes more memory than its
@@ -198,4 +175,17 @@ func (s *csvSplitter) collapseDoubledDelimiters() {
 		s.Fields[i] = s.Fields[2*i]
 	}
 	s.Fields = s.Fields[:n]
+}
+
+// records splits text, and yields the number and status of each record up to the first invalid one.
+func (s *csvSplitter) records(text []byte) iter.Seq2[int, csvtext.Status] {
+	return func(yield func(int, csvtext.Status) bool) {
+		for k := 0; len(text) > 0; k++ {
+			n, status := s.Split(text)
+			if !yield(k, status) || status != csvtext.OK {
+				return
+			}
+			text = text[n:]
+		}
+	}
 }

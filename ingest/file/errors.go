@@ -26,9 +26,9 @@ func tooLarge(what string, limit int) error {
 	return fmt.Errorf("%w (%s needs more than %d MiB)", ErrTooLarge, what, limit>>20)
 }
 
-// corrupt wraps err in ErrCorrupt unless it is a context error or is already classified.
+// corrupt wraps err in ErrCorrupt unless it is nil, a context error or already classified.
 func corrupt(err error) error {
-	for _, other := range []error{context.Canceled, context.DeadlineExceeded, ErrUnsupported, ErrCorrupt} {
+	for _, other := range []error{nil, context.Canceled, context.DeadlineExceeded, ErrUnsupported, ErrCorrupt} {
 		if errors.Is(err, other) {
 			return err
 		}
@@ -39,4 +39,13 @@ func corrupt(err error) error {
 // corruptf formats an error that wraps ErrCorrupt.
 func corruptf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
+}
+
+// located adds a location to an error that lacks one. It returns nil if err is nil.
+func located(at Error, err error) error {
+	if _, named := errors.AsType[*Error](err); named || err == nil {
+		return err
+	}
+	at.Err = err
+	return &at
 }

@@ -112,7 +112,7 @@ type Options struct {
 	// FS, if set, is used to read local files, e.g. to decrypt them.
 	FS vfs.FS
 
-	content blob                 // the file's bytes, if the caller supplied them through Records
+	content Content              // the file's bytes, if the caller supplied them through Records
 	pool    *resource.DecodePool // memory budget for decoding; nil means the process-wide pool
 }
 

@@ -38,12 +38,12 @@ func splitName(name string) (ext string, compressed bool) {
 	return path.Ext(name), compressed
 }
 
-// formatOf returns the format from the options or the extension, or false if it is unknown.
-func formatOf(name string, opt Options) (Format, bool) {
+// formatOf returns the given format, or else that of the extension, or false if it is unknown.
+func formatOf(name string, given Format) (Format, bool) {
 	ext, compressed := splitName(name)
 	f, ok := formats[ext]
-	if opt.Format != "" {
-		return opt.Format, true
+	if given != "" {
+		return given, true
 	}
 	return f, ok && (!compressed || f == CSV || f == JSON || f == Pinot)
 }
@@ -180,7 +180,8 @@ func (f *finder) walkDir(ctx context.Context, dir string) error {
 		case p != dir && hive.Hidden(d.Name()) && d.IsDir():
 			return fs.SkipDir
 		case d.IsDir() && (f.opt.Format == "" || f.opt.Format == Pinot) && pinotseg.IsDir(p):
-			return cmp.Or(f.segment(p), fs.SkipDir)
+			in, err := segmentDir(p)
+			return cmp.Or(located(Error{Path: p}, stripPath(err)), f.add(in, true), fs.SkipDir)
 		case d.IsDir() || hive.Hidden(d.Name()):
 			return nil
 		}
@@ -193,18 +194,6 @@ func (f *finder) walkDir(ctx context.Context, dir string) error {
 		}
 		return f.local(p, st, false)
 	})
-}
-
-// segment adds a Pinot segment directory.
-func (f *finder) segment(dir string) error {
-	in, err := segmentDir(dir)
-	if err != nil {
-		return &Error{Path: dir, Err: stripPath(err)}
-	}
-	if !f.seen[dir] {
-		f.seen[dir], f.list = true, append(f.list, in)
-	}
-	return nil
 }
 
 // hiddenMatch reports whether the path name has a hidden component, such as .git or _temporary,
@@ -226,7 +215,7 @@ func (f *finder) local(p string, st fs.FileInfo, named bool) error {
 // add adds an input. An unknown format is an error if the user named the file; otherwise the file
 // is skipped.
 func (f *finder) add(in Input, named bool) error {
-	format, ok := formatOf(in.Path, f.opt)
+	format, ok := formatOf(in.Path, cmp.Or(in.Format, f.opt.Format))
 	if !ok && !named {
 		if f.opt.Skipped != nil && !f.seen[in.Path] {
 			f.opt.Skipped(in.Path)
@@ -286,11 +275,7 @@ func (f *finder) addS3(ctx context.Context, uri string) error {
 		}
 		return f.object(base, i, false)
 	})
-	var own *Error
-	if err != nil && !errors.As(err, &own) {
-		return &Error{Path: uri, Err: err}
-	}
-	return err
+	return located(Error{Path: uri}, err)
 }
 
 func (f *finder) object(base string, i objstore.Info, named bool) error {

@@ -140,7 +140,7 @@ func TestReadersWaitForTheDecodePool(t *testing.T) {
 	} {
 		opt := Options{pool: resource.NewDecodePool(1)}
 		in := Input{Path: writeTemp(t, name, data), Bytes: int64(len(data))}
-		in.Format, _ = formatOf(name, opt)
+		in.Format, _ = formatOf(name, opt.Format)
 		err := Records(t.Context(), in, memoryBlob(data), opt, func(ingest.Record) error {
 			if poolIsFree(opt.pool) {
 				t.Errorf("%s: the record is not charged to the pool", name)
@@ -162,11 +162,11 @@ func TestLaterZstdFramesAreCharged(t *testing.T) {
 	csv := writeCSV(testRows(100))
 	data := append(zstdBytes(csv), skippable+rleAndRaw+largeWindow...)
 	opt := Options{pool: resource.NewDecodePool(1)}
-	s, err := openBinary(t.Context(), Input{Path: writeTemp(t, "a.csv.zst", data), Bytes: int64(len(data))}, opt)
+	s, err := openStream(t.Context(), Input{Path: writeTemp(t, "a.csv.zst", data), Bytes: int64(len(data))}, opt)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.close()
+	defer s.Close()
 	if got, err := io.ReadAll(s.text); err != nil || string(got) != string(csv)+"xxxxxyz" {
 		t.Fatalf("got %v, %v", hostile.Bytes(got), err)
 	}
@@ -187,7 +187,7 @@ func TestPinotChunksAreCharged(t *testing.T) {
 	}
 	// Use up the allowance that a reader gets without drawing on the decode pool, because the small
 	// test file would otherwise fit in it.
-	if err := r.memory.Reserve(useInput, unleasedBytes-r.memory.Bytes()); err != nil {
+	if err := r.(*pinotReader).memory.Reserve(useInput, unleasedBytes-r.(*pinotReader).memory.Bytes()); err != nil {
 		t.Fatal(err)
 	}
 	if !poolIsFree(opt.pool) {

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/json/ndjson"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -119,16 +120,15 @@ func (inf *inferrer) sample(ctx context.Context, in Input, rows int) error {
 	switch in.Format {
 	case Parquet:
 		return inf.sampleParquet(ctx, in)
-	case Avro:
-		return inf.sampleAvro(ctx, in)
 	case Pinot:
 		return inf.samplePinot(ctx, in)
-	case CSV:
-		return inf.sampleCSV(ctx, in, rows)
-	case JSON:
-		return inf.sampleJSON(ctx, in, rows)
 	}
-	return &Error{Path: in.Path, Err: ErrUnsupported}
+	f, err := openSequential(ctx, in, inf.opt.File)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return f.sample(inf, rows)
 }
 
 // column returns the named column, creating it if necessary.
@@ -179,12 +179,7 @@ func (inf *inferrer) addParquetColumns(root *parquetNode) {
 	})
 }
 
-func (inf *inferrer) sampleAvro(ctx context.Context, in Input) error {
-	r, err := newAvroReader(ctx, in, inf.opt.File)
-	if err != nil {
-		return err
-	}
-	defer r.close()
+func (r *avroReader) sample(inf *inferrer, _ int) error {
 	if r.root.Kind != avroschema.Record {
 		return r.wrapError(errNotRecord)
 	}
@@ -196,18 +191,13 @@ func (inf *inferrer) sampleAvro(ctx context.Context, in Input) error {
 	return nil
 }
 
-func (inf *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
-	r, err := newCSVReader(ctx, in, inf.opt.File)
-	if err != nil {
-		return err
-	}
-	defer r.close()
+func (r *csvReader) sample(inf *inferrer, rows int) error {
 	names := r.names
 	if names == nil {
 		return nil
 	}
 	if len(names) == 1 && strings.ContainsAny(names[0], " ,;:/#$%&*+") {
-		inf.note("Only one column was found in %s. If there should be more, set --csv-delimiter.", in.Path)
+		inf.note("Only one column was found in %s. If there should be more, set --csv-delimiter.", r.in.Path)
 	}
 	inf.keys.records++
 	for _, name := range names {
@@ -232,18 +222,13 @@ func (inf *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
 	return r.err
 }
 
-func (inf *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
-	s, err := openJSON(ctx, in, inf.opt.File)
-	if err != nil {
-		return err
-	}
-	defer s.close()
+func (s jsonReader) sample(inf *inferrer, rows int) error {
 	row := 0
-	err = s.eachObject(func(r ingest.Record) error {
+	err := s.eachRecord(func(r ingest.Record) error {
 		row++
 		inf.rows++
 		if err := inf.members(r.Value); err != nil {
-			return &Error{Path: in.Path, Row: int64(row), Err: corrupt(err)}
+			return &Error{Path: s.in.Path, Row: int64(row), Err: corrupt(err)}
 		}
 		if row == rows {
 			return errStopped
@@ -258,32 +243,22 @@ func (inf *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
 
 // members adds each member of a sampled JSON object to the inferred columns, in order.
 func (inf *inferrer) members(b []byte) error {
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.UseNumber()
-	if _, err := d.Token(); err != nil {
+	if err := json.Unmarshal(b, new(json.RawMessage)); err != nil {
 		return err
 	}
 	inf.keys.records++
-	for d.More() {
-		key, err := d.Token()
-		if err != nil {
-			return err
-		}
-		var v any
-		if err := d.Decode(&v); err != nil {
-			return err
-		}
-		name, _ := key.(string)
+	jsontext.EachMember(b, func(key, value []byte) bool {
+		name := strings.ToValidUTF8(string(jsontext.Unquote(key)), "\ufffd")
 		if name == ndjson.AnnotationKey && bytes.HasPrefix(b, []byte(ndjson.AnnotationPrefix)) {
-			continue
+			return true
 		}
 		inf.keys.add(name)
-		c := inf.column(name)
-		c.guess.value(v)
-		if v != nil {
+		if c := inf.column(name); value[0] != 'n' {
+			c.guess.value(value)
 			c.rows++
 		}
-	}
+		return true
+	})
 	return nil
 }
 

@@ -2,12 +2,12 @@ package file
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"io"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -68,6 +68,7 @@ func measureFile(ctx context.Context, in Input, s *schema.Schema, opt Options, r
 }
 
 func (c *columnStats) add(v *column.Vector, n int) {
+	var encoded []byte
 	known := len(c.distinct)
 	for i := range n {
 		c.rows++
@@ -76,7 +77,8 @@ func (c *columnStats) add(v *column.Vector, n int) {
 			continue
 		}
 		x := v.Value(i)
-		hash := valueHash(x)
+		encoded = column.AppendValueOf(encoded[:0], x)
+		hash := xxhash.Sum64(encoded)
 		if hash != c.lastHash {
 			c.runs, c.lastHash = c.runs+1, hash
 		}
@@ -92,18 +94,6 @@ func (c *columnStats) add(v *column.Vector, n int) {
 			c.last, c.lo, c.hi = x.I, min(c.lo, x.I), max(c.hi, x.I)
 		}
 	}
-}
-
-func valueHash(x column.Value) uint64 {
-	if x.B != nil {
-		return xxhash.Sum64(x.B)
-	}
-	var b [32]byte
-	binary.LittleEndian.PutUint64(b[:], uint64(x.I))
-	binary.LittleEndian.PutUint64(b[8:], math.Float64bits(x.F))
-	binary.LittleEndian.PutUint64(b[16:], x.D.Coef.Lo)
-	binary.LittleEndian.PutUint64(b[24:], uint64(x.D.Coef.Hi)<<8|uint64(x.D.Scale))
-	return xxhash.Sum64(b[:])
 }
 
 // propose chooses field roles, the time column and indexes, and builds the schema and table config
@@ -169,13 +159,9 @@ func isKeyName(name string) bool {
 // epochUnit returns the unit in which lo and hi fall between the years 2000 and 2100.
 func epochUnit(lo, hi int64) (schema.TimeUnit, bool) {
 	const from, to = 946_684_800, 4_102_444_800
-	units := []struct {
-		unit schema.TimeUnit
-		tick int64
-	}{{schema.UnitSeconds, 1}, {schema.UnitMillis, 1000}, {schema.UnitMicros, 1_000_000}, {schema.UnitNanos, 1_000_000_000}}
-	for _, u := range units {
-		if lo >= from*u.tick && (hi <= to*u.tick || to > math.MaxInt64/u.tick) {
-			return u.unit, true
+	for _, unit := range []schema.TimeUnit{schema.UnitSeconds, schema.UnitMillis, schema.UnitMicros, schema.UnitNanos} {
+		if ticks := int64(time.Second / unit.Duration()); lo >= from*ticks && hi <= to*ticks {
+			return unit, true
 		}
 	}
 	return 0, false

@@ -7,9 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/apache/arrow/go/v17/parquet"
-
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
@@ -124,36 +123,26 @@ func timeShape(t []byte) shape {
 	return shapeText
 }
 
-// value records a JSON value.
-func (g *typeGuess) value(v any) {
-	list, ok := v.([]any)
-	if v == nil {
-		return
-	}
-	if !ok {
+// value records a valid JSON value other than null.
+func (g *typeGuess) value(v []byte) {
+	isList := jsontext.EachItem(v, func(element []byte) bool {
+		g.shapes |= jsonShape(element)
+		return true
+	})
+	if g.list = g.list || isList; !isList {
 		g.single = true
 		g.shapes |= jsonShape(v)
-		return
-	}
-	g.list = true
-	for _, e := range list {
-		if e == nil {
-			continue
-		}
-		g.shapes |= jsonShape(e)
 	}
 }
 
-func jsonShape(v any) shape {
-	switch x := v.(type) {
-	case bool:
-		return shapeBool
-	case json.Number:
-		return numberShape(string(x))
-	case string:
-		return timeShape([]byte(x))
+func jsonShape(v []byte) shape {
+	switch v[0] {
+	case 'n':
+		return 0
+	case '"':
+		return timeShape(jsontext.Unquote(v))
 	}
-	return shapeJSON
+	return cellShape(v)
 }
 
 // typ returns a type that can hold all recorded values.
@@ -210,13 +199,6 @@ func parquetFieldType(n *parquetNode) schema.Type {
 func parquetScalarType(l *parquetLeaf) schema.Type {
 	g := &l.Logical
 	switch g.Kind {
-	case logicalBool:
-		return schema.Bool
-	case logicalInt:
-		if l.Physical == parquet.Types.Int32 {
-			return schema.Int32
-		}
-		return schema.Int64
 	case logicalUnsigned:
 		switch {
 		case g.Bits < 32:
@@ -225,11 +207,6 @@ func parquetScalarType(l *parquetLeaf) schema.Type {
 			return schema.Int64
 		}
 		return schema.Numeric
-	case logicalFloat:
-		if l.Physical == parquet.Types.Float {
-			return schema.Float32
-		}
-		return schema.Float64
 	case logicalDecimal:
 		return schema.Type{ID: schema.TypeNumeric, Precision: g.Precision, Scale: g.Scale}
 	case logicalDate:
@@ -247,10 +224,8 @@ func parquetScalarType(l *parquetLeaf) schema.Type {
 		return schema.JSONB
 	case logicalUUID:
 		return schema.UUID
-	case logicalBinary:
-		return schema.Bytea
 	}
-	return schema.Type{}
+	return nativeType(l.Physical)
 }
 
 // avroFieldType returns the field type to infer for an Avro type.

@@ -2,25 +2,22 @@ package file
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// openJSON opens a JSON file after its byte order mark. The caller must close the stream.
-func openJSON(ctx context.Context, in Input, opt Options) (*stream, error) {
-	s, err := openStream(ctx, in, opt)
-	if err == nil {
-		s.skipBOM()
-	}
-	return s, err
+type jsonReader struct{ *stream }
+
+func (s jsonReader) readAs(to *schema.Schema, opt Options) (Reader, error) {
+	return newRecordReader(s.in, to, opt, s.stream, s.eachRecord)
 }
 
-// eachObject emits each object of a sequence or of a top-level array. It only matches brackets, and
+// eachRecord emits each object of a sequence or of a top-level array. It only matches brackets, and
 // leaves parsing to ingest/decode.
-func (s *stream) eachObject(each EachRecord) error {
+func (s jsonReader) eachRecord(each EachRecord) error {
 	info := &ingest.FileInfo{Partitions: s.in.Partitions}
 	row, inArray := int64(1), s.skipByte('[')
 	for ; s.skipBlank(); row++ {
@@ -52,7 +49,7 @@ func (s *stream) eachObject(each EachRecord) error {
 }
 
 // skipBlank moves to the next byte that is not white space. It returns false if there is none.
-func (s *stream) skipBlank() bool {
+func (s jsonReader) skipBlank() bool {
 	for {
 		if s.at = jsontext.SkipSpace(s.buf, s.at); s.at < len(s.buf) {
 			return true
@@ -64,7 +61,7 @@ func (s *stream) skipBlank() bool {
 }
 
 // skipByte consumes c if it is the next byte other than white space, and reports whether it did.
-func (s *stream) skipByte(c byte) bool {
+func (s jsonReader) skipByte(c byte) bool {
 	found := s.skipBlank() && s.buf[s.at] == c
 	if found {
 		s.at++
@@ -73,7 +70,7 @@ func (s *stream) skipByte(c byte) bool {
 }
 
 // nextObject consumes the object at the read position. It returns nil if the file ends first.
-func (s *stream) nextObject() []byte {
+func (s jsonReader) nextObject() []byte {
 	end := jsontext.SkipValue(s.buf, s.at)
 	for end == len(s.buf) && s.fill() {
 		end = jsontext.SkipValue(s.buf, s.at)
@@ -90,11 +87,11 @@ func (s *stream) nextObject() []byte {
 	return object
 }
 
-func (s *stream) unexpected(row int64, want string) error {
+func (s jsonReader) unexpected(row int64, want string) error {
 	return &Error{Path: s.in.Path, Row: row, Err: corruptf("unexpected character %q, expected %s", s.buf[s.at], want)}
 }
 
 // truncated returns the read error, or else an error for the early end of the file.
-func (s *stream) truncated(row int64, within string) error {
+func (s jsonReader) truncated(row int64, within string) error {
 	return cmp.Or[error](s.err, &Error{Path: s.in.Path, Row: row, Err: corruptf("the file ends within %s", within)})
 }

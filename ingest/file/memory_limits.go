@@ -5,7 +5,7 @@ package file
 // the file, because all replicas of an S3 source must derive the same rows from it.
 const (
 	minDecodedLimit = 128 << 20
-	maxDecodedLimit = 1<<31 - 1
+	maxDecodedLimit = 1<<31 - 1 // also keeps the text of a page within the 32-bit offsets of a vector
 	maxExpansion    = 32
 	// minPageBudget is the minimum memory budget for Parquet pages. It fits a page of 100 MiB, the
 	// largest that DuckDB writes, which is held twice: as decompressed bytes and as decoded values.

@@ -3,7 +3,6 @@ package file
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
@@ -44,22 +43,14 @@ func OpenParquet(ctx context.Context, in Input, s *schema.Schema, opt Options) (
 		return nil, &Error{Path: in.Path, Err: err}
 	}
 	p := &ParquetFile{in: in, blob: b, schema: s, opt: opt}
-	if err := p.open(ctx); err != nil {
+	if p.file, err = openParquetFile(ctx, b, in.Bytes); err == nil && s != nil {
+		err = p.resolve()
+	}
+	if err != nil {
 		b.Close()
-		return nil, err
+		return nil, located(Error{Path: in.Path}, err)
 	}
 	return p, nil
-}
-
-func (p *ParquetFile) open(ctx context.Context) error {
-	var err error
-	if p.file, err = openParquetFile(ctx, p.blob, p.in.Bytes); err != nil {
-		return &Error{Path: p.in.Path, Err: err}
-	}
-	if p.schema == nil {
-		return nil
-	}
-	return p.resolve()
 }
 
 // resolve maps each table field to a Parquet column, a partition directory value or a default.
@@ -214,11 +205,7 @@ func (p *ParquetFile) readColumn(
 
 // wrapError adds the file and column to an error that lacks them.
 func (p *ParquetFile) wrapError(field int, err error) error {
-	var own *Error
-	if err == nil || errors.As(err, &own) {
-		return err
-	}
-	return &Error{Path: p.in.Path, Column: p.schema.Fields[field].Name, Err: err}
+	return located(Error{Path: p.in.Path, Column: p.schema.Fields[field].Name}, err)
 }
 
 // mismatchError returns an ErrMismatch for a zero-based row of a row group.

@@ -69,14 +69,14 @@ func (r *chunkReader) nextPage(ctx context.Context, skip int64) (bool, error) {
 
 // values returns the current page's values converted to the field's type. For a dictionary-encoded
 // page, it returns the converted dictionary instead.
-func (r *chunkReader) values() (_ *column.Vector, _ column.Bitmap, err error) {
+func (r *chunkReader) values() (*column.Vector, column.Bitmap) {
 	if !r.pages.ByID {
 		return r.conv.Convert(&r.pages.Native)
 	}
 	if r.dict == nil {
-		r.dict, r.badDictValues, err = r.conv.Convert(r.pages.Dict)
+		r.dict, r.badDictValues = r.conv.Convert(r.pages.Dict)
 	}
-	return r.dict, r.badDictValues, err
+	return r.dict, r.badDictValues
 }
 
 // flat emits the requested rows of a page of non-repeated values.
@@ -90,10 +90,7 @@ func (r *chunkReader) flat() error {
 	if lo >= hi {
 		return nil
 	}
-	values, bad, err := r.values()
-	if err != nil {
-		return err
-	}
+	values, bad := r.values()
 	e := column.Encoded{N: n, Values: values}
 	switch {
 	case d.Present < n:
@@ -102,29 +99,16 @@ func (r *chunkReader) flat() error {
 	case d.ByID:
 		e.IDs = d.IDs
 	}
-	if err := r.checkNulls(e.Nulls, int(lo), int(hi), first); err != nil {
-		return err
-	}
-	if err := r.checkValues(&e, bad, int(lo), int(hi), first); err != nil {
-		return err
-	}
-	return r.emit(sliceRun(&e, int(lo), int(hi)))
-}
-
-// checkNulls rejects the rows in [lo, hi) that are NULL although the field is required. first is
-// the row number, within the row group, of bit 0 of nulls.
-func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) error {
-	if nulls == nil || r.col.required == "" {
-		return nil
-	}
-	for i := lo; i < hi; i++ {
-		if nulls.Get(i) {
-			if err := r.reject(first+int64(i), r.col.required); err != nil {
-				return err
-			}
+	for i := int(lo); i < int(hi) && (bad != nil || e.Nulls != nil && r.col.required != ""); i++ {
+		id := uint32(i)
+		if e.IDs != nil {
+			id = e.IDs[i]
+		}
+		if err := r.check(first+int64(i), e.Nulls.Get(i), bad, id); err != nil {
+			return err
 		}
 	}
-	return nil
+	return r.emit(sliceRun(&e, int(lo), int(hi)))
 }
 
 // sliceRun returns rows [lo, hi) of e, keeping its dictionary if it has one.
@@ -149,30 +133,16 @@ func sliceRun(e *column.Encoded, lo, hi int) *column.Encoded {
 	return &out
 }
 
-// checkValues rejects the rows in [lo, hi) whose values could not be converted.
-func (r *chunkReader) checkValues(e *column.Encoded, bad column.Bitmap, lo, hi int, first int64) error {
-	if bad == nil {
+// check rejects a row that is NULL although the field is required, or whose value could not be converted.
+// id is the position of the value in bad, and in the current page or its dictionary.
+func (r *chunkReader) check(row int64, null bool, bad column.Bitmap, id uint32) error {
+	switch {
+	case null && r.col.required != "":
+		return r.reject(row, r.col.required)
+	case null || !bad.Get(int(id)):
 		return nil
+	case r.pages.ByID:
+		return r.reject(row, r.conv.Reason(r.pages.Dict, int(id)))
 	}
-	for i := lo; i < hi; i++ {
-		id := uint32(i)
-		if e.IDs != nil {
-			id = e.IDs[i]
-		}
-		if !e.Nulls.Get(i) && bad.Get(int(id)) {
-			if err := r.reject(first+int64(i), r.reason(id)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// reason explains why value i of the current page or its dictionary could not be converted.
-func (r *chunkReader) reason(i uint32) string {
-	v := &r.pages.Native
-	if r.pages.ByID {
-		v = r.pages.Dict
-	}
-	return r.conv.Reason(v, int(i))
+	return r.reject(row, r.conv.Reason(&r.pages.Native, int(id)))
 }

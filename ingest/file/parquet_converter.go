@@ -17,30 +17,28 @@ type parquetConverter struct {
 	leaf   *parquetLeaf
 	field  *schema.Field
 	elem   schema.Type
-	opt    decode.Options
 	filler *decode.Filler // converts and collects single values; for a list field, the elements
 	fast   func(*column.Vector) (*column.Vector, bool)
 }
 
 // Init prepares c to convert the values of column l to the type of field f.
-func (c *parquetConverter) Init(l *parquetLeaf, f *schema.Field, opt decode.Options) error {
+func (c *parquetConverter) Init(l *parquetLeaf, f *schema.Field, opt decode.Options) (err error) {
 	c.leaf, c.field, c.elem = l, f, f.Type.Elem()
-	c.opt = opt
-	c.opt.TimeColumn, c.opt.DefaultsOmitted = "", nil
-	if err := c.resetFiller(); err != nil {
-		return err
-	}
+	single := *f
+	single.Type, single.NotNull = c.elem, false
+	opt.TimeColumn, opt.DefaultsOmitted = "", nil
 	c.fast = c.fastPath()
-	return nil
+	c.filler, err = decode.NewFiller(&single, opt)
+	return err
 }
 
 // Convert converts v to the field's element type. The result may alias v, but does not overwrite
 // earlier results. The bitmap marks the values that could not be converted, and is nil if there are
 // none.
-func (c *parquetConverter) Convert(v *column.Vector) (*column.Vector, column.Bitmap, error) {
+func (c *parquetConverter) Convert(v *column.Vector) (*column.Vector, column.Bitmap) {
 	if c.fast != nil {
 		if out, ok := c.fast(v); ok {
-			return out, nil, nil
+			return out, nil
 		}
 	}
 	c.filler.Reset()
@@ -52,17 +50,14 @@ func (c *parquetConverter) Convert(v *column.Vector) (*column.Vector, column.Bit
 			}
 			bad.Set(i)
 			c.filler.Truncate(i)
-			c.filler.Null() // a placeholder, which resetFiller allows
+			c.filler.Null() // a placeholder, which Init allows
 		}
 	}
-	// The result aliases the buffer of c.filler. A converted dictionary stays in use while later
-	// pages are converted, so they need a new buffer.
-	out := *c.filler.Finish()
+	// Copy the values, because a converted dictionary stays in use while later pages are converted.
+	out := column.New(c.elem, 0)
+	out.Extend(c.filler.Finish())
 	out.Nulls = nil
-	if err := c.resetFiller(); err != nil {
-		return nil, nil, err
-	}
-	return &out, bad, nil
+	return out, bad
 }
 
 // Reason explains why Convert rejected value i of v. It repeats the conversion, because storing a
@@ -72,28 +67,16 @@ func (c *parquetConverter) Reason(v *column.Vector, i int) string {
 	return c.leaf.Logical.put(c.filler, v, i)
 }
 
-// resetFiller allocates a new c.filler, which builds a nullable vector of the field's element type.
-func (c *parquetConverter) resetFiller() error {
-	single := *c.field
-	single.Type, single.NotNull = c.elem, false
-	var err error
-	c.filler, err = decode.NewFiller(&single, c.opt)
-	return err
-}
-
 // fastPath returns a vectorized conversion, or nil if values must be converted individually.
 func (c *parquetConverter) fastPath() func(*column.Vector) (*column.Vector, bool) {
 	l, t := c.leaf, c.elem
 	switch l.Logical.Kind {
-	case logicalBool:
-		if t.ID == schema.TypeBool {
+	case logicalBool, logicalInt, logicalFloat:
+		if t.ID == nativeType(l.Physical).ID {
 			return c.relabel
 		}
-	case logicalInt:
-		return c.fastInts()
-	case logicalFloat:
-		if l.Physical == parquet.Types.Double && t.ID == schema.TypeFloat64 || l.Physical == parquet.Types.Float && t.ID == schema.TypeFloat32 {
-			return c.relabel
+		if t.ID == schema.TypeInt64 && l.Logical.Kind == logicalInt {
+			return c.widen
 		}
 	case logicalDate:
 		if t.ID == schema.TypeDate && l.Physical == parquet.Types.Int32 {
@@ -114,17 +97,6 @@ func (c *parquetConverter) fastPath() func(*column.Vector) (*column.Vector, bool
 		if t.Kind() == schema.KindInt64 && t.ID == schema.TypeNumeric && t.Scale == l.Logical.Scale && t.Precision >= l.Logical.Precision {
 			return c.scaled
 		}
-	}
-	return nil
-}
-
-func (c *parquetConverter) fastInts() func(*column.Vector) (*column.Vector, bool) {
-	is32 := c.leaf.Physical == parquet.Types.Int32
-	switch {
-	case c.elem.ID == schema.TypeInt32 && is32, c.elem.ID == schema.TypeInt64 && !is32:
-		return c.relabel
-	case c.elem.ID == schema.TypeInt64:
-		return c.widen
 	}
 	return nil
 }

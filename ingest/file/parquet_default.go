@@ -34,14 +34,8 @@ func fillNulls(value *column.Vector, f func(*column.Encoded) error) func(*column
 		if value.Type.List || e.Values.N >= e.N && expandedBytes(e) <= targetBatchBytes {
 			return f(expandWithDefault(e, nulls, value))
 		}
-		out := &column.Encoded{N: e.N, Values: column.New(value.Type, e.Values.N+1), IDs: make([]uint32, e.N)}
-		for i := range e.Values.N {
-			if e.Values.IsNull(i) {
-				out.Values.AppendFrom(value, 0)
-			} else {
-				out.Values.AppendFrom(e.Values, i)
-			}
-		}
+		out := expandWithDefault(&column.Encoded{N: e.Values.N, Values: e.Values}, e.Values.Nulls, value)
+		out.N, out.IDs = e.N, make([]uint32, e.N)
 		out.Values.AppendFrom(value, 0)
 		for i := range out.IDs {
 			switch {

@@ -1,8 +1,8 @@
 package file
 
 import (
+	"cmp"
 	"encoding/binary"
-	"math"
 	"math/bits"
 
 	"github.com/apache/arrow/go/v17/parquet"
@@ -11,51 +11,29 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// readDeltas reads DELTA_BINARY_PACKED numbers, at most limit, and returns
-// what follows them.
-func readDeltas(b []byte, limit int) (values []int64, rest []byte, err error) {
-	var head [3]uint64
-	for i := range head {
-		if head[i], b, err = uvarint(b); err != nil {
-			return nil, nil, err
-		}
+// readDeltas reads n > 0 DELTA_BINARY_PACKED numbers. Their headers have the varints of Thrift.
+func readDeltas(r *thriftReader, n int) []int64 {
+	block, minis, count := r.takeVarint(), r.takeVarint(), r.takeVarint()
+	if block == 0 || block > 1<<20 || minis == 0 || block%minis != 0 || block/minis%8 != 0 || count != uint64(n) {
+		r.fail("invalid delta encoding header for %d values", n)
+		return nil
 	}
-	block, minis, count := head[0], head[1], head[2]
-	first, b, err := zigzag(b)
-	if err != nil {
-		return nil, nil, err
-	}
-	if block == 0 || block > 1<<20 || minis == 0 || block%minis != 0 || block/minis%8 != 0 || count > uint64(limit) {
-		return nil, nil, corruptf("invalid delta encoding header")
-	}
-	if count == 0 {
-		return nil, b, nil
-	}
-	values = append(make([]int64, 0, count), first)
-	perMini := int(block / minis)
-	for uint64(len(values)) < count {
-		var low int64
-		if low, b, err = zigzag(b); err != nil {
-			return nil, nil, err
-		}
-		if uint64(len(b)) < minis {
-			return nil, nil, corruptf("delta-encoded data is truncated")
-		}
-		widths := b[:minis]
-		b = b[minis:]
-		for _, w := range widths {
-			if uint64(len(values)) == count {
+	values, perMini := append(make([]int64, 0, n), r.takeZigzag()), int(block/minis)
+	for len(values) < n && r.err == nil {
+		low := r.takeZigzag()
+		for _, w := range r.take(minis) {
+			if len(values) == n {
 				break // unused miniblocks are not stored
 			}
-			size := perMini / 8 * int(w)
-			if w > 64 || len(b) < size {
-				return nil, nil, corruptf("delta-encoded data is truncated")
+			packed := r.take(uint64(perMini / 8 * int(w)))
+			if w > 64 || r.err != nil {
+				r.fail("invalid bit width %d", w)
+				return nil
 			}
-			values = appendDeltas(values, b[:size], int(w), min(perMini, int(count)-len(values)), low)
-			b = b[size:]
+			values = appendDeltas(values, packed, int(w), min(perMini, n-len(values)), low)
 		}
 	}
-	return values, b, nil
+	return values
 }
 
 // appendDeltas decodes n bit-packed deltas. Each value is the previous value plus low plus its
@@ -87,31 +65,10 @@ func bitsAt(b []byte, bit, width int) uint64 {
 	return v
 }
 
-func uvarint(b []byte) (uint64, []byte, error) {
-	v, n := binary.Uvarint(b)
-	if n <= 0 {
-		return 0, nil, corruptf("invalid number")
-	}
-	return v, b[n:], nil
-}
-
-func zigzag(b []byte) (int64, []byte, error) {
-	v, n := binary.Varint(b)
-	if n <= 0 {
-		return 0, nil, corruptf("invalid number")
-	}
-	return v, b[n:], nil
-}
-
 // appendDeltaInts appends n DELTA_BINARY_PACKED integers.
 func appendDeltaInts(v *column.Vector, b []byte, n int) error {
-	values, _, err := readDeltas(b, n)
-	if err != nil {
-		return err
-	}
-	if len(values) != n {
-		return corruptf("found %d delta-encoded values, expected %d", len(values), n)
-	}
+	r := newThriftReader(b)
+	values := readDeltas(r, n)
 	switch v.Kind() {
 	case schema.KindInt64:
 		v.Int64s = append(v.Int64s, values...)
@@ -122,62 +79,31 @@ func appendDeltaInts(v *column.Vector, b []byte, n int) error {
 	default:
 		return corruptf("delta encoding is invalid for %v", v.Kind())
 	}
-	v.N += n
-	return nil
+	v.N += len(values)
+	return r.err
 }
 
-// appendDeltaLengths appends n DELTA_LENGTH_BYTE_ARRAY values.
-func appendDeltaLengths(v *column.Vector, b []byte, n int) error {
-	lengths, b, err := readDeltas(b, n)
-	if err != nil {
-		return err
-	}
-	if len(lengths) != n {
-		return corruptf("found %d value lengths, expected %d", len(lengths), n)
-	}
-	for _, l := range lengths {
-		if l < 0 || l > int64(len(b)) {
-			return corruptf("byte array length %d exceeds the remaining %d bytes", l, len(b))
-		}
-		if uint64(len(v.Data))+uint64(l) > math.MaxUint32 {
-			return errTooMuchText
-		}
-		v.AppendBytes(b[:l])
-		b = b[l:]
-	}
-	return nil
-}
-
-// appendDeltaStrings appends n DELTA_BYTE_ARRAY values. Each is stored as the length of the prefix
-// that it shares with the previous value, plus a suffix. The expanded prefixes can be far larger
-// than the page, so reserve is called with each prefix length.
-func appendDeltaStrings(v *column.Vector, b []byte, n int, reserve func(int) error) error {
-	prefixes, b, err := readDeltas(b, n)
-	if err != nil {
-		return err
-	}
-	suffixes := column.New(schema.Bytea, n)
-	if err := appendDeltaLengths(suffixes, b, n); err != nil {
-		return err
-	}
-	if len(prefixes) != n {
-		return corruptf("found %d prefix lengths, expected %d", len(prefixes), n)
+// appendDeltaStrings appends n DELTA_BYTE_ARRAY or DELTA_LENGTH_BYTE_ARRAY values. The former stores each as
+// the length of the prefix that it shares with the previous value, plus a suffix. The latter has no prefixes.
+// The expanded prefixes can be far larger than the page, so reserve is called with each prefix length.
+func appendDeltaStrings(v *column.Vector, b []byte, n int, enc parquet.Encoding, reserve func(int) error) error {
+	r, prefixes := newThriftReader(b), make([]int64, n)
+	if enc == parquet.Encodings.DeltaByteArray {
+		prefixes = readDeltas(r, n)
 	}
 	var last []byte
-	for i, p := range prefixes {
+	for i, length := range readDeltas(r, n) {
+		p := prefixes[i]
 		if p < 0 || p > int64(len(last)) {
 			return corruptf("prefix length %d exceeds the previous value's length %d", p, len(last))
 		}
-		if err := reserve(int(p)); err != nil {
+		if err := cmp.Or(r.err, reserve(int(p))); err != nil {
 			return err
 		}
-		last = append(last[:p], suffixes.Bytes(i)...)
-		if uint64(len(v.Data))+uint64(len(last)) > math.MaxUint32 {
-			return errTooMuchText
-		}
+		last = append(last[:p], r.take(uint64(length))...)
 		v.AppendBytes(last)
 	}
-	return nil
+	return r.err
 }
 
 // appendSplit appends n BYTE_STREAM_SPLIT values. That encoding stores the first byte of every

@@ -22,7 +22,8 @@ func TestEncodings(t *testing.T) {
 	}
 	text := column.New(schema.Bytea, 0)
 	// Lengths 2, 2 (delta 0), then the bytes.
-	if err := appendDeltaLengths(text, []byte{0x80, 0x01, 4, 2, 4, 0, 0, 0, 0, 0, 'a', 'b', 'c', 'd'}, 2); err != nil || string(text.Bytes(1)) != "cd" {
+	b = []byte{0x80, 0x01, 4, 2, 4, 0, 0, 0, 0, 0, 'a', 'b', 'c', 'd'}
+	if err := appendDeltaStrings(text, b, 2, parquet.Encodings.DeltaLengthByteArray, func(int) error { return nil }); err != nil || string(text.Bytes(1)) != "cd" {
 		t.Fatal(err)
 	}
 	split := column.New(schema.Float32, 0)

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -12,15 +13,21 @@ import (
 // This file follows parquet.thrift of the Apache Parquet format. Numbers in case clauses are the
 // field ids of the structure that the function names.
 
-// parquetFooter is the part of FileMetaData that the reader needs.
-type parquetFooter struct {
-	elements []schemaElement // the schema tree in preorder
-	groups   []rowGroup
-}
+// Parquet files are decoded in four parts: openParquetFile reads the footer and schema, a
+// pageDecoder reads one column chunk, a parquetAssembler rebuilds nested values as JSON, and a
+// parquetConverter converts values to a field's type.
+//
+// The Arrow library's reader is not used because it neither verifies page checksums nor bounds the
+// sizes that a file declares, and rejects a whole file for one unknown column type.
 
-type rowGroup struct {
-	rows   int64
-	chunks []columnChunk // one for each leaf of the schema
+// parquetFile is the metadata of a Parquet file. It is immutable.
+type parquetFile struct {
+	Root   *parquetNode
+	Groups []int64 // row count of each row group
+	Rows   int64
+
+	r      Content
+	chunks [][]columnChunk // indexed by row group, then by leaf column
 }
 
 // columnChunk locates the pages of one column in one row group.
@@ -37,8 +44,8 @@ const (
 	maxGroupRows      = 1 << 40
 )
 
-// readFooter reads the metadata at the end of a file of the given size.
-func readFooter(ctx context.Context, b Content, size int64) (*parquetFooter, error) {
+// openParquetFile reads the footer of a file of size bytes. The caller keeps b open while it reads pages.
+func openParquetFile(ctx context.Context, b Content, size int64) (*parquetFile, error) {
 	var tail [8]byte
 	if size <= int64(len(tail)) {
 		return nil, corruptf("file of %d bytes is too small to be a Parquet file", size)
@@ -62,17 +69,18 @@ func readFooter(ctx context.Context, b Content, size int64) (*parquetFooter, err
 	if err := b.ReadAt(ctx, data, size-length); err != nil {
 		return nil, corrupt(err)
 	}
-	f, r, jsonKeys := &parquetFooter{}, newThriftReader(data), map[string]bool{}
+	var elements []schemaElement // the schema tree in preorder
+	f, r, jsonKeys := &parquetFile{r: b}, newThriftReader(data), map[string]bool{}
 	r.readStruct(func(id int64) {
 		switch id {
 		case 2:
 			r.readList(func() {
-				if f.elements = append(f.elements, readSchemaElement(r)); len(f.elements) > maxSchemaElements {
+				if elements = append(elements, readSchemaElement(r)); len(elements) > maxSchemaElements {
 					r.fail("schema has more than %d elements", maxSchemaElements)
 				}
 			})
 		case 4:
-			r.readList(func() { f.groups = append(f.groups, readRowGroup(r, size)) })
+			r.readList(func() { f.readRowGroup(r, size) })
 		case 5:
 			r.readList(func() {
 				var key, value []byte
@@ -83,15 +91,22 @@ func readFooter(ctx context.Context, b Content, size int64) (*parquetFooter, err
 			})
 		}
 	})
-	f.markJSON(jsonKeys)
-	return f, r.err
+	markJSON(elements, jsonKeys)
+	root, leaves, err := buildSchema(elements)
+	for _, chunks := range f.chunks {
+		if len(chunks) != leaves && err == nil {
+			r.fail("row group has %d columns, but the file has %d", len(chunks), leaves)
+		}
+	}
+	f.Root = root
+	return f, cmp.Or(r.err, err)
 }
 
 // markJSON gives the logical type JSON to the string columns of an Iceberg export that hold JSON text.
 // keys has the file's metadata keys with the value "JSON". The key of leaf column i is alluvium.type.i.
-func (f *parquetFooter) markJSON(keys map[string]bool) {
-	for i, leaf := 0, 0; i < len(f.elements) && len(keys) > 0; i++ {
-		if e := &f.elements[i]; e.physical != parquet.Types.Undefined {
+func markJSON(elements []schemaElement, keys map[string]bool) {
+	for i, leaf := 0, 0; i < len(elements) && len(keys) > 0; i++ {
+		if e := &elements[i]; e.physical != parquet.Types.Undefined {
 			if e.logical.Kind == logicalText && keys[fmt.Sprint("alluvium.type.", leaf)] {
 				e.logical.Kind = logicalJSON
 			}
@@ -101,8 +116,9 @@ func (f *parquetFooter) markJSON(keys map[string]bool) {
 }
 
 // readRowGroup reads a RowGroup whose chunks must lie within the first size bytes of the file.
-func readRowGroup(r *thriftReader, size int64) rowGroup {
-	g, total := rowGroup{rows: -1}, int64(0)
+func (f *parquetFile) readRowGroup(r *thriftReader, size int64) {
+	var chunks []columnChunk
+	rows, total := int64(-1), int64(0)
 	r.readStruct(func(id int64) {
 		switch id {
 		case 1:
@@ -113,16 +129,16 @@ func readRowGroup(r *thriftReader, size int64) rowGroup {
 				if c.start < 0 || c.size < 0 || c.size > size-c.start || c.size > size-total {
 					r.fail("column chunk of %d bytes at offset %d does not fit in the file", c.size, c.start)
 				}
-				g.chunks, total = append(g.chunks, c), total+c.size
+				chunks, total = append(chunks, c), total+c.size
 			})
 		case 3:
-			g.rows = r.readInt()
+			rows = r.readInt()
 		}
 	})
-	if g.rows < 0 || g.rows > maxGroupRows {
-		r.fail("invalid row group size of %d rows", g.rows)
+	if rows < 0 || rows > maxGroupRows-f.Rows {
+		r.fail("invalid row group size of %d rows", rows)
 	}
-	return g
+	f.Rows, f.Groups, f.chunks = f.Rows+rows, append(f.Groups, rows), append(f.chunks, chunks)
 }
 
 // readColumnChunk reads a ColumnChunk and its ColumnMetaData.

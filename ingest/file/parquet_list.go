@@ -3,6 +3,7 @@ package file
 import (
 	"context"
 
+	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -11,9 +12,7 @@ import (
 func (r *chunkReader) readLists(ctx context.Context) error {
 	d, list := &r.pages, r.col.node
 	out := column.New(r.p.schema.Fields[r.field].Type, 0)
-	// row is the number of the row being read, and first is the number of the first row buffered in
-	// out.
-	row, first := int64(-1), r.from
+	row := int64(-1) // the row being read
 	null := false
 	// endRow closes the list being read, and emits out when it is large or complete.
 	endRow := func() error {
@@ -24,14 +23,11 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 		if out.N++; null {
 			out.SetNull(out.N - 1)
 		}
-		if row+1 < r.to && heldBytes(out) < targetBatchBytes {
-			return nil
-		}
-		run := out.Slice(0, out.N)
-		if err := r.checkNulls(run.Nulls, 0, run.N, first); err != nil {
+		if err := r.check(row, null, nil, 0); err != nil || row+1 < r.to && decode.VectorBytes(out) < targetBatchBytes {
 			return err
 		}
-		out, first = column.New(out.Type, 0), row+1
+		run := out.Slice(0, out.N)
+		out = column.New(out.Type, 0)
 		return r.emit(&column.Encoded{N: run.N, Values: run})
 	}
 	limit, reserved := targetBatchBytes+r.p.in.recordLimit(), 0
@@ -41,10 +37,7 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 		} else if !ok {
 			break
 		}
-		values, bad, err := r.values()
-		if err != nil {
-			return err
-		}
+		values, bad := r.values()
 		present := 0
 		for i, rep := range d.Reps {
 			def := int(d.Defs[i])
@@ -70,16 +63,14 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 			switch {
 			case row < r.from:
 			case def == d.Leaf.MaxDef:
-				if bad.Get(int(at)) {
-					if err := r.reject(row, r.reason(at)); err != nil {
-						return err
-					}
+				if err := r.check(row, false, bad, at); err != nil {
+					return err
 				}
 				out.Elems.AppendFrom(values, int(at))
 			case def > list.Def:
 				out.Elems.AppendNull()
 			}
-			if held := heldBytes(out.Elems); held > reserved {
+			if held := decode.VectorBytes(out.Elems); held > reserved {
 				if held > limit {
 					return tooLarge("a list", r.p.in.recordLimit())
 				}
@@ -94,13 +85,4 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 		return corruptf("column chunk ends after %d of %d lists", row+1, r.p.file.Groups[r.group])
 	}
 	return endRow()
-}
-
-// heldBytes estimates the memory that the values of a vector take.
-func heldBytes(v *column.Vector) int {
-	n := valueBytes*v.N + len(v.Data)
-	if v.Elems != nil {
-		n += valueBytes*v.Elems.N + len(v.Elems.Data)
-	}
-	return n
 }

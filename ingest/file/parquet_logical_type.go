@@ -98,7 +98,7 @@ func (l *logicalType) putBytes(to decode.Scalars, b []byte) string {
 	case l.Julian:
 		return to.Instant(julianMicros(b))
 	case l.Kind == logicalDecimal:
-		return decode.PutDecimal(to, b, l.Scale)
+		return decode.PutDecimal(to, b, int64(l.Scale))
 	case l.Kind == logicalUUID && len(b) == 16:
 		return to.UUID(b)
 	case l.Kind == logicalBinary:

@@ -59,7 +59,7 @@ func (p *ParquetFile) readNested(
 				return err
 			}
 		}
-		if row+1 == to || heldBytes(out) >= targetBatchBytes {
+		if row+1 == to || decode.VectorBytes(out) >= targetBatchBytes {
 			if err := f(&column.Encoded{N: out.N, Values: out.Slice(0, out.N)}); err != nil {
 				return err
 			}

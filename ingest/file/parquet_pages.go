@@ -311,10 +311,7 @@ func (d *pageDecoder) readValues(b []byte, enc parquet.Encoding) error {
 		if d.Leaf.Physical != parquet.Types.ByteArray && d.Leaf.Physical != parquet.Types.FixedLenByteArray {
 			return corruptf("Parquet type %v cannot be encoded as %v", d.Leaf.Physical, enc)
 		}
-		if enc == parquet.Encodings.DeltaByteArray {
-			return appendDeltaStrings(native, b, n, d.reserve)
-		}
-		return appendDeltaLengths(native, b, n)
+		return appendDeltaStrings(native, b, n, enc, d.reserve)
 	}
 	return fmt.Errorf("%w: encoding %v", ErrUnsupported, enc)
 }
@@ -364,10 +361,7 @@ func (d *pageDecoder) decompress(src []byte, size int) ([]byte, error) {
 	}
 	d.buf = reuseBuffer(d.buf, size+zstdSlack)
 	dst := d.buf[: size : size+zstdSlack]
-	if err := decompressPage(d.codec, dst, src); err != nil {
-		return nil, corrupt(err)
-	}
-	return dst, nil
+	return dst, corrupt(decompressPage(d.codec, dst, src))
 }
 
 var errPageSize = errors.New("page does not decompress to its declared size")
@@ -433,8 +427,6 @@ func readExactly(r io.Reader, dst []byte) error {
 	}
 	return err
 }
-
-var errTooMuchText = fmt.Errorf("%w: more than 4 GiB of text in one page", ErrUnsupported)
 
 // recoverCorrupt calls f and converts a panic to ErrCorrupt.
 func recoverCorrupt(f func() error) (err error) {

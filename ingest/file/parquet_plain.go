@@ -3,6 +3,7 @@ package file
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/apache/arrow/go/v17/parquet"
 
@@ -79,7 +80,10 @@ func appendPlain(v *column.Vector, b []byte, n int, t parquet.Type, length int) 
 			v.Float64s = append(v.Float64s, math.Float64frombits(binary.LittleEndian.Uint64(b[8*i:])))
 		}
 	default:
-		return appendFixedBytes(v, b, n, width)
+		for value := range slices.Chunk(b, width) {
+			v.AppendBytes(value)
+		}
+		return nil
 	}
 	v.N += n
 	return nil
@@ -96,35 +100,15 @@ func appendPlainBools(v *column.Vector, b []byte, n int) error {
 	return nil
 }
 
-func appendFixedBytes(v *column.Vector, b []byte, n, width int) error {
-	if uint64(len(v.Data))+uint64(len(b)) > math.MaxUint32 {
-		return errTooMuchText
-	}
-	at := len(v.Data)
-	v.Data = append(v.Data, b...)
-	for range n {
-		at += width
-		v.Offsets = append(v.Offsets, uint32(at))
-	}
-	v.N += n
-	return nil
-}
-
 // appendByteArrays appends length-prefixed values.
 func appendByteArrays(v *column.Vector, b []byte, n int) error {
 	if n > len(b)/4 {
 		return corruptf("page data is too short: %d byte arrays cannot fit in %d bytes", n, len(b))
 	}
-	if uint64(len(v.Data))+uint64(len(b)) > math.MaxUint32 {
-		return errTooMuchText
-	}
 	at := len(v.Offsets)
 	v.Offsets = extend(v.Offsets, n)
 	offsets := v.Offsets[at:]
-	data := v.Data
-	if need := len(data) + len(b) - 4*n; cap(data) < need {
-		data = append(make([]byte, 0, max(need, 2*cap(data))), data...)
-	}
+	data := slices.Grow(v.Data, len(b)-4*n)
 	for i := range offsets {
 		if len(b) < 4 {
 			return corruptf("byte array data is missing %d values", n-i)

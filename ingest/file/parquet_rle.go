@@ -2,6 +2,7 @@ package file
 
 import (
 	"encoding/binary"
+	"slices"
 )
 
 // appendHybrid decodes n values of Parquet's RLE/bit-packing hybrid encoding, and also returns
@@ -23,7 +24,7 @@ func appendHybrid(dst []uint32, b []byte, width, n int) ([]uint32, uint32, error
 			if run == 0 || len(b) < bytes {
 				return dst, 0, corruptf("invalid run in run-length data")
 			}
-			v := littleEndian(b[:bytes])
+			v := uint32(bitsAt(b, 0, 8*bytes))
 			b = b[bytes:]
 			top = max(top, v)
 			dst = appendRun(dst, v, int(run))
@@ -44,13 +45,6 @@ func appendHybrid(dst []uint32, b []byte, width, n int) ([]uint32, uint32, error
 	return dst, top, nil
 }
 
-func littleEndian(b []byte) (v uint32) {
-	for i, c := range b {
-		v |= uint32(c) << (8 * i)
-	}
-	return v
-}
-
 func appendRun(dst []uint32, v uint32, n int) []uint32 {
 	at := len(dst)
 	dst = extend(dst, n)
@@ -62,14 +56,7 @@ func appendRun(dst []uint32, v uint32, n int) []uint32 {
 }
 
 // extend grows s by n elements without clearing them.
-func extend[T any](s []T, n int) []T {
-	if cap(s)-len(s) < n {
-		grown := make([]T, len(s), max(len(s)+n, 2*cap(s)))
-		copy(grown, s)
-		s = grown
-	}
-	return s[:len(s)+n]
-}
+func extend[T any](s []T, n int) []T { return slices.Grow(s, n)[:len(s)+n] }
 
 // appendPacked unpacks n values of width bits, least significant bit first, and returns their
 // maximum. b must contain all of them.

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -21,11 +19,10 @@ type parquetRows struct {
 	cols   []*column.Vector
 	at, n  int // index in cols of the next row to return, and number of rows in cols
 	rows   int64
-	batch  column.Batch
 	memory *reservation // the memory reserved for cols
 }
 
-func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Options) (*parquetRows, error) {
+func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
 	p, err := OpenParquet(ctx, in, s, opt)
 	if err != nil {
 		return nil, err
@@ -44,17 +41,16 @@ func (r *parquetRows) Next(ctx context.Context) (*column.Batch, error) {
 		}
 	}
 	to := min(r.at+r.step(), r.n)
-	r.batch.N, r.batch.Cols = to-r.at, r.batch.Cols[:0]
+	b := &column.Batch{N: to - r.at}
 	for _, v := range r.cols {
-		r.batch.Cols = append(r.batch.Cols, v.Slice(r.at, to))
+		b.Cols = append(b.Cols, v.Slice(r.at, to))
 	}
 	r.rows += int64(to - r.at)
 	r.at = to
-	return &r.batch, nil
+	return b, nil
 }
 
 func (r *parquetRows) load(ctx context.Context) error {
-	clear(r.batch.Cols)
 	r.cols = nil
 	r.memory.Release()
 	r.memory = newReservation(ctx, r.p.opt.pool)
@@ -97,7 +93,7 @@ var errBatchTooLarge = errors.New("a batch of Parquet rows exceeds the memory li
 // expandedBytes estimates the size of e after replacing its dictionary IDs with values.
 func expandedBytes(e *column.Encoded) int {
 	if e.IDs == nil {
-		return heldBytes(e.Values)
+		return decode.VectorBytes(e.Values)
 	}
 	if e.Values.Kind() == schema.KindBytes {
 		return valueBytes*e.N + e.Bytes()
@@ -143,17 +139,13 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group i
 	if len(leftOut) == 0 {
 		return b, nil
 	}
-	times := slices.Repeat([]uint32{1}, b.N)
-	for _, row := range slices.Sorted(maps.Keys(leftOut)) {
-		times[row-from] = 0
-		p.opt.Rejected(leftOut[row])
-	}
-	for i, v := range b.Cols {
-		b.Cols[i] = column.New(v.Type, 0)
-		b.Cols[i].ExtendEach(v, times)
-	}
-	b.N -= len(leftOut)
-	return b, nil
+	return b.Where(func(i int) bool {
+		e := leftOut[from+int64(i)]
+		if e != nil {
+			p.opt.Rejected(e)
+		}
+		return e == nil
+	}), nil
 }
 
 // Batch size limits, in rows and bytes. The rows are already in memory, so the limits only bound

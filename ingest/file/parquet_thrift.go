@@ -54,7 +54,7 @@ func (r *thriftReader) consume(lo, hi byte) bool {
 
 func (r *thriftReader) take(n uint64) []byte {
 	if n > uint64(len(r.b)) {
-		r.fail("metadata is truncated")
+		r.fail("metadata or a page is truncated")
 		return nil
 	}
 	b := r.b[:n]
@@ -72,7 +72,7 @@ func (r *thriftReader) takeByte() byte {
 func (r *thriftReader) takeVarint() uint64 {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 {
-		r.fail("metadata is truncated")
+		r.fail("metadata or a page is truncated")
 		return 0
 	}
 	r.b = r.b[n:]

@@ -28,16 +28,17 @@ func OpenSegment(ctx context.Context, in Input, opt Options) (*pinotseg.Segment,
 		seg, err := pinotseg.OpenDir(in.Path)
 		return seg, segmentError(in, "", 0, err)
 	}
-	s, err := openBinary(ctx, in, opt)
+	in.Format = Pinot
+	s, err := openStream(ctx, in, opt)
 	if err != nil {
 		return nil, err
 	}
-	defer s.close()
+	defer s.Close()
 	spool, err := newSpool(opt)
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
 	}
-	seg, err := pinotseg.Unpack(&contextReader{ctx, s.text}, spool)
+	seg, err := pinotseg.Unpack(s.text, spool)
 	if err != nil && !errors.Is(err, pinotseg.ErrCorrupt) && !errors.Is(err, pinotseg.ErrUnsupported) && !errors.As(err, new(*fs.PathError)) {
 		return nil, s.readError(err)
 	}
@@ -58,19 +59,6 @@ func newSpool(opt Options) (vfs.File, error) {
 func isDir(path string) bool {
 	st, err := os.Stat(path)
 	return err == nil && st.IsDir()
-}
-
-// contextReader fails reads once its context is done.
-type contextReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (c *contextReader) Read(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.r.Read(p)
 }
 
 // pinotError makes a pinotseg error match this package's ErrCorrupt or ErrUnsupported.
@@ -148,7 +136,7 @@ type pinotColumn struct {
 	field  int
 }
 
-func openPinot(ctx context.Context, in Input, s *schema.Schema, opt Options) (*pinotReader, error) {
+func openPinot(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
 	rows, err := newRowFiller(in, s, opt)
 	if err != nil {
 		return nil, err
@@ -281,7 +269,7 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 	case size > maxRecordBytes:
 		reason = fmt.Sprintf("value exceeds %d bytes", maxRecordBytes)
 	case c.List:
-		reason = r.putList(f, c.Type, values)
+		reason = f.PutList(len(values), func(i int) string { return r.put(f, c.Type, values[i]) })
 	default:
 		reason = r.put(f, c.Type, values[0])
 	}
@@ -289,16 +277,6 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 		err = r.rows.reject(c.field, reason)
 	}
 	return size + 4*len(values), err // each value also needs a 4-byte offset
-}
-
-func (r *pinotReader) putList(f *decode.Filler, t pinotseg.Type, values [][]byte) string {
-	f.BeginList()
-	for _, v := range values {
-		if reason := r.put(f, t, v); reason != "" {
-			return f.EndList(reason)
-		}
-	}
-	return f.EndList("")
 }
 
 func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {

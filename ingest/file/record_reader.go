@@ -48,13 +48,14 @@ type recordReader struct {
 	rows   int64 // records before the current batch
 
 	rejected func(*Error) // called for each skipped row (Options.Rejected); may be nil
+	unused   func(string) // Options.Unused; may be nil
 }
 
 var errStopped = errors.New("no more records are needed")
 
-// newRecordReader decodes the records of produce. It takes ownership of file, even on error.
+// newRecordReader decodes the records of produce. Closing the reader closes file, which may be nil.
 func newRecordReader(in Input, s *schema.Schema, opt Options, file *stream, produce func(EachRecord) error) (_ Reader, err error) {
-	r := &recordReader{path: in.Path, file: file, fitted: batchRows, rejected: opt.Rejected}
+	r := &recordReader{path: in.Path, file: file, fitted: batchRows, rejected: opt.Rejected, unused: opt.Unused}
 	r.pull, r.stop = iter.Pull(func(yield func(struct{}) bool) {
 		r.err = produce(func(record ingest.Record) error {
 			start := len(r.values)
@@ -66,19 +67,10 @@ func newRecordReader(in Input, s *schema.Schema, opt Options, file *stream, prod
 			return nil
 		})
 	})
-	if opt.Unused != nil {
-		seen := map[string]bool{}
-		opt.Decode.Unknown = func(key []byte) {
-			if !seen[string(key)] {
-				seen[string(key)] = true
-				opt.Unused(noField(string(key)))
-			}
-		}
-	}
 	// The reader schema of the table's stream does not apply to files.
 	opt.Decode.Avro, opt.Decode.Exported = schema.AvroResolution{}, true
 	if r.decoder, err = decode.NewJSON(withoutArrival(s), opt.Decode); err != nil {
-		_ = r.Close() // never fails
+		r.stop()
 		return nil, &Error{Path: in.Path, Err: err}
 	}
 	return r, nil
@@ -88,10 +80,8 @@ func newRecordReader(in Input, s *schema.Schema, opt Options, file *stream, prod
 func (r *recordReader) pullRecords() error {
 	r.records, r.values = r.records[:0], r.values[:0]
 	r.pull()
-	if _, named := errors.AsType[*Error](r.err); named {
-		return r.err
-	} else if r.err != nil {
-		return &Error{Path: r.path, Err: r.err}
+	if r.err != nil {
+		return located(Error{Path: r.path}, r.err)
 	}
 	if r.todo = r.records; len(r.todo) == 0 {
 		return io.EOF
@@ -102,12 +92,11 @@ func (r *recordReader) pullRecords() error {
 // withoutArrival returns a copy of s with FromArrival cleared on every field, because the rows of a
 // file, unlike stream records, have no arrival time.
 func withoutArrival(s *schema.Schema) *schema.Schema {
-	c := *s
-	c.Fields = append([]schema.Field(nil), s.Fields...)
+	c := s.Clone()
 	for i := range c.Fields {
 		c.Fields[i].FromArrival = false
 	}
-	return &c
+	return c
 }
 
 // Next implements Reader.
@@ -129,12 +118,15 @@ func (r *recordReader) next(ctx context.Context) (*column.Batch, error) {
 			return nil, err
 		}
 	}
-	n := min(len(r.todo), 2*r.fitted)
+	n, reported := min(len(r.todo), 2*r.fitted), len(r.out.Unmatched)
 	for r.decoder.Decode(r.todo[:n], &r.out); r.out.TooLarge; r.decoder.Decode(r.todo[:n], &r.out) {
 		n /= 2
 		r.fitted = n
 	}
 	r.todo, r.fitted = r.todo[n:], max(r.fitted, n)
+	for i := reported; i < len(r.out.Unmatched) && r.unused != nil; i++ {
+		r.unused(noField(r.out.Unmatched[i]))
+	}
 	for _, x := range r.out.Rejected {
 		e := r.errorOf(x)
 		if r.rejected == nil || !errors.Is(e, ErrMismatch) {
@@ -175,7 +167,7 @@ func (r *recordReader) BytesRead() int64 {
 // Close implements Reader.
 func (r *recordReader) Close() error {
 	if r.stop(); r.file != nil {
-		r.file.close()
+		r.file.Close()
 	}
 	return nil
 }

@@ -72,5 +72,3 @@ func (b remoteBlob) ReadAt(ctx context.Context, p []byte, off int64) error {
 func (b remoteBlob) Stream(ctx context.Context) (io.ReadCloser, error) {
 	return b.open(ctx, b.path, 0, -1)
 }
-
-func (remoteBlob) Close() error { return nil }

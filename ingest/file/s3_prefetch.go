@@ -134,8 +134,8 @@ func (s *Stores) read(ctx context.Context, in Input) ([]byte, error) {
 	return data, nil
 }
 
-// blob opens an object, using the prefetched bytes if available.
-func (s *Stores) blob(ctx context.Context, in Input) (blob, error) {
+// content opens an object, using the prefetched bytes if available.
+func (s *Stores) content(ctx context.Context, in Input) (Content, error) {
 	s.mu.Lock()
 	f := s.prefetched[in.Path]
 	s.mu.Unlock()
@@ -155,8 +155,8 @@ func (s *Stores) blob(ctx context.Context, in Input) (blob, error) {
 	return s.openDirect(ctx, in)
 }
 
-// openDirect opens an input without using prefetched bytes. The blob need not be closed.
-func (s *Stores) openDirect(ctx context.Context, in Input) (blob, error) {
+// openDirect opens an input without using prefetched bytes.
+func (s *Stores) openDirect(ctx context.Context, in Input) (Content, error) {
 	if s.remote != nil {
 		return remoteBlob{in.Path, s.remote}, nil
 	}
@@ -165,7 +165,7 @@ func (s *Stores) openDirect(ctx context.Context, in Input) (blob, error) {
 		return nil, err
 	}
 	st, err := s.store(ctx, base)
-	return &s3Object{store: st, key: key, shared: true}, err
+	return &s3Object{store: st, key: key}, err
 }
 
 // memoryBlob is an in-memory blob.
@@ -181,5 +181,3 @@ func (m memoryBlob) ReadAt(_ context.Context, p []byte, off int64) error {
 func (m memoryBlob) Stream(context.Context) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(m)), nil
 }
-
-func (m memoryBlob) Close() error { return nil }

@@ -36,21 +36,15 @@ func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.
 	memory := newReservation(ctx, p.opt.pool)
 	defer memory.Release()
 	columns, pages := make([]*parquetAssembler, len(p.file.Root.Children)), p.in.pageBudget(memory)
-	readable := 0
 	omit := func(i int, cause error) error {
-		if columns[i], readable = nil, readable-1; readable == 0 || !errors.Is(cause, ErrUnsupported) {
-			return cause
-		}
 		// Copy before modifying, because records that were already emitted still refer to info.
 		fields := slices.Clone(info.Row.Fields)
-		fields[i].Type = &ingest.ValueType{Unreadable: cause}
+		columns[i], fields[i].Type = nil, &ingest.ValueType{Unreadable: cause}
 		info = &ingest.FileInfo{Row: &ingest.ValueType{Fields: fields}, Partitions: info.Partitions}
-		return nil
-	}
-	for _, n := range p.file.Root.Children {
-		if n.Unsupported == nil {
-			readable++
+		if !errors.Is(cause, ErrUnsupported) || !slices.ContainsFunc(fields, func(f ingest.FieldType) bool { return f.Type.Unreadable == nil }) {
+			return cause
 		}
+		return nil
 	}
 	for i, n := range p.file.Root.Children {
 		if n.Unsupported != nil {

@@ -20,11 +20,6 @@ type Content interface {
 	Stream(ctx context.Context) (io.ReadCloser, error)
 }
 
-// contentBlob adapts a caller-owned Content to blob.
-type contentBlob struct{ Content }
-
-func (contentBlob) Close() error { return nil }
-
 // EachRecord receives a file row as a record, which is JSON unless it has a Schema. It must not retain
 // Value. If RejectReason is set, Value holds what could be read of the row.
 type EachRecord func(ingest.Record) error
@@ -34,34 +29,26 @@ type EachRecord func(ingest.Record) error
 // error, or the error that makes the rest of the file unreadable. The format comes from opt or the
 // file extension.
 func Records(ctx context.Context, in Input, content Content, opt Options, each EachRecord) error {
-	opt.content = contentBlob{content}
-	format, ok := formatOf(in.Path, opt)
+	opt.content = content
+	format, ok := formatOf(in.Path, opt.Format)
 	if !ok {
 		return fmt.Errorf("%w: cannot infer the format from the file name", ErrUnsupported)
 	}
 	switch in.Format = format; format {
-	case JSON:
-		return jsonRecords(ctx, in, opt, each)
-	case CSV:
-		return csvRecords(ctx, in, opt, each)
-	case Avro:
-		return avroRecords(ctx, in, opt, each)
 	case Parquet:
 		return parquetRecords(ctx, in, opt, each)
+	case Pinot:
+		return fmt.Errorf("%w: Pinot segments as stream input", ErrUnsupported)
 	}
-	return fmt.Errorf("%w: Pinot segments as stream input", ErrUnsupported)
-}
-
-func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
-	s, err := openJSON(ctx, in, opt)
+	f, err := openSequential(ctx, in, opt)
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	if hasLines(in.Path, s.buf[s.at:]) {
-		return s.eachLine(each)
+	defer f.Close()
+	if j, ok := f.(jsonReader); ok && hasLines(in.Path, j.buf[j.at:]) {
+		return j.eachLine(each)
 	}
-	return s.eachObject(each)
+	return f.eachRecord(each)
 }
 
 // hasLines reports whether a file is newline-delimited JSON. Only then can reading resume after a
@@ -97,15 +84,6 @@ func (s *stream) eachLine(each EachRecord) error {
 		}
 		s.at += len(line) + 1
 	}
-}
-
-func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
-	r, err := newCSVReader(ctx, in, opt)
-	if err != nil {
-		return err
-	}
-	defer r.close()
-	return r.eachRecord(each)
 }
 
 // eachRecord converts each row to an object in typed JSON, whose strings decoders parse by column type.
@@ -153,13 +131,4 @@ func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault str
 		}
 	}
 	return append(w.Buf, '}'), ""
-}
-
-func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
-	r, err := newAvroReader(ctx, in, opt)
-	if err != nil {
-		return err
-	}
-	defer r.close()
-	return r.eachRecord(each)
 }

@@ -4,11 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/zstd"
 )
 
 // stream reads and decompresses a file sequentially, through a buffer that grows to fit the longest
@@ -35,43 +31,38 @@ const (
 	maxRecordBytes = 256 << 20
 )
 
-// counter counts the bytes read before decompression.
+// counter counts the bytes read before decompression. It fails once its context is done.
 type counter struct {
-	r io.Reader
-	n int64
+	ctx context.Context
+	r   io.Reader
+	n   int64
 }
 
 func (c *counter) Read(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
 	n, err := c.r.Read(p)
 	c.n += int64(n)
 	return n, err
 }
 
+// openStream opens a file, decompresses it and converts its text to UTF-8. The caller must close the stream.
 func openStream(ctx context.Context, in Input, opt Options) (*stream, error) {
-	s, err := openBinary(ctx, in, opt)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.decodeText(opt.Encoding); err != nil {
-		s.close()
-		return nil, s.readError(err)
-	}
-	return s, nil
-}
-
-// openBinary opens a stream without character set conversion.
-func openBinary(ctx context.Context, in Input, opt Options) (*stream, error) {
 	b, err := openBlob(ctx, in, opt)
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
 	}
 	s := &stream{in: in, blob: b, closer: func() {}, memory: newReservation(ctx, opt.pool)}
 	if s.src, err = b.Stream(ctx); err == nil {
-		s.raw.r = s.src
+		s.raw = counter{ctx: ctx, r: s.src}
 		err = s.decompress()
 	}
+	if err == nil {
+		err = s.decodeText(opt.Encoding)
+	}
 	if err != nil {
-		s.close()
+		s.Close()
 		return nil, s.readError(err)
 	}
 	return s, nil
@@ -80,13 +71,7 @@ func openBinary(ctx context.Context, in Input, opt Options) (*stream, error) {
 // readError adds the file name to err and classifies truncation and decompression errors as
 // ErrCorrupt.
 func (s *stream) readError(err error) error {
-	for _, bad := range []error{io.EOF, io.ErrUnexpectedEOF, gzip.ErrHeader, gzip.ErrChecksum, zstd.ErrMagicMismatch,
-		zstd.ErrCRCMismatch, zstd.ErrReservedBlockType, zstd.ErrWindowSizeExceeded, zstd.ErrDecoderSizeExceeded} {
-		if errors.Is(err, bad) {
-			return &Error{Path: s.in.Path, Err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
-		}
-	}
-	if s.compressed && !errors.Is(err, context.Canceled) {
+	if s.compressed || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = corrupt(err)
 	}
 	return &Error{Path: s.in.Path, Err: err}
@@ -141,17 +126,13 @@ func (s *stream) BytesRead() int64 { return s.raw.n }
 
 // Close implements Reader for the readers that embed the stream.
 func (s *stream) Close() error {
-	s.close()
-	return nil
-}
-
-func (s *stream) close() {
 	s.closer()
 	s.memory.Release()
 	if s.src != nil {
 		_ = s.src.Close() // read-only, so a close error cannot lose data
 	}
 	_ = s.blob.Close()
+	return nil
 }
 
 // skipBOM fills the buffer and skips a UTF-8 byte order mark.

@@ -10,6 +10,8 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -76,39 +78,34 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := make([]ingest.Partition, 0, len(t.partitions))
-	for _, p := range t.partitions {
+	out := make([]ingest.Partition, 0, len(t.leaders))
+	for _, p := range slices.Sorted(maps.Keys(t.leaders)) {
 		if s.only.has(uint32(p)) {
 			out = append(out, ingest.Partition{ID: uint32(p), Name: strconv.Itoa(int(p)), Stream: t.id})
 		}
 	}
-	if len(out) == 0 && len(t.partitions) > 0 {
-		return nil, fmt.Errorf("kafka: partition.ids matches none of the %d partitions of %s", len(t.partitions), s.topic)
+	if len(out) == 0 && len(t.leaders) > 0 {
+		return nil, fmt.Errorf("kafka: partition.ids matches none of the %d partitions of %s", len(t.leaders), s.topic)
 	}
 	return out, nil
 }
 
 // Resolve turns a start position into an offset.
 func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Start) (ingest.Offset, error) {
-	switch start.Kind {
-	case ingest.StartExplicit:
+	var l kadm.ListedOffsets
+	var err error
+	switch {
+	case start.Kind == ingest.StartExplicit:
 		return s.ParseOffset(start.Offset)
-	case ingest.StartTimestamp:
-		listed, err := s.admin.ListOffsetsAfterMilli(ctx, start.Timestamp, s.topic)
-		return s.listed(listed, err, partition)
-	case ingest.StartLatest:
-		list := s.admin.ListEndOffsets
-		if s.committed {
-			list = s.admin.ListCommittedOffsets
-		}
-		listed, err := list(ctx, s.topic)
-		return s.listed(listed, err, partition)
+	case start.Kind == ingest.StartTimestamp:
+		l, err = s.admin.ListOffsetsAfterMilli(ctx, start.Timestamp, s.topic)
+	case start.Kind == ingest.StartEarliest:
+		l, err = s.admin.ListStartOffsets(ctx, s.topic)
+	case s.committed:
+		l, err = s.admin.ListCommittedOffsets(ctx, s.topic)
+	default:
+		l, err = s.admin.ListEndOffsets(ctx, s.topic)
 	}
-	listed, err := s.admin.ListStartOffsets(ctx, s.topic)
-	return s.listed(listed, err, partition)
-}
-
-func (s *Source) listed(l kadm.ListedOffsets, err error, partition uint32) (ingest.Offset, error) {
 	if err != nil {
 		return "", fmt.Errorf("kafka: could not list the offsets of %s: %w", s.topic, s.explain(offsetsRequest, err))
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -92,21 +93,24 @@ func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (
 func (r *reader) connect() error { return r.connectAt(r.next) }
 
 func (r *reader) connectAt(offset int64) error {
-	opts := append([]kgo.Opt{
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
-			r.src.topic: {r.partition: kgo.NoResetOffset().At(offset)},
-		}),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.FetchMinBytes(1), kgo.FetchMaxWait(fetchMaxWait),
-		kgo.FetchMaxBytes(r.src.fetchBytes), kgo.FetchMaxPartitionBytes(r.src.fetchBytes),
-		kgo.KeepRetryableFetchErrors(), kgo.KeepControlRecords(), kgo.WithHooks(r), kgo.WithDecompressor(r.decompressor),
-	}, r.src.opts...)
-	cl, err := kgo.NewClient(opts...)
+	cl, err := r.src.newClient(r.partition, offset, r.src.fetchBytes, kgo.KeepRetryableFetchErrors(), kgo.WithHooks(r), kgo.WithDecompressor(r.decompressor))
 	if err != nil {
 		return fmt.Errorf("kafka: %w", err)
 	}
 	r.client = cl
 	return nil
+}
+
+// newClient returns a client that reads one partition from an offset, in responses of about fetchBytes.
+func (s *Source) newClient(partition int32, offset int64, fetchBytes int32, more ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(slices.Concat([]kgo.Opt{
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: {partition: kgo.NoResetOffset().At(offset)}}),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.FetchMaxWait(fetchMaxWait),
+		kgo.FetchMaxBytes(fetchBytes),
+		kgo.FetchMaxPartitionBytes(fetchBytes),
+		kgo.KeepControlRecords(),
+	}, more, s.opts)...)
 }
 
 // Close implements ingest.Reader.
@@ -188,7 +192,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		// Ignore errFetchFull. It occurs here only if every batch within the decompression limit
 		// belonged to an aborted transaction. The current client has moved past these batches,
 		// whereas a new client created by recover would fetch them again.
-		if err := fetchError(fetches); err != nil && !errors.Is(err, errFetchFull) {
+		if err := fetches.Err(); err != nil && !errors.Is(err, errFetchFull) {
 			if err := r.recover(ctx, r.src.explain(fetchRequest, r.decompressor.explainTooLarge(err))); err != nil {
 				return nil, err
 			}
@@ -217,13 +221,6 @@ func (r *reader) awaitTopic(ctx context.Context) error {
 func (r *reader) backOff(ctx context.Context, fault error) error {
 	attempt := r.report(fault)
 	return retry.Wait(ctx, retry.Delay(attempt, 50*time.Millisecond, maxBackoff))
-}
-
-func fetchError(fetches kgo.Fetches) error {
-	for _, e := range fetches.Errors() {
-		return e.Err
-	}
-	return nil
 }
 
 // recover handles a fetch error and returns nil if Fetch should retry. It backs off, and replaces

@@ -56,7 +56,7 @@ func (r *reader) poll(ctx context.Context) (kgo.Fetches, error) {
 
 // interrupted reports whether fetches holds nothing but the error of ctx.
 func interrupted(ctx context.Context, fetches kgo.Fetches) bool {
-	return ctx.Err() != nil && fetches.Empty() && errors.Is(fetchError(fetches), ctx.Err())
+	return ctx.Err() != nil && fetches.Empty() && errors.Is(fetches.Err(), ctx.Err())
 }
 
 // startWatch registers the reader with the watcher. On failure, the reader keeps its client and

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,10 +18,9 @@ import (
 // topicInfo is the metadata of a topic.
 type topicInfo struct {
 	// id is the formatted topic ID, or "" if the brokers do not support topic IDs.
-	id         string
-	partitions []int32 // partition IDs in ascending order
-	rawID      [16]byte
-	leaders    map[int32]partitionLeader
+	id      string
+	rawID   [16]byte
+	leaders map[int32]partitionLeader
 }
 
 // partitionLeader is the broker that leads a partition, or -1, and its leader epoch.
@@ -32,9 +30,7 @@ type partitionLeader struct{ broker, epoch int32 }
 // immediately.
 func (s *Source) describe(ctx context.Context, cl *kgo.Client) (topicInfo, error) {
 	req := kmsg.NewPtrMetadataRequest()
-	rt := kmsg.NewMetadataRequestTopic()
-	rt.Topic = kmsg.StringPtr(s.topic)
-	req.Topics = append(req.Topics, rt)
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &s.topic}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return topicInfo{}, fmt.Errorf("kafka: topic %s: %w", s.topic, s.explain(metadataRequest, s.dials.explain(err)))
@@ -51,10 +47,8 @@ func (s *Source) describe(ctx context.Context, cl *kgo.Client) (topicInfo, error
 	}
 	t := topicInfo{id: formatID(answer.TopicID), rawID: answer.TopicID, leaders: map[int32]partitionLeader{}}
 	for _, p := range answer.Partitions {
-		t.partitions = append(t.partitions, p.Partition)
 		t.leaders[p.Partition] = partitionLeader{p.Leader, p.LeaderEpoch}
 	}
-	slices.Sort(t.partitions)
 	return t, nil
 }
 
@@ -72,7 +66,7 @@ func (r *reader) identify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	has := slices.Contains(t.partitions, r.partition)
+	_, has := t.leaders[r.partition]
 	switch {
 	case r.stream != "" && t.id != "" && t.id != r.stream:
 		return r.replaced(ctx, t.id, has)
@@ -187,12 +181,7 @@ func (s *Source) bounds(ctx context.Context, partition uint32) (first, end int64
 
 // recordAt reads the first record at or after offset.
 func (s *Source) recordAt(ctx context.Context, partition int32, offset int64) (*kgo.Record, error) {
-	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: {partition: kgo.NoResetOffset().At(offset)}}),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchMaxWait(fetchMaxWait),
-		kgo.FetchMaxBytes(1 << 10), kgo.FetchMaxPartitionBytes(1 << 10), kgo.KeepControlRecords(),
-		kgo.MaxDecompressBatchBytes(decompressedLimit(s.fetchBytes)),
-	}, s.opts...)...)
+	cl, err := s.newClient(partition, offset, 1<<10, kgo.MaxDecompressBatchBytes(decompressedLimit(s.fetchBytes)))
 	if err != nil {
 		return nil, fmt.Errorf("kafka: %w", err)
 	}
@@ -202,7 +191,7 @@ func (s *Source) recordAt(ctx context.Context, partition int32, offset int64) (*
 		if records := fetches.Records(); len(records) > 0 {
 			return records[0], nil
 		}
-		if err := errors.Join(ctx.Err(), fetchError(fetches)); err != nil {
+		if err := errors.Join(ctx.Err(), fetches.Err()); err != nil {
 			return nil, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"golang.org/x/sync/semaphore"
@@ -37,7 +38,7 @@ func (h *Hub) Open(ctx context.Context, cfg *schema.StreamConfig, onRetry ingest
 	if err != nil {
 		return nil, nil, err
 	}
-	s := newSource(h, onRetry, opt)
+	s := &Source{hub: h, onRetry: onRetry, limit: opt.limit, now: time.Now, checkHashKeys: opt.checkHashKeys}
 	if s.stream, err = h.register(ctx, opt, s); err != nil {
 		return nil, nil, err
 	}

@@ -53,10 +53,6 @@ type Source struct {
 
 var _ ingest.Source = (*Source)(nil)
 
-func newSource(h *Hub, onRetry ingest.RetryFunc, opt options) *Source {
-	return &Source{hub: h, onRetry: onRetry, limit: opt.limit, now: time.Now, checkHashKeys: opt.checkHashKeys}
-}
-
 // Close releases the source. Close its readers first.
 func (s *Source) Close() error {
 	s.hub.unregister(s)
@@ -74,18 +70,21 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 		return nil, err
 	}
 	known := make(map[uint32]types.Shard, len(shards))
+	numbers := map[string]uint32{}
 	for _, sh := range shards {
 		id, err := shardNumber(aws.ToString(sh.ShardId))
 		if err != nil {
 			return nil, err
 		}
-		known[id] = sh
+		known[id], numbers[*sh.ShardId] = sh, id
 	}
 	out := make([]ingest.Partition, 0, len(known))
 	for id, sh := range known {
 		p := ingest.Partition{ID: id, Name: *sh.ShardId, Stream: stream.identity, Closed: isClosed(&sh)}
-		if err := addParents(&p, &sh, known); err != nil {
-			return nil, err
+		for _, parent := range []*string{sh.ParentShardId, sh.AdjacentParentShardId} {
+			if id, listed := numbers[aws.ToString(parent)]; listed { // the others have expired
+				p.Parents = append(p.Parents, id)
+			}
 		}
 		out = append(out, p)
 	}
@@ -94,23 +93,6 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	defer s.mu.Unlock()
 	s.shards = known
 	return out, nil
-}
-
-// addParents adds the unexpired parent shards to p.
-func addParents(p *ingest.Partition, sh *types.Shard, known map[uint32]types.Shard) error {
-	for _, parent := range []string{aws.ToString(sh.ParentShardId), aws.ToString(sh.AdjacentParentShardId)} {
-		if parent == "" {
-			continue
-		}
-		id, err := shardNumber(parent)
-		if err != nil {
-			return err
-		}
-		if _, listed := known[id]; listed {
-			p.Parents = append(p.Parents, id)
-		}
-	}
-	return nil
 }
 
 func isClosed(sh *types.Shard) bool {
@@ -260,6 +242,7 @@ func (s *Source) Distance(_, _ ingest.Offset) int64 { return -1 }
 // Kinesis error codes.
 const (
 	codeNotFound = "ResourceNotFoundException"
+	codeInvalid  = "InvalidArgumentException"
 	codeInUse    = "ResourceInUseException"
 )
 

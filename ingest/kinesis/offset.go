@@ -208,14 +208,8 @@ func timePosition(ms int64) position { return position{kind: atTime, millis: max
 
 // sequencePosition reads a sequence number, of any size that the protocol allows.
 func sequencePosition(seq string) (position, error) {
-	n, ok := new(big.Int), len(seq) > 0
-	for _, c := range []byte(seq) {
-		ok = ok && '0' <= c && c <= '9'
-	}
-	if ok {
-		_, ok = n.SetString(seq, 10)
-	}
-	if !ok || n.BitLen() > 8*maxSeqBytes {
+	n, ok := new(big.Int).SetString(seq, 10)
+	if !ok || seq[0] == '+' || seq[0] == '-' || n.BitLen() > 8*maxSeqBytes {
 		return position{}, fmt.Errorf("kinesis: invalid sequence number %q", seq)
 	}
 	return position{kind: atRecord, seq: n}, nil

@@ -223,14 +223,11 @@ func (p *poller) reaches(r *types.Record) bool {
 // pollError discards an unusable iterator so that the next poll requests a new one. It returns nil
 // for an expired iterator.
 func (p *poller) pollError(err error) error {
-	var expired *types.ExpiredIteratorException
-	var invalid *types.InvalidArgumentException
-	var missing *types.ResourceNotFoundException
 	switch {
-	case errors.As(err, &expired):
+	case hasCode(err, "ExpiredIteratorException"):
 		p.iterator = nil
 		return nil
-	case errors.As(err, &invalid), errors.As(err, &missing):
+	case hasCode(err, codeInvalid, codeNotFound):
 		p.iterator, p.suspectAt = nil, time.Now()
 	}
 	return err
@@ -293,17 +290,14 @@ func (p *poller) mayBeTrimmed(ctx context.Context) (bool, error) {
 // seekError distinguishes a trimmed sequence number, an expired shard and a recreated stream from
 // transient errors.
 func (p *poller) seekError(ctx context.Context, err error) error {
-	var missing *types.ResourceNotFoundException
-	var invalid *types.InvalidArgumentException
-	isMissing := errors.As(err, &missing)
-	if !isMissing && !errors.As(err, &invalid) {
+	if !hasCode(err, codeInvalid, codeNotFound) {
 		return err
 	}
 	p.suspectAt = time.Now()
 	if other := p.checkStreamIdentity(ctx); other != nil {
 		return other
 	}
-	if isMissing {
+	if hasCode(err, codeNotFound) {
 		return p.classifyNotFound(ctx, err)
 	}
 	if p.at.kind != atRecord {

@@ -17,7 +17,6 @@ import (
 	"crypto/md5"
 	"errors"
 	"fmt"
-	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -159,23 +158,17 @@ func Pack(records []Record) []byte {
 		}
 		one = protowire.AppendVarint(protowire.AppendTag(one, by, protowire.VarintType), i)
 	}
-	const around = 16 // estimated overhead per record
-	heads, size := make([][2]int, len(records)), md5.Size
-	for i, r := range records { // first pass: write the key tables, which precede the records
-		heads[i][0] = len(one)
+	var packed []byte // the key tables precede the records
+	for _, r := range records {
+		one = one[:0]
 		refer(fieldKey, fieldKeyIndex, r.Key)
 		if r.HashKey != nil {
 			refer(fieldHashKey, fieldHashKeyIndex, r.HashKey)
 		}
-		one = protowire.AppendVarint(protowire.AppendTag(one, fieldData, protowire.BytesType), uint64(len(r.Data)))
-		heads[i][1], size = len(one), size+around+len(r.Data)
+		one = appendBytes(one, fieldData, r.Data)
+		packed = appendBytes(packed, fieldRecord, one)
 	}
-	out = slices.Grow(out, size)
-	for i, r := range records {
-		head := one[heads[i][0]:heads[i][1]]
-		out = protowire.AppendVarint(protowire.AppendTag(out, fieldRecord, protowire.BytesType), uint64(len(head)+len(r.Data)))
-		out = append(append(out, head...), r.Data...)
-	}
+	out = append(out, packed...)
 	sum := md5.Sum(out[len(magic):])
 	return append(out, sum[:]...)
 }

@@ -67,11 +67,7 @@ func (d *logDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	}
 	rows := make([]uint32, len(records))
 	for i, origin := range events.origins {
-		if out.RecordRows == nil {
-			rows[origin.record]++
-		} else {
-			rows[origin.record] += out.RecordRows[i]
-		}
+		rows[origin.record] += uint32(out.RowsOf(i))
 	}
 	out.RecordRows = rows
 	for i := range out.Rejected {
@@ -116,7 +112,7 @@ func (e *logEvents) add(r ingest.Record, origin eventOrigin) {
 // event without fields. Each object has the event's fields and those that identify its source.
 func flattenLogEvents(b []byte, maxBytes int) (out [][]byte, _ error) {
 	size := 0
-	for i := jsonscan.SkipSpace(b, 0); ; {
+	for i := jsontext.SkipSpace(b, 0); ; {
 		end, err := skipLogMessage(b, i)
 		if err != nil {
 			return nil, err
@@ -126,7 +122,7 @@ func flattenLogEvents(b []byte, maxBytes int) (out [][]byte, _ error) {
 			switch size += len(source) + len(event); {
 			case size > maxBytes || len(out) == maxLogEvents:
 				err = fmt.Errorf("the record's log events exceed the limit of %d bytes or %d events", maxBytes, maxLogEvents)
-			case event[0] != '{' || event[jsonscan.SkipSpace(event, 1)] == '}':
+			case event[0] != '{' || event[jsontext.SkipSpace(event, 1)] == '}':
 				out = append(out, nil)
 			default:
 				out = append(out, slices.Concat(event[:1], source, event[1:]))
@@ -136,7 +132,7 @@ func flattenLogEvents(b []byte, maxBytes int) (out [][]byte, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if i = jsonscan.SkipSpace(b, end); i == len(b) {
+		if i = jsontext.SkipSpace(b, end); i == len(b) {
 			return out, nil
 		}
 	}

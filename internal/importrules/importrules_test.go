@@ -105,11 +105,11 @@ var rules = []rule{
 	{"internal/hive", nil},
 	{"internal/csvtext", nil},
 	{"ingest/avroschema", []string{"internal/schema"}},
-	{"ingest/decode/jsonscan", []string{"internal/column"}},
+	{"ingest/decode/jsonscan", []string{"internal/json/jsonb", "internal/json/jsontext"}},
 	// Ingestion parses text with the input functions of SQL.
 	{"ingest/decode", []string{
 		"ingest", "ingest/...", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/csvtext",
-		"internal/json/ndjson", "internal/timetext", "query/fn/textio", "query/pgtime", "query/pgtype",
+		"internal/json/ndjson", "internal/json/jsontext", "internal/timetext", "query/fn/textio", "query/kernel", "query/pgtime", "query/pgtype",
 	}},
 	{"ingest/kpl", nil},
 	{"ingest/payload", []string{"ingest", "ingest/decode/jsonscan", "internal/schema", "internal/json/jsontext"}},

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/kafka"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // An upsert or dedup table that consumes its stream directly resolves keys within each partition. When a
@@ -47,6 +46,7 @@ func (c *Consumer) keysAreInPlace(ctx context.Context, b *ingest.RawBatch) (bool
 
 const (
 	checkedKeys    = 1000             // the most keys of a partition that startsBeforeRepartition checks
+	checkedBytes   = 8 << 20          // the most data of a partition that it reads
 	keyReaders     = 8                // the number of partitions that it reads concurrently
 	keyReadTimeout = 30 * time.Second // a fetch can have several megabytes
 )
@@ -83,12 +83,12 @@ func firstKeys(ctx context.Context, src ingest.Source, p *pb.Partition) (keys []
 	if err != nil || at >= end {
 		return nil, err
 	}
-	err = streams.Peek(ctx, src, p.Id, at, end, func(records []ingest.Record) {
-		for _, r := range records[:min(len(records), checkedKeys)] {
-			if len(r.Key) > 0 {
-				keys = append(keys, slices.Clone(r.Key))
-			}
+	records, bytes := 0, 0
+	err = ingest.Scan(ctx, src, p.Id, at, end, func(r *ingest.Record) bool {
+		if records, bytes = records+1, bytes+len(r.Value); len(r.Key) > 0 {
+			keys = append(keys, slices.Clone(r.Key))
 		}
+		return records < checkedKeys && bytes < checkedBytes
 	})
 	return keys, err
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -20,9 +19,8 @@ import (
 type journalState struct {
 	file *journal.Journal
 
-	mu        sync.Mutex // guards blocks
-	blocks    map[int]*mutable.Block
-	hasBlocks atomic.Bool // len(blocks) > 0, readable without mu
+	mu     sync.Mutex // guards blocks
+	blocks map[int]*mutable.Block
 }
 
 // journalNote is the consumer state that the journal stores along with its position.
@@ -79,16 +77,14 @@ func (c *Consumer) note() string {
 
 // adoptBlocks replaces in-memory blocks with their journaled copies, which frees heap memory.
 func (c *Consumer) adoptBlocks() {
-	if !c.journal.hasBlocks.Load() {
-		return
-	}
 	c.journal.mu.Lock()
 	blocks := c.journal.blocks
 	c.journal.blocks = nil
-	c.journal.hasBlocks.Store(false)
 	c.journal.mu.Unlock()
-	c.live.Adopt(blocks)
-	c.h.Account(c.live.Bytes())
+	if blocks != nil {
+		c.live.Adopt(blocks)
+		c.h.Account(c.live.Bytes())
+	}
 }
 
 // FlushJournal journals the rows that were appended since the last call.
@@ -113,7 +109,6 @@ func (s *journalState) offer(blocks map[int]*mutable.Block) {
 		s.blocks = map[int]*mutable.Block{}
 	}
 	maps.Copy(s.blocks, blocks)
-	s.hasBlocks.Store(true)
 }
 
 // closeJournal journals the remaining rows when the consumer exits. An ended segment needs them

@@ -25,11 +25,7 @@ func (a *appender) marksOf(b *ingest.RawBatch, first, last uint64) (out []segmen
 			out = append(out, segment.SeqMark{Offset: string(b.Offset(i)), Seq: seq})
 			due = mutable.MarkDue(first, seq)
 		}
-		if a.out.RecordRows == nil {
-			seq++
-		} else {
-			seq += uint64(a.out.RecordRows[i])
-		}
+		seq += uint64(a.out.RowsOf(i))
 	}
 	return out
 }

@@ -42,13 +42,7 @@ func (c *Consumer) reportLateRows() {
 	if at < 0 {
 		return
 	}
-	var times column.Encoded
-	if c.out.Runs != nil {
-		times = c.out.Runs[at]
-	} else {
-		times = column.Encoded{N: c.out.Rows.N, Values: c.out.Rows.Cols[at]}
-	}
-	late := countUpTo(&times, boundary.Time)
+	late := countUpTo(c.out.Column(at), boundary.Time)
 	if late == 0 {
 		return
 	}

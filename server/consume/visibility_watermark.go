@@ -68,10 +68,7 @@ func (c *Consumer) raiseWatermark(seq uint64) {
 // cannot count the records between two offsets, checkWatermark detects the end from each batch's
 // lag instead.
 func (c *Consumer) boundWatermark(ctx context.Context) error {
-	if c.watermark == nil {
-		return nil
-	}
-	if c.watermark.end != "" {
+	if c.watermark == nil || c.watermark.end != "" {
 		c.checkWatermark(nil)
 		return nil
 	}

@@ -55,7 +55,7 @@ func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []chang
 	events, redundant, first := make([]changeEvent, len(b.Records), len(b.Records)+1), make([]bool, len(b.Records)), 0
 	for i := range events {
 		e, rec := &events[i], &b.Records[i]
-		*e = changeEvent{Change: out.Changes[i], lane: r.lane, arrived: now, format: format, rows: rows, first: first, n: 1}
+		*e = changeEvent{Change: out.Changes[i], lane: r.lane, arrived: now, format: format, rows: rows, first: first, n: out.RowsOf(i)}
 		e.order = eventOrder{e.Position, time.UnixMicro(rec.Timestamp), e.Op == ingest.ChangeDelete || e.Op == ingest.ChangeTombstone, hasKeyChangeHeader(rec)}
 		if i == 0 {
 			e.offset = b.Offset(0)
@@ -64,9 +64,6 @@ func (r *blockSink) changeEvents(b *ingest.RawBatch, rows *column.Batch) []chang
 		}
 		if e.next = b.Next; i+1 < len(events) {
 			e.next = b.Offset(i + 1)
-		}
-		if out.RecordRows != nil {
-			e.n = int(out.RecordRows[i])
 		}
 		if first += e.n; e.n > 0 {
 			e.key = encodeKey(keys, e.first)

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/transform"
 )
@@ -156,11 +157,7 @@ func (ev *eventValidator) Decode(records []ingest.Record, out *ingest.Decoded) {
 	}
 	rejected, row := slices.Clone(out.Rejected), 0
 	for i := range records {
-		n := 1
-		if out.RecordRows != nil {
-			n = int(out.RecordRows[i])
-		}
-		for end := row + n; row < end; row++ {
+		for end := row + out.RowsOf(i); row < end; row++ {
 			if reason := reasons[row]; reason != "" {
 				rejected = append(rejected, ingest.Rejected{Record: i, Reason: reason})
 				row = end
@@ -177,9 +174,11 @@ func (ev *eventValidator) Decode(records []ingest.Record, out *ingest.Decoded) {
 	out.Rejected = rejected
 }
 
-// read decodes records and replaces a NULL valid-time end with infinity.
+// read decodes records into out.Runs, and replaces a NULL valid-time end with infinity.
 func (ev *eventValidator) read(records []ingest.Record, out *ingest.Decoded) {
-	ev.dec.Decode(records, out)
+	if ev.dec.Decode(records, out); out.Runs == nil && !out.TooLarge {
+		out.Runs = rowblock.RunsOf(&out.Rows)
+	}
 	if ev.rules.to < 0 || out.TooLarge {
 		return
 	}

@@ -108,22 +108,16 @@ func (rl *rowLoader) route(ctx context.Context, batch *column.Batch) error {
 
 // flushLargest flushes the largest writers until their total memory is below limit.
 func (rl *rowLoader) flushLargest(ctx context.Context, limit int64) error {
-	for {
+	for buffered, _ := rl.memory(); buffered >= limit; buffered, _ = rl.memory() {
 		var largest *partitionWriter
-		var most, sum int64
 		for i := range rl.writers {
-			if l := &rl.writers[i]; l.b != nil {
-				n := l.b.MemoryBytes()
-				if sum += n; n > most {
-					largest, most = l, n
-				}
+			if l := &rl.writers[i]; l.b != nil && (largest == nil || l.b.MemoryBytes() > largest.b.MemoryBytes()) {
+				largest = l
 			}
-		}
-		if sum < limit {
-			return nil
 		}
 		if err := rl.flush(ctx, largest); err != nil {
 			return err
 		}
 	}
+	return nil
 }

@@ -193,11 +193,7 @@ func (p *planner) splitIntoUnits(all []rowGroupSlice, total, n int64) {
 
 // estimateBytes estimates the input bytes of a slice from its row count.
 func (p *planner) estimateBytes(c rowGroupSlice) int64 {
-	rows := p.rows[c.input]
-	if rows == 0 {
-		return 0
-	}
-	return int64(float64(p.inputs[c.input].Bytes) * float64(c.to-c.from) / float64(rows))
+	return int64(float64(p.inputs[c.input].Bytes) * float64(c.to-c.from) / float64(p.rows[c.input]))
 }
 
 // name derives a deterministic name from the unit's inputs.

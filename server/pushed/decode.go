@@ -210,12 +210,9 @@ func (b *batcher) decode(records []ingest.Record, lines []int32) error {
 		return records[i].Text()
 	}
 	rows, nulls := b.decoder.splitProbes(&b.out.Rows)
-	if b.out.RecordRows == nil {
-		return b.accept(rows, nulls, lines, record)
-	}
 	rowLines := make([]int32, 0, b.out.Rows.N)
-	for i, n := range b.out.RecordRows {
-		for range n {
+	for i := range records {
+		for range b.out.RowsOf(i) {
 			rowLines = append(rowLines, lines[i])
 		}
 	}

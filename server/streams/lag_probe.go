@@ -66,35 +66,14 @@ func measureLag(ctx context.Context, src ingest.Source, partition uint32, offset
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		// The lag in records is useful even if the first record cannot be read promptly.
-		_ = Peek(ctx, src, partition, at, end, func(records []ingest.Record) {
-			if micros := records[0].Timestamp; micros > 0 { // a producer need not set a timestamp
-				lag.oldest = time.UnixMicro(micros)
+		_ = ingest.Scan(ctx, src, partition, at, end, func(r *ingest.Record) bool {
+			if r.Timestamp > 0 { // a producer need not set a timestamp
+				lag.oldest = time.UnixMicro(r.Timestamp)
 			}
+			return false
 		})
 	}
 	return lag, nil
-}
-
-// Peek passes the first records from offset at to f, which must not retain them. It does not call f if
-// the partition has no records between at and end.
-func Peek(ctx context.Context, src ingest.Source, partition uint32, at, end ingest.Offset, f func([]ingest.Record)) error {
-	reader, err := src.Open(ctx, partition, ingest.Position{Offset: at})
-	if err != nil {
-		return err
-	}
-	defer reader.Close()
-	for at < end {
-		b, err := reader.Fetch(ctx)
-		if err != nil {
-			return err
-		}
-		if len(b.Records) > 0 { // a batch can consist of transaction markers
-			f(b.Records)
-			break
-		}
-		at = b.Next
-	}
-	return nil
 }
 
 // apply replaces the lag in r with the measurement, which may be nil, if the partition is not being read,

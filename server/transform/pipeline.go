@@ -175,21 +175,8 @@ func (v *value) stored() *column.Vector {
 
 // take makes vec the value's current vector.
 func (v *value) take(vec *column.Vector) {
-	normalizeNulls(vec)
+	decode.NormalizeNulls(vec)
 	v.vec = vec
-}
-
-// normalizeNulls makes a null bitmap either empty or full-length, as segments require.
-func normalizeNulls(vec *column.Vector) {
-	for part := vec; part != nil && part.Kind() != schema.KindInvalid; part = part.Elems {
-		if !part.HasNulls() {
-			part.Nulls = part.Nulls[:0]
-			continue
-		}
-		for len(part.Nulls) < column.Words(part.N) {
-			part.Nulls = append(part.Nulls, 0)
-		}
-	}
 }
 
 // repeat repeats row i times[i] times.
@@ -255,15 +242,8 @@ func (p *pipeline) complete(col int) {
 		}
 		return
 	}
-	to := c.next()
-	for i := range from.N {
-		if from.Nulls.Get(i) {
-			to.AppendFrom(c.defaultValue, 0)
-		} else {
-			to.AppendFrom(from, i)
-		}
-	}
-	c.take(to)
+	replacement := c.defaultValue.Value(0)
+	override(c.value, func(row int) (column.Value, bool) { return replacement, from.Nulls.Get(row) })
 }
 
 // drop removes the rows of rejected records and the rows for which the optional filter is true.

@@ -83,8 +83,8 @@ func checkTreatedColumns(t *schema.Table) error {
 	for _, c := range t.Schema.Checks {
 		expressions = append(expressions, c.Expression)
 	}
-	for i := range t.Schema.Fields {
-		if f := &t.Schema.Fields[i]; f.Identity == schema.GeneratedStored {
+	for _, f := range t.Schema.Fields {
+		if isGenerated(f) {
 			expressions = append(expressions, f.Computed)
 		}
 	}

@@ -145,7 +145,8 @@ func (s *step) put(v *column.Vector, i int) string {
 	case v.Nulls.Get(i):
 		return f.Null()
 	case v.Type.List:
-		return s.putList(v, i)
+		first := int(v.Offsets[i])
+		return f.PutList(int(v.Offsets[i+1])-first, func(k int) string { return s.put(v.Elems, first+k) })
 	}
 	switch v.Type.ID {
 	case schema.TypeBool:
@@ -194,14 +195,4 @@ func (s *step) putFloat(x float64, bits int) string {
 		return s.fill.Int(int64(whole))
 	}
 	return s.fill.Float(x, bits)
-}
-
-func (s *step) putList(v *column.Vector, i int) string {
-	s.fill.BeginList()
-	for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
-		if reason := s.put(v.Elems, int(k)); reason != "" {
-			return s.fill.EndList(reason)
-		}
-	}
-	return s.fill.EndList("")
 }

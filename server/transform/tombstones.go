@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -91,7 +90,7 @@ func newKeyDecoder(cfg schema.TableConfig, s schema.Schema, key []int, opt decod
 		stream.Decoder = "json"
 	}
 	cfg.Stream, cfg.Ingestion.Filter = &stream, ""
-	opt.TimeColumn, opt.FillDefault, opt.DefaultsOmitted, opt.Runs, opt.Unknown = "", nil, nil, false, nil
+	opt.TimeColumn, opt.FillDefault, opt.DefaultsOmitted, opt.Runs = "", nil, nil, false
 	return newRecordDecoder(&cfg, &s, opt)
 }
 
@@ -126,11 +125,9 @@ func (d *tombstoneDecoder) Decode(records []ingest.Record, out *ingest.Decoded) 
 	}
 	cols = d.copyRows(cols, out, copied, decoded)
 	for _, v := range cols {
-		normalizeNulls(v)
+		decode.NormalizeNulls(v)
 	}
-	if out.Rows = (column.Batch{N: cols[0].N, Cols: cols}); out.Runs != nil {
-		out.Runs, out.Rows.Cols = rowblock.RunsOf(&out.Rows), nil
-	}
+	out.Rows, out.Runs = column.Batch{N: cols[0].N, Cols: cols}, nil
 }
 
 // decodeKey decodes the key of r into d.keyRow. It returns a rejection reason, or "" on success.
@@ -155,15 +152,7 @@ func (d *tombstoneDecoder) copyRows(cols []*column.Vector, out *ingest.Decoded, 
 		cols = append(cols, column.New(d.fields[i].Type, len(out.RecordRows)))
 	}
 	for i, v := range cols {
-		var decoded *column.Vector
-		if out.Runs != nil {
-			decoded = out.Runs[i].Values // only unnesting produces dictionaries
-		} else {
-			decoded = out.Rows.Cols[i]
-		}
-		for row := from; row < to; row++ {
-			v.AppendFrom(decoded, row)
-		}
+		v.Extend(out.Column(i).Flatten(from, to))
 	}
 	return cols
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/payload"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -151,9 +150,6 @@ func newRecordDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Opti
 		return nil, err
 	}
 	d := &decoder{p: p}
-	if opt.Runs {
-		d.runs = make([]column.Encoded, len(s.Fields))
-	}
 	d.records, err = decode.New(cfg.Stream.Decoder, p.read, p.readOptions)
 	return d, err
 }
@@ -161,7 +157,6 @@ func newRecordDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Opti
 type decoder struct {
 	p       *pipeline
 	records ingest.Decoder
-	runs    []column.Encoded // reusable buffer for Decoded.Runs; nil unless decode.Options.Runs is set
 }
 
 // Decode implements ingest.Decoder.
@@ -169,11 +164,4 @@ func (d *decoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	if d.records.Decode(records, out); !out.TooLarge {
 		d.p.run(records, len(records), out)
 	}
-	if d.runs == nil || out.TooLarge {
-		return
-	}
-	for i, v := range out.Rows.Cols {
-		d.runs[i] = column.Encoded{N: out.Rows.N, Values: v}
-	}
-	out.Runs, out.Rows.Cols = d.runs, nil
 }

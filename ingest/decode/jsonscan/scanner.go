@@ -3,11 +3,15 @@
 package jsonscan
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"math/bits"
+	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
 // Scanner walks JSON text strictly by RFC 8259. Its methods take the text and
@@ -35,59 +39,24 @@ func (s *Scanner) Unexpected(b []byte, i int, want string) int {
 	return s.fail(i, fmt.Sprintf("unexpected character %q, expected %s", b[i], want))
 }
 
-// SkipSpace returns the first position from i on that is not white space.
-func SkipSpace(b []byte, i int) int {
-	for i < len(b) && (b[i] == ' ' || b[i] == '\n' || b[i] == '\t' || b[i] == '\r') {
-		i++
-	}
-	return i
-}
-
-const (
-	lowBits  = 0x0101010101010101
-	highBits = 0x8080808080808080
-)
-
-// stringStops uses SWAR to set the high bit of each byte of w that is a quote, backslash or control
-// character. Only the lowest set bit is reliable.
-func stringStops(w uint64) uint64 {
-	quote := w ^ (lowBits * '"')
-	slash := w ^ (lowBits * '\\')
-	return ((quote-lowBits)&^quote | (slash-lowBits)&^slash | (w-lowBits*' ')&^w) & highBits
-}
-
 // Text scans a string, starting after its opening quote. It returns the position of the closing
 // quote and whether the string has escapes.
 func (s *Scanner) Text(b []byte, i int) (end int, escaped bool) {
-	start := i
-	var seen uint64 // bitwise OR of all bytes; detects non-ASCII
-	for i+8 <= len(b) {
-		w := binary.LittleEndian.Uint64(b[i:])
-		if m := stringStops(w); m != 0 {
-			k := bits.TrailingZeros64(m) &^ 7
-			seen |= w & (1<<k - 1)
-			i += k >> 3
-			return s.textEnd(b, start, i, seen)
+	for i >= 0 {
+		end, ascii := jsonb.SkipUnescaped(b, i)
+		switch {
+		case end == len(b):
+			return s.fail(end, "unterminated string"), false
+		case !ascii && !utf8.Valid(b[i:end]):
+			return s.badUTF8(b, i, end), false
+		case b[end] == '"':
+			return end, escaped
+		case b[end] != '\\':
+			return s.fail(end, fmt.Sprintf("control character %q in a string", b[end])), false
 		}
-		seen |= w
-		i += 8
+		i, escaped = s.escape(b, end), true
 	}
-	for i < len(b) && b[i] != '"' && b[i] != '\\' && b[i] >= ' ' {
-		seen |= uint64(b[i])
-		i++
-	}
-	return s.textEnd(b, start, i, seen)
-}
-
-// textEnd continues a string scan at the first special byte, b[i].
-func (s *Scanner) textEnd(b []byte, start, i int, seen uint64) (int, bool) {
-	if i < len(b) && b[i] == '"' {
-		if seen&highBits != 0 && !utf8.Valid(b[start:i]) {
-			return s.badUTF8(b, start, i), false
-		}
-		return i, false
-	}
-	return s.escapedText(b, start, i), true
+	return -1, false
 }
 
 // badUTF8 fails at the first invalid byte of b[start:end].
@@ -102,38 +71,18 @@ func (s *Scanner) badUTF8(b []byte, start, end int) int {
 	return s.fail(start, "invalid UTF-8")
 }
 
-// escapedText is the slow path for strings that contain escapes or are malformed.
-func (s *Scanner) escapedText(b []byte, start, i int) int {
-	for i < len(b) {
-		switch c := b[i]; {
-		case c == '"':
-			if !utf8.Valid(b[start:i]) {
-				return s.badUTF8(b, start, i)
-			}
-			return i
-		case c < ' ':
-			return s.fail(i, fmt.Sprintf("control character %q in a string", c))
-		case c == '\\':
-			if i = s.escape(b, i); i < 0 {
-				return -1
-			}
-		default:
-			i++
-		}
-	}
-	return s.fail(len(b), "unterminated string")
-}
+// escapes maps the byte after a backslash to the character that the two stand for, or to 0.
+var escapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
 // escape validates the escape sequence at i. It consumes a surrogate pair as a unit.
 func (s *Scanner) escape(b []byte, i int) int {
 	if i+1 >= len(b) {
 		return s.fail(len(b), "unterminated string")
 	}
-	switch b[i+1] {
-	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
+	switch {
+	case escapes[b[i+1]] != 0:
 		return i + 2
-	case 'u':
-	default:
+	case b[i+1] != 'u':
 		return s.fail(i, fmt.Sprintf("invalid escape \\%c", b[i+1]))
 	}
 	r := hex4(b, i+2)
@@ -169,46 +118,17 @@ func hex4(b []byte, i int) rune {
 // Unescape appends the contents of a JSON string to dst, with its escape sequences decoded.
 // Scanner.Text must have validated raw.
 func Unescape(dst, raw []byte) []byte {
-	for i := 0; i < len(raw); {
-		if raw[i] != '\\' {
-			j := i + 1
-			for j < len(raw) && raw[j] != '\\' {
-				j++
-			}
-			dst = append(dst, raw[i:j]...)
-			i = j
-			continue
+	for i := bytes.IndexByte(raw, '\\'); i >= 0; i = bytes.IndexByte(raw, '\\') {
+		r, end := rune(escapes[raw[i+1]]), i+2
+		if raw[i+1] == 'u' {
+			r, end = hex4(raw, end), end+4
 		}
-		if raw[i+1] != 'u' {
-			dst = append(dst, unescapeByte(raw[i+1]))
-			i += 2
-			continue
+		if utf16.IsSurrogate(r) {
+			r, end = utf16.DecodeRune(r, hex4(raw, end+2)), end+6
 		}
-		r := hex4(raw, i+2)
-		i += 6
-		if r >= 0xD800 && r < 0xDC00 {
-			r = (r-0xD800)<<10 | (hex4(raw, i+2) - 0xDC00) + 0x10000
-			i += 6
-		}
-		dst = utf8.AppendRune(dst, r)
+		dst, raw = utf8.AppendRune(append(dst, raw[:i]...), r), raw[end:]
 	}
-	return dst
-}
-
-func unescapeByte(c byte) byte {
-	switch c {
-	case 'b':
-		return '\b'
-	case 'f':
-		return '\f'
-	case 'n':
-		return '\n'
-	case 'r':
-		return '\r'
-	case 't':
-		return '\t'
-	}
-	return c
+	return append(dst, raw...)
 }
 
 // IsTag reports whether c is a control character other than white space.
@@ -217,8 +137,11 @@ func IsTag(c byte) bool { return c < ' ' && c != '\n' && c != '\t' && c != '\r' 
 // IsDigit reports whether c is an ASCII digit.
 func IsDigit(c byte) bool { return c-'0' <= 9 }
 
-// digits returns the first position at or after i that is not a digit.
-func digits(b []byte, i int) int {
+// digits reads one or more digits.
+func (s *Scanner) digits(b []byte, i int) int {
+	if i >= len(b) || !IsDigit(b[i]) {
+		return s.Unexpected(b, i, "a digit")
+	}
 	for i < len(b) && IsDigit(b[i]) {
 		i++
 	}
@@ -231,41 +154,19 @@ func (s *Scanner) Number(b []byte, i int) int {
 	if i < len(b) && b[i] == '-' {
 		i++
 	}
-	switch {
-	case i < len(b) && b[i] == '0':
-		i++
-		if i < len(b) && IsDigit(b[i]) {
-			return s.fail(i, "number with a leading zero")
-		}
-	default:
-		j := digits(b, i)
-		if j == i {
-			return s.Unexpected(b, i, "a digit")
-		}
-		i = j
+	if i+1 < len(b) && b[i] == '0' && IsDigit(b[i+1]) {
+		return s.fail(i+1, "number with a leading zero")
 	}
-	if i < len(b) && b[i] == '.' {
-		j := digits(b, i+1)
-		if j == i+1 {
-			return s.Unexpected(b, j, "a digit")
-		}
-		i = j
+	if i = s.digits(b, i); i >= 0 && i < len(b) && b[i] == '.' {
+		i = s.digits(b, i+1)
 	}
-	if i < len(b) && b[i]|0x20 == 'e' {
-		return s.exponent(b, i+1)
+	if i >= 0 && i < len(b) && b[i]|0x20 == 'e' {
+		if i++; i < len(b) && (b[i] == '+' || b[i] == '-') {
+			i++
+		}
+		return s.digits(b, i)
 	}
 	return i
-}
-
-func (s *Scanner) exponent(b []byte, i int) int {
-	if i < len(b) && (b[i] == '+' || b[i] == '-') {
-		i++
-	}
-	j := digits(b, i)
-	if j == i {
-		return s.Unexpected(b, j, "a digit")
-	}
-	return j
 }
 
 // Literal reads the word at i: true, false or null.
@@ -310,12 +211,18 @@ func (s *Scanner) Skip(b []byte, i, depth int) int {
 	}
 }
 
+// Valid reports whether b is exactly one value, apart from white space.
+func (s *Scanner) Valid(b []byte) bool {
+	end := s.Skip(b, jsontext.SkipSpace(b, 0), 0)
+	return end >= 0 && jsontext.SkipSpace(b, end) == len(b)
+}
+
 // object reads an object after its opening brace, and passes its members to f as Members does, unless f is nil.
 func (s *Scanner) object(b []byte, i, depth int, f func(key, value []byte) bool) int {
 	if depth > s.MaxDepth {
 		return s.TooDeep(i)
 	}
-	if i = SkipSpace(b, i); i < len(b) && b[i] == '}' {
+	if i = jsontext.SkipSpace(b, i); i < len(b) && b[i] == '}' {
 		return i + 1
 	}
 	for {
@@ -350,7 +257,7 @@ func (s *Scanner) Elements(b []byte, i, depth int, read func(i int) int) int {
 	if depth > s.MaxDepth {
 		return s.TooDeep(i)
 	}
-	if i = SkipSpace(b, i); i < len(b) && b[i] == ']' {
+	if i = jsontext.SkipSpace(b, i); i < len(b) && b[i] == ']' {
 		return i + 1
 	}
 	for {
@@ -377,21 +284,21 @@ func (s *Scanner) TooDeep(i int) int {
 // Colon reads the colon after a key and the space around it.
 func (s *Scanner) Colon(b []byte, i int) int {
 	if i < len(b) && b[i] != ':' {
-		i = SkipSpace(b, i)
+		i = jsontext.SkipSpace(b, i)
 	}
 	if i >= len(b) || b[i] != ':' {
 		return s.Unexpected(b, i, "':'")
 	}
-	return SkipSpace(b, i+1)
+	return jsontext.SkipSpace(b, i+1)
 }
 
 // Comma reads what follows a member: a comma (and the space after it), or the
 // closing bracket, for which last is true.
 func (s *Scanner) Comma(b []byte, i int, closing byte) (next int, last bool) {
-	i = SkipSpace(b, i)
+	i = jsontext.SkipSpace(b, i)
 	switch {
 	case i < len(b) && b[i] == ',':
-		return SkipSpace(b, i+1), false
+		return jsontext.SkipSpace(b, i+1), false
 	case i < len(b) && b[i] == closing:
 		return i + 1, true
 	}
@@ -406,7 +313,7 @@ func Compact(dst, raw []byte) []byte {
 		case ' ', '\n', '\t', '\r':
 			i++
 		case '"':
-			j := stringEnd(raw, i+1)
+			j := jsontext.SkipValue(raw, i)
 			dst = append(dst, raw[i:j]...)
 			i = j
 		default:
@@ -415,17 +322,6 @@ func Compact(dst, raw []byte) []byte {
 		}
 	}
 	return dst
-}
-
-// stringEnd returns the position after the closing quote of a valid string.
-func stringEnd(raw []byte, i int) int {
-	for raw[i] != '"' {
-		if raw[i] == '\\' {
-			i++
-		}
-		i++
-	}
-	return i + 1
 }
 
 // Members calls f with the unescaped key and the text of each member of the object at b[i], until f
@@ -440,15 +336,13 @@ func (s *Scanner) Members(b []byte, i int, f func(key, value []byte) bool) int {
 
 // EachElement calls f with the text of each element of a valid array. It stops when f returns a
 // non-empty rejection reason.
-func (s *Scanner) EachElement(array []byte, f func(value []byte) string) string {
-	for i := SkipSpace(array, 1); array[i] != ']'; {
+func (s *Scanner) EachElement(array []byte, f func(value []byte) string) (reason string) {
+	s.Elements(array, 1, 1, func(i int) int {
 		end := s.Skip(array, i, 1)
-		if reason := f(array[i:end]); reason != "" {
-			return reason
+		if reason = f(array[i:end]); reason != "" {
+			return -1
 		}
-		if i = SkipSpace(array, end); array[i] == ',' {
-			i = SkipSpace(array, i+1)
-		}
-	}
-	return ""
+		return end
+	})
+	return reason
 }

@@ -220,7 +220,7 @@ type putResult struct {
 func (s *Server) put(st *stream, e putEntry) (putResult, error) {
 	sh, r, err := st.put(e.PartitionKey, e.ExplicitHashKey, e.Data, s.now())
 	if err != nil {
-		return putResult{}, apiErrorf("InvalidArgumentException", "%v", err)
+		return putResult{}, err
 	}
 	if st.scale(sh); sh.changed != nil {
 		close(sh.changed)
@@ -280,10 +280,7 @@ func (s *Server) splitShard(in struct{ StreamName, ShardToSplit, NewStartingHash
 		return nil, apiErrorf("InvalidArgumentException", "hash key %q is not a number", in.NewStartingHashKey)
 	}
 	defer s.signal()
-	if err := st.split(sh, at); err != nil {
-		return nil, apiErrorf("InvalidArgumentException", "%v", err)
-	}
-	return nil, nil
+	return nil, st.split(sh, at)
 }
 
 func (s *Server) mergeShards(in struct{ StreamName, ShardToMerge, AdjacentShardToMerge string }) (any, error) {
@@ -296,8 +293,5 @@ func (s *Server) mergeShards(in struct{ StreamName, ShardToMerge, AdjacentShardT
 		return nil, err
 	}
 	defer s.signal()
-	if err := st.merge(a, b); err != nil {
-		return nil, apiErrorf("InvalidArgumentException", "%v", err)
-	}
-	return nil, nil
+	return nil, st.merge(a, b)
 }

@@ -112,7 +112,7 @@ func (s *stream) put(key, explicitHash string, data []byte, now time.Time) (*sha
 	if explicitHash != "" {
 		var ok bool
 		if hash, ok = new(big.Int).SetString(explicitHash, 10); !ok {
-			return nil, record{}, fmt.Errorf("hash key %q is not a number", explicitHash)
+			return nil, record{}, apiErrorf("InvalidArgumentException", "hash key %q is not a number", explicitHash)
 		}
 	}
 	for _, sh := range s.shards {
@@ -123,7 +123,7 @@ func (s *stream) put(key, explicitHash string, data []byte, now time.Time) (*sha
 			return sh, r, nil
 		}
 	}
-	return nil, record{}, fmt.Errorf("no open shard covers hash key %s", hash)
+	return nil, record{}, apiErrorf("InvalidArgumentException", "no open shard covers hash key %s", hash)
 }
 
 func (s *stream) close(sh *shard) {
@@ -134,7 +134,7 @@ func (s *stream) close(sh *shard) {
 // split closes a shard and opens two child shards that divide its hash key range.
 func (s *stream) split(sh *shard, at *big.Int) error {
 	if sh.last != 0 || at.Cmp(sh.lowest) <= 0 || at.Cmp(sh.highest) > 0 {
-		return fmt.Errorf("shard %s cannot be split at %s", sh.id(), at)
+		return apiErrorf("InvalidArgumentException", "shard %s cannot be split at %s", sh.id(), at)
 	}
 	s.close(sh)
 	s.addShard(sh.lowest, new(big.Int).Sub(at, big.NewInt(1)), sh.id(), "")
@@ -145,7 +145,7 @@ func (s *stream) split(sh *shard, at *big.Int) error {
 // merge closes two adjacent shards and opens one that covers both hash key ranges.
 func (s *stream) merge(a, b *shard) error {
 	if a.last != 0 || b.last != 0 || new(big.Int).Add(a.highest, big.NewInt(1)).Cmp(b.lowest) != 0 {
-		return fmt.Errorf("shards %s and %s are not adjacent open shards", a.id(), b.id())
+		return apiErrorf("InvalidArgumentException", "shards %s and %s are not adjacent open shards", a.id(), b.id())
 	}
 	s.close(a)
 	s.close(b)

@@ -56,8 +56,8 @@ type commits struct {
 	// inherited is the highest commit number that any cloned or restored table has inherited.
 	inherited uint64
 	// definitions lists every creation, change and drop of a temporal table or SQL object, oldest
-	// first.
-	definitions []*pb.Definition
+	// first. catalog is the same without tags and legal holds.
+	definitions, catalog definitionList
 }
 
 // tableCommits holds the commits to one bucket (write partition) of a table.

@@ -45,7 +45,7 @@ type version struct {
 }
 
 func versionAt(st *clusterview.State, commit uint64) *version {
-	return &version{st: st, defs: replay(st.DefinitionHistory(commit)), commit: commit, latest: commit}
+	return &version{st: st, defs: replay(st.CatalogHistory(commit)), commit: commit, latest: commit}
 }
 
 // replay returns the tables, views and functions that exist after the changes in history.

@@ -116,7 +116,7 @@ func dependenciesAt(env *stmt.Env, commit uint64) (map[uint32][]uint32, error) {
 		return uses, nil
 	}
 	past := clusterstate.Definitions{}
-	for _, d := range env.Past.State().DefinitionHistory(commit) {
+	for _, d := range env.Past.State().CatalogHistory(commit) {
 		if d.Kind == catalog.KindView || d.Kind == catalog.KindFunction {
 			past.Apply(d)
 		}

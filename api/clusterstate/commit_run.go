@@ -102,17 +102,20 @@ func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
 	t.Last, t.EndSeq = number, c.EndSeq
 }
 
-// DecodeCommits decodes the records that PackCommits produced and computes their hashes, without
-// verifying them.
+// DecodeCommits decodes the records that PackCommits produced and computes their hashes. It checks
+// only that the pages are consistent in themselves.
 func DecodeCommits(records []byte) (list []*pb.Commit, _ error) {
 	packed := &pb.PackedCommits{}
 	if err := proto.Unmarshal(records, packed); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCommitRecords, err)
 	}
-	for _, page := range packed.Pages {
+	for i, page := range packed.Pages {
 		commits, err := decodePage(page)
 		if err != nil {
 			return nil, err
+		}
+		if len(commits) == 0 || len(list) != i*commitsPerPage || !slices.EqualFunc(subtreesOf(commits), page.Subtrees, bytes.Equal) {
+			return nil, fmt.Errorf("%w: page %d has the wrong position or hash", ErrCommitRecords, i)
 		}
 		list = append(list, commits...)
 	}

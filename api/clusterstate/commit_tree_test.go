@@ -95,11 +95,15 @@ func TestForgedCommitsUnderAnAuthenticRoot(t *testing.T) {
 	forgedPages, _ := pagesOf(forged.runs[0], forged.records[1])
 	for name, list := range map[string][]*pb.CommitPage{
 		"records":      {pages[0], {Subtrees: pages[1].Subtrees, Records: forgedPages[1].Records}},
+		"page hash":    {pages[0], {Subtrees: forgedPages[1].Subtrees, Records: pages[1].Records}},
 		"page":         {pages[0], forgedPages[1]},
 		"missing page": pages[:1],
 		"extra page":   {pages[0], pages[1], pages[1]},
 	} {
 		l.records[1], _ = proto.Marshal(&pb.PackedCommits{Pages: list})
+		if _, err := UnpackCommits(l.runs[0], l.records[1]); !errors.Is(err, ErrCommitRecords) {
+			t.Errorf("%s: UnpackCommits returned %v", name, err)
+		}
 		if _, err := l.tree(t).Commit(40); !errors.Is(err, ErrCommitRecords) {
 			t.Errorf("%s: got %v", name, err)
 		}

@@ -128,8 +128,7 @@ func tableBody(t *pb.Table) []byte {
 	var past HashInput
 	for _, s := range t.SchemaHistory {
 		past.Number(uint64(s.Version))
-		content, _ := json.Marshal(contentOf(s)) // protobuf's own encodings are not canonical
-		past.Bytes(content)
+		past.Bytes(RecordedSchema(s))
 	}
 	ancestors := [][2]uint64{}
 	for _, a := range t.Ancestors {
@@ -144,6 +143,12 @@ func tableBody(t *pb.Table) []byte {
 	}
 	body, _ := json.Marshal(fields) // these types always encode
 	return body
+}
+
+// RecordedSchema returns an earlier schema of a table in the form that the table's definition hashes.
+func RecordedSchema(s *pb.Schema) []byte {
+	content, _ := json.Marshal(contentOf(s)) // protobuf's own encodings are not canonical
+	return content
 }
 
 // FindTag returns the tag with the given name that still exists after all changes in history, and

@@ -151,7 +151,7 @@ func (s *checkpointSigner) totals(log *state.CommitLog) attestation.Totals {
 // readLatest returns the latest checkpoint in the deep store, or an empty one if there is none. It does
 // not check the signature, because the key may have been rotated.
 func (s *checkpointSigner) readLatest(ctx context.Context, cluster string) (*attestation.Checkpoint, error) {
-	keys, err := attestation.ListCheckpoints(ctx, s.arc.DeepStore, cluster)
+	keys, err := attestation.ListCheckpoints(ctx, s.arc.DeepStore, cluster, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 // compareCheckpoints fills in res.LostCheckpoints. It does not check signatures, because a restore has no public
 // key. A false checkpoint can only cause a false warning.
 func (res *Restored) compareCheckpoints(ctx context.Context, st *state.State, deep objstore.Store) error {
-	keys, err := attestation.ListCheckpoints(ctx, deep, "")
+	keys, err := attestation.ListCheckpoints(ctx, deep, "", 0)
 	if err != nil || len(keys) == 0 {
 		return err
 	}

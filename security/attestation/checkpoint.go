@@ -61,10 +61,15 @@ func CheckpointKey(cluster string, commit uint64) string {
 
 // ListCheckpoints returns the deep store keys of a cluster's checkpoints, in the order of their commits.
 // If cluster is "", it returns those of all clusters: each restore starts one with a new ID.
-func ListCheckpoints(ctx context.Context, store objstore.Store, cluster string) (keys []string, err error) {
-	err = store.List(ctx, checkpointPrefix(cluster), func(info objstore.Info) error {
+// It skips the checkpoints before commit from without listing all of them.
+func ListCheckpoints(ctx context.Context, store objstore.Store, cluster string, from uint64) (keys []string, err error) {
+	skipped := path.Base(CheckpointKey(cluster, from-1))
+	err = objstore.Scan(ctx, store, checkpointPrefix(cluster), "", func(info objstore.Info) (skipTo string) {
+		if dir, name := path.Split(info.Key); from > 0 && name <= skipped {
+			return dir + skipped
+		}
 		keys = append(keys, info.Key)
-		return nil
+		return ""
 	})
 	slices.SortStableFunc(keys, func(a, b string) int { return strings.Compare(path.Base(a), path.Base(b)) })
 	return keys, err

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"sort"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/security/attestation"
@@ -25,21 +24,21 @@ type checkpoint struct {
 // readCheckpoints reads the checkpoints of every timeline. The latest one alone proves nothing about a
 // history that was signed earlier and then replaced.
 func (v *verifier) readCheckpoints(ctx context.Context) error {
-	keys, err := attestation.ListCheckpoints(ctx, v.Store, "")
-	if err != nil {
-		return err
-	}
+	from := uint64(0)
 	if v.Checkpoint != nil {
 		c := &checkpoint{Checkpoint: &attestation.Checkpoint{}, signed: &attestation.Envelope{}, saved: true}
-		if err = decodeStrictly(v.Checkpoint, c.signed); err == nil {
+		err := decodeStrictly(v.Checkpoint, c.signed)
+		if err == nil {
 			err = c.signed.Open(v.Keys, c.Checkpoint)
 		}
 		if err != nil {
 			return fmt.Errorf("saved checkpoint: %w", err)
 		}
-		name := path.Base(attestation.CheckpointKey(c.Cluster, c.Commit))
-		keys = keys[sort.Search(len(keys), func(i int) bool { return path.Base(keys[i]) >= name }):]
-		v.checkpoints = append(v.checkpoints, c)
+		from, v.checkpoints = c.Commit, append(v.checkpoints, c)
+	}
+	keys, err := attestation.ListCheckpoints(ctx, v.Store, "", from)
+	if err != nil {
+		return err
 	}
 	return attestation.ReadCheckpoints(ctx, v.Store, keys, func(key string, signed *attestation.Envelope) error {
 		c, cluster := &checkpoint{Checkpoint: &attestation.Checkpoint{}, signed: signed}, path.Base(path.Dir(key))

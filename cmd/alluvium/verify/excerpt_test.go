@@ -76,6 +76,17 @@ func TestExcerpt(t *testing.T) {
 	}
 	authentic.opt.Receipt = receipt
 
+	// A restored cluster computes the totals of its first checkpoint from the summaries.
+	copied := t.TempDir()
+	copyDir(copied, c.deep)
+	restored, res := c.restore(t, copied)
+	restored.run("PUT INTO p VALUES (2, 5)")
+	opt := restored.stop()
+	opt.Cluster = res.Cluster
+	if r, err := Run(t.Context(), opt); err != nil || r.Checkpoint.Cluster != res.Cluster {
+		t.Errorf("after a restore: got %+v, %v", r, err)
+	}
+
 	// A rollback writes no rows, so only the totals reveal that it is missing.
 	for name, omit := range map[string]func(*pb.CommitRun){
 		"rollback": func(r *pb.CommitRun) { r.Tables = nil },
@@ -97,6 +108,13 @@ func TestExcerpt(t *testing.T) {
 		t.Errorf("saved checkpoint of another history: got %v", err)
 	}
 
+	// The latest checkpoint is authentic, but an older one contradicts it.
+	c.sign(&attestation.Checkpoint{Cluster: latest.Cluster, Commit: latest.Commit - 1})
+	if _, err := authentic.verify(); !errors.As(err, new(*ForgeryError)) {
+		t.Errorf("older checkpoint of another history: got %v", err)
+	}
+
+	// With a saved checkpoint, neither that one nor the unrelated runs are read.
 	check(errors.Join(os.Remove(filepath.Join(c.deep, runKey+"5")), os.Remove(filepath.Join(c.deep, runKey+"9"))))
 	var evidence bytes.Buffer
 	f.opt.Export, f.opt.Checkpoint = &evidence, saved

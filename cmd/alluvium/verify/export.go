@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -69,12 +70,27 @@ func (v *verifier) exportProof(kind string, commit uint64, prove func(commit, si
 	return v.export(kind, map[string]any{"commit": commit, "proof": proof})
 }
 
+// exportSchemas writes the table's earlier schemas, of which its definition has only a hash.
+func (t *tableCheck) exportSchemas() error {
+	if t.Export == nil || t.definedBy[t.table.Id] == 0 {
+		return nil
+	}
+	for _, s := range t.table.SchemaHistory {
+		if err := t.export("schema", map[string]any{"table": t.table.Id, "version": s.Version, "text": string(clusterstate.RecordedSchema(s))}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (v *verifier) exportBlock(commit, firstSeq uint64, block *pb.CommitBlock, rows *column.Batch) error {
 	var cols []exportedColumn
 	for _, c := range rows.Cols {
 		cols = append(cols, exportColumn(c))
 	}
-	return v.export("block", map[string]any{"commit": commit, "firstSeq": firstSeq, "schemaVersion": block.SchemaVersion, "digest": block.Digest, "columns": cols})
+	return v.export("block", map[string]any{
+		"commit": commit, "firstSeq": firstSeq, "schemaVersion": block.SchemaVersion, "digest": block.Digest, "columns": cols,
+	})
 }
 
 type exportedColumn struct {

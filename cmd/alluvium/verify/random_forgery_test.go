@@ -220,7 +220,7 @@ func (f *forger) objectBytes() (what string, undo func()) {
 		return fmt.Sprintf("block %s: byte %d", b.Id, f.changeByte(b.Data)), func() {}
 	}
 	stored := pick(f, slices.DeleteFunc(blocks, func(b *pb.WriteBlock) bool { return len(b.Data) > 0 })).Location
-	key := pick(f, []string{runKey, stored.Object, pick(f, must(attestation.ListCheckpoints(f.t.Context(), f.opt.Store, "")))})
+	key := pick(f, []string{runKey, stored.Object, pick(f, must(attestation.ListCheckpoints(f.t.Context(), f.opt.Store, "", 0)))})
 	undo = f.editFile(key, func(data []byte) []byte {
 		what = fmt.Sprintf("object %s: byte %d", key, f.changeByte(data))
 		if key == stored.Object {

@@ -119,6 +119,7 @@ func testPythonVerifier(t *testing.T, opt Options, publicKey, receipt []byte) {
 		{`"7500.00"`, `"7500.0"`, "commit 4: the rows do not match"},
 		{`"firstSeq":70368744177664`, `"firstSeq":0`, "commit 4: the rows do not match"},
 		{`"name":"price"`, `"name":"cost"`, "the result does not match"},
+		{`\"name\":\"note\"`, `\"name\":\"memo\"`, "a schema does not match"},
 		{"Asia/Tokyo", "Asia/Seoul", "invalid signature"},
 	} {
 		out, err := runPython(t, tc.from, tc.to, publicKey, evidence.Bytes(), receipt)

@@ -15,11 +15,12 @@ import (
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/node"
 	"github.com/alluviumdb/alluvium/security/attestation"
 )
 
 // BenchmarkUnrelatedHistory measures the CPU time of CREATE TAG and of verifying a receipt, before and after
-// a million unrelated commits and 10,000 tags. It needs about 2 GB of memory.
+// a million unrelated commits and 10,000 tags.
 func BenchmarkUnrelatedHistory(b *testing.B) {
 	for _, size := range []struct{ commits, tags int }{{0, 0}, {1_000_000, 10_000}} {
 		b.Run(fmt.Sprint(size.commits, " commits"), func(b *testing.B) { benchmarkHistory(b, size.commits, size.tags) })
@@ -44,7 +45,11 @@ func benchmarkHistory(b *testing.B, commits, tags int) {
 	opt := c.stop()
 	newForger(b, opt, c.deep).addUnrelatedHistory(c, commits, tags)
 	copied := b.TempDir()
-	copyDir(copied, c.deep)
+	check(node.MarkDirectory(copied))
+	for _, dir := range []string{"state", "commits"} { // without checkpoints, the restore does not read the whole log
+		check(os.MkdirAll(filepath.Join(c.deep, dir), 0o700))
+		copyDir(filepath.Join(copied, dir), filepath.Join(c.deep, dir))
+	}
 
 	restored, _ := c.restore(b, copied)
 	restored.await("SELECT sum(v) FROM p", "3")
@@ -63,7 +68,7 @@ func benchmarkHistory(b *testing.B, commits, tags int) {
 	restored.shutDown()
 
 	measure("verify", 1, func() { must(Run(b.Context(), opt)) })
-	keys := must(attestation.ListCheckpoints(b.Context(), opt.Store, ""))
+	keys := must(attestation.ListCheckpoints(b.Context(), opt.Store, "", 0))
 	opt.Checkpoint = must(os.ReadFile(filepath.Join(c.deep, keys[len(keys)-1])))
 	measure("verify from checkpoint", 1, func() { must(Run(b.Context(), opt)) })
 }

@@ -73,7 +73,7 @@ type tableCheck struct {
 }
 
 func (t *tableCheck) run(ctx context.Context) error {
-	if err := cmp.Or(t.checkConfig(), t.checkPlacement(), t.checkRewritesSigned(), t.checkPins()); err != nil {
+	if err := cmp.Or(t.checkConfig(), t.checkPlacement(), t.checkRewritesSigned(), t.checkPins(), t.exportSchemas()); err != nil {
 		return err
 	}
 	t.blocks = blockstore.NewReader(t.Store, t.Keyring)

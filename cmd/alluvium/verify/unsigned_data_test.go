@@ -107,6 +107,7 @@ func TestAmbiguousValues(t *testing.T) {
 		VERIFY zeros => 2 300 ok 3 0 ok`)
 	c.seal("zeros")
 	c.run("VERIFY zeros => 2 300 ok 3 0 ok")
+	c.run("ERASE FROM zeros WHERE k = 1") // rewrites the segment
 	c.seal("moved")
 	authentic := newForger(t, c.stop(), c.deep)
 	if _, err := authentic.verify(); err != nil {
@@ -124,7 +125,7 @@ func TestAmbiguousValues(t *testing.T) {
 			}
 			return []*column.Batch{rows}
 		})
-		if _, err := f.verify(); !namesCommit(err, commit) || !strings.Contains(err.Error(), "do not match their digest") {
+		if _, err := f.verify(); !namesCommit(err, commit) || !strings.Contains(err.Error(), "digest") {
 			t.Errorf("%s: got %v", table, err)
 		}
 	}

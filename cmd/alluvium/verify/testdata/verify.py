@@ -218,6 +218,10 @@ def main(key_file, evidence_file, receipt_file=None):
         counted_to = max(counted_to, checkpoint["commit"])
     require(all(n + 1 in log.commits for n in range(counted_to, log.size)), "a commit is missing")
     require(max(signed, counted_to) == log.size, "the latest commits are not signed")
+    bodies = {d["id"]: d["body"] for c in log.commits.values() for d in c["definitions"]}
+    for table in {x["table"] for x in lines["schema"]}:
+        earlier = sha(b"".join(num(x["version"]) + text(x["text"]) for x in lines["schema"] if x["table"] == table))
+        require(earlier.hex() == json.loads(b64decode(bodies[table]))["earlierSchemas"], "a schema does not match its hash")
     digests = {n: set(positioned_digests(c, buckets)) for n, c in log.commits.items()}
     for x in lines["block"]:
         n = len(x["columns"][0]["values"])

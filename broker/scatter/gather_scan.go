@@ -2,6 +2,7 @@ package scatter
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 
@@ -148,10 +149,12 @@ func (t *target) send() *plan.Send {
 		t.sides = &plan.Send{Port: t.port}
 		for _, s := range t.scans {
 			join := &s.run.leaf.Joins[s.inputs[t.port].Join]
+			var spans [][][]plan.Interval
 			for i := range s.parts {
 				t.sides.To = append(t.sides.To, plan.Receiver{Instance: s.parts[i].Instance, Stage: s.inputsOf(i)})
-				t.sides.Filters = append(t.sides.Filters, s.run.buildFilter(&s.parts[i], join))
+				spans = append(spans, s.run.spansOfKeys(&s.parts[i], join))
 			}
+			t.sides.Filters = append(t.sides.Filters, buildFilters(join, spans)...)
 		}
 	})
 	return t.sides
@@ -161,15 +164,38 @@ func (t *target) send() *plan.Send {
 // s.parts[part].
 func (s *scan) inputsOf(part int) string { return fmt.Sprintf("%s.%d", s.id, part) }
 
-// buildFilter returns the key ranges of the build rows that can match in one server's assigned
-// segments, or nil if all rows are needed.
-func (l *leafRun) buildFilter(asg *routing.Assignment, j *plan.LeafJoin) *plan.RangeFilter {
-	for k, in := range l.spansOfKeys(asg, j) {
-		if in != nil && isIntegerType(j.From.Out[j.BuildKeys[k]].Type) {
-			return &plan.RangeFilter{Col: j.BuildKeys[k], In: in}
+// buildFilters returns, for each server, the key ranges of the build rows that can match in its
+// segments, or nil if it needs all rows. spans has the result of spansOfKeys for each server. Of several
+// keys, a server gets the one of whose values it has the smallest share.
+func buildFilters(j *plan.LeafJoin, spans [][][]plan.Interval) []*plan.RangeFilter {
+	filters, shares := make([]*plan.RangeFilter, len(spans)), make([]float64, len(spans))
+	for k, col := range j.BuildKeys {
+		if !isIntegerType(j.From.Out[col].Type) {
+			continue
+		}
+		var bounded []int // the servers whose ranges of this key are known
+		all := plan.Interval{Min: math.MaxInt64, Max: math.MinInt64}
+		for i, keys := range spans {
+			if keys != nil && len(keys[k]) > 0 {
+				bounded = append(bounded, i)
+				all.Min, all.Max = min(all.Min, keys[k][0].Min), max(all.Max, keys[k][len(keys[k])-1].Max)
+			}
+		}
+		for _, i := range bounded {
+			if share := countValues(spans[i][k]...) / countValues(all); filters[i] == nil || share < shares[i] {
+				filters[i], shares[i] = &plan.RangeFilter{Col: col, In: spans[i][k]}, share
+			}
 		}
 	}
-	return nil
+	return filters
+}
+
+// countValues returns the number of integers in disjoint intervals.
+func countValues(in ...plan.Interval) (n float64) {
+	for _, r := range in {
+		n += float64(r.Max) - float64(r.Min) + 1
+	}
+	return n
 }
 
 // runScan runs a scan on one server's assigned segments. If the server receives build sides, it

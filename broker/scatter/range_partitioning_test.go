@@ -1,10 +1,13 @@
 package scatter
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 func TestSplitOf(t *testing.T) {
@@ -35,6 +38,18 @@ func TestSplitOf(t *testing.T) {
 	f("mixed", []routing.Span{span("a", 1, 1000, 10), span("b", 3, 990, 10)}, nil)
 	f("on one server", []routing.Span{span("a", 1, 1000, 100), span("b", 1001, 1100, 10)}, nil)
 	f("unknown", nil, nil)
+}
+
+// A build side is filtered by the key that tells the servers apart, wherever the join lists it.
+func TestBuildFiltersUseTheMostSelectiveKey(t *testing.T) {
+	j := &plan.LeafJoin{BuildKeys: []int{1, 0}, From: &plan.Leaf{Out: []plan.OutCol{{Type: schema.Int64}, {Type: schema.Int32}}}}
+	everywhere, low, high := []plan.Interval{{Min: 1, Max: 9}}, []plan.Interval{{Min: 1, Max: 500}}, []plan.Interval{{Min: 501, Max: 999}}
+	got := buildFilters(j, [][][]plan.Interval{{everywhere, low}, {everywhere, high}, {everywhere, nil}, {nil, nil}, nil})
+	for i, want := range []*plan.RangeFilter{{Col: 0, In: low}, {Col: 0, In: high}, {Col: 1, In: everywhere}, nil, nil} {
+		if !reflect.DeepEqual(got[i], want) {
+			t.Errorf("server %d: got %v, want %v", i, got[i], want)
+		}
+	}
 }
 
 func span(instance string, lo, hi, rows int64) routing.Span {

@@ -23,10 +23,10 @@ type groupPartitioning struct {
 }
 
 const (
-	// The minimum row count and key range for partition-wise aggregation. Below them, it does not
-	// pay for the extra scan of the groups that span servers.
-	minPartitionWiseRows   = 200_000
+	// minPartitionWiseValues is the number of possible groups below which merging them is cheap anyway.
 	minPartitionWiseValues = 10_000
+	// minPartitionWiseRows is the row count that pays for an extra scan of the groups that span servers.
+	minPartitionWiseRows = 200_000
 	// maxShared limits the number of key ranges that span servers, because each range adds a
 	// predicate that is evaluated for every segment.
 	maxShared = 64
@@ -74,7 +74,7 @@ func (s *Scatter) groupPartitioning(src *tableSource, leaf *plan.Leaf, parts []r
 		}
 		rows += parts[i].Rows
 	}
-	if rows < minPartitionWiseRows && !s.eager {
+	if rows < minPartitionWiseValues && !s.eager {
 		return nil
 	}
 	for i, e := range leaf.GroupBy {
@@ -90,7 +90,8 @@ func (s *Scatter) groupPartitioning(src *tableSource, leaf *plan.Leaf, parts []r
 			continue
 		}
 		spans := src.router.Spans(src.st, leaf, col, parts)
-		if shared, ok := sharedValues(spans, s.eager); ok && len(spans) == segmentsOf(parts) {
+		shared, ok := sharedValues(spans, s.eager)
+		if ok && len(spans) == segmentsOf(parts) && (len(shared) == 0 || rows >= minPartitionWiseRows || s.eager) {
 			return &groupPartitioning{at, shared}
 		}
 	}
@@ -114,7 +115,7 @@ func sharedValues(spans []routing.Span, eager bool) (shared []plan.Interval, ok 
 	slices.SortFunc(spans, func(a, b routing.Span) int { return cmp.Compare(a.Min, b.Min) })
 	reach := map[string]int64{} // for each server, the largest key value in its spans so far
 	var both []routing.Span
-	width, common := 0.0, 0.0
+	width := 0.0
 	for _, s := range spans {
 		width += float64(s.Max) - float64(s.Min) + 1
 		for instance, end := range reach {
@@ -127,10 +128,7 @@ func sharedValues(spans []routing.Span, eager bool) (shared []plan.Interval, ok 
 		}
 	}
 	shared = mergeSpans(both)
-	for _, s := range shared {
-		common += float64(s.Max) - float64(s.Min) + 1
-	}
-	return shared, (width >= minPartitionWiseValues && common <= width/20 || eager) && len(shared) <= maxShared
+	return shared, (width >= minPartitionWiseValues && countValues(shared...) <= width/20 || eager) && len(shared) <= maxShared
 }
 
 // runPartitionWise lets each server finalize the groups that only it has. It concurrently fetches

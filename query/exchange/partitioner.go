@@ -147,22 +147,25 @@ func (p *Partitioner) bySplit(b *column.Batch) error {
 	if err != nil {
 		return err
 	}
-	if k := v.Kind(); k != schema.KindInt32 && k != schema.KindInt64 {
+	switch v = v.Flatten(); v.Kind() {
+	case schema.KindInt32:
+		assignRanges(p, v.Int32s[:b.N], v.Nulls)
+	case schema.KindInt64:
+		assignRanges(p, v.Int64s[:b.N], v.Nulls)
+	default:
 		return sqlerr.New(sqlerr.InternalError, "cannot range-partition rows by type %v", v.Type)
 	}
-	for i := range b.N {
+	return nil
+}
+
+func assignRanges[T int32 | int64](p *Partitioner, keys []T, nulls column.Bitmap) {
+	for i, x := range keys {
 		owner := p.split.Owners[0]
-		if !v.IsNull(i) {
-			at := i
-			if v.Const {
-				at = 0
-			}
-			x, _ := kernel.WordKey(v, at)
-			owner = p.split.Owner(x)
+		if !nulls.Get(i) {
+			owner = p.split.Owner(int64(x))
 		}
 		p.to[owner].pos = append(p.to[owner].pos, uint32(i))
 	}
-	return nil
 }
 
 func (p *Partitioner) hash(b *column.Batch) error {

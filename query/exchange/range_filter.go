@@ -1,56 +1,67 @@
 package exchange
 
 import (
-	"cmp"
-	"math"
 	"slices"
+	"sort"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// FilterRanges filters rows in place, keeping those whose integer value in v falls in one of the
-// sorted, disjoint intervals.
+// FilterRanges filters the ascending rows in place, keeping those whose integer value in v falls in
+// one of the sorted, disjoint intervals.
 func FilterRanges(v *column.Vector, rows []uint32, in []plan.Interval) []uint32 {
-	if len(in) == 0 {
-		return rows[:0]
-	}
 	if v = v.Flatten(); v.Kind() == schema.KindInt32 {
-		return within(v.Int32s, rows, in)
+		return within(v.Int32s, rows, in, kernel.MinMaxInt32)
 	}
-	return within(v.Int64s, rows, in)
+	return within(v.Int64s, rows, in, kernel.MinMaxInt64)
 }
 
-// within filters values by a list of intervals. It remembers the interval or gap of the previous
-// value, because the next value often falls into it too.
-func within[T int32 | int64](vals []T, rows []uint32, in []plan.Interval) []uint32 {
-	out := rows[:0]
-	lo, hi, inside := int64(1), int64(0), false // an empty range forces a lookup for the first value
-	for _, row := range rows {
-		x := int64(vals[row])
-		if x < lo || x > hi {
-			lo, hi, inside = enclosingRange(in, x)
-		}
-		if inside {
-			out = append(out, row)
+// rangeChunkRows is the number of rows whose bounds are compared with the intervals together.
+const rangeChunkRows = 1024
+
+// within implements FilterRanges. If the values are clustered, the bounds of a chunk usually decide for
+// all its rows.
+func within[T int32 | int64](vals []T, rows []uint32, in []plan.Interval, minMax func([]T) (T, T)) []uint32 {
+	kept := 0
+	for chunk := range slices.Chunk(rows, rangeChunkRows) {
+		lo, hi := minMax(vals[chunk[0] : chunk[len(chunk)-1]+1])
+		switch near := overlapping(in, int64(lo), int64(hi)); {
+		case len(near) == 0:
+		case near[0].Min <= int64(lo) && int64(hi) <= near[0].Max:
+			kept += copy(rows[kept:], chunk)
+		default:
+			for _, row := range chunk {
+				rows[kept] = row
+				kept += countContaining(near, int64(vals[row]))
+			}
 		}
 	}
-	return out
+	return rows[:kept]
 }
 
-// enclosingRange returns the interval, or the gap between intervals, that contains x.
-func enclosingRange(in []plan.Interval, x int64) (lo, hi int64, inside bool) {
-	i, _ := slices.BinarySearchFunc(in, x, func(r plan.Interval, x int64) int { return cmp.Compare(r.Max, x) })
-	if i < len(in) && x >= in[i].Min {
-		return in[i].Min, in[i].Max, true
+// overlapping returns the intervals that have a value in [lo, hi].
+func overlapping(in []plan.Interval, lo, hi int64) []plan.Interval {
+	in = in[sort.Search(len(in), func(i int) bool { return in[i].Max >= lo }):]
+	return in[:sort.Search(len(in), func(i int) bool { return in[i].Min > hi })]
+}
+
+// countContaining returns 1 if an interval contains x, and otherwise 0. in must not be empty. The binary
+// search does not branch on x, because unclustered keys would make every step a misprediction.
+func countContaining(in []plan.Interval, x int64) int {
+	at := 0
+	for n := len(in); n > 1; n -= n / 2 {
+		at += n / 2 * boolToInt(in[at+n/2].Min <= x)
 	}
-	lo, hi = math.MinInt64, math.MaxInt64
-	if i > 0 {
-		lo = in[i-1].Max + 1
+	return boolToInt(in[at].Min <= x) & boolToInt(x <= in[at].Max)
+}
+
+// boolToInt compiles to branch-free code.
+func boolToInt(b bool) int {
+	if b {
+		return 1
 	}
-	if i < len(in) {
-		hi = in[i].Min - 1
-	}
-	return lo, hi, false
+	return 0
 }

@@ -21,6 +21,12 @@ func StableHashRows(h []uint64, v *column.Vector) {
 		hashPlain(h, v, 0)
 		return
 	}
+	if IsBytewise(v.Type) && !anySet(v.Nulls, 0, len(h)) {
+		for i := range h {
+			h[i] = HashWord(h[i] ^ xxhash.Sum64(v.Data[v.Offsets[i]:v.Offsets[i+1]]))
+		}
+		return
+	}
 	for i := range h {
 		h[i] = HashWord(h[i] ^ stableHashValue(v, i))
 	}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/big"
 	"math/bits"
+	"runtime"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -157,6 +158,7 @@ func (a *intSum) Merge(groups []uint32, n int, states []*column.Vector) error {
 		return err
 	}
 	v := flat(states[0])
+	a.prefetch(groups[:min(n, len(groups))])
 	for i := range n {
 		if v.IsNull(i) {
 			continue
@@ -174,6 +176,16 @@ func (a *intSum) Merge(groups []uint32, n int, states []*column.Vector) error {
 		a.add(accum.Group(groups, i), x, count)
 	}
 	return nil
+}
+
+// prefetch loads the states of groups into the CPU cache. The loop of Merge is too long for its cache
+// misses to overlap.
+func (a *intSum) prefetch(groups []uint32) {
+	var loaded byte
+	for _, g := range groups {
+		loaded += byte(a.st[g].Count)
+	}
+	runtime.KeepAlive(loaded)
 }
 
 func (a *intSum) stateSum(v *column.Vector, i int) (column.Int128, error) {

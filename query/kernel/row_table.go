@@ -13,13 +13,14 @@ import (
 // NULLs compare equal. It is a vectorized open-addressing hash table: it hashes a batch and
 // verifies the candidate matches one column at a time. Create one with NewRowTable.
 type RowTable struct {
-	keys  []*column.Vector // the distinct rows, one vector per column; a row's position is its ID
-	kinds []schema.Kind    // storage kind of each key column
-	n     int
-	// slots holds hash<<32 | (ID + 1), or 0 if empty.
-	slots  []uint64
-	hashes []uint64 // hash of each stored row, indexed by row ID
-	// direct, if not nil, replaces slots and hashes. It holds ID + 1, or 0, for each key from base on.
+	keys     []*column.Vector // the distinct rows, one vector per column; a row's position is its ID
+	kinds    []schema.Kind    // storage kind of each key column
+	n        int
+	reserved int // number of rows for which the last doubling of keys made room
+	// slots holds a row's tag (see tagRows) plus its ID + 1, or 0 if empty. The tag determines the home
+	// slot, so the table grows in one sequential pass, and needs no other copy of the hashes.
+	slots []uint64
+	// direct, if not nil, replaces slots. It holds ID + 1, or 0, for each key from base on.
 	direct     []uint32
 	base       int64
 	nextDirect int // number of rows at which to consider direct again
@@ -46,13 +47,12 @@ func (t *RowTable) Rows() []*column.Vector { return t.keys }
 
 // Bytes returns the memory that the table holds.
 func (t *RowTable) Bytes() int64 {
-	return int64(len(t.slots)+cap(t.hashes))*8 + int64(len(t.direct))*4 + column.MemoryBytes(t.keys)
+	return int64(len(t.slots))*8 + int64(len(t.direct))*4 + column.MemoryBytes(t.keys)
 }
 
 // Growth estimates the bytes allocated by adding rows of the current average length.
 func (t *RowTable) Growth(rows int) int64 {
 	room := t.extraCapacity(rows)
-	n := AppendGrowth(t.n, cap(t.hashes), room, 8)
 	index := 0
 	if size := t.slotsFor(t.n + rows); size > len(t.slots) {
 		index = size * 8
@@ -60,7 +60,7 @@ func (t *RowTable) Growth(rows int) int64 {
 	if t.considersDirect(rows) {
 		index = max(index, (t.n+rows)*directSpread*4)
 	}
-	n += int64(index)
+	n := int64(index)
 	for _, v := range t.keys {
 		n += VectorGrowth(v, room)
 	}
@@ -75,7 +75,7 @@ const minDoublingRows, maxDoublingRows = 1 << 14, 1 << 19
 // extraCapacity returns the additional capacity, in rows, to reserve before inserting the given number of
 // rows.
 func (t *RowTable) extraCapacity(rows int) int {
-	if t.n+rows > cap(t.hashes) && minDoublingRows <= t.n && t.n < maxDoublingRows {
+	if t.n+rows > t.reserved && minDoublingRows <= t.n && t.n < maxDoublingRows {
 		return max(rows, t.n)
 	}
 	return rows
@@ -114,10 +114,7 @@ func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
 	for from := 0; from < len(ids); from += rowChunk {
 		part := ids[from:min(from+rowChunk, len(ids))]
 		h := buf[:len(part)]
-		clear(h)
-		for _, v := range cols {
-			HashRows(h, v, from)
-		}
+		tagRows(h, cols, from)
 		if insert {
 			t.grow(len(part))
 		}
@@ -130,7 +127,7 @@ func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
 		}
 		for i, c := range part {
 			// Do a full search for each unmatched row. A pure lookup skips rows for which no entry
-			// had a matching hash, because such rows cannot be in the table.
+			// had a matching tag, because such rows cannot be in the table.
 			if c == 0 && (insert || candidates[i] != 0) {
 				at := uint64(0)
 				if c, at = t.search(h[i], cols, from+i); c == 0 && insert {
@@ -142,10 +139,25 @@ func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
 	}
 }
 
-// homeSlot returns the first slot to probe. It rehashes because input from another hash table or from a
-// hash partition is ordered by hash, which would cause clustering and quadratic insertion time.
-func (t *RowTable) homeSlot(hash uint64) uint64 {
-	at, _ := bits.Mul64(HashWord(hash^homeSalt), uint64(len(t.slots)))
+// tagMask selects the tag of a slot.
+const tagMask = 1<<64 - 1<<32
+
+// tagRows sets tags[i] to a 32-bit hash of row from+i, in the bits of tagMask. It rehashes because input
+// from another hash table or from a hash partition is ordered by hash, which would cause clustering and
+// quadratic insertion time.
+func tagRows(tags []uint64, cols []*column.Vector, from int) {
+	clear(tags)
+	for _, v := range cols {
+		HashRows(tags, v, from)
+	}
+	for i, h := range tags {
+		tags[i] = HashWord(h^homeSalt) & tagMask
+	}
+}
+
+// homeSlot returns the first slot to probe.
+func (t *RowTable) homeSlot(tag uint64) uint64 {
+	at, _ := bits.Mul64(tag, uint64(len(t.slots)))
 	return at
 }
 
@@ -158,7 +170,7 @@ func (t *RowTable) nextSlot(at uint64) uint64 { return (at + 1) & uint64(len(t.s
 // grow ensures capacity for the given number of additional rows.
 func (t *RowTable) grow(rows int) {
 	if room := t.extraCapacity(rows); room > rows {
-		t.hashes = growExactly(t.hashes, room)
+		t.reserved = t.n + room
 		for _, v := range t.keys {
 			v.Int32s, v.Int64s, v.Decimals = growExactly(v.Int32s, room), growExactly(v.Int64s, room), growExactly(v.Decimals, room)
 			v.Offsets, v.Data = growExactly(v.Offsets, room), growExactly(v.Data, perRow(len(v.Data), v.N, room))
@@ -168,17 +180,22 @@ func (t *RowTable) grow(rows int) {
 	if size == len(t.slots) {
 		return
 	}
+	old := t.slots
 	t.slots = make([]uint64, size)
-	for i, h := range t.hashes {
-		if i%rowChunk == 0 {
-			t.prefetch(t.hashes[i:min(i+rowChunk, t.n)])
+	for _, s := range old {
+		if s != 0 {
+			t.place(s)
 		}
-		at := t.homeSlot(h)
-		for t.slots[at] != 0 {
-			at = t.nextSlot(at)
-		}
-		t.slots[at] = h<<32 | uint64(i+1)
 	}
+}
+
+// place stores the slot value of a row that the hash table does not have yet.
+func (t *RowTable) place(s uint64) {
+	at := t.homeSlot(s & tagMask)
+	for t.slots[at] != 0 {
+		at = t.nextSlot(at)
+	}
+	t.slots[at] = s
 }
 
 // growExactly ensures capacity for n more elements without over-allocating. It leaves an empty
@@ -196,27 +213,27 @@ func growExactly[T any](array []T, n int) []T {
 // in the L2 cache.
 const minPrefetchSlots = 1 << 17
 
-// prefetch loads the first slot of each hash's probe sequence into the CPU cache. Unlike a probe
+// prefetch loads the first slot of each tag's probe sequence into the CPU cache. Unlike a probe
 // loop, it has no unpredictable branches, so its cache misses overlap.
-func (t *RowTable) prefetch(hashes []uint64) {
+func (t *RowTable) prefetch(tags []uint64) {
 	if len(t.slots) < minPrefetchSlots {
 		return
 	}
 	var loaded byte
-	for _, h := range hashes {
+	for _, h := range tags {
 		loaded += byte(t.slots[t.homeSlot(h)])
 	}
 	runtime.KeepAlive(loaded)
 }
 
-// candidates probes the table by hash only, without comparing rows. It sets ids[i] to 1 + the ID of
-// the first stored row whose hash has the same low 32 bits as h[i], or to 0 if there is none.
+// candidates probes the table by tag only, without comparing rows. It sets ids[i] to 1 + the ID of
+// the first stored row whose tag is h[i], or to 0 if there is none.
 func (t *RowTable) candidates(h []uint64, ids []uint32) {
 	t.prefetch(h)
-	for i, hash := range h {
-		at := t.homeSlot(hash)
+	for i, tag := range h {
+		at := t.homeSlot(tag)
 		s := t.slots[at]
-		for s != 0 && s>>32 != hash&(1<<32-1) {
+		for s != 0 && s&tagMask != tag {
 			at = t.nextSlot(at)
 			s = t.slots[at]
 		}
@@ -257,11 +274,11 @@ func clearIntMismatches[T int32 | int64](keys, v []T, ids []uint32) {
 }
 
 // search returns the row's ID + 1, or 0 and the slot in which to insert the row.
-func (t *RowTable) search(hash uint64, cols []*column.Vector, i int) (n uint32, at uint64) {
-	at = t.homeSlot(hash)
+func (t *RowTable) search(tag uint64, cols []*column.Vector, i int) (n uint32, at uint64) {
+	at = t.homeSlot(tag)
 	for ; t.slots[at] != 0; at = t.nextSlot(at) {
 		s := t.slots[at]
-		if s>>32 == hash&(1<<32-1) && t.same(int(uint32(s))-1, cols, i) {
+		if s&tagMask == tag && t.same(int(uint32(s))-1, cols, i) {
 			return uint32(s), at
 		}
 	}
@@ -269,13 +286,12 @@ func (t *RowTable) search(hash uint64, cols []*column.Vector, i int) (n uint32, 
 }
 
 // insert stores a new row in slot at and returns its ID + 1.
-func (t *RowTable) insert(hash, at uint64, cols []*column.Vector, i int) uint32 {
+func (t *RowTable) insert(tag, at uint64, cols []*column.Vector, i int) uint32 {
 	for k, v := range cols {
 		appendRow(t.kinds[k], t.keys[k], v, i)
 	}
-	t.hashes = append(t.hashes, hash)
 	t.n++
-	t.slots[at] = hash<<32 | uint64(t.n)
+	t.slots[at] = tag | uint64(t.n)
 	return uint32(t.n)
 }
 

@@ -10,8 +10,8 @@ import (
 // of several servers have to find it out from the rows.
 
 const (
-	// directSpread is the largest number of array elements per row. The array is then no larger than the
-	// hash table.
+	// directSpread is the largest number of array elements per row. The array is then no larger than a
+	// hash table that has just grown.
 	directSpread = 6
 	// minDirectRows is the number of rows at which a table first considers an array.
 	minDirectRows = 256
@@ -31,10 +31,18 @@ func (t *RowTable) chooseIndex(v *column.Vector, n int) {
 		return
 	}
 	t.nextDirect = 2 * (t.n + n)
-	if t.direct != nil {
-		t.direct, t.hashes = nil, make([]uint64, t.n)
-		HashRows(t.hashes, keys, 0)
-		t.grow(0)
+	if t.direct == nil {
+		return
+	}
+	t.direct, t.slots = nil, make([]uint64, t.slotsFor(t.n))
+	var buf [rowChunk]uint64
+	for from := 0; from < t.n; from += rowChunk {
+		tags := buf[:min(rowChunk, t.n-from)]
+		tagRows(tags, t.keys, from)
+		t.prefetch(tags)
+		for i, tag := range tags {
+			t.place(tag | uint64(from+i+1))
+		}
 	}
 }
 
@@ -53,7 +61,7 @@ func (t *RowTable) cover(r keyRange, n int) bool {
 	if span >= uint64(t.n+n)*directSpread*4/5 || r.lo-int64(slack) > r.lo {
 		return false
 	}
-	t.direct, t.base, t.slots, t.hashes = make([]uint32, span+1+2*slack), r.lo-int64(slack), nil, nil
+	t.direct, t.base, t.slots = make([]uint32, span+1+2*slack), r.lo-int64(slack), nil
 	for id := range t.n {
 		x, _ := WordKey(t.keys[0], id)
 		t.direct[x-t.base] = uint32(id + 1)

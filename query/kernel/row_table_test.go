@@ -182,8 +182,10 @@ func TestRowTableWithInputSortedByHash(t *testing.T) {
 	steps := 0
 	for from := 0; from < rows; from += len(ids) {
 		table.Number([]*column.Vector{sorted.Slice(from, from+len(ids))}, ids)
-		for _, hash := range table.hashes[from:] {
-			for at := table.homeSlot(hash); table.slots[at] != 0; at = table.nextSlot(at) {
+		tags := h[:len(ids)]
+		tagRows(tags, []*column.Vector{sorted}, from)
+		for _, tag := range tags {
+			for at := table.homeSlot(tag); table.slots[at] != 0; at = table.nextSlot(at) {
 				steps++
 			}
 		}
@@ -239,5 +241,28 @@ func TestRowTableDirect(t *testing.T) {
 	}
 	if switches[true] == 0 || switches[false] == 0 {
 		t.Errorf("switches to the array and back: %v", switches)
+	}
+}
+
+// Rows with the same tag also have the same home slot, and only their keys tell them apart.
+func TestRowTableWithEqualTags(t *testing.T) {
+	const rows = 1 << 18
+	r, v := rand.New(rand.NewPCG(3, 4)), column.New(schema.Int64, rows)
+	for range rows {
+		v.Append(column.IntValue(schema.Int64, r.Int64()))
+	}
+	cols, tags := []*column.Vector{v}, make([]uint64, rows)
+	tagRows(tags, cols, 0)
+	if slices.Sort(tags); len(slices.Compact(tags)) == rows {
+		t.Fatal("no tags collide")
+	}
+	table, ids := NewRowTable([]schema.Type{schema.Int64}), make([]uint32, rows)
+	for _, lookUp := range []func([]*column.Vector, []uint32){table.Number, table.Find, table.Number} {
+		lookUp(cols, ids)
+		for i, id := range ids {
+			if int(id) != i {
+				t.Fatalf("row %d has the ID %d", i, id)
+			}
+		}
 	}
 }

@@ -133,6 +133,7 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 	op.rows = rows
 	op.plan = planTable(op.Keys, rows)
 	op.plan.planLarge(rows, float64(inp.maxWorkers()), inp.force)
+	op.planLargeDense()
 	op.planDirect()
 	op.planGroupLimit()
 	op.partitionable = op.canPartition()
@@ -503,6 +504,9 @@ func (s *Sink) emit(emit func(*column.Batch) error) error {
 		}
 		for _, a := range s.aggs {
 			states := a.call.Call.Spec.NewStates()
+			for _, v := range states {
+				v.Grow(b.N, 0)
+			}
 			if err := a.acc.State(from, to, states); err != nil {
 				return err
 			}

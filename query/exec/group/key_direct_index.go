@@ -29,6 +29,27 @@ func (p *tablePlan) planLarge(rows, workers float64, force bool) {
 	}
 }
 
+const (
+	// minLargeSlots is the size from which the groups of a tableDense no longer fit in the CPU cache.
+	minLargeSlots = 1 << 15
+	// bytesPerSlot is a generous size for a group with up to four aggregates.
+	bytesPerSlot = 256
+)
+
+// planLargeDense preallocates the groups of a large tableDense with a single key, by the rule of
+// planLarge. That saves a cache miss per row. The groups also leave in the order of the dictionary, so
+// that decoding and merging them reads memory sequentially.
+func (op *Operator) planLargeDense() {
+	p, limit := op.plan, op.inp.Mem.Limit
+	if p.kind != tableDense || len(p.keys) != 1 || p.size < minLargeSlots {
+		return
+	}
+	slots := int64(p.size * op.inp.maxWorkers())
+	if float64(slots) <= largeSlotsPerRow*op.rows && (limit == 0 || slots*bytesPerSlot*int64(1+len(op.Calls)/4) <= limit) {
+		p.kind = tableSlots
+	}
+}
+
 // maxDirectBits is the maximum width of a bit-packed group key that is used as an array index
 // instead of being hashed. It limits the array to 1 MiB.
 const maxDirectBits = 18
@@ -50,7 +71,6 @@ func (op *Operator) planDirect() {
 	// An array rules out streaming aggregation and radix partitioning, which keep memory bounded
 	// with many groups. Do not use it if the input could be streamed or the groups might exceed the
 	// quota.
-	const bytesPerSlot = 256 // a generous size for a group
 	slots, quota := 1<<width, op.workerQuota()
 	if sorted && slots > op.partitionThreshold || quota > 0 && quota < bytesPerSlot*int64(slots) {
 		return

@@ -210,6 +210,9 @@ type topSink struct {
 	worst      int64
 	worstKnown bool
 	text       stringBound
+	// rejected holds the sort keys of the best row that the full heap has turned down, or is nil. The heap
+	// only improves, so a row that does not beat this one is dropped without encoding its key.
+	rejected []column.Vector
 }
 
 // Len, Less, Swap, Push and Pop make topSink a heap whose top is the row that
@@ -392,6 +395,9 @@ func notWorse[T int32 | int64](v []T, worst T, desc bool, pos []uint32) []uint32
 
 // offer adds row i of c to the heap if it is in the top N so far.
 func (s *topSink) offer(c *scan.Chunk, i int) {
+	if s.rejected != nil && !s.beatsRejected(i) {
+		return
+	}
 	s.key = s.op.appendKey(s.key[:0], s.vecs, i)
 	if !s.full() {
 		row := topRow{abbrev: s.abbrevs[i], key: slices.Clone(s.key), seg: s.r.Segment, doc: c.Doc(i)}
@@ -404,11 +410,38 @@ func (s *topSink) offer(c *scan.Chunk, i int) {
 	}
 	top := &s.rows[0]
 	if bytes.Compare(s.key, top.key) >= 0 {
+		s.reject(i)
 		return
 	}
 	s.mem += int64(len(s.key) - len(top.key))
 	*top = topRow{abbrev: s.abbrevs[i], key: append(top.key[:0], s.key...), seg: s.r.Segment, doc: c.Doc(i), buildRows: c.AppendBuildRows(top.buildRows[:0], i)}
 	heap.Fix(s, 0)
+}
+
+// beatsRejected reports whether row i of s.vecs sorts before s.rejected.
+func (s *topSink) beatsRejected(i int) bool {
+	for k, v := range s.vecs {
+		other, key := &s.rejected[k], &s.op.order[k]
+		switch c := kernel.CompareRows(v, i, other, 0); {
+		case c == 0:
+		case v.IsNull(i) || other.IsNull(0):
+			return v.IsNull(i) == key.NullsFirst
+		default:
+			return c > 0 == key.Desc
+		}
+	}
+	return false
+}
+
+// reject copies row i of s.vecs to s.rejected.
+func (s *topSink) reject(i int) {
+	if s.rejected == nil {
+		s.rejected = make([]column.Vector, len(s.vecs))
+	}
+	for k, v := range s.vecs {
+		s.rejected[k].Reset(v.Type)
+		s.rejected[k].AppendFrom(v, i)
+	}
 }
 
 // noteWorst updates the threshold from the worst row of a full heap.

@@ -113,3 +113,15 @@ func TestFunctions(t *testing.T) {
 		oid(int8) -1 => ERROR 22003
 	`)
 }
+
+// A numeric becomes the nearest float, whether or not it is stored as a scaled integer.
+func TestScaledNumericToFloat(t *testing.T) {
+	for _, x := range []int64{0, 1, -12345, 1<<53 - 1, 1<<53 + 1, -999_999_999_999_999_999} {
+		for scale := range uint8(19) {
+			got, err := castfn.CastValue(&fn.Context{}, column.IntValue(schema.ScaledNumeric(scale), x), schema.Float64)
+			if want := column.DecimalFromInt64(x, scale).NearestFloat64(); err != nil || got.F != want {
+				t.Errorf("%d with scale %d: got %v, want %v (%v)", x, scale, got.F, want, err)
+			}
+		}
+	}
+}

@@ -117,12 +117,14 @@ func toFloat64Conversion(from schema.Type) converter {
 			convertSlice(dst, c.v.Float32s)
 		case from.Kind() == schema.KindFloat64:
 			copy(dst, c.v.Float64s)
+		case from.Kind() == schema.KindInt64:
+			scaledToFloats(dst, c.v.Int64s, c.v.Type.Scale)
 		case c.v.Wide():
 			c.out.Reset(c.to)
 			return wideToFloats(c)
 		default:
 			for i := range dst {
-				dst[i] = decimalToFloat(decimalAt(c.v, i))
+				dst[i] = decimalToFloat(c.v.Decimals[i])
 			}
 		}
 		return nil
@@ -133,6 +135,17 @@ func convertSlice[D float32 | float64, S int32 | int64 | float32 | float64](dst 
 	src = src[:len(dst)]
 	for i := range dst {
 		dst[i] = D(src[i])
+	}
+}
+
+// scaledToFloats is decimalToFloat for numerics that are stored as scaled integers.
+func scaledToFloats(dst []float64, src []int64, scale uint8) {
+	for i, x := range src[:len(dst)] {
+		if x > -1<<53 && x < 1<<53 && int(scale) < len(pgtype.PowersOfTen) {
+			dst[i] = float64(x) / pgtype.PowersOfTen[scale]
+		} else {
+			dst[i] = column.DecimalFromInt64(x, scale).NearestFloat64()
+		}
 	}
 }
 

@@ -25,6 +25,11 @@ func vectorizeChoice(f *fn.Func, sign int) {
 			choose[int64](a, b, n, sign, out)
 		case schema.Float64:
 			choose[float64](a, b, n, sign, out)
+		case schema.Numeric:
+			if a.Wide() || b.Wide() {
+				return rowwise(ctx, args, n, sel, out)
+			}
+			chooseDecimals(a, b, n, sign, out)
 		default:
 			return rowwise(ctx, args, n, sel, out)
 		}
@@ -56,6 +61,27 @@ func choose[T int32 | int64 | float64](a, b *column.Vector, n, sign int, out *co
 	}
 	for i := kernel.FirstSet(a.Nulls, 0); i >= 0 && i < n; i = kernel.FirstSet(a.Nulls, i+1) {
 		if dst[i] = ys[i*yStride]; sign == 0 || b.IsNull(i) {
+			out.SetNull(i)
+		}
+	}
+}
+
+// chooseDecimals is choose for numerics of up to 38 digits. Of equal values it returns a, with its scale.
+func chooseDecimals(a, b *column.Vector, n, sign int, out *column.Vector) {
+	out.Reset(a.Type)
+	out.Resize(n)
+	xStride, yStride := fn.Stride(a), fn.Stride(b)
+	for i := range out.Decimals {
+		x, y := &a.Decimals[i*xStride], &b.Decimals[i*yStride]
+		null := a.Nulls.Get(i * xStride)
+		switch {
+		case b.Nulls.Get(i * yStride):
+		case sign == 0:
+			null = null || x.Cmp(*y) == 0
+		case null || sign*y.Cmp(*x) > 0:
+			x, null = y, false
+		}
+		if out.Decimals[i] = *x; null {
 			out.SetNull(i)
 		}
 	}

@@ -16,7 +16,7 @@ func TestChoicesAgreeWithRowFunctions(t *testing.T) {
 	r, floats := rand.New(rand.NewPCG(1, 2)), []float64{0, math.Copysign(0, -1), 1, -2, math.NaN(), math.Inf(1)}
 	const n = 70
 	for round := range 300 {
-		name, typ := []string{"greatest", "least", "nullif"}[round%3], []schema.Type{schema.Int32, schema.Int64, schema.Float64}[r.IntN(3)]
+		name, typ := []string{"greatest", "least", "nullif"}[round%3], []schema.Type{schema.Int32, schema.Int64, schema.Float64, schema.Numeric}[r.IntN(4)]
 		f, _, err := builtins.Resolve(name, []schema.Type{typ, typ}, fn.Postgres)
 		if err != nil {
 			t.Fatal(err)
@@ -24,7 +24,11 @@ func TestChoicesAgreeWithRowFunctions(t *testing.T) {
 		args := []*column.Vector{column.New(typ, n), column.New(typ, n)}
 		for k, v := range args {
 			for range n {
-				v.Append(column.Value{Type: typ, Null: r.IntN(5) == 0, I: r.Int64N(5) - 2, F: floats[r.IntN(len(floats))]})
+				d := column.DecimalFromInt64(r.Int64N(5)*5-10, uint8(r.IntN(2)))
+				if r.IntN(4) == 0 {
+					d = column.DecimalFromInt64(1, 0) // equals 1.0
+				}
+				v.Append(column.Value{Type: typ, Null: r.IntN(5) == 0, I: r.Int64N(5) - 2, F: floats[r.IntN(len(floats))], D: d})
 			}
 			if r.IntN(3) == 0 {
 				args[k] = column.NewConst(v.Value(0), n)

@@ -12,7 +12,8 @@ import (
 type filter struct {
 	rt      *queryRuntime
 	input   operator
-	cond    *eval.Program
+	expr    plan.Expr
+	cond    *eval.Program // expr, compiled
 	bits    column.Bitmap
 	pos     []uint32
 	g       gatherer
@@ -30,7 +31,7 @@ func (b *builder) filter(n *plan.Filter) (operator, error) {
 
 func (b *builder) filterOver(input operator, e plan.Expr) (operator, error) {
 	cond, err := b.Compile(e)
-	return &filter{rt: b.Runtime(), input: input, cond: cond}, err
+	return &filter{rt: b.Runtime(), input: input, expr: e, cond: cond}, err
 }
 
 func (f *filter) Open() error { return f.input.Open() }

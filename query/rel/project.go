@@ -32,6 +32,7 @@ func (b *builder) project(n *plan.Project) (operator, error) {
 	} else {
 		restrictOutput(input, n.Exprs)
 	}
+	skipUnreadColumns(input, n.Exprs)
 	progs, err := b.CompileAll(n.Exprs)
 	return &project{rt: b.Runtime(), sources: sourcesOf(input, n.Exprs), progs: progs}, err
 }

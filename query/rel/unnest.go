@@ -1,6 +1,8 @@
 package rel
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
@@ -65,7 +67,8 @@ func (j *unnestJoin) Build(b operatorBuilder) (_ operator, err error) {
 	if op.left, err = b.Build(j.left); err != nil {
 		return nil, err
 	}
-	op.right, op.repeated.out = op.rt.newOutput(typesOf(j.Scan.Out)).Cols, *op.rt.newOutput(typesOf(j.left.Columns()))
+	op.right, op.repeated = op.rt.newOutput(typesOf(j.Scan.Out)).Cols, op.rt.newOutput(typesOf(j.left.Columns())).Cols
+	op.unread = make([]bool, op.width)
 	op.args, err = b.CompileAll(j.args)
 	return op, err
 }
@@ -92,8 +95,35 @@ type unnestOperator struct {
 	pos      []uint32         // the left row of each output row
 	elements []uint32         // scratch space of expandArrays
 	right    []*column.Vector // output columns that hold the function's results
-	repeated gatherer
+	repeated []*column.Vector // output columns that hold the left row
+	unread   []bool           // the left columns that are returned as NULL, because nothing reads them
 	out      column.Batch
+}
+
+// skipUnreadColumns tells an unnestOperator, possibly below filters, that only exprs read the output of
+// op. Otherwise it would copy the whole array for each element. Other operators are ignored.
+func skipUnreadColumns(op operator, exprs []plan.Expr) {
+	switch op := op.(type) {
+	case *instrumentedOperator:
+		skipUnreadColumns(op.operator, exprs)
+	case *filter:
+		skipUnreadColumns(op.input, append(slices.Clip(exprs), op.expr))
+	case *unnestOperator:
+		op.unread = slices.Repeat([]bool{true}, op.width)
+		for _, e := range exprs {
+			plan.Walk(e, func(x plan.Expr) bool {
+				switch x := x.(type) {
+				case *plan.ColRef:
+					if x.Index < op.width {
+						op.unread[x.Index] = false
+					}
+				case *plan.Subquery: // a subquery can read any column
+					clear(op.unread)
+				}
+				return true
+			})
+		}
+	}
 }
 
 // Open implements operator.
@@ -214,7 +244,7 @@ func (op *unnestOperator) call() (err error) {
 	op.dropSet()
 	vectors, row := op.vectors, op.next
 	if op.next++; vectors == nil {
-		if vectors, err = evalAll(op.rt.Ctx, op.args, op.repeated.Take(&op.batch, []uint32{uint32(row)})); err != nil {
+		if vectors, err = evalAll(op.rt.Ctx, op.args, op.batch.Slice(row, row+1)); err != nil {
 			return err
 		}
 		row = 0
@@ -249,7 +279,13 @@ func (op *unnestOperator) emitRow() {
 }
 
 func (op *unnestOperator) output() *column.Batch {
-	left := op.repeated.Take(&op.batch, op.pos)
-	op.out = column.Batch{N: left.N, Cols: append(append(op.out.Cols[:0], left.Cols...), op.right...)}
+	for i, v := range op.batch.Cols {
+		if op.unread[i] {
+			op.repeated[i] = column.NewConst(column.NullValue(v.Type), len(op.pos))
+		} else {
+			kernel.Gather(v, op.pos, op.repeated[i])
+		}
+	}
+	op.out = column.Batch{N: len(op.pos), Cols: append(append(op.out.Cols[:0], op.repeated...), op.right...)}
 	return &op.out
 }

@@ -19,6 +19,8 @@ func TestLateralFunctions(t *testing.T) {
 			`json_array_elements_text(CASE WHEN id % 5 > 0 THEN '[' || repeat('"a", null, ', CASE id WHEN 2 THEN 5000 ELSE id % 99 END) || '1]' END::json)`,
 			"jsonb_object_keys(CASE jsonb_typeof(doc) WHEN 'object' THEN doc END)") + " WITH ORDINALITY e(v, n)"
 		query := oneOf(r, "SELECT id, doc->'a', v, n FROM docs, %s WHERE %s", "SELECT count(*), count(v) FROM docs JOIN %s ON %s",
+			"SELECT n, count(*) FILTER (WHERE id > 3), max(raw) FROM docs, %s WHERE %s GROUP BY n",
+			"SELECT (SELECT count(*) FROM generate_series(1, id %% 3) g WHERE g < n) FROM docs, %s WHERE %s AND n < 4",
 			"SELECT (SELECT sum(n) FROM docs, %s WHERE %s AND id < x) FROM generate_series(1, 4) x")
 		where := oneOf(r, "true", "n > 1", "v IS NULL", "n < id", "n <> 2 AND v::text <> id::text", "n = id")
 		got := ours.query(fmt.Sprintf(query, call, where))

@@ -129,8 +129,25 @@ func (d *Dataset) exchangeQuery(seed uint64) *Syntax {
 		return d.rankingQuery(seed)
 	case 5:
 		return d.sharedCTEQuery(seed)
+	case 6:
+		return d.unnestQuery(seed)
 	}
 	return d.Query(seed)
+}
+
+// unnestQuery generates a lateral join with a set-returning function.
+func (d *Dataset) unnestQuery(seed uint64) *Syntax {
+	r := rand.New(rand.NewPCG(seed, 59))
+	left := oneOf(r, "ta", "tb", "(SELECT k, max(v) v, min(s) s FROM tc GROUP BY k)", "(SELECT * FROM ta UNION ALL SELECT * FROM td)")
+	call := oneOf(r, "unnest(ARRAY[a.k, a.v, NULL]) WITH ORDINALITY e (x, i)", "generate_series(1, a.v % 4) WITH ORDINALITY e (x, i)",
+		"unnest(string_to_array(a.s, NULL)) WITH ORDINALITY e (c, x)", "unnest(ARRAY[a.k], ARRAY[a.v, 1]) e (x, y)",
+		"unnest(ARRAY[a.v::numeric(9, 2)]) WITH ORDINALITY e (c, x)",
+		"jsonb_each(jsonb_build_object('k', a.k, 's', a.s)) WITH ORDINALITY e (c, y, x)")
+	on := oneOf(r, "true", "true", "x > 1", "x = a.k", "x <> a.v", "x < (SELECT count(*) FROM td WHERE td.k = a.v)")
+	from := seq(" FROM ", left, " a ", oneOf(r, "", "", "LEFT"), " JOIN ", call, " ON ", on,
+		oneOf(r, "", "", " JOIN tb b ON b.k = x", ", generate_series(x % 3, a.k % 3) g"))
+	return oneOf(r, seq("SELECT a.s, e.*", from), seq("SELECT count(*), sum(x) FILTER (WHERE a.s > 'a')", from),
+		seq("SELECT ", oneOf(r, "x", "a.k"), ", count(*), max(a.v + x)", from, " GROUP BY 1"))
 }
 
 // rankingQuery generates window functions that share no partition key.

@@ -19,6 +19,7 @@ const (
 	byteCost      = 1   // encoding and sending a byte, or receiving and decoding it
 	partitionCost = 30  // choosing a row's receiver and copying the row
 	exprCost      = 4   // evaluating an expression or updating an aggregate
+	callCost      = 50  // running the right side of a lateral join for one row
 	hashCost      = 10  // finding a row in a hash table, in addition to 1 per byte of its key
 	cacheMissCost = 80  // the same in a table with more than cachedKeys keys, in addition
 	sortCost      = 100 // sorting a row
@@ -92,11 +93,10 @@ func work(n plan.Node, rows float64, in []*placement) float64 {
 }
 
 func joinWork(n *plan.Join, rows float64, in []*placement) float64 {
-	if n.Lateral {
-		return 0 // it always runs on the broker
-	}
 	left, right, output := in[0].rows, in[1].rows, rows*(exprCost+rowWidth(n.Out)/4)
 	switch {
+	case n.Lateral:
+		return left*callCost + output
 	case len(n.LeftKeys) > 0:
 		return (left+right)*lookupCost(exprsWidth(n.LeftKeys), min(left, right)) + output
 	case n.Asof != nil || len(n.Inequalities()) > 0:
@@ -139,7 +139,12 @@ func (d *distributor) estimatePartial(p *placement, in *costmodel.Cardinality, k
 	p.rows = d.partialGroups(in.Rows, groups)
 	for i := range aggs {
 		if cost := valueCost(&aggs[i]); cost > 0 {
-			values := min(groups*costmodel.GroupCount(in, aggs[i].Args), in.Rows)
+			distinct := costmodel.GroupCount(in, aggs[i].Args)
+			if distinct <= cachedKeys && aggs[i].Spec.CountsDistinct() && aggs[i].Args[0].Type().Kind() == schema.KindBytes {
+				// All groups share one small dictionary of the strings, and their sets hold its IDs.
+				cost = lookupCost(exprsWidth(aggs[i].Args), distinct) + wordValueCost
+			}
+			values := min(groups*distinct, in.Rows)
 			if values > cachedValues {
 				cost += cacheMissCost
 			}

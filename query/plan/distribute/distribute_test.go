@@ -85,6 +85,12 @@ func TestDistributeByCost(t *testing.T) {
 	f("select sum(lo) from lineitem join (values (0, 5), (5, 9)) v (lo, hi) on l_linenumber between lo and hi", 1, 1)
 	f("select count(*) from (select l_partkey from lineitem group by 1) s join nation on l_partkey * random() < n_nationkey", 1, 1)
 
+	f("select length(w) > 3, count(*) from orders, unnest(string_to_array(o_comment, ' ')) w group by 1", 1, 2)
+	f("select max(w) from orders left join unnest(string_to_array(o_comment, ' ')) w on w > 'a'", 1, 1)
+	f("select max(w) from nation, unnest(string_to_array(n_name, ' ')) w", 0, 0)
+	f("select max(w) from orders, unnest(array[o_custkey, random()]) w", 0, 0)
+	f("select max(w) from orders, json_to_record(o_comment::json) r (w int)", 0, 0)
+
 	const lagged = "select l_partkey, l_suppkey, lag(l_tax) over (partition by l_partkey order by l_shipdate) x from lineitem"
 	f(lagged, 1, 1)
 	f(lagged+" where l_orderkey = 5", 0, 0)
@@ -110,6 +116,16 @@ func TestDistributeByCost(t *testing.T) {
 	f("select row_number() over (partition by l_partkey) from (select * from lineitem order by l_tax) s", 0, 0)
 	f("select * from (select row_number() over (partition by l_suppkey order by l_tax) n from lineitem) s where n = 1", 0, 0)
 	f("select * from (select row_number() over (partition by l_orderkey order by l_tax) n from lineitem) s where n = 1", 1, 1)
+}
+
+// Merging sets of a few distinct strings is cheaper than shuffling each pair of a group and a string.
+func TestDistinctCountOfFewStringsIsNotSplit(t *testing.T) {
+	for arg, split := range map[string]bool{"l_suppkey::text": false, "l_comment": true} {
+		text := plantest.ExplainText(plantest.Distributed(t, "select l_shipdate, count(distinct "+arg+") from lineitem group by 1", false))
+		if strings.Contains(text, "DISTINCT") == split {
+			t.Errorf("split = %v:\n%s", !split, text)
+		}
+	}
 }
 
 // The broker calls AddExchanges only if NeedsExchanges allows it.

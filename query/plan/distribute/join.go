@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // join partitions both inputs of a join by its keys, or broadcasts one input to the servers that have
 // the other.
 func (d *distributor) join(n *plan.Join) (out []*placement) {
 	if n.Lateral {
-		return nil
+		return d.lateralJoin(n)
 	}
 	left, right, rows := d.onServers(n.Left), d.onServers(n.Right), d.rows(n)
 	add := func(l, r *placement) {
@@ -47,6 +48,40 @@ func (d *distributor) join(n *plan.Join) (out []*placement) {
 		}
 	}
 	return out
+}
+
+// lateralJoin expands each row on the server that has it, if the right side is a function such as unnest.
+func (d *distributor) lateralJoin(n *plan.Join) (out []*placement) {
+	if !d.isFunctionOfRow(n.Right) {
+		return nil
+	}
+	for _, left := range d.onServers(n.Left) {
+		out = append(out, d.place(n, d.rows(n), left, &placement{node: n.Right, share: 1, replicated: true}))
+	}
+	return out
+}
+
+// isFunctionOfRow reports whether the right side of a lateral join is a set-returning function, possibly
+// filtered, that servers can evaluate from the left row alone.
+func (d *distributor) isFunctionOfRow(right plan.Node) bool {
+	asColumn := func(e plan.Expr) plan.Expr {
+		if ref, ok := e.(*plan.OuterRef); ok && ref.Depth == 1 {
+			return &plan.ColRef{Index: ref.Index, Typ: ref.Typ}
+		}
+		return e
+	}
+	for _, e := range plan.NodeExprs(right) {
+		if !norm.LeafSafe(plan.Rewrite(e, asColumn), d.opt.Dialect) {
+			return false
+		}
+	}
+	switch n := right.(type) {
+	case *plan.Filter:
+		return d.isFunctionOfRow(n.Input)
+	case *plan.FunctionScan:
+		return n.Call.Fn.Set && norm.ServerCanCall(n.Call, d.opt.Dialect)
+	}
+	return false
 }
 
 // shiftKeys rewrites keys over the right input of a join to keys over its output.

@@ -72,6 +72,7 @@ var exchangedSQL = []string{
 	"select count(*) from orders where o_custkey not in (select c_custkey from customer)",
 	"select count(*) from orders join (values (1, 5)) v (lo, hi) on o_custkey between lo and hi",
 	"select o_comment from orders order by o_totalprice desc, 1",
+	"select max(w) from orders, unnest(string_to_array(o_comment, ' ')) with ordinality u (w, i) where i > 1 and i < o_custkey",
 }
 
 const windowSQL = `select lag(o_totalprice, 2, 0) over w, count(*) filter (where o_totalprice > 5) over (w range interval '2 days' preceding exclude ties)

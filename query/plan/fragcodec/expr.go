@@ -29,6 +29,7 @@ const (
 	tagIn
 	tagCase
 	tagArray
+	tagOuterRef // a column of the left side of a lateral join
 )
 
 // maxExprDepth bounds the nesting of a decoded expression.
@@ -44,6 +45,8 @@ const (
 type encoder struct {
 	dst []byte
 	err error
+	// lateral is true in the right side of a lateral join, where outer references are valid.
+	lateral bool
 }
 
 func (enc *encoder) typ(t schema.Type) { enc.dst = column.AppendType(enc.dst, t) }
@@ -79,14 +82,18 @@ func (enc *encoder) expr(e plan.Expr) {
 	case *plan.ColRef:
 		enc.byte(tagColRef)
 		enc.uvarint(uint64(e.Index))
+	case *plan.OuterRef:
+		if !enc.lateral || e.Depth != 1 {
+			enc.err = fmt.Errorf("plan: cannot encode expression %T in a query fragment", e)
+		}
+		enc.byte(tagOuterRef)
+		enc.uvarint(uint64(e.Index))
 	case *plan.Const:
 		enc.byte(tagConst)
 		enc.value(e.Value)
 	case *plan.Call:
 		enc.byte(tagCall)
-		enc.string(e.Fn.Name)
-		enc.exprs(e.Args)
-		enc.typ(e.Typ)
+		enc.call(e)
 	case *plan.Cast:
 		enc.byte(tagCast)
 		enc.typ(e.Typ)
@@ -121,6 +128,12 @@ func (enc *encoder) expr(e plan.Expr) {
 	default:
 		enc.err = fmt.Errorf("plan: cannot encode expression %T in a query fragment", e)
 	}
+}
+
+func (enc *encoder) call(e *plan.Call) {
+	enc.string(e.Fn.Name)
+	enc.exprs(e.Args)
+	enc.typ(e.Typ)
 }
 
 func boolByte(b bool) byte {
@@ -175,6 +188,7 @@ type decoder struct {
 	err     error
 	dialect fn.Dialect
 	cols    []plan.LeafCol
+	outer   []plan.OutCol // the left columns, in the right side of a lateral join
 	depth   int
 }
 
@@ -316,10 +330,12 @@ func (d *decoder) expr() plan.Expr {
 	switch tag := d.byte(); tag {
 	case tagColRef:
 		return d.colRef()
+	case tagOuterRef:
+		return d.outerRef()
 	case tagConst:
 		return &plan.Const{Value: d.value()}
 	case tagCall:
-		return d.call()
+		return d.call(false)
 	case tagCast:
 		t := d.typ()
 		return &plan.Cast{Typ: t, Arg: d.expr()}
@@ -353,6 +369,15 @@ func (d *decoder) colRef() plan.Expr {
 	return &plan.ColRef{Index: int(i), Name: c.Name, Typ: c.Type}
 }
 
+func (d *decoder) outerRef() plan.Expr {
+	i := d.uvarint()
+	if i >= uint64(len(d.outer)) {
+		d.fail("outer column index %d is out of range for %d columns", i, len(d.outer))
+		return plan.NullExpr
+	}
+	return &plan.OuterRef{Depth: 1, Index: int(i), Typ: d.outer[i].Type}
+}
+
 func (d *decoder) boolean() plan.Expr {
 	e := d.expr()
 	if d.err == nil && e.Type() != schema.Bool {
@@ -374,7 +399,8 @@ func (d *decoder) booleans(least int) []plan.Expr {
 	return list
 }
 
-func (d *decoder) call() plan.Expr {
+// call decodes a call of a set-returning function if set is true, and otherwise of a scalar function.
+func (d *decoder) call(set bool) plan.Expr {
 	name := d.string()
 	args := d.exprs()
 	t := d.typ()
@@ -386,7 +412,7 @@ func (d *decoder) call() plan.Expr {
 		d.fail("function %s: %v", name, err)
 		return plan.NullExpr
 	}
-	if f.NeedsSession || f.Set {
+	if f.NeedsSession || f.Set != set {
 		d.fail("function %s can run only on a broker", name)
 		return plan.NullExpr
 	}

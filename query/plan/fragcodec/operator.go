@@ -26,6 +26,8 @@ const (
 	tagDistinctOn
 	tagRegroup // an Aggregate with grouping sets or with calls that merge states
 	tagRangePartition
+	tagLateralJoin
+	tagFunctionScan
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -79,6 +81,11 @@ func (enc *encoder) node(n plan.Node) {
 		}
 	case *plan.Join:
 		enc.join(n)
+	case *plan.FunctionScan:
+		enc.byte(tagFunctionScan)
+		enc.call(n.Call)
+		enc.bool(n.Ordinality)
+		enc.columns(n.Out)
 	case *plan.Window:
 		enc.window(n)
 	case *plan.RangePartition:
@@ -147,9 +154,15 @@ func (enc *encoder) specs(aggs []plan.AggCall) {
 }
 
 func (enc *encoder) join(n *plan.Join) {
-	enc.tag(n.NullAware, tagNotInJoin, tagJoin)
+	if n.Lateral {
+		enc.byte(tagLateralJoin)
+	} else {
+		enc.tag(n.NullAware, tagNotInJoin, tagJoin)
+	}
 	enc.node(n.Left)
+	enc.lateral = n.Lateral
 	enc.node(n.Right)
+	enc.lateral = false
 	enc.byte(byte(n.Kind))
 	enc.bool(n.BuildLeft)
 	enc.exprs(n.LeftKeys)
@@ -202,8 +215,10 @@ func (d *decoder) node() plan.Node {
 		return d.setOp()
 	case tagValues:
 		return d.values()
-	case tagJoin, tagNotInJoin:
-		return d.joinNode(tag == tagNotInJoin)
+	case tagJoin, tagNotInJoin, tagLateralJoin:
+		return d.joinNode(tag)
+	case tagFunctionScan:
+		return d.functionScan()
 	case tagWindow:
 		return d.window()
 	case tagRangePartition:
@@ -351,8 +366,25 @@ func (d *decoder) regrouping(a *plan.Aggregate) {
 	a.NumberSets = d.bool()
 }
 
-func (d *decoder) joinNode(notIn bool) plan.Node {
-	n := &plan.Join{Left: d.node(), Right: d.node(), Kind: plan.JoinKind(d.byte()), BuildLeft: d.bool(), NullAware: notIn}
+func (d *decoder) functionScan() plan.Node {
+	d.cols = nil
+	call, ok := d.call(true).(*plan.Call)
+	n := &plan.FunctionScan{Call: call, Ordinality: d.bool(), Out: d.columns()}
+	if !ok || len(n.Out) != max(len(call.Fn.SetCols), 1)+int(boolByte(n.Ordinality)) {
+		d.fail("the columns of a function scan do not match its function")
+		return invalidNode
+	}
+	return n
+}
+
+func (d *decoder) joinNode(tag byte) plan.Node {
+	n := &plan.Join{Left: d.node(), NullAware: tag == tagNotInJoin, Lateral: tag == tagLateralJoin}
+	if n.Lateral {
+		d.outer = n.Left.Columns()
+	}
+	n.Right = d.node()
+	d.outer = nil
+	n.Kind, n.BuildLeft = plan.JoinKind(d.byte()), d.bool()
 	if d.err != nil {
 		return invalidNode
 	}
@@ -370,7 +402,7 @@ func (d *decoder) joinNode(notIn bool) plan.Node {
 		d.cols = right
 		n.Asof.Right = d.expr()
 	}
-	if n.Kind > plan.JoinAnti || notIn && (n.Kind != plan.JoinAnti || len(n.LeftKeys) == 0) || len(n.LeftKeys) != len(n.RightKeys) {
+	if n.Kind > plan.JoinAnti || n.NullAware && (n.Kind != plan.JoinAnti || len(n.LeftKeys) == 0) || len(n.LeftKeys) != len(n.RightKeys) {
 		d.fail("invalid join: type %d, %d left keys, %d right keys", n.Kind, len(n.LeftKeys), len(n.RightKeys))
 		return invalidNode
 	}

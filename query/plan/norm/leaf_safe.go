@@ -21,7 +21,7 @@ func LeafSafe(e plan.Expr, d fn.Dialect) bool {
 		if FoldsAtBind(e) {
 			return true
 		}
-		if e.Fn.Set || e.Fn.NeedsSession || e.Fn.Volatility == fn.Volatile || !resolvable(e, d) {
+		if e.Fn.Set || !ServerCanCall(e, d) {
 			return false
 		}
 	case *plan.Cast:
@@ -32,6 +32,12 @@ func LeafSafe(e plan.Expr, d fn.Dialect) bool {
 	ok := true
 	plan.EachChild(e, func(c plan.Expr) { ok = ok && LeafSafe(c, d) })
 	return ok
+}
+
+// ServerCanCall reports whether the function of c gives the same result on a server as on the broker. It
+// does not check the arguments.
+func ServerCanCall(c *plan.Call, d fn.Dialect) bool {
+	return !c.Fn.NeedsSession && c.Fn.Volatility != fn.Volatile && resolvable(c, d)
 }
 
 // resolvable reports whether decoding a fragment would resolve the call to the same function.

@@ -85,7 +85,7 @@ func (u *unnester) countBeforeUnnest(q *logical.Query) {
 
 // relabelJSONB converts the result of a jsonb-to-text cast back to jsonb, without parsing it. It is
 // not in the function registry, so servers cannot resolve it. Use it only in the arguments of a
-// FunctionScan, which always runs on the broker.
+// FunctionScan, which then stays on the broker.
 var relabelJSONB = func() *fn.Func {
 	f := &fn.Func{Name: "as_jsonb", Args: []schema.Type{schema.Text}, Ret: schema.JSONB, Volatility: fn.Immutable}
 	f.Eval = fn.Rowwise(f, func(c *fn.Call, i int) error { return c.PutBytes(c.Bytes(0, i)) })

@@ -3,8 +3,8 @@ package segment
 import "github.com/alluviumdb/alluvium/internal/schema"
 
 // hiddenColumns is the first id of the hidden columns, which hold row sequence numbers (`_seq`),
-// the truncated times of timestamp indexes and jsonb sub-columns. Hidden columns are not in the
-// schema and do not contribute to the segment's row checksum (RowSum).
+// the truncated times of timestamp indexes, computed star-tree dimensions and jsonb sub-columns.
+// Hidden columns are not in the schema and do not contribute to the segment's row checksum (RowSum).
 const hiddenColumns = 1 << 31
 
 // maxDerivable limits the ids of columns that can have a timestamp index, because the ids of the
@@ -23,4 +23,11 @@ func TruncatedColumnID(columnID uint32, g schema.Granularity) (id uint32, ok boo
 // TruncatedColumnName returns Pinot's name for a timestamp index column, such as "$ts$DAY".
 func TruncatedColumnName(column string, g schema.Granularity) string {
 	return "$" + column + "$" + g.String()
+}
+
+// ComputedColumnID returns the id of the hidden column that holds a segment's computed star-tree
+// dimension number n, counted from 0 without gaps. The column's name is StarTreeExpression.Key.
+func ComputedColumnID(n int) uint32 {
+	const noGranularity = 15 // keeps the ids apart from those of TruncatedColumnID
+	return hiddenColumns | uint32(n)<<4 | noGranularity
 }

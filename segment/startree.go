@@ -95,6 +95,18 @@ type StarTreeDimension struct {
 // callers inject it, so that segment builds do not depend on expression evaluation.
 type StarTreeCompiler interface {
 	CompileStarTreeMetric(t *schema.Table, m *schema.StarTreeMetric) (StarTreeMetric, error)
+	CompileStarTreeDimension(t *schema.Table, expression string) (*StarTreeExpression, error)
+}
+
+// StarTreeExpression is a compiled dimension that is computed from one column. It is used by one
+// goroutine.
+type StarTreeExpression struct {
+	// Key is the canonical form by which queries find the dimension.
+	Key    string
+	Column uint32
+	Type   schema.Type
+	// Eval computes the dimension from values of Column. The result is valid until the next call.
+	Eval func(values *column.Vector) (*column.Vector, error)
 }
 
 // StarTreeMetric is a compiled aggregation. It is used by one goroutine.

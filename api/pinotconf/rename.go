@@ -157,6 +157,9 @@ func (r *renamer) indexes(ix *schema.IndexingConfig) {
 
 func (r *renamer) starTree(t *schema.StarTreeConfig) {
 	dimension := func(name string) string {
+		if text, ok := schema.ParseExpressionDimension(name); ok {
+			return schema.ExpressionDimension(r.expression(text, schema.MetricExpression))
+		}
 		if column, g, ok := schema.ParseTruncated(name); ok && column == r.old {
 			return "$" + r.now + "$" + g.String()
 		}

@@ -115,7 +115,8 @@ func addStarTreeMetric(t *schema.StarTreeConfig, o *object, key string, m schema
 	t.Metrics = append(t.Metrics, m)
 }
 
-// starTrees validates star-tree columns. The query engine validates the aggregations.
+// starTrees validates star-tree columns. The query engine validates the aggregations and
+// the computed dimensions.
 func (v *validator) starTrees(ix *schema.IndexingConfig) {
 	for i := range ix.StarTrees {
 		path := fmt.Sprintf("tableIndexConfig.starTreeIndexConfigs[%d]", i)
@@ -141,6 +142,9 @@ func (v *validator) starTrees(ix *schema.IndexingConfig) {
 }
 
 func (v *validator) starTreeDimension(path, name string, ix *schema.IndexingConfig) {
+	if _, ok := schema.ParseExpressionDimension(name); ok {
+		return
+	}
 	i := v.schema.Index(name)
 	if column, _, ok := schema.ParseTruncated(name); ok && i < 0 {
 		// For a truncated time such as $ts$DAY, check only that ts exists. validator.timestamps

@@ -557,10 +557,15 @@ func (t *Table) setSnapshotRetention(text string) error {
 	return nil
 }
 
-func (t *Table) setRetention(text string) error {
+func (t *Table) setRetention(text string) (err error) {
+	t.config.Retention, err = ParsePeriod("retention", text)
+	return err
+}
+
+// ParsePeriod parses the value of an option such as retention. It returns 0 for an empty value.
+func ParsePeriod(option, text string) (time.Duration, error) {
 	if text = strings.ToLower(strings.TrimSpace(text)); text == "" {
-		t.config.Retention = 0
-		return nil
+		return 0, nil
 	}
 	digits := strings.IndexFunc(text, func(r rune) bool { return r < '0' || r > '9' })
 	n, unit := text, ""
@@ -574,8 +579,7 @@ func (t *Table) setRetention(text string) error {
 	}
 	size := retentionUnits[unit]
 	if err != nil || count < 1 || size == 0 || int64(count) > math.MaxInt64/int64(size) {
-		return badOption("retention", text, "a duration in minutes, hours, days, weeks, months or years, such as '30 days'")
+		return 0, badOption(option, text, "a duration in minutes, hours, days, weeks, months or years, such as '30 days'")
 	}
-	t.config.Retention = time.Duration(count) * size
-	return nil
+	return time.Duration(count) * size, nil
 }

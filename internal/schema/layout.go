@@ -73,7 +73,10 @@ func (t *StarTreeConfig) within(has func(string) bool) bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(t.Dimensions, func(n string) bool { return !has(n) && !has(baseColumn(n)) })
+	return !slices.ContainsFunc(t.Dimensions, func(n string) bool {
+		_, computed := ParseExpressionDimension(n) // the build skips the tree if the expression's column is missing
+		return !computed && !has(n) && !has(baseColumn(n))
+	})
 }
 
 // filterNames returns the names for which has is true, without copying if that is all of them.

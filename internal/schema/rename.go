@@ -13,7 +13,7 @@ const (
 	// RecordExpression is an ingestion transform, filter or aggregation. It is in Pinot's dialect.
 	// Its names are case-sensitive, and a dotted name is one name.
 	RecordExpression
-	// MetricExpression is the argument of an aggregation in a star-tree index. It is in
+	// MetricExpression is a dimension or the argument of an aggregation in a star-tree index. It is in
 	// PostgreSQL's or Pinot's dialect, and its identifiers refer to table columns.
 	MetricExpression
 )

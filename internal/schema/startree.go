@@ -10,7 +10,7 @@ import (
 // dimensions.
 type StarTreeConfig struct {
 	// Dimensions are the columns that the tree splits by, in that order. $ts$DAY is the
-	// column ts truncated to days.
+	// column ts truncated to days, and $(expression) is an expression on one column.
 	Dimensions []string
 	// SkipStar lists the dimensions that get no star node (the child that aggregates over all
 	// values of a dimension).
@@ -53,6 +53,18 @@ func (m *StarTreeMetric) String() string {
 		arg = "*"
 	}
 	return m.Function + "(" + strings.Join(append([]string{arg}, m.Params...), ", ") + ")"
+}
+
+// ExpressionDimension returns the name of the star-tree dimension that a SQL expression computes.
+// No column can have such a name.
+func ExpressionDimension(expression string) string { return "$(" + expression + ")" }
+
+// ParseExpressionDimension is the inverse of ExpressionDimension.
+func ParseExpressionDimension(name string) (expression string, ok bool) {
+	if expression, ok = strings.CutPrefix(name, "$("); !ok {
+		return "", false
+	}
+	return strings.CutSuffix(expression, ")")
 }
 
 // CanSplitStarTree reports whether a column of the type can be a star-tree dimension: it must be

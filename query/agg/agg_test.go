@@ -356,6 +356,7 @@ func TestSplitEqualsWhole(t *testing.T) {
 			mergeInto(t, s, split, part, groups)
 			absorbInto(t, s, absorbed, part, groups)
 			checkSingle(t, s, gids, args)
+			checkCombinators(t, s, gids, args, groups)
 		}
 		want := results(t, s, whole, groups)
 		for i, acc := range []accum.Accumulator{split, absorbed} {
@@ -438,6 +439,34 @@ func checkSingle(t *testing.T, s *Spec, gids []uint32, args []*column.Vector) {
 	}
 	if x, y := results(t, s, a, 1), results(t, s, b, 1); !near(x, y, s.FloatSum()) {
 		t.Fatalf("%s%v: without groups %v, with %v", s.Name, s.Args, x, y)
+	}
+}
+
+// checkCombinators checks that combining the results of s.Partial gives the results of s.
+func checkCombinators(t *testing.T, s *Spec, gids []uint32, args []*column.Vector, groups int) {
+	t.Helper()
+	if s.Dialect != fn.Postgres {
+		return
+	}
+	direct, partial, combined := s.New(), s.Partial().New(), s.Combine().New()
+	for _, acc := range []accum.Accumulator{direct, partial, combined} {
+		acc.Grow(groups)
+	}
+	states, ids := column.New(schema.Bytea, groups), make([]uint32, groups)
+	for i := range ids {
+		ids[i] = uint32(i)
+	}
+	err := errors.Join(s.Partial().Validate(), s.Combine().Validate(), direct.Update(gids, len(gids), args), partial.Update(gids, len(gids), args),
+		partial.Final(0, groups, states), combined.Update(ids, groups, []*column.Vector{states}))
+	if err != nil {
+		t.Fatalf("%s%v: %v", s.Name, s.Args, err)
+	}
+	if got, want := results(t, s.Combine(), combined, groups), results(t, s, direct, groups); !near(got, want, s.FloatSum()) && !ranksDiffer(s) {
+		t.Fatalf("%s%v: combined %v, want %v", s.Name, s.Args, got, want)
+	}
+	states.AppendNull()
+	if err := combined.Update(nil, states.N, []*column.Vector{states}); !errors.Is(err, accum.ErrCorruptState) {
+		t.Fatalf("%s%v: a missing state gives %v", s.Name, s.Args, err)
 	}
 }
 

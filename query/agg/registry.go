@@ -137,6 +137,8 @@ const (
 	idGroupPercentileDisc accum.ID = 112
 	idExactFloatSum       accum.ID = 113
 	idExactFloatAvg       accum.ID = 114
+	idPartial             accum.ID = 115
+	idCombine             accum.ID = 116
 )
 
 // definition describes an aggregate function: its names, its types and its accumulator. To add an
@@ -210,6 +212,9 @@ func byName(name string) *definition {
 }
 
 func byID(id accum.ID) *definition {
+	if id == idPartial || id == idCombine {
+		return &combinatorDef
+	}
 	for _, d := range definitions {
 		if d.id == id {
 			return d
@@ -253,6 +258,11 @@ func Resolve(name string, args []schema.Type, distinct bool, d fn.Dialect) (spec
 		low = percentileContDef.names[0]
 	}
 	def := byName(low)
+	if def == nil && !distinct {
+		if spec = resolveCombinator(low, args); spec != nil {
+			return spec, args, nil
+		}
+	}
 	if def == nil || def.pinotOnly && d != fn.Pinot {
 		if err := builtins.UnsupportedName(low); err != nil && !builtins.Exists(low, d) {
 			return nil, nil, err

@@ -86,7 +86,7 @@ func (q *query) run(segs []segment.Segment, parts []*cacheEntry, emit func(*colu
 	q.joins = probe.New(q.Task)
 	q.op = q.newOperator(emit)
 	q.FindTruncs()
-	if err := q.PlanSubColumns(segs); err != nil {
+	if err := q.PlanSubColumns(segs, q.computedDimensions(segs)); err != nil {
 		return err
 	}
 	if q.remote = q.prepareRemote(segs); q.remote != nil {

@@ -8,7 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/group"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
@@ -37,11 +39,22 @@ const (
 // starTreeOff is the value of the star_tree setting that disables star-trees.
 const starTreeOff = "off"
 
+// computedDimensions returns the expressions of the leaf that segs may store as computed dimensions.
+func (q *query) computedDimensions(segs []segment.Segment) map[plan.Expr]string {
+	stores := func(seg segment.Segment) bool { return seg.Metadata().Column(segment.ComputedColumnID(0)) != nil }
+	// Dimensions are computed in PostgreSQL's dialect, and Pinot has other functions with the same names.
+	if !q.Leaf.Aggregate || q.joins != nil || q.Ctx.Dialect != fn.Postgres || q.opt.Settings["star_tree"] == starTreeOff ||
+		!slices.ContainsFunc(segs, stores) {
+		return nil
+	}
+	return startree.ComputedKeys(q.Leaf)
+}
+
 // starTree returns a star-tree plan if one covers the leaf and is estimated to be cheaper than a
 // scan, or nil.
 func (q *query) starTree(raw *segPlan) (*segPlan, error) {
 	op, ok := q.op.(*group.Operator)
-	if !ok || raw.None || raw.SubColumns != nil || q.joins != nil || q.opt.Settings["star_tree"] == starTreeOff {
+	if !ok || raw.None || q.joins != nil || q.opt.Settings["star_tree"] == starTreeOff {
 		return nil, nil
 	}
 	seg, ok := raw.Source.(segment.StarTreeIndexed)
@@ -95,7 +108,7 @@ func (m *treeMatch) recordCost() float64 {
 // dimension returns the dimension index of leaf column c, or -1.
 func (m *treeMatch) dimension(c int) int {
 	if c >= len(m.q.Leaf.Cols) {
-		// Columns after Leaf.Cols hold the pre-truncated values of a timestamp index.
+		// Columns after Leaf.Cols hold truncated times, computed dimensions and JSON sub-columns.
 		if hidden := m.raw.Cols[c].Meta; hidden != nil {
 			return slices.Index(m.meta.Dimensions, hidden.ID)
 		}
@@ -111,7 +124,7 @@ func (m *treeMatch) dimension(c int) int {
 // sourceDimension returns the dimension from which leaf column c can be derived: its own or, for a
 // truncated timestamp, one of finer granularity.
 func (m *treeMatch) sourceDimension(c int) int {
-	if c >= len(m.q.Leaf.Cols) {
+	if slot := c - len(m.q.Leaf.Cols); 0 <= slot && slot < len(m.q.Truncs) {
 		return m.q.TruncatedIn(c, m.meta.Dimensions)
 	}
 	return m.dimension(c)
@@ -133,7 +146,7 @@ func (m *treeMatch) needBy(cols []int, dimension func(c int) int) bool {
 
 func (m *treeMatch) needExpr(i int) bool {
 	x := m.q.Exprs[i]
-	return !x.Volatile && m.needBy(m.raw.Reads(x), m.sourceDimension)
+	return !x.Volatile && m.needBy(m.raw.Reads(i), m.sourceDimension)
 }
 
 // covers reports whether the tree has all required dimensions and metrics.

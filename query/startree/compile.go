@@ -33,13 +33,20 @@ func (Compiler) CompileStarTreeMetric(t *schema.Table, m *schema.StarTreeMetric)
 }
 
 // Check returns an error for each aggregate in the table's star-tree configs that is unknown, does
-// not accept its column's type, or has no mergeable state.
+// not accept its column's type, or has no mergeable state, and for each invalid computed dimension.
 func Check(t *schema.Table) error {
 	if t.Config == nil {
 		return nil
 	}
 	var errs []error
 	for i := range t.Config.Indexing.StarTrees {
+		for _, name := range t.Config.Indexing.StarTrees[i].Dimensions {
+			if text, ok := schema.ParseExpressionDimension(name); ok {
+				if _, err := (Compiler{}).CompileStarTreeDimension(t, text); err != nil {
+					errs = append(errs, fmt.Errorf("tableIndexConfig.starTreeIndexConfigs[%d]: %s: %w", i, name, err))
+				}
+			}
+		}
 		metrics := t.Config.Indexing.StarTrees[i].Metrics
 		for k := range metrics {
 			if _, err := compile(t, &metrics[k]); err != nil {
@@ -86,7 +93,7 @@ func compile(t *schema.Table, m *schema.StarTreeMetric) (*metric, error) {
 var (
 	errNotOne   = errors.New("the expression must be a single aggregate function call")
 	errNoStates = errors.New("the aggregate depends on the order of the rows, so its partial results cannot be merged")
-	errNoKey    = errors.New("a star-tree supports only columns, constants, numeric casts and immutable functions")
+	errNoKey    = errors.New("a star-tree supports only columns, constants, and immutable casts and functions")
 )
 
 func (met *metric) prepare() error {

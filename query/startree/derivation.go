@@ -39,6 +39,7 @@ type Term struct {
 
 // Derive finds the star-tree metrics from which aggregate c can be computed.
 func (d *Deriver) Derive(c *plan.AggCall) (Derivation, bool) {
+	c = unwrapped(c)
 	spec, cols := c.Spec, d.Cols
 	key, ok := metricKey(c, cols)
 	if !ok {
@@ -60,6 +61,13 @@ func (d *Deriver) Derive(c *plan.AggCall) (Derivation, bool) {
 		return d.sumSource(arg)
 	}
 	return Derivation{}, false
+}
+
+// unwrapped returns the call whose states c accumulates; see agg.Spec.Partial.
+func unwrapped(c *plan.AggCall) *plan.AggCall {
+	inner := *c
+	inner.Spec = c.Spec.WithoutPartial()
+	return &inner
 }
 
 func oneTerm(t Term) Derivation { return Derivation{Terms: []Term{t}} }

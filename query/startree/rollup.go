@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -35,7 +36,7 @@ func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeCon
 	}
 	for i := range leaf.Aggs {
 		r.key(leaf.Aggs[i].Filter)
-		r.metric(&leaf.Aggs[i])
+		r.metric(unwrapped(&leaf.Aggs[i]))
 	}
 	r.tree.Dimensions = append(r.tree.Dimensions, r.times...)
 	switch n := len(r.tree.Dimensions); {
@@ -55,7 +56,7 @@ type rollup struct {
 	leaf  *plan.Leaf
 	table *schema.Table
 	tree  schema.StarTreeConfig
-	times []string // time dimensions that are truncated with date_trunc
+	times []string // dimensions that derive from time columns; the tree splits on them last
 	err   error    // first error
 }
 
@@ -77,52 +78,96 @@ func (r *rollup) filter(e plan.Expr) {
 		}
 		return
 	}
-	if cols := columns(r.ctx, e); len(cols) != 1 || cols[0].unit != 0 || !isTime(cols[0].ref.Typ) {
+	if cols := r.dimensions(e); len(cols) != 1 || !cols[0].isColumn() || !isTime(cols[0].ref.Typ) {
 		r.key(e)
 	}
 }
 
 func isTime(t schema.Type) bool { return schema.CheckTimestampIndex(t) == nil }
 
-// dimensionRef is a column reference, optionally truncated to a time unit.
+// dimensionRef is a column reference, optionally truncated to a time unit or inside an expression.
 type dimensionRef struct {
-	ref  *plan.ColRef
-	unit schema.Granularity // 0 if not truncated
+	ref        plan.ColRef
+	unit       schema.Granularity // 0 if not truncated
+	expression string             // SQL of a computed dimension, or ""
 }
 
-func columns(ctx *fn.Context, e plan.Expr) (out []dimensionRef) {
-	if e == nil {
-		return nil
-	}
-	x := dimensionRef{}
+func (d dimensionRef) isColumn() bool { return d.unit == 0 && d.expression == "" }
+
+// dimensions returns the dimensions from which e, which may be nil, can be evaluated.
+func (r *rollup) dimensions(e plan.Expr) (out []dimensionRef) {
 	if ref, ok := e.(*plan.ColRef); ok {
-		x.ref = ref
-	} else if ref, unit, ok := plan.TruncatedTime(ctx, e); ok {
-		x = dimensionRef{ref, unit}
+		return []dimensionRef{{ref: *ref}}
 	}
-	if x.ref != nil {
-		return []dimensionRef{x}
+	if ref, unit, ok := plan.TruncatedTime(r.ctx, e); ok {
+		return []dimensionRef{{ref: *ref, unit: unit}}
 	}
 	plan.EachChild(e, func(c plan.Expr) {
-		for _, x := range columns(ctx, c) {
-			if !slices.ContainsFunc(out, func(o dimensionRef) bool { return o.ref.Index == x.ref.Index && o.unit == x.unit }) {
+		for _, x := range r.dimensions(c) {
+			if !slices.Contains(out, x) {
 				out = append(out, x)
 			}
 		}
 	})
+	if len(out) != 1 || out[0].unit != 0 {
+		return out
+	}
+	// The largest expression has the fewest values. A predicate is the exception: its operand also serves
+	// queries with other constants.
+	if e.Type() != schema.Bool || out[0].isColumn() && isJSON(out[0].ref.Typ) {
+		if text, ok := r.computedText(e); ok {
+			out[0].expression = text
+		}
+	}
 	return out
+}
+
+// computedText returns the SQL of e if e can be a computed dimension and the SQL compiles back to it.
+func (r *rollup) computedText(e plan.Expr) (string, bool) {
+	// A timestamptz literal, such as the origin of time_bucket, is a cast until the query runs.
+	e = plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		if c, ok := x.(*plan.Cast); ok && plan.ConstText(c.Arg) != "" && !norm.IsRelativeLiteral(c) {
+			if v, err := norm.Evaluate(&fn.Context{Context: r.ctx.Context}, c, true); err == nil {
+				return &plan.Const{Value: v}
+			}
+		}
+		return x
+	})
+	key, ok := computedKey(e, r.leaf.Cols)
+	if !ok {
+		return "", false
+	}
+	text := r.sqlOf(e)
+	x, err := Compiler{}.CompileStarTreeDimension(r.table, text)
+	return text, err == nil && x.Key == key
+}
+
+// sqlOf prints an expression with the table's current column names, which a view's query may predate.
+func (r *rollup) sqlOf(e plan.Expr) string {
+	return plan.ExprString(plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		if ref, ok := x.(*plan.ColRef); ok {
+			return &plan.ColRef{Index: ref.Index, Name: r.leaf.Cols[ref.Index].Name, Typ: ref.Typ}
+		}
+		return x
+	}))
 }
 
 // key adds the columns that e reads to the dimensions of the star-tree. It records an error if a
 // column cannot be a dimension.
 func (r *rollup) key(e plan.Expr) {
-	for _, c := range columns(r.ctx, e) {
+	for _, c := range r.dimensions(e) {
 		lc := &r.leaf.Cols[c.ref.Index]
 		i := r.table.Schema.IndexID(lc.ID)
 		switch {
 		case lc.Pseudo != "" || i < 0:
 			r.fail("the view's query uses %s, which is not a column of the table", lc.Name)
 			return
+		case c.expression != "" && isTime(c.ref.Typ):
+			r.add(&r.times, schema.ExpressionDimension(c.expression))
+			continue
+		case c.expression != "":
+			r.add(&r.tree.Dimensions, schema.ExpressionDimension(c.expression))
+			continue
 		case c.unit != 0:
 			r.add(&r.times, segment.TruncatedColumnName(r.table.Schema.Fields[i].Name, c.unit))
 			continue
@@ -130,7 +175,9 @@ func (r *rollup) key(e plan.Expr) {
 		f := &r.table.Schema.Fields[i]
 		switch {
 		case isTime(f.Type):
-			r.fail("time column %s must be truncated with date_trunc in UTC", f.Name)
+			r.fail("time column %s must be truncated with time_bucket, or with date_trunc in a named time zone", f.Name)
+		case isJSON(f.Type):
+			r.fail("JSON column %s must be read with an operator that returns a scalar, such as ->>", f.Name)
 		case !schema.CanSplitStarTree(f.Type) || r.table.Config != nil && slices.Contains(r.table.Config.Indexing.NoDictionary, f.Name):
 			r.fail("the view's query uses column %s, which has no dictionary", f.Name)
 		}
@@ -151,7 +198,7 @@ func (r *rollup) metric(call *plan.AggCall) {
 	if len(call.Args) == 0 && !call.Spec.Distinct {
 		return // every star-tree stores count(*) implicitly
 	}
-	m := metricFor(call)
+	m := r.metricFor(call)
 	met, err := compile(r.table, &m)
 	if err == nil {
 		if key, ok := metricKey(call, r.leaf.Cols); !ok || key != met.key {
@@ -167,15 +214,15 @@ func (r *rollup) metric(call *plan.AggCall) {
 	}
 }
 
-func metricFor(call *plan.AggCall) schema.StarTreeMetric {
+func (r *rollup) metricFor(call *plan.AggCall) schema.StarTreeMetric {
 	m := schema.StarTreeMetric{Function: strings.ToUpper(call.Spec.Name)}
 	if ref, ok := call.Args[0].(*plan.ColRef); ok && len(call.Args) == 1 && len(call.Spec.Params) == 0 && !call.Spec.Distinct {
-		m.Column = ref.Name
+		m.Column = r.leaf.Cols[ref.Index].Name
 		return m
 	}
 	var parts []string
 	for _, a := range call.Args {
-		parts = append(parts, plan.ExprString(a))
+		parts = append(parts, r.sqlOf(a))
 	}
 	for _, p := range call.Spec.Params {
 		parts = append(parts, plan.ExprString(&plan.Const{Value: p}))
@@ -198,7 +245,7 @@ func Covers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 		r.key(e)
 	}
 	for i := range leaf.Aggs {
-		call := &leaf.Aggs[i]
+		call := unwrapped(&leaf.Aggs[i])
 		if r.key(call.Filter); len(call.Args) == 0 || r.has(t, call) {
 			continue
 		}
@@ -218,7 +265,7 @@ func Covers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 // has reports whether t stores call, or metrics from which it can be derived.
 func (r *rollup) has(t *schema.StarTreeConfig, call *plan.AggCall) bool {
 	same := func(function string) bool {
-		m := metricFor(call)
+		m := r.metricFor(call)
 		m.Function = function
 		return slices.ContainsFunc(t.Metrics, func(x schema.StarTreeMetric) bool { return x.String() == m.String() })
 	}
@@ -238,12 +285,12 @@ func (r *rollup) has(t *schema.StarTreeConfig, call *plan.AggCall) bool {
 	return name == "COUNT" && full || name == "SUM" && same("AVG") || name == "AVG" && same("SUM") && (full || same("COUNT"))
 }
 
-// finer reports whether dimensions has the same time column as want, truncated to a unit from which
+// finer reports whether dimensions has want, or the same time column truncated to a unit from which
 // want's unit can be derived (for example, hours for days).
 func finer(dimensions []string, want string) bool {
 	column, unit, _ := schema.ParseTruncated(want)
 	return slices.ContainsFunc(dimensions, func(n string) bool {
 		c, g, ok := schema.ParseTruncated(n)
-		return ok && c == column && g.Nests(unit)
+		return n == want || ok && c == column && g.Nests(unit)
 	})
 }

@@ -16,6 +16,7 @@ import (
 var sales = &schema.Table{ID: 1, Name: "sales", Config: &schema.TableConfig{}, Schema: &schema.Schema{Name: "sales", Fields: []schema.Field{
 	{ID: 1, Name: "at", Type: schema.Timestamp}, {ID: 2, Name: "shop", Type: schema.Text}, {ID: 3, Name: "Price", Type: schema.Float64, NotNull: true},
 	{ID: 4, Name: "pieces", Type: schema.Int64}, {ID: 5, Name: "tags", Type: schema.Text.AsList()},
+	{ID: 6, Name: "paid", Type: schema.TimestampTZ}, {ID: 7, Name: "doc", Type: schema.JSONB},
 }}}
 
 func planned(t *testing.T, text string) plan.Node {
@@ -66,6 +67,15 @@ func TestRollup(t *testing.T) {
 		`-SELECT shop, min(pieces) FROM sales GROUP BY 1`,
 		`-SELECT count(*) FROM sales WHERE pieces = 3`)
 	f("SELECT shop, count(DISTINCT pieces) FILTER (WHERE \"Price\" > 1) FROM sales GROUP BY 1", `shop,Price: COUNT(DISTINCT pieces)`)
+	f("SELECT time_bucket('5 min', at), doc->>'kind', sum((doc->>'n')::int) FROM sales WHERE doc->>'os' = 'x' GROUP BY 1, 2",
+		`$((doc ->> 'os'::text)),$((doc ->> 'kind'::text)),$(time_bucket('00:05:00'::interval, at)): SUM(((doc ->> 'n'::text))::integer)`,
+		"+SELECT time_bucket('5 min', at), count(*) FROM sales WHERE doc->>'os' = 'y' GROUP BY 1",
+		"-SELECT time_bucket('1 min', at), count(*) FROM sales GROUP BY 1",
+		"-SELECT doc->>'other', count(*) FROM sales GROUP BY 1")
+	f("SELECT date_trunc('day', paid, 'Asia/Kolkata'), count(*) FROM sales GROUP BY 1", `$(date_trunc('day'::text, paid, 'Asia/Kolkata'::text)):`)
+	f("SELECT paid::date, count(*) FROM sales GROUP BY 1", "in a named time zone")
+	f("SELECT extract(hour FROM paid), count(*) FROM sales GROUP BY 1", "in a named time zone")
+	f("SELECT doc->'kind', count(*) FROM sales GROUP BY 1", "returns a scalar")
 	f("SELECT at, count(*) FROM sales GROUP BY 1", "must be truncated")
 	f("SELECT count(*) FROM sales", "no GROUP BY clause")
 	f("SELECT shop FROM sales", "is not an aggregate query")

@@ -83,6 +83,9 @@ func (r *rewriter) pathOf(e plan.Expr) *path {
 		}
 		return nil
 	}
+	if ref.Index >= len(r.Leaf.Cols) { // a computed dimension
+		return nil
+	}
 	c := &r.Leaf.Cols[ref.Index]
 	if r.pathsOf(c) == nil {
 		return nil

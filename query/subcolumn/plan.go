@@ -7,6 +7,8 @@
 // the same path can be a bigint column in one segment, have mixed types in the next and be absent
 // from a third. A rewritten expression has the same values and raises the same errors as the
 // original. Expressions that no rule matches stay unchanged.
+//
+// The same rewrite makes expressions read the computed dimensions of a segment's star-trees.
 package subcolumn
 
 import (
@@ -37,7 +39,7 @@ const maxLookups = 1024
 // argument, which makes the executor read its values.
 type Input struct {
 	plan.LeafCol
-	// Parent is the index of the jsonb column in Leaf.Cols.
+	// Parent is the index in Leaf.Cols of the jsonb column, or of a computed dimension's column.
 	Parent int
 	Keys   []string
 	// Reads lists the IDs of the stored columns that are needed to reassemble the path's JSON
@@ -73,6 +75,9 @@ type Planner struct {
 	FirstInput int
 	// UTC is true if the session's time zone is UTC.
 	UTC bool
+	// Computed maps expressions on one column to the names of the hidden columns in which a segment may
+	// store their values; see segment.ComputedColumnID.
+	Computed map[plan.Expr]string
 
 	parsed sync.Map // parsed constant arguments, by *plan.Call
 }
@@ -86,11 +91,11 @@ func (p *Planner) Plan(seg segment.Segment) (*Plan, error) {
 // not use sub-columns. seg is needed only to open sub-columns that meta does not list.
 func (p *Planner) rewrite(seg segment.Segment, meta *segment.Metadata) (*Plan, error) {
 	r := rewriter{Planner: p, seg: seg, meta: meta}
-	if !slices.ContainsFunc(p.Leaf.Cols, func(c plan.LeafCol) bool { return r.pathsOf(&c) != nil }) {
+	if len(p.Computed) == 0 && !slices.ContainsFunc(p.Leaf.Cols, func(c plan.LeafCol) bool { return r.pathsOf(&c) != nil }) {
 		return nil, nil
 	}
-	filter := r.condition(p.Leaf.Filter)
-	exprs, changed := plan.RewriteList(p.Exprs, r.expr)
+	filter := r.condition(r.computed(p.Leaf.Filter))
+	exprs, changed := plan.RewriteList(p.Exprs, func(e plan.Expr) plan.Expr { return r.expr(r.computed(e)) })
 	if r.err != nil || !changed && filter == p.Leaf.Filter || r.assembled > maxAssembled {
 		return nil, r.err
 	}
@@ -202,6 +207,41 @@ func (r *rewriter) input(p *path, m *segment.ColumnMeta) *plan.ColRef {
 		}
 	}
 	return &plan.ColRef{Index: r.FirstInput + i, Name: in.Name, Typ: in.Type}
+}
+
+// computed replaces the parts of e whose values the segment stores as computed dimensions.
+func (r *rewriter) computed(e plan.Expr) plan.Expr {
+	if len(r.Computed) == 0 {
+		return e
+	}
+	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		m := r.computedColumn(r.Computed[x])
+		if m == nil {
+			return x
+		}
+		i := slices.IndexFunc(r.inputs, func(in Input) bool { return in.ID == m.ID })
+		if i < 0 {
+			in := Input{LeafCol: plan.LeafCol{ID: m.ID, Name: m.Name, Type: x.Type()}}
+			plan.Walk(x, func(operand plan.Expr) bool {
+				if ref, ok := operand.(*plan.ColRef); ok {
+					in.Parent = ref.Index
+				}
+				return true
+			})
+			i, r.inputs = len(r.inputs), append(r.inputs, in)
+		}
+		return &plan.ColRef{Index: r.FirstInput + i, Name: m.Name, Typ: x.Type()}
+	})
+}
+
+// computedColumn returns the segment's computed dimension with a name, or nil.
+func (r *rewriter) computedColumn(name string) *segment.ColumnMeta {
+	for n := 0; name != ""; n++ {
+		if m := r.meta.Column(segment.ComputedColumnID(n)); m == nil || m.Name == name {
+			return m
+		}
+	}
+	return nil
 }
 
 // expr rewrites an expression.

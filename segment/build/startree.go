@@ -31,6 +31,7 @@ type starTrees struct {
 	wanted   map[uint32]bool // column ids of the configured dimensions
 	retained map[uint32]*treeDimension
 	raw      map[uint32]bool // dimensions that could not be dictionary-encoded (see sortDictionary)
+	computed []string        // keys of the computed dimensions that have been written; see segment.ComputedColumnID
 }
 
 // starTreePlan returns a collector for the table's configured star-trees, or nil if it has none.
@@ -149,12 +150,18 @@ func (b *builder) starTrees() error {
 }
 
 // starTree builds one star-tree. It returns nil if the dimensions have too many distinct values or
-// if a dimension has no dictionary.
+// if a dimension has no dictionary or cannot be computed.
 func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 	var dims []startree.Dimension
 	var kept []*treeDimension
 	for _, n := range c.Dimensions {
 		id, _ := dimensionID(b.cfg.Table.Schema, n)
+		if text, ok := schema.ParseExpressionDimension(n); ok {
+			var err error
+			if id, err = b.computedDimension(text); id == 0 || err != nil {
+				return nil, err
+			}
+		}
 		if b.trees.raw[id] {
 			return nil, nil
 		}
@@ -188,6 +195,39 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 	return t, b.treeMetrics(t, shape, c)
 }
 
+// computedDimension writes the values of an expression as a hidden column, unless another tree has
+// done so, and returns the column's id. It returns 0 if the segment's schema is older than the
+// expression's column, or if the expression fails for a row. Queries then scan the rows.
+func (b *builder) computedDimension(text string) (uint32, error) {
+	x, err := b.cfg.StarTrees.CompileStarTreeDimension(b.cfg.Table, text)
+	if err != nil {
+		return 0, b.ctx.Err()
+	}
+	if n := slices.Index(b.trees.computed, x.Key); n >= 0 {
+		return segment.ComputedColumnID(n), nil
+	}
+	in, err := b.values(x.Column)
+	if err != nil {
+		return 0, err
+	}
+	d := &data{typ: x.Type, n: b.rows, values: column.New(x.Type, b.rows)}
+	for from := 0; from < b.rows; from += segment.BlockRows {
+		v, err := x.Eval(in.Slice(from, min(from+segment.BlockRows, b.rows)))
+		if err != nil || b.ctx.Err() != nil {
+			return 0, b.ctx.Err()
+		}
+		v = v.Flatten()
+		d.addNulls(v, from)
+		if err := appendRows(d.values, v); err != nil {
+			return 0, err
+		}
+	}
+	d.normalise()
+	f := &schema.Field{ID: segment.ComputedColumnID(len(b.trees.computed)), Name: x.Key, Type: x.Type}
+	b.trees.computed, b.trees.wanted[f.ID] = append(b.trees.computed, x.Key), true
+	return f.ID, b.add(d, &plan{field: f, dict: true})
+}
+
 // treeDimension writes the column that holds dimension i's dictionary id for each star-tree record.
 func (b *builder) treeDimension(shape *startree.Shape, i int, k *treeDimension) (format.Column, error) {
 	ids, nulls := shape.IDs(i)
@@ -214,6 +254,9 @@ func (b *builder) treeMetrics(t *format.StarTree, shape *startree.Shape, c *sche
 	metrics := map[string]segment.StarTreeMetric{}
 	for _, m := range append([]schema.StarTreeMetric{{Function: "COUNT"}}, c.Metrics...) {
 		x, err := b.cfg.StarTrees.CompileStarTreeMetric(b.cfg.Table, &m)
+		if err != nil && m.Expression != "" {
+			continue // the config is valid, so the segment's schema is older than a column of the expression
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.String(), err)
 		}
@@ -272,7 +315,7 @@ func (b *builder) foldMetric(shape *startree.Shape, m segment.StarTreeMetric) ([
 		}
 		return part, nil
 	})
-	if err != nil {
+	if err != nil || slices.ContainsFunc(states, (*column.Vector).Wide) {
 		return nil, b.ctx.Err()
 	}
 	return states, nil
@@ -310,7 +353,8 @@ func (b *builder) treeState(v *column.Vector) (format.Column, error) {
 	}
 	d.normalise()
 	f := schema.Field{Type: v.Type, Role: schema.Metric}
-	e, err := encode(d, &plan{field: &f, noDict: true, codec: encoding.CodecLZ4})
+	dict := v.Kind() == schema.KindBool // booleans have no other encoding
+	e, err := encode(d, &plan{field: &f, dict: dict, noDict: !dict, codec: encoding.CodecLZ4})
 	if err != nil {
 		return format.Column{}, err
 	}

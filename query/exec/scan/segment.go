@@ -62,7 +62,7 @@ func (seg *Segment) Open(t *Task, src segment.Segment) error {
 // and never read.
 func OpenRecords(rows *Segment, recs segment.Segment) (*Segment, error) {
 	t := rows.Task
-	seg := &Segment{Task: t, Source: recs, Meta: recs.Metadata(), Docs: recs.NumDocs(), records: true}
+	seg := &Segment{Task: t, Source: recs, Meta: recs.Metadata(), Docs: recs.NumDocs(), SubColumns: rows.SubColumns, records: true}
 	for i := range t.Leaf.Cols {
 		if rows.Cols[i].Const != nil {
 			seg.Cols = append(seg.Cols, rows.Cols[i])

@@ -14,12 +14,13 @@ import (
 )
 
 // PlanSubColumns rewrites the leaf for each segment that has JSON sub-columns. It must be called
-// after FindTruncs, when all expressions are registered, and before any segment is opened.
-func (t *Task) PlanSubColumns(segs []segment.Segment) error {
-	if !slices.ContainsFunc(t.Leaf.Cols, func(c plan.LeafCol) bool { return c.Type == schema.JSON || c.Type == schema.JSONB }) {
+// after FindTruncs, when all expressions are registered, and before any segment is opened. For computed,
+// see subcolumn.Planner.Computed.
+func (t *Task) PlanSubColumns(segs []segment.Segment, computed map[plan.Expr]string) error {
+	if len(computed) == 0 && !slices.ContainsFunc(t.Leaf.Cols, func(c plan.LeafCol) bool { return c.Type == schema.JSON || c.Type == schema.JSONB }) {
 		return nil
 	}
-	planner := subcolumn.Planner{Ctx: t.Ctx, Leaf: t.Leaf, FirstInput: len(t.Leaf.Cols) + len(t.Truncs)}
+	planner := subcolumn.Planner{Ctx: t.Ctx, Leaf: t.Leaf, FirstInput: len(t.Leaf.Cols) + len(t.Truncs), Computed: computed}
 	planner.UTC = t.Ctx.Zone == "" || strings.EqualFold(t.Ctx.Zone, "UTC")
 	for _, x := range t.Exprs {
 		planner.Exprs = append(planner.Exprs, x.Expr)
@@ -93,7 +94,7 @@ func (seg *Segment) openHidden() error {
 
 func (seg *Segment) openInput(c *Column, in *subcolumn.Input) error {
 	c.Path = in
-	if in.ID != 0 {
+	if in.ID != 0 || seg.records { // records have no documents, so a path that is not a dimension is never read
 		return c.open(seg.Task.Ctx, seg.Source, &in.LeafCol)
 	}
 	reader := seg.Meta.Column(seg.Task.Leaf.Cols[in.Parent].ID).JSON.Open(seg.Source, in.Keys)

@@ -123,9 +123,14 @@ func (task *Task) TruncatedIn(c int, ids []uint32) int {
 	return slices.Index(ids, id)
 }
 
-// Reads lists the columns that an expression of the leaf reads in the segment.
-func (seg *Segment) Reads(x *Expr) []int {
-	if e := seg.truncated(x.Expr); e != x.Expr {
+// Reads lists the columns that expression i of the task reads in the segment.
+func (seg *Segment) Reads(i int) []int {
+	x := seg.Task.Exprs[i]
+	e := x.Expr
+	if seg.SubColumns != nil {
+		e = seg.SubColumns.Exprs[i]
+	}
+	if e = seg.truncated(e); e != x.Expr {
 		return ColumnsOf(e)
 	}
 	return x.Cols

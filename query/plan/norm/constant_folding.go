@@ -177,6 +177,38 @@ func DependsOnSession(e plan.Expr) bool {
 	})
 }
 
+// Reproducible reports whether an expression has the same value for a row in every session and at
+// any time, so that the value can be stored.
+func Reproducible(e plan.Expr) bool {
+	return !plan.Contains(e, func(x plan.Expr) bool {
+		switch x := x.(type) {
+		case *plan.Call:
+			return !reproducibleCall(x)
+		case *plan.Cast:
+			from := x.Arg.Type()
+			return settingsCast(from, x.Typ) || from.Elem().IsText() && HasClock(x.Typ) // the text may be 'now'
+		}
+		return false
+	})
+}
+
+// zoneFreeFunctions are the functions, besides comparisons, that are known to ignore the session's time
+// zone for a timestamptz argument.
+var zoneFreeFunctions = []string{"time_bucket", "date_bin", "timezone", "coalesce", "least", "greatest", "-"}
+
+func reproducibleCall(c *plan.Call) bool {
+	zoned := slices.ContainsFunc(c.Args, func(a plan.Expr) bool { return a.Type().ID == schema.TypeTimestampTZ })
+	switch name := c.Fn.Name; {
+	case name == "date_trunc" && len(c.Args) == 3:
+		return true
+	case name == "||":
+		return !zoned && !slices.ContainsFunc(c.Args, func(a plan.Expr) bool { return styledText(a.Type()) })
+	case zoned && plan.NegatedOperators[name] == "" && !slices.Contains(zoneFreeFunctions, name):
+		return false
+	}
+	return c.Fn.Volatility == fn.Immutable && !c.Fn.NeedsSession
+}
+
 // zoneCast reports whether a conversion depends on the session's time zone.
 func zoneCast(from, to schema.Type) bool {
 	return (from.ID == schema.TypeTimestampTZ) != (to.ID == schema.TypeTimestampTZ)

@@ -106,6 +106,16 @@ func RenameColumns(text string, kind schema.ExpressionKind, names map[string]str
 	if len(names) == 0 {
 		return text, nil
 	}
+	if kind != schema.MetricExpression {
+		return renameColumns(text, kind, names)
+	}
+	// The arguments of an aggregate, such as "DISTINCT a" or "a, 0.5", parse only within a call.
+	const before, after = "f(", "\n)"
+	call, err := renameColumns(before+text+after, kind, names)
+	return strings.TrimSuffix(strings.TrimPrefix(call, before), after), err
+}
+
+func renameColumns(text string, kind schema.ExpressionKind, names map[string]string) (string, error) {
 	e, columns, err := storedColumns(text, kind)
 	if err != nil {
 		return "", err

@@ -29,6 +29,11 @@ func (Compiler) CompileStarTreeMetric(t *schema.Table, m *schema.StarTreeMetric)
 	return nil, ErrFunction
 }
 
+// CompileStarTreeDimension implements segment.StarTreeCompiler.
+func (Compiler) CompileStarTreeDimension(*schema.Table, string) (*segment.StarTreeExpression, error) {
+	return nil, ErrFunction
+}
+
 type metric struct {
 	key  string
 	cols []uint32

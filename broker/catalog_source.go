@@ -287,7 +287,9 @@ func (s *source) Rules() *resource.Rules { return s.b.view.State().Rules }
 func (s *source) Control() catalog.Control {
 	st := s.b.view.State()
 	out := catalog.Control{Settings: st.Settings, Paused: map[uint32]string{}, Boundaries: map[string]string{}, Replication: map[uint32]int{}}
+	out.Refreshes = map[uint32]*pb.RefreshStatus{}
 	for _, t := range sortedTables(st) {
+		out.Refreshes[t.Def.ID] = t.RefreshStatus()
 		out.Replication[t.Def.ID] = clusterstate.Replication(t.Def, st.Settings[clusterstate.SettingReplication], maps.Values(st.Instances))
 		if b := t.Boundary(); b != nil {
 			out.Boundaries[t.Name] = clusterstate.BoundaryText(t.Def, b)

@@ -106,7 +106,7 @@ func (c *Controller) wireServices() {
 	c.offsets = &tables.OffsetMover{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
 	c.gc = &gc.Collector{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Boundaries: c.boundaries,
-		Archive: c.archive, Log: c.log, Ctx: c.ctx, ExpiredSegments: c.metrics.expired, ID: cfg.ID,
+		Loads: c.loads, Proxy: c.proxy, Archive: c.archive, Log: c.log, Ctx: c.ctx, ExpiredSegments: c.metrics.expired, ID: cfg.ID,
 		Lease: cfg.Lease, DeepStore: cfg.DeepStore, Keys: cfg.Keys, RetiredKeep: cfg.RetiredKeep,
 		WholeCommits: cfg.WholeCommits, Now: cfg.Now,
 	}

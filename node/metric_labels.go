@@ -5,8 +5,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
-
-	"github.com/alluviumdb/alluvium/controller/lookup"
 )
 
 // gatherMetrics returns the metrics of all roles. A server records the metrics of a stored
@@ -19,8 +17,8 @@ func (n *Node) gatherMetrics() ([]*dto.MetricFamily, error) {
 		return families, err
 	}
 	st, names := view.State(), map[string]string{}
-	for _, o := range st.Objects {
-		if t := st.Tables[lookup.StorageTableID(o)]; t != nil {
+	for _, t := range st.Tables {
+		if o := st.Objects[t.StoredView().GetId()]; o != nil {
 			names[t.Name], names["stream "+t.Name] = o.Name, "stream "+o.Name
 		}
 	}

@@ -127,3 +127,6 @@ func BoundaryText(def *schema.Table, b *pb.TimeBoundary) string {
 	}
 	return def.Schema.Fields[i].TimeText(b.GetTime())
 }
+
+// ReasonRetention is the DeleteSegments.Reason for segments that have exceeded the table's retention period.
+const ReasonRetention = "retention"

@@ -178,6 +178,12 @@ func (s *State) With(changes []*pb.Change) *State {
 // committed.
 func (t *Table) Pending() *pb.PendingTable { return t.msg.GetPending() }
 
+// StoredView returns the materialized view whose rows the table stores, or nil.
+func (t *Table) StoredView() *pb.StoredView { return t.msg.GetView() }
+
+// RefreshStatus returns the outcome of the latest refreshes of the table's materialized view, or nil.
+func (t *Table) RefreshStatus() *pb.RefreshStatus { return t.msg.GetRefresh() }
+
 // apply returns the state after an event. It copies only the maps and tables that the event
 // changes.
 func (s *State) apply(ev *pb.WatchEvent) *State {

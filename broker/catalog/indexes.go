@@ -2,8 +2,10 @@ package catalog
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -235,7 +237,11 @@ func (c *Catalog) IndexDef(oid uint32, n int) (string, bool) {
 // options returns pg_class.reloptions.
 func (e *entry) options() any {
 	if e.view != nil {
-		return listOrNull(e.view.viewOptions())
+		options := e.view.viewOptions()
+		if e.store != nil && e.store.Config.Retention > 0 {
+			options = append(options, "time_column="+e.store.Config.TimeColumn, fmt.Sprintf("retention=%d minutes", e.store.Config.Retention/time.Minute))
+		}
+		return listOrNull(options)
 	}
 	if !e.isTable() {
 		return nil

@@ -1,11 +1,16 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // ViewDefinition is a parsed view or materialized view.
@@ -31,8 +36,7 @@ func (c *Catalog) ViewDefinition(id uint32) (*ViewDefinition, error) {
 	return &ViewDefinition{Definition: o.Definition, ID: id, Name: o.SQLObject.Name, Stmt: stmt, Catalog: &boundCatalog{c, o.Refs}}, nil
 }
 
-// Rollups returns the populated materialized views on a table that are stored as pre-aggregates
-// inside the table's own segments instead of in a backing table.
+// Rollups returns the populated materialized views on a table that are live.
 func (c *Catalog) Rollups(table uint32) (out []*ViewDefinition) {
 	for id, o := range c.snapshot().objects {
 		if o.Kind != KindMaterialized || o.Rollup != table || o.Empty {
@@ -71,4 +75,43 @@ func (c *Catalog) FirstEncrypted(ids []uint32) *schema.Table {
 		}
 	}
 	return nil
+}
+
+// refreshKind says how a materialized view is kept up to date.
+func (d *Definition) refreshKind() string {
+	switch {
+	case d.Rollup != 0:
+		return "live"
+	case d.RefreshInterval > 0:
+		return "scheduled"
+	}
+	return "manual"
+}
+
+// systemMaterializedViews returns the rows of system.materialized_views.
+func systemMaterializedViews(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
+	r := newRowset(d, "view_name", "refresh", "refresh_interval", "retention", "refreshed_at", "failed_at", "error")
+	privileges, refreshes := sessionPrivileges(ctx), c.src.Control().Refreshes
+	at := func(micros int64) any { return ifKnown(micros != 0, time.UnixMicro(micros)) }
+	for _, e := range c.snapshot().entries {
+		o, ok := e.protected()
+		if !ok || !e.materialized() && e.pinotQuery() == "" || privileges != nil && privileges.OnAnyColumn(o) == 0 {
+			continue
+		}
+		kind, interval, store := "scheduled", time.Duration(0), e.table
+		if e.materialized() {
+			kind, interval, store = e.view.refreshKind(), e.view.RefreshInterval, cmp.Or(e.store, e.table)
+		}
+		status := refreshes[store.ID]
+		message := status.GetError()
+		if message != "" && privileges != nil { // an error can quote a row of a source table
+			from, _, _ := c.MaterializedSources(e.oid)
+			if !privileges.Owns(o) || slices.ContainsFunc(from, func(source access.Object) bool { return source.Kind == access.Table && !privileges.ReadsAll(source) }) {
+				message = ""
+			}
+		}
+		r.Add(e.table.Name, kind, retentionOf(interval), retentionOf(store.Config.Retention),
+			at(status.GetSucceededMicros()), at(status.GetFailedMicros()), optional(message))
+	}
+	return r.Done(nil), nil
 }

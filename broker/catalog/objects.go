@@ -50,12 +50,16 @@ type Definition struct {
 	// Refs binds the names in SQL to object IDs, so that the definition survives renames.
 	Refs []Ref `json:"refs,omitempty"`
 
-	// A materialized view sets either Store, the ID of the table that stores its rows, or Rollup,
-	// the ID of the table in whose segments it is pre-aggregated. Empty is true until the view is
-	// populated.
+	// Rollup is the ID of the table in whose segments a live materialized view is pre-aggregated. Store is
+	// the ID of the table that holds the rows of a stored view, or the frozen groups of a live view with
+	// its own retention. Empty is true until the view is populated.
 	Store  uint32 `json:"store,omitempty"`
 	Rollup uint32 `json:"rollup,omitempty"`
 	Empty  bool   `json:"empty,omitempty"`
+	// RefreshInterval is the schedule of a stored view, or 0.
+	RefreshInterval time.Duration `json:"refreshInterval,omitempty"`
+	// BaseColumns lists the IDs of the columns of table Rollup from which frozen groups are computed.
+	BaseColumns []uint32 `json:"baseColumns,omitempty"`
 
 	Sequence *Sequence `json:"sequence,omitempty"`
 
@@ -89,6 +93,12 @@ func (d *Definition) viewOptions() (out []string) {
 	}
 	if d.Invoker {
 		out = append(out, "security_invoker=true")
+	}
+	switch {
+	case d.RefreshInterval > 0:
+		out = append(out, fmt.Sprintf("refresh=%d minutes", d.RefreshInterval/time.Minute))
+	case d.Store != 0:
+		out = append(out, "refresh="+d.refreshKind())
 	}
 	return out
 }
@@ -304,7 +314,7 @@ func (c *Catalog) view(e *entry) (*plan.Relation, error) {
 		return &plan.Relation{OID: e.oid, ReadErr: sqlerr.New(sqlerr.ObjectNotInState, "materialized view %q has not been populated", e.name).
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")}, nil
 	}
-	if e.store != nil {
+	if e.store != nil && e.view.Rollup == 0 {
 		return &plan.Relation{Table: e.store, OID: e.oid, RowType: e.rowTypeOID(), Name: e.name}, nil
 	}
 	return c.queryOf(e)
@@ -324,6 +334,9 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 		Catalog: &boundCatalog{c, e.view.Refs},
 		Barrier: e.view.Barrier,
 		Invoker: e.view.Invoker,
+	}
+	if e.view.Rollup != 0 {
+		v.Frozen = e.store
 	}
 	for _, col := range e.view.Columns {
 		v.Names = append(v.Names, col.Name)

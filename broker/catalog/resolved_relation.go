@@ -18,6 +18,7 @@ type ResolvedRelation struct {
 	Offline *schema.Table // OFFLINE table of a hybrid table
 	Object  *pb.SQLObject // stored definition of a view or sequence; otherwise nil
 	Store   *schema.Table // backing table of a materialized view, or nil
+	Live    bool          // the relation is a live materialized view, so Store holds only its frozen groups
 	// Temporary marks a temporary table, and System a read-only built-in relation.
 	Temporary, System bool
 }
@@ -68,7 +69,7 @@ func (c *Catalog) Columns(rel *ResolvedRelation) *schema.Table {
 func (e *entry) resolved() *ResolvedRelation {
 	rel := &ResolvedRelation{ID: (e.oid - firstUserOID) / oidsPerTable, Raw: schema.JoinSchema(e.namespace, e.name), Temporary: e.temp != nil}
 	if e.view != nil {
-		rel.Object, rel.Store = e.view.SQLObject, e.store
+		rel.Object, rel.Store, rel.Live = e.view.SQLObject, e.store, e.view.Rollup != 0
 	} else if e.seq != nil {
 		rel.Object = e.seq.SQLObject
 	} else if e.temp == nil {

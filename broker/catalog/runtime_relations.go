@@ -30,6 +30,7 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *relationDef) (*colum
 	"information_schema.view_column_usage":                 viewColumnRows,
 	"information_schema.routine_column_usage":              routineColumnRows,
 
+	"system.materialized_views":   systemMaterializedViews,
 	"system.dropped_tables":       systemDroppedTables,
 	"system.instances":            systemInstances,
 	"system.consumers":            systemConsumers,

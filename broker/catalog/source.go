@@ -359,6 +359,8 @@ type Control struct {
 	Settings   map[string]string
 	// Replication maps table IDs to their replication factors, which may come from the cluster's default.
 	Replication map[uint32]int
+	// Refreshes has the status of materialized views, by the ID of the table that stores them.
+	Refreshes map[uint32]*pb.RefreshStatus
 }
 
 // TableVersion is an entry in the history of a table's definition.

@@ -80,7 +80,7 @@ func (c *Catalog) seesValues(ctx *fn.Context, tables ...string) bool {
 }
 
 // publicSystemTables lists the system tables that need no privilege.
-var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true, "dropped_tables": true}
+var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true, "dropped_tables": true, "materialized_views": true}
 
 // seesAllRows reports whether a relation that shows runtime state needs no filtering by visibleRows.
 func seesAllRows(privileges *access.EffectivePrivileges, d *relationDef) bool {

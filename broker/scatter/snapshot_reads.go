@@ -153,7 +153,7 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 	if at := r.reading.Table(id); at != nil {
 		return at, false, nil
 	}
-	if !r.reading.PinBeforeRead && !slices.Contains(r.repeated, id) && !r.writtenSincePinned(leaf, st) {
+	if !r.reading.PinBeforeRead && !slices.Contains(r.repeated, id) && !r.writtenSincePinned(leaf, st) && !frozenBetween(r.pinned(), st, id) {
 		return nil, false, nil
 	}
 	at, err = r.reading.Pin(id, func() (*snapshot.Table, error) { return r.positions(ctx, leaf.Table) })
@@ -179,6 +179,22 @@ func (r *runner) writtenSincePinned(leaf *plan.Leaf, st *clusterview.State) bool
 		return false
 	}
 	return now.Written() != then.Written() || now.DeleteIndex() != then.DeleteIndex()
+}
+
+// frozenBetween reports whether rows have moved from a base table to the frozen groups of its view between
+// two states, and table is one of the two. A scan that is retried in the later state must then read a
+// snapshot, or the view would lose those rows or count them twice.
+func frozenBetween(then, now *clusterview.State, table uint32) bool {
+	if then == now {
+		return false
+	}
+	for id, t := range now.Tables {
+		base, old := t.StoredView().GetBaseTable(), then.Tables[id]
+		if base != 0 && (table == base || table == id) && old != nil && old.Written() != t.Written() {
+			return true
+		}
+	}
+	return false
 }
 
 // explicitSnapshot returns the snapshot that the statement or session specified for a leaf, or nil.

@@ -40,6 +40,38 @@ func TestMaterializedViews(t *testing.T) {
 	`)
 }
 
+func TestMaterializedViewOptions(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (at timestamptz, day date, k int, v int)
+		create view indirect as select * from t
+		create materialized view m with (refresh = sometimes) as select 1 => 22023
+		create materialized view m with (refresh = live, refresh = manual) as select 1 => 22023
+		create materialized view m with (inverted = 'k') as select day, k from t group by 1, 2 => 0A000
+		create materialized view m with (retention = '1 year', mode = upsert) as select day, sum(v) from t group by 1 => 0A000
+		create materialized view m with (retention = '1 year') as select day, sum(v) from t group by day, k => 0A000
+		create materialized view m with (retention = '1 year') as select day, sum(v) from indirect group by 1 => 0A000
+		create materialized view m with (retention = '1 year') as select date_trunc('day', at), sum(v) from t group by 1 => 0A000
+		create materialized view m with (retention = '1 year') as select day, sum(v) from t where at < now() group by 1 => 0A000
+		create materialized view m with (retention = '1 year') as select day, sum(v) from t group by 1 with no data => 0A000
+		create materialized view kept with (retention = '10 days') as select day, avg(v)::int from t group by 1
+		insert into t (day, v) values (current_date, 1), (current_date, 3), (current_date - 20, 7), (null, 9)
+		select sum(avg) from kept => 11
+		alter materialized view kept set (retention = '30 days')
+		select sum(avg) from kept => 18
+		select reloptions from pg_class where relname = 'kept' => {refresh=live,time_column=day,"retention=43200 minutes"}
+		refresh materialized view kept with no data => 0A000
+		alter materialized view kept set (refresh = manual) => 0A000
+		alter materialized view kept reset (retention) => 0A000
+		create materialized view live as select day, sum(v) from t group by 1
+		alter materialized view live set (retention = '1 year') => 0A000
+		create materialized view stored with (refresh = '1 hour') as select day, sum(v) from t group by 1
+		alter materialized view stored set (refresh = live) => 0A000
+		alter materialized view stored set (refresh = '5 minutes')
+		select refresh, refresh_interval from system.materialized_views where view_name = 'stored' => scheduled|00:05:00
+		freeze segments of t, 'any' => 42501
+	`)
+}
+
 // A view keeps its columns when a view that it reads with * gains a column.
 func TestReplacedViewKeepsDependents(t *testing.T) {
 	testengine.RunScript(t, `

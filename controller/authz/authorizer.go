@@ -5,7 +5,6 @@ package authz
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"net/http"
 	"slices"
 	"sync"
@@ -124,13 +123,8 @@ func ObjectOfTables(parts []*pb.Table) (o access.Object, ok bool) {
 // the ID of the view's backing table. The security policies of the source tables also apply to the
 // view.
 func (az *Authorizer) ViewSources(store uint32) (from []access.Object) {
-	st, ids := az.Cluster.State(), []uint32{store}
-	for o := range st.Objects() {
-		var view struct{ Store uint32 }
-		if state.GrantedKind(o) == access.Table && slices.Contains(o.Uses, store) && json.Unmarshal(o.Definition, &view) == nil && view.Store == store {
-			ids = append(ids, o.Uses...)
-		}
-	}
+	st := az.Cluster.State()
+	ids := append([]uint32{store}, st.ViewOf(st.Table(store)).GetUses()...)
 	tables := lookup.BaseTables(st, ids, 0)
 	for i := 0; i < len(tables); i++ {
 		if o, ok := ObjectOfTables(st.TablesNamed(tables[i].Name)); ok && o.ID != store {

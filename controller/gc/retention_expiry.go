@@ -20,6 +20,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,9 +30,11 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -50,6 +53,8 @@ type Collector struct {
 	Placement  *placement.Manager
 	Boundaries *tables.Boundaries
 	Archive    *recovery.Archive
+	Loads      *loads.Manager
+	Proxy      *proxy.Client
 
 	Log             *slog.Logger
 	Ctx             context.Context // cancelled at shutdown
@@ -62,6 +67,7 @@ type Collector struct {
 	WholeCommits    int
 	Now             func() time.Time
 
+	freezing    sync.Map // IDs of the retention jobs that are waiting for a broker
 	unexpirable atomic.Pointer[unexpirable]
 	lastExpiry  atomic.Pointer[expiryPass]
 	wipedLog    atomic.Uint64

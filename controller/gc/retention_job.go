@@ -5,14 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // Retention is registered as a task type so that it has a job history and supports dry runs. The
@@ -62,9 +65,26 @@ func (c *Collector) runRetentionJob(ctx context.Context, st *state.State, tab *p
 	return c.Jobs.Step(ctx, c.Cluster.State(), job, c.RetentionStep)
 }
 
-// RetentionStep is the job step that deletes expired segments. It recomputes them, because the job
-// may have been paused.
+// RetentionStep is the job step that deletes expired segments. If materialized views must freeze them first,
+// it continues in the background, because the leader's other duties cannot wait for a query.
 func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+	if len(st.FrozenInto(job.TableId)) == 0 {
+		return c.expireSegments(ctx, st, job)
+	}
+	if _, running := c.freezing.LoadOrStore(job.Id, true); !running {
+		go func() {
+			defer c.freezing.Delete(job.Id)
+			if err := c.Jobs.Step(c.Ctx, c.Cluster.State(), job, c.expireSegments); err != nil && c.Ctx.Err() == nil {
+				c.Log.Warn("could not expire segments; retrying", "table", job.Subject, "err", err)
+			}
+		}()
+	}
+	return nil, nil
+}
+
+// expireSegments deletes the expired segments of a job's table. It recomputes them, because the job
+// may have been paused.
+func (c *Collector) expireSegments(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	tab := st.Table(job.TableId)
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
@@ -81,11 +101,22 @@ func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.
 	if done.Result, err = json.Marshal(map[string]int{"segmentsDeleted": len(names)}); err != nil {
 		return nil, err
 	}
+	views := st.FrozenInto(tab.Id)
 	for len(names) > 0 {
 		n := min(len(names), maxSegmentsPerCommand)
-		cmd := &pb.DeleteSegments{TableId: tab.Id, Segments: names[:n], Reason: state.ReasonRetention, Retain: true}
-		if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
-			return nil, err
+		if len(views) > 0 {
+			if now := c.Cluster.State(); now.Job(job.Id).GetStatus() != pb.JobStatus_JOB_RUNNING || now.Table(tab.Id).GetVersion() != tab.Version {
+				return nil, nil // the job was stopped, or the retention period may have changed
+			}
+			n = min(n, maxSegmentsPerFreeze)
+			if err := c.freeze(ctx, tab, names[:n]); err != nil {
+				return c.failFreeze(ctx, views, err)
+			}
+		} else {
+			cmd := &pb.DeleteSegments{TableId: tab.Id, Segments: names[:n], Reason: clusterstate.ReasonRetention, Retain: true}
+			if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
+				return nil, err
+			}
 		}
 		c.ExpiredSegments.Add(float64(n))
 		c.Log.Info("segments expired", "table", tab.Name, "segments", n, "first", names[0])
@@ -93,4 +124,30 @@ func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.
 	}
 	raw, err := json.Marshal(tasks.Progress{Subtasks: []tasks.SubtaskState{done}})
 	return &pb.AdvanceJob{Status: pb.JobStatus_JOB_DONE, Done: 1, Total: 1, Progress: raw}, err
+}
+
+// maxSegmentsPerFreeze bounds the groups that a broker holds in memory, and the work that a conflict wastes.
+const maxSegmentsPerFreeze = 32
+
+// freeze makes a broker add the rows of segments to the table's materialized views and delete the segments,
+// in one commit.
+func (c *Collector) freeze(ctx context.Context, tab *pb.Table, segments []string) error {
+	parts := []string{"FREEZE SEGMENTS OF " + proxy.SQLName(tab.Name)}
+	for _, name := range segments {
+		parts = append(parts, sqlquote.Literal(name))
+	}
+	return c.Proxy.Execute(ctx, []*pb.Table{tab}, strings.Join(parts, ", "))
+}
+
+// failFreeze returns the outcome of a step whose freeze has failed. The step is repeated after a conflict.
+// Any other error ends the job and is shown with the views, and the next retention pass starts a new job.
+func (c *Collector) failFreeze(ctx context.Context, views []uint32, err error) (*pb.AdvanceJob, error) {
+	if errors.Is(err, api.ErrConflict) || ctx.Err() != nil {
+		return nil, err
+	}
+	for _, id := range views {
+		c.Loads.RecordRefresh(ctx, id, err)
+	}
+	// The error can quote a row, so it must not appear in the job, which more users can see.
+	return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "could not add the expired rows to a materialized view: see system.materialized_views"}, nil
 }

@@ -2,17 +2,16 @@ package loads
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -26,9 +25,44 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A Pinot materialized view is an OFFLINE table with a query in its config. The leader runs the
-// query on a broker and loads the result like a file, replacing all rows. SQL materialized views
-// are separate, and brokers refresh them; controller/DESIGN.md gives the reasons.
+// The leader schedules the refreshes of all stored materialized views, and records their outcomes in
+// pb.Table.Refresh. A broker runs REFRESH for a view that was created with SQL. A Pinot materialized view
+// is an OFFLINE table with a query in its config, whose result is loaded like a file;
+// controller/DESIGN.md gives the reasons.
+
+// refreshDue reports whether tab stores a SQL view whose schedule calls for a refresh. A failed refresh
+// is retried after a tenth of the interval.
+func refreshDue(tab *pb.Table, now time.Time) bool {
+	interval := tab.View.GetRefreshIntervalMicros()
+	retry := tab.Refresh.GetFailedMicros() + max(interval/10, batchPeriod.Microseconds())
+	return interval > 0 && now.UnixMicro() >= max(tab.Refresh.GetSucceededMicros()+interval, retry)
+}
+
+// refreshView refreshes the materialized view whose rows tab stores. It returns the load that it
+// started, or nil.
+func (mgr *Manager) refreshView(ctx context.Context, tab *pb.Table, def *schema.Table) (l *pb.Load, err error) {
+	st := mgr.Cluster.State()
+	if tab.View == nil {
+		l, err = mgr.loadView(ctx, tab, def)
+	} else if view := st.ViewOf(tab); view != nil {
+		err = mgr.Proxy.Execute(ctx, lookup.BaseTables(st, view.Uses, 0), "REFRESH MATERIALIZED VIEW "+proxy.SQLName(view.Name))
+	}
+	if err != nil || l != nil { // the commit of a REFRESH records its own success
+		mgr.RecordRefresh(ctx, tab.Id, err)
+	}
+	return l, err
+}
+
+// RecordRefresh records the outcome of writing to the table that stores a materialized view.
+func (mgr *Manager) RecordRefresh(ctx context.Context, table uint32, failure error) {
+	record := &pb.RecordRefresh{TableId: table}
+	if failure != nil {
+		record.Error = strings.ToValidUTF8(fmt.Sprintf("%.1000s", failure), "")
+	}
+	if _, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_RecordRefresh{RecordRefresh: record}}); err != nil && ctx.Err() == nil {
+		mgr.Log.Warn("could not record the refresh of a materialized view", "table", table, "err", err)
+	}
+}
 
 // loadView refreshes a Pinot materialized view, unless its source tables are unchanged. It returns
 // the load that it started, or nil.
@@ -110,11 +144,6 @@ func describeRows(w io.Writer, st *state.State, tab *pb.Table) bool {
 
 // queryView runs a view's query on a broker and writes the rows to w as JSON objects.
 func (mgr *Manager) queryView(ctx context.Context, def *schema.Table, text string, w io.Writer) error {
-	sources := mgr.Proxy.TablesOfQuery(text)
-	brokers := slices.DeleteFunc(mgr.Proxy.LiveBrokers(ctx), func(in *pb.Instance) bool { return !proxy.ServesAll(in, sources) })
-	if len(brokers) == 0 {
-		return errors.New("no broker is available to query the materialized view's source tables")
-	}
 	if mgr.WithDefaultLimit == nil {
 		return errors.New("cannot refresh the materialized view: no SQL parser is configured on this controller")
 	}
@@ -122,18 +151,8 @@ func (mgr *Manager) queryView(ctx context.Context, def *schema.Table, text strin
 	text = mgr.WithDefaultLimit(text, math.MaxInt32)
 	// Disable null handling, which is on by default for streamed results, so that the view has the
 	// same rows as it would in Pinot.
-	body, err := json.Marshal(proxy.QueryRequest{SQL: text, Options: "enableNullHandling=false"})
-	if err != nil {
-		return err
-	}
-	addr := brokers[mgr.Proxy.NextBrokerIndex()%len(brokers)].HttpAddr
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/query/sql", bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Authorization", "Bearer "+mgr.Secret)
-	req.Header.Set("Accept", "application/vnd.alluvium.rows")
-	res, err := mgr.Proxy.HTTP.Do(req)
+	query := proxy.QueryRequest{SQL: text, Options: "enableNullHandling=false"}
+	res, err := mgr.Proxy.PostToBroker(ctx, mgr.Proxy.TablesOfQuery(text), "/query/sql", "application/vnd.alluvium.rows", query)
 	if err != nil {
 		return err
 	}

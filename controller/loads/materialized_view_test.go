@@ -3,7 +3,9 @@ package loads
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -24,4 +26,21 @@ func TestCopyRows(t *testing.T) {
 	f(head+"[1,2]\n{}", "expected 1 columns")
 	f(`{"code":401,"error":"who are you"}`, "who are you")
 	f(`{}`, "is incomplete")
+}
+
+func TestRefreshDue(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	ago := func(minutes time.Duration) int64 { return now.Add(-minutes * time.Minute).UnixMicro() }
+	f := func(interval time.Duration, status *pb.RefreshStatus, want bool) {
+		t.Helper()
+		if got := refreshDue(&pb.Table{View: &pb.StoredView{RefreshIntervalMicros: interval.Microseconds()}, Refresh: status}, now); got != want {
+			t.Errorf("every %v with status %v: due = %v", interval, status, got)
+		}
+	}
+	f(0, nil, false)
+	f(time.Hour, nil, true)
+	f(time.Hour, &pb.RefreshStatus{SucceededMicros: ago(59)}, false)
+	f(time.Hour, &pb.RefreshStatus{SucceededMicros: ago(60)}, true)
+	f(time.Hour, &pb.RefreshStatus{SucceededMicros: ago(90), FailedMicros: ago(5)}, false)
+	f(time.Hour, &pb.RefreshStatus{SucceededMicros: ago(90), FailedMicros: ago(6)}, true)
 }

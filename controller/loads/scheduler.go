@@ -45,7 +45,7 @@ const (
 // batchTable is the scheduler's state for one table.
 type batchTable struct {
 	msg       *pb.Table
-	def       *schema.Table // the table's definition; nil if the table has no scheduled load
+	def       *schema.Table // the table's definition; nil unless its config has a scheduled load
 	next      time.Time
 	running   atomic.Bool
 	lastError string // error of the last run; owned by the running goroutine
@@ -57,7 +57,9 @@ type batchTable struct {
 func (mgr *Manager) RunScheduler(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	seats, known := make(chan struct{}, maxConcurrentBatches), map[uint32]*batchTable{}
+	// Any user who can create a view can schedule a slow refresh, which must not delay the file loads.
+	loadSeats, viewSeats := make(chan struct{}, maxConcurrentBatches), make(chan struct{}, maxConcurrentBatches)
+	known := map[uint32]*batchTable{}
 	for mgr.FindFiles != nil && mgr.Cluster.Sleep(ctx, time.Second) {
 		st, now := mgr.Cluster.State(), mgr.Now()
 		for id := range known {
@@ -70,8 +72,12 @@ func (mgr *Manager) RunScheduler(ctx context.Context) {
 				known[tab.Id] = &batchTable{}
 			}
 			b := known[tab.Id]
-			if tab.Type != string(schema.Offline) || b.running.Load() || !b.due(tab, now) || tasks.Stopped(st, lookup.LoadTask(b.def)) {
+			if tab.Type != string(schema.Offline) || b.running.Load() || !b.due(tab, now) || tasks.Stopped(st, taskOf(tab, b.def)) {
 				continue
+			}
+			seats := loadSeats
+			if tab.View != nil {
+				seats = viewSeats
 			}
 			b.running.Store(true)
 			running.Go(func() {
@@ -84,8 +90,20 @@ func (mgr *Manager) RunScheduler(ctx context.Context) {
 	}
 }
 
+// taskOf returns the type of the task that fills a table. def is batchTable.def.
+func taskOf(tab *pb.Table, def *schema.Table) string {
+	if tab.View != nil {
+		return schema.TaskMaterializedView
+	}
+	return lookup.LoadTask(def)
+}
+
 // due reports whether the table should be loaded now, and if so schedules the next run.
 func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
+	if tab.View != nil {
+		b.msg = tab
+		return refreshDue(tab, now)
+	}
 	if b.msg.GetVersion() != tab.Version {
 		b.def, b.next = lookup.ScheduledLoadTable(tab), now
 	}
@@ -115,8 +133,8 @@ func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
 	if b.lastError = err.Error(); b.lastError == before {
 		return
 	}
-	mgr.Log.Warn("could not load table", "table", b.def.Name, "err", err)
-	if l == nil {
+	mgr.Log.Warn("could not load table", "table", lookup.PublicName(mgr.Cluster.State(), b.msg), "err", err)
+	if l == nil && b.msg.View == nil {
 		if l, err = mgr.Begin(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
 			mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.lastError}) // if the abort fails, the load expires later
 		}
@@ -126,8 +144,8 @@ func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
 // loadBatch appends new files or, in refresh mode, replaces all rows if the set of files has
 // changed. It returns nil if it began no load.
 func (mgr *Manager) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
-	if lookup.LoadTask(def) == schema.TaskMaterializedView {
-		return mgr.loadView(ctx, tab, def)
+	if taskOf(tab, def) == schema.TaskMaterializedView {
+		return mgr.refreshView(ctx, tab, def)
 	}
 	var files []BatchFile
 	listed := map[uint64]bool{} // deduplicates files that are in several sources

@@ -3,7 +3,6 @@
 package lookup
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -34,10 +33,10 @@ func ColumnNames(s *schema.Schema) []string {
 // TableNames returns the sorted names, without the type suffix, of the tables of type typ, or of
 // all tables if typ is "". The storage table of a materialized view is listed by the view's name.
 func TableNames(st *state.State, typ string) []string {
-	out, views := []string{}, ViewNames(st)
+	out := []string{}
 	for t := range st.Tables() {
 		if typ == "" || strings.EqualFold(typ, t.Type) {
-			out = append(out, cmp.Or(views[t.Name], t.Name))
+			out = append(out, PublicName(st, t))
 		}
 	}
 	slices.Sort(out)

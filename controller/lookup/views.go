@@ -1,7 +1,7 @@
 package lookup
 
 import (
-	"encoding/json"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -14,25 +14,10 @@ import (
 // IsView reports whether o is a view or a materialized view.
 func IsView(o *pb.SQLObject) bool { return o.Kind == "view" || o.Kind == "materialized view" }
 
-// StorageTableID returns the ID of the table that holds the rows of a stored materialized view, or 0
-// for any other object. That table's name is internal, and stays the same when the view is renamed.
-func StorageTableID(o *pb.SQLObject) uint32 {
-	var def struct{ Store uint32 }
-	if o.Kind != "materialized view" || json.Unmarshal(o.Definition, &def) != nil {
-		return 0
-	}
-	return def.Store
-}
-
-// ViewNames returns the names of the stored materialized views, by the name of their storage table.
-func ViewNames(st *state.State) map[string]string {
-	names := map[string]string{}
-	for o := range st.Objects() {
-		if tab := st.Table(StorageTableID(o)); tab != nil {
-			names[tab.Name] = o.Name
-		}
-	}
-	return names
+// PublicName returns the name by which users know a table. For the storage table of a materialized view,
+// that is the view's name. The table's own name is internal, and stays the same when the view is renamed.
+func PublicName(st *state.State, tab *pb.Table) string {
+	return cmp.Or(st.ViewOf(tab).GetName(), tab.Name)
 }
 
 // TablesNamed is like State.TablesNamed, but also resolves the name of a stored materialized view to
@@ -41,11 +26,8 @@ func TablesNamed(st *state.State, name string) []*pb.Table {
 	if list := st.TablesNamed(name); len(list) > 0 || name == "" {
 		return list
 	}
-	for o := range st.Objects() {
-		if !strings.EqualFold(o.Name, name) {
-			continue
-		}
-		if tab := st.Table(StorageTableID(o)); tab != nil {
+	for tab := range st.Tables() {
+		if strings.EqualFold(st.ViewOf(tab).GetName(), name) {
 			return []*pb.Table{tab}
 		}
 	}

@@ -228,6 +228,9 @@ func (t *tx) runTask(cmd *pb.Command) (proto.Message, error) {
 		return t.stageSwap(b.StageSwap)
 	case *pb.Command_DeleteJobs:
 		return nil, t.work.DeleteJobs(t.entry(), b.DeleteJobs)
+	case *pb.Command_RecordRefresh:
+		t.recordRefresh(b.RecordRefresh.TableId, b.RecordRefresh.Error)
+		return nil, nil
 	case *pb.Command_SetTaskWatermark:
 		return nil, t.setWatermarks([]*pb.TaskWatermark{b.SetTaskWatermark})
 	}

@@ -133,7 +133,7 @@ func TestHistory(t *testing.T) {
 		TableId:  tab,
 		Segments: []string{"two"},
 		Retain:   true,
-		Reason:   ReasonRetention,
+		Reason:   clusterstate.ReasonRetention,
 	}}})
 	from(first)
 	m.must(drop) // the second delete drops the retired segment

@@ -59,8 +59,8 @@ func (t *tx) changesRows(old, seg *pb.Segment, dropped bool) bool {
 		return false
 	case old == nil && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !seg.Staged:
 		return false
-	case t.cmd.GetDeleteSegments().GetReason() == ReasonRetention:
-		return false
+	case t.cmd.GetDeleteSegments().GetReason() == clusterstate.ReasonRetention:
+		return len(t.cmd.GetDeleteSegments().FrozenInto) > 0 // a restored view would need the rows again
 	}
 	swap := t.base.Load(max(t.cmd.GetStageSwap().GetLoad(), t.cmd.GetCommitLoad().GetLoad()))
 	return seg.RolledUp > 0 || !slices.Contains(rowKeepingTasks, t.base.JobByNumber(swap.GetJob()).GetKind())

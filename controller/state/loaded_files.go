@@ -74,9 +74,15 @@ func (s *State) SegmentsOfFile(tableID uint32, place uint64) (out []*pb.Segment,
 	return out, mixed
 }
 
-// visibleLoads returns the IDs of the loads that have visible segments.
+// visibleLoads returns the IDs of the loads that have visible segments. It includes the file loads whose rows
+// have expired into a materialized view, which would count them twice if the files were loaded again.
 func (s *State) visibleLoads(tableID uint32) map[uint64]bool {
 	out := map[uint64]bool{}
+	if len(s.FrozenInto(tableID)) > 0 {
+		for l := range s.TableLoads(tableID) {
+			out[l.Id] = l.Status == pb.LoadStatus_LOAD_COMMITTED && !l.Superseded && len(l.Files) > 0
+		}
+	}
 	for seg := range s.TableSegments(tableID) {
 		if clusterstate.Visible(seg) {
 			for _, id := range originsOf(seg) {

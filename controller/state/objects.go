@@ -60,6 +60,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 		t.nextTableID++
 	}
 	t.objects.Set(t.entry(), next)
+	t.linkStorage(next)
 	if kind, ok := grantedKinds[next.Kind]; ok && old == nil {
 		t.objects.InitACL(t.entry(), kind, next.Id, next.Name)
 	}

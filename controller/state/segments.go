@@ -80,19 +80,20 @@ func recordFormerReplicas(old, seg *pb.Segment) {
 	seg.FormerReplicas = slices.DeleteFunc(seg.FormerReplicas, func(id string) bool { return slices.Contains(seg.Replicas, id) })
 }
 
-// ReasonRetention is the DeleteSegments.Reason for segments that have exceeded the table's
-// retention period.
-const ReasonRetention = "retention"
-
 // deleteSegments retires or drops sealed segments, for retention or at an operator's request.
 func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
+	if c.Reason == clusterstate.ReasonRetention {
+		if err := t.acceptFreeze(c); err != nil {
+			return nil, err
+		}
+	}
 	var gone []*pb.Segment
 	for _, name := range c.Segments {
 		seg := t.Segment(name)
 		if seg == nil || seg.TableId != c.TableId {
 			continue
 		}
-		if c.Reason == ReasonRetention && seg.RetiredMicros != 0 {
+		if c.Reason == clusterstate.ReasonRetention && seg.RetiredMicros != 0 {
 			// Another retention pass or a merge has already retired the segment. Do not drop it,
 			// because snapshots may still read it.
 			continue
@@ -120,11 +121,11 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		}
 		// Allow the batch loads that produced this segment to run again, since their rows are being
 		// deleted. For a retired segment (one kept only for snapshot reads), that was handled at
-		// retirement.
-		if seg.RetiredMicros == 0 {
+		// retirement. Frozen rows remain in their views.
+		if seg.RetiredMicros == 0 && len(c.FrozenInto) == 0 {
 			t.supersede(seg)
 		}
-		if c.Reason == ReasonRetention {
+		if c.Reason == clusterstate.ReasonRetention {
 			t.dropRejectedWhile(c.TableId, func(r *pb.RejectedRecords) bool { return r.TimeMicros <= max(seg.CreatedMicros, seg.EndedMicros) })
 		}
 		gone = append(gone, seg)

@@ -96,6 +96,9 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 		t.rename(tab, c.Name)
 	}
 	if c.Schema != nil {
+		if err := t.checkFrozenColumns(old, c.Schema); err != nil {
+			return nil, err
+		}
 		t.applySchema(tab, c)
 		t.replaceSchema(tab.Name, c.Schema)
 	}

@@ -116,6 +116,8 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 			return nil, apierr.Conflict("table name %q is not available: it differs only by case from table %q", in.Name, old.Name)
 		case old.Type == in.Type:
 			return nil, apierr.Conflict("table %s_%s already exists", old.Name, old.Type)
+		case len(t.FrozenInto(old.Id)) > 0:
+			return nil, apierr.Conflict("table %q cannot become a hybrid table while it has a live materialized view with its own retention", old.Name)
 		case len(slices.Collect(t.TableBlocks(old.Id))) > 0:
 			// The time boundary is computed from sealed segments only, so queries would omit the
 			// table's unsealed rows.

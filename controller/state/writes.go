@@ -105,6 +105,9 @@ func (t *tx) write(w *pb.TableWrites) error {
 	t.keys.Record(t.entry(), w, t.written(tab.Id))
 	if w.Truncate && !tab.Temporal {
 		t.truncate(tab)
+		if tab.View != nil { // only REFRESH truncates a storage table
+			t.recordRefresh(tab.Id, "")
+		}
 	}
 	old, fresh := splitDeletes(w)
 	if err := t.markDeleted(tab, t.resolveBlockDeletes(tab, old)); err != nil {

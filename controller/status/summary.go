@@ -83,17 +83,15 @@ func (rp *Reporter) sumUp(ctx context.Context) *Summary {
 	})
 	consumption, faults, lost := consumptionOf(observed), StreamErrorsOf(observed), lostByTable(st, observed)
 	out := &Summary{Tables: []rest.TableInfo{}, Sum: rest.TableInfo{Lag: -1, Freshness: -1}}
-	views := map[uint32]*pb.SQLObject{} // by the ID of their storage table
 	for o := range st.Objects() {
-		if store := lookup.StorageTableID(o); store != 0 {
-			views[store] = o
-		} else if lookup.IsView(o) {
+		stores := func(id uint32) bool { return st.ViewOf(st.Table(id)) == o }
+		if lookup.IsView(o) && !slices.ContainsFunc(o.Uses, stores) {
 			out.Tables = append(out.Tables, rest.TableInfo{Name: o.Name, Kind: o.Kind, Lag: -1, Freshness: -1})
 		}
 	}
 	for t := range st.Tables() {
 		info := rp.TableInfo(t, observed)
-		if view := views[t.Id]; view != nil {
+		if view := st.ViewOf(t); view != nil {
 			info.Name, info.Kind = view.Name, view.Kind
 		}
 		info.Rows -= min(superseded[t.Id], info.Rows)

@@ -24,12 +24,10 @@ import (
 // that stores the view.
 func (mon *KeyMonitor) viewSources(st *state.State) map[uint32][]*pb.Table {
 	out := map[uint32][]*pb.Table{}
-	for o := range st.Objects() {
-		if store := lookup.StorageTableID(o); st.Table(store) != nil {
-			out[store] = lookup.BaseTables(st, o.Uses, store)
-		}
-	}
 	for tab := range st.Tables() {
+		if view := st.ViewOf(tab); view != nil {
+			out[tab.Id] = lookup.BaseTables(st, view.Uses, tab.Id)
+		}
 		// A substring search rules out most tables without decoding their config.
 		if !bytes.Contains(tab.ConfigJson, []byte(schema.ViewQuery)) {
 			continue

@@ -153,6 +153,8 @@ type View struct {
 	Names []string
 	// Barrier and Invoker are the options security_barrier and security_invoker.
 	Barrier, Invoker bool
+	// Frozen, if set, is the table in which a live materialized view keeps the groups of expired rows.
+	Frozen *schema.Table
 }
 
 // Function is a user-defined SQL function. The binder inlines its body.

@@ -58,6 +58,18 @@ type Options struct {
 	ResolveAtTag func(ctx *fn.Context, ref RelationRef) (*Relation, error)
 	// Tags describes the existing tags. It is set whenever ResolveAtTag is.
 	Tags TagCatalog
+	// Freeze, if set, plans the query of a live materialized view so that it returns rows for View.Frozen.
+	Freeze *Freeze
+}
+
+// Freeze selects the rows whose groups a live materialized view is about to store.
+type Freeze struct {
+	// Into is View.Frozen, and Segments are segments of the base table. If Into is nil, the plan reads
+	// all rows, and serves to derive the columns of View.Frozen.
+	Into     *schema.Table
+	Segments []string
+	// Names are the names of the view's columns.
+	Names []string
 }
 
 // TagCatalog answers the planner's questions about tags (named snapshots).

@@ -121,6 +121,7 @@ type Command struct {
 	// PartitionBy is set only by ALTER TABLE … PARTITION BY.
 	PartitionBy []PartitionTerm
 	Mask        *MaskClause // set by CREATE MASK and DROP MASK
+	Segments    []string    // set by FREEZE SEGMENTS
 }
 
 // Retention holds the clause RETAIN SYSTEM_TIME 'period' VALID_TIME 'period'. A field is nil if its

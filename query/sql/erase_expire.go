@@ -23,3 +23,12 @@ func readExpire(s *source, toks []token, i int, c *Command) (int, error) {
 	}
 	return i, err
 }
+
+// readFreeze reads the rest of FREEZE SEGMENTS OF table, 'segment', …, which controllers send to brokers.
+func readFreeze(s *source, toks []token, i int, c *Command) (int, error) {
+	i, err := s.tableName(toks, i, c)
+	for ; err == nil && i+1 < len(toks) && toks[i].kind == ',' && toks[i+1].kind == tokString; i += 2 {
+		c.Segments = append(c.Segments, s.literal(toks[i+1]))
+	}
+	return i, err
+}

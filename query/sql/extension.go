@@ -31,6 +31,7 @@ var syntaxRules = []struct {
 	{"put", "put", put},
 	{"erase", "erase", command("ERASE", []string{"from"}, readErase)},
 	{"expire", "expire", command("EXPIRE", nil, readExpire)},
+	{"freeze", "freeze", command("FREEZE SEGMENTS", []string{"segments", "of"}, readFreeze)},
 	{"alter", "alter", alterTemporal},
 	{"period", "", unsupportedPeriod}, // detected by startsPeriod
 	{"system", "versioning", unsupportedVersioning},

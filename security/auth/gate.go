@@ -69,8 +69,8 @@ func IsAdmin(ctx context.Context) bool {
 // came over loopback.
 const LoopbackUser = "admin"
 
-// clusterUser is the user name of a request that authenticated with the cluster secret.
-const clusterUser = "cluster"
+// ClusterUser is the user name of a request that authenticated with the cluster secret.
+const ClusterUser = "cluster"
 
 // Gate authenticates HTTP and PostgreSQL clients by local or LDAP password, client certificate,
 // cluster, application or OIDC token, cluster secret or, in open mode, loopback origin. It is safe for
@@ -185,7 +185,7 @@ func (g *Gate) identify(r *http.Request, endpoint string) (*Login, error) {
 	c.endpoint = endpoint
 	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), bearerPrefix); ok {
 		if SecretEqual(token, g.secret) {
-			return g.finishAttempt(Attempt{Client: c, Repeated: true}, trusted(clusterUser, BySecret), nil)
+			return g.finishAttempt(Attempt{Client: c, Repeated: true}, trusted(ClusterUser, BySecret), nil)
 		}
 		return g.bearer(r.Context(), c, token)
 	}

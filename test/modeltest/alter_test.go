@@ -115,7 +115,7 @@ func (r *runner) index(st step) error {
 		case "text_index":
 			return c.typ == textType || c.typ.name == "varchar(9)"
 		case "star-tree":
-			return isComparable(c)
+			return isComparable(c) || c.typ.isDocument
 		}
 		return isRandom(c) || s.chance("any column", 40)
 	})
@@ -127,10 +127,14 @@ func (r *runner) index(st step) error {
 	case "btree":
 		sql = fmt.Sprintf("CREATE INDEX ON %s (%s)", r.name, c.name)
 	case "star-tree":
+		key := c.name
+		if c.typ.isDocument {
+			key, _ = pickPath(s, c)
+		}
 		sql = fmt.Sprintf("CREATE MATERIALIZED VIEW %s_view%d WITH (refresh = live) AS SELECT %s AS k, count(*), sum(n) FROM %[1]s GROUP BY 1",
-			r.name, st.number, c.name)
+			r.name, st.number, key)
 	}
-	if c.typ.isDocument && s.chance("path index", 60) {
+	if c.typ.isDocument && kind != "star-tree" && s.chance("path index", 60) {
 		path, _ := pickPath(s, c)
 		kind, sql = "path", fmt.Sprintf("CREATE INDEX ON %s (%s)", r.name, path)
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // requestSeal asks the node to seal the table's consuming segments, if it has any.
@@ -190,6 +192,9 @@ func (r *runner) expire(st step) error {
 	if r.hasPendingChanges() {
 		return nil
 	}
+	if err := r.createOutlivingView(st); err != nil {
+		return err
+	}
 	r.cluster.retention.Lock()
 	defer r.cluster.retention.Unlock()
 	days := int(time.Since(time.Date(cutoffYear, 1, 1, 0, 0, 0, 0, time.UTC)).Hours() / 24)
@@ -200,7 +205,13 @@ func (r *runner) expire(st step) error {
 	if err := r.request("POST /periodictask/run?taskname=RetentionManager", "", nil); err != nil {
 		return err
 	}
+	if err := r.awaitRetention(); err != nil {
+		return err
+	}
 	if _, err := r.exec(otherSession, fmt.Sprintf("ALTER TABLE %s SET (retention = '')", r.name)); err != nil {
+		return err
+	}
+	if err := r.awaitRetention(); err != nil { // the periodic pass may have started another job
 		return err
 	}
 	rows, err := r.readRows()
@@ -219,6 +230,10 @@ func (r *runner) expire(st step) error {
 		}
 		key := old.format(columns)
 		if len(present[key]) == 0 {
+			if r.hasOutlivingView && !old.tombstone {
+				r.expired = append(r.expired, old)
+				r.coverage["frozen row"]++
+			}
 			return old.tombstone
 		}
 		present[key] = present[key][1:]
@@ -228,7 +243,55 @@ func (r *runner) expire(st step) error {
 		r.coverage[st.op.name]++
 	}
 	r.committed.rows = remaining
-	return compareBags(got, project(r.committed.visible(), columns))
+	if err := compareBags(got, project(r.committed.visible(), columns)); err != nil {
+		return err
+	}
+	return r.checkOutlivingView()
+}
+
+// awaitRetention waits for the table's retention jobs, which run in the background if they freeze rows.
+func (r *runner) awaitRetention() error {
+	return poll(func() error {
+		var list struct {
+			Jobs []struct{ ID, Status, Error string }
+		}
+		err := r.cluster.request("GET /v1/jobs?kind="+schema.TaskRetention+"&table="+r.name, "", &list)
+		for _, job := range list.Jobs {
+			switch job.Status {
+			case "RUNNING":
+				return fmt.Errorf("%w: %s is still running: %s", errPending, job.ID, job.Error)
+			case "FAILED":
+				return fmt.Errorf("%s has failed: %s", job.ID, job.Error)
+			}
+		}
+		return err
+	})
+}
+
+// createOutlivingView sometimes creates a live materialized view that keeps the groups of expired rows.
+func (r *runner) createOutlivingView(st step) error {
+	if r.hasOutlivingView || !st.seed.chance("view", 60) {
+		return nil
+	}
+	r.hasOutlivingView = true
+	_, err := r.exec(otherSession, fmt.Sprintf("CREATE MATERIALIZED VIEW kept_%s WITH (retention = '100 years') AS "+
+		"SELECT time_bucket('30 min', ts) AS ts, id, count(*), sum(n) FROM %[1]s GROUP BY 1, 2", r.name))
+	return err
+}
+
+// checkOutlivingView checks that the view counts each current row and each expired row once.
+func (r *runner) checkOutlivingView() error {
+	if !r.hasOutlivingView {
+		return nil
+	}
+	groups := func(rows []row) (result []string) {
+		// All times are whole hours, so each is the start of its bucket.
+		for key, group := range groupBy(rows, func(r row) string { return r.get(timeColumn) + "|" + r.get(idColumn) }) {
+			result = append(result, key+"|"+countAndSum(group))
+		}
+		return result
+	}
+	return r.check(otherSession, query{sql: "SELECT * FROM kept_" + r.name, eval: groups}, slices.Concat(r.committed.visible(), r.expired))
 }
 
 // undrop drops the table and brings it back, which ends its earlier snapshots.

@@ -36,6 +36,9 @@ type runner struct {
 	// frozenKeys are keys that retention may have removed from the node's key index. The effect of
 	// writing them again is unspecified.
 	frozenKeys map[string]bool
+	// expired holds the rows that retention has removed since createOutlivingView set hasOutlivingView.
+	hasOutlivingView bool
+	expired          []row
 	// movedDays is the number of days that a hybrid table has moved to its OFFLINE table.
 	movedDays int
 
@@ -245,7 +248,7 @@ func (r *runner) scan(step) error {
 	}
 	r.script[len(r.script)-1] += " -- snapshot " + snapshot
 	r.remember("AS OF SNAPSHOT " + quote(snapshot))
-	return r.checkRowIDs()
+	return errors.Join(r.checkRowIDs(), r.checkOutlivingView())
 }
 
 // checkRowIDs checks that every row has a ctid of its own.

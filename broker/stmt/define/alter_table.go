@@ -39,7 +39,10 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, a *p
 		return grant.AlterAccess(ctx, env, ex, rel, a)
 	case rel.Temporary:
 		return alterTemporary(ctx, env, ex, rel, a)
-	case rel.Store != nil && a.Objtype == pg.ObjectType_OBJECT_MATVIEW:
+	case rel.Object.GetKind() == catalog.KindMaterialized && a.Objtype == pg.ObjectType_OBJECT_MATVIEW:
+		if handled, err := alterMaterialized(ctx, env, ex, rel, a); handled {
+			return err
+		}
 		rel = &catalog.ResolvedRelation{ID: rel.Store.ID, Raw: rel.Store.Name, Table: rel.Store}
 	case rel.Object != nil:
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", a.Relation.Relname).WithHint("Use CREATE OR REPLACE VIEW to change a view.")

@@ -91,6 +91,8 @@ func CommandHandler(c *sql.Command) Handler {
 		return undropTable
 	case "PURGE DROPPED TABLE":
 		return purgeDroppedTable
+	case "FREEZE SEGMENTS":
+		return freezeSegments
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func addIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, x *pg.Inde
 		return err
 	case rel.Temporary:
 		return createTemporaryIndex(env, ex, rel, x)
-	case rel.Store != nil:
+	case rel.Store != nil && !rel.Live:
 		rel = &catalog.ResolvedRelation{ID: rel.Store.ID, Raw: rel.Raw, Table: rel.Store}
 	case rel.Object != nil && rel.Object.Kind == catalog.KindMaterialized:
 		text := "the index has no effect because this view is stored pre-aggregated in the segments of its table"

@@ -1,11 +1,13 @@
 package define
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -23,11 +25,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/startree"
 )
 
-// There are two kinds of materialized views; broker/session/DESIGN.md gives the reasons.
+// A materialized view is a query with a star-tree, a storage table, or both; see broker/session/DESIGN.md.
 //
-//   - A rollup aggregates one table. Each segment stores the aggregates in a star-tree, and reading
-//     the view runs its query, so it is never stale.
-//   - Any other view has a storage table, which REFRESH rewrites.
+//   - A live view (a rollup) aggregates one table. Each segment stores the aggregates in a star-tree, and
+//     reading the view runs its query, so it is never stale. If the view has its own retention, a
+//     storage table keeps the groups of expired rows.
+//   - Any other view has only a storage table, which REFRESH rewrites.
 
 // createMaterialized executes CREATE MATERIALIZED VIEW.
 func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, c *pg.CreateTableAsStmt) (string, error) {
@@ -44,62 +47,85 @@ func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, 
 		return tag, err
 	}
 	v.def.Empty = c.Into.SkipData
-	kind, options, err := rollupOption(c.Into.Options)
+	refresh, options, err := readRefreshOption(c.Into.Options)
 	if err != nil {
 		return tag, err
 	}
-	if kind != "manual" {
+	if !refresh.stored {
 		table, tree, why := startree.Rollup(env.FnContext(ctx), v.query.Root)
-		switch {
-		case why != nil:
-		case env.Catalog().ByID(table.ID) == nil:
+		if why == nil && env.Catalog().ByID(table.ID) == nil {
 			why = errors.New("it does not read a stored table")
-		case len(options) > 0:
-			// An option must not turn a view that is always current into one that is not.
-			kind, why = "live", fmt.Errorf("a live view does not support the option %q", options[0].GetDefElem().Defname)
-		default:
-			v.def.Rollup = table.ID
-			return tag, createRollup(ctx, env, ex, at, v, tree)
 		}
-		if kind == "live" {
+		if why == nil {
+			return tag, createRollup(ctx, env, ex, at, v, table, tree, options)
+		}
+		if refresh.live {
 			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot be maintained incrementally: %v", at.Base, why).
-				WithHint("Use WITH (refresh = manual) and update the view with REFRESH MATERIALIZED VIEW.")
+				WithHint("Use a schedule, as in WITH (refresh = '5 minutes'), or use WITH (refresh = manual) and REFRESH MATERIALIZED VIEW.")
 		}
 		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the view will be updated only by REFRESH MATERIALIZED VIEW: "+why.Error())
 	}
+	v.def.RefreshInterval = refresh.interval
 	return createStored(ctx, env, ex, at, v, options)
 }
 
-// rollupOption separates the refresh option from the other options of a materialized view.
-func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {
-	for _, n := range list {
-		d := n.GetDefElem()
-		if !strings.EqualFold(d.Defname, "refresh") {
-			others = append(others, n)
-			continue
-		}
-		if kind = strings.ToLower(ddl.OptionText(d.Arg)); kind != "live" && kind != "manual" {
-			return "", nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %q", "refresh", kind).
-				WithHint("Valid values are live and manual.")
-		}
-	}
-	return kind, others, nil
+// refreshOption is the option refresh of a materialized view. The zero value means that it is absent.
+type refreshOption struct {
+	live, stored bool
+	interval     time.Duration // of a stored view; 0 for manual
 }
 
-// createRollup creates a materialized view that is backed by a star-tree index, which stores
-// pre-aggregated rows in each segment of the base table.
-func createRollup(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at object.Name, v *viewDefinition, tree *schema.StarTreeConfig) error {
-	put, err := ddl.PutObjectCommand(&pb.SQLObject{Kind: catalog.KindMaterialized, Name: at.Raw, Uses: object.Uses(v.def.Refs), Owner: env.Authz.User}, v.def)
+// readRefreshOption separates the option refresh from the other options of a materialized view.
+func readRefreshOption(list []*pg.Node) (refresh refreshOption, others []*pg.Node, err error) {
+	for _, n := range list {
+		d := n.GetDefElem()
+		switch value := strings.ToLower(ddl.OptionText(d.Arg)); {
+		case !strings.EqualFold(d.Defname, "refresh"):
+			others = append(others, n)
+		case refresh != refreshOption{}:
+			return refresh, nil, sqlerr.New(sqlerr.InvalidParameter, "option %q specified more than once", "refresh")
+		case value == "live":
+			refresh.live = true
+		case value == "manual":
+			refresh.stored = true
+		default:
+			refresh.stored = true
+			if refresh.interval, err = ddl.ParsePeriod("refresh", value); err != nil || refresh.interval == 0 {
+				return refresh, nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %q", "refresh", value).
+					WithHint("Valid values are live, manual and an interval in minutes, hours, days or weeks, such as '5 minutes'.")
+			}
+		}
+	}
+	return refresh, others, nil
+}
+
+// createRollup creates a live view, which is backed by a star-tree index of the table base.
+func createRollup(
+	ctx context.Context, env *stmt.Env, ex *stmt.Execution, at object.Name, v *viewDefinition, base *schema.Table, tree *schema.StarTreeConfig, options []*pg.Node,
+) error {
+	v.def.Rollup = base.ID
+	create := func(uses ...uint32) error {
+		o := &pb.SQLObject{Kind: catalog.KindMaterialized, Name: at.Raw, Uses: append(object.Uses(v.def.Refs), uses...), Owner: env.Authz.User}
+		put, err := ddl.PutObjectCommand(o, v.def)
+		if err != nil {
+			return err
+		}
+		var cmds []*pb.Command
+		if !v.def.Empty {
+			if cmds, err = editRollups(env, ex, base.ID, func(t *ddl.Table) error { t.AddRollup(tree); return nil }); err != nil {
+				return err
+			}
+		}
+		return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, append(cmds, put)...)
+	}
+	if len(options) == 0 {
+		return create()
+	}
+	t, err := defineFrozenGroups(ctx, env, at, v, base, options)
 	if err != nil {
 		return err
 	}
-	var cmds []*pb.Command
-	if !v.def.Empty {
-		if cmds, err = editRollups(env, ex, v.def.Rollup, func(t *ddl.Table) error { t.AddRollup(tree); return nil }); err != nil {
-			return err
-		}
-	}
-	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, append(cmds, put)...)
+	return withStorage(ctx, env, ex, v, t, func(store *schema.Table) error { return create(store.ID) })
 }
 
 // editRollups returns the commands that apply change to the table whose segments store a
@@ -112,46 +138,104 @@ func editRollups(env *stmt.Env, ex *stmt.Execution, table uint32, change func(*d
 	return editHybrid(env, ex, rel, change)
 }
 
-// createStored atomically creates a materialized view and the table that stores its rows, and fills
-// that table.
-func createStored(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at object.Name, v *viewDefinition, options []*pg.Node) (tag string, err error) {
-	own := object.Name{Raw: at.Raw + "~" + txn.RandomText(), Schema: at.Schema}
-	_, own.Base = schema.SplitSchema(own.Raw)
-	t := ddl.New(own.Raw)
-	for i, c := range v.def.Columns {
-		typ := v.query.Columns[i].Type
-		if typ.ID == schema.TypeUnknown {
-			typ = schema.Text
+// newStorage returns the definition of a storage table for the view at.
+func newStorage(at object.Name, cols []plan.OutCol) (*ddl.Table, error) {
+	t := ddl.New(at.Raw + "~" + txn.RandomText())
+	for _, c := range cols {
+		if c.Type.ID == schema.TypeUnknown {
+			c.Type = schema.Text
 		}
-		if err := t.AddField(c.Name, typ); err != nil {
-			return "", err
+		if err := t.AddField(c.Name, c.Type); err != nil {
+			return nil, err
 		}
 	}
-	if err := t.Set(options); err != nil {
-		return "", err
-	}
-	err = env.Txn.Atomically(ctx, func() error {
+	return t, nil
+}
+
+// withStorage creates the storage table t and calls create, which creates the view, in one transaction.
+func withStorage(ctx context.Context, env *stmt.Env, ex *stmt.Execution, v *viewDefinition, t *ddl.Table, create func(store *schema.Table) error) error {
+	space, name := schema.SplitSchema(t.Schema.Name)
+	own := object.Name{Raw: t.Schema.Name, Schema: cmp.Or(space, schema.PublicSchema), Base: name}
+	return env.Txn.Atomically(ctx, func() error {
 		if err := addPendingTable(ctx, env, ex, t, own, env.Catalog().FirstEncrypted(object.Uses(v.def.Refs))); err != nil {
 			return err
 		}
 		rel, err := env.Catalog().Find(ctx, nil, own.Schema, own.Base)
 		if err != nil || rel == nil || rel.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "could not find the storage table of materialized view %q: %v", at.Base, err)
+			return sqlerr.New(sqlerr.InternalError, "could not find the storage table %q of the materialized view: %v", own.Base, err)
 		}
+		v.def.Store = rel.ID
+		return create(rel.Table)
+	})
+}
+
+// createStored atomically creates a materialized view and the table that stores its rows, and fills
+// that table.
+func createStored(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at object.Name, v *viewDefinition, options []*pg.Node) (tag string, err error) {
+	cols := slices.Clone(v.query.Columns)
+	for i, c := range v.def.Columns {
+		cols[i].Name = c.Name
+	}
+	t, err := newStorage(at, cols)
+	if err == nil {
+		err = t.Set(options)
+	}
+	if err != nil {
+		return "", err
+	}
+	err = withStorage(ctx, env, ex, v, t, func(store *schema.Table) error {
 		source, err := viewSource(ctx, env, v.parsed, v.reads, 0)
 		if err != nil {
 			return err
 		}
-		if tag, err = dml.FillTable(env, ex, rel.Table, source, v.def.Empty); err != nil {
+		if tag, err = dml.FillTable(env, ex, store, source, v.def.Empty); err != nil {
 			return err
 		}
-		v.def.Store = rel.ID
-		return object.Create(ctx, env, ex, catalog.KindMaterialized, at, v.def, append(object.Uses(v.def.Refs), rel.ID), sqlerr.DuplicateTable)
+		return object.Create(ctx, env, ex, catalog.KindMaterialized, at, v.def, append(object.Uses(v.def.Refs), store.ID), sqlerr.DuplicateTable)
 	})
 	if v.def.Empty {
 		tag = "CREATE MATERIALIZED VIEW"
 	}
 	return tag, err
+}
+
+// alterMaterialized executes ALTER MATERIALIZED VIEW. It returns false for a statement that just alters the
+// storage table of a stored view.
+func alterMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt) (handled bool, err error) {
+	d, err := env.Catalog().ViewDefinition(rel.ID)
+	if err != nil {
+		return true, err
+	}
+	if d.Store != 0 && rel.Store == nil {
+		return true, sqlerr.New(sqlerr.ObjectNotInState, "this broker does not serve materialized view %q", a.Relation.Relname)
+	}
+	cmd, live := a.Cmds[0].GetAlterTableCmd(), d.Rollup != 0
+	if len(a.Cmds) > 1 || cmd.Subtype != pg.AlterTableType_AT_SetRelOptions {
+		if !live {
+			return false, nil
+		}
+		return true, sqlerr.Unsupported("altering a live materialized view other than with a single SET (option = value, …)")
+	}
+	refresh, options, err := readRefreshOption(cmd.Def.GetList().GetItems())
+	switch {
+	case err != nil:
+		return true, err
+	case live && refresh.stored || !live && refresh.live || rel.Store == nil && len(options) > 0:
+		return true, sqlerr.New(sqlerr.FeatureNotSupported, "cannot change how materialized view %q is stored", a.Relation.Relname).
+			WithHint("Drop the view and create it with these options.")
+	case refresh.stored && len(options) > 0:
+		return true, sqlerr.Unsupported("changing the option refresh together with other options")
+	case refresh.stored:
+		d.RefreshInterval = refresh.interval
+		return true, object.Put(ctx, env, ex, ddl.CopyObject(rel.Object, rel.Object.Name), d.Definition, sqlerr.SerializationFailure)
+	case !live || len(options) == 0:
+		return live, nil
+	}
+	edit, err := editHybrid(env, ex, &catalog.ResolvedRelation{ID: rel.Store.ID, Table: rel.Store}, func(t *ddl.Table) error { return t.SetFrozen(options) })
+	if err != nil {
+		return true, err
+	}
+	return true, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, edit...)
 }
 
 // refreshMaterialized executes REFRESH MATERIALIZED VIEW. Other sessions read the old rows until it
@@ -175,6 +259,8 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	switch {
 	case err != nil:
 		return tag, err
+	case n.SkipData && d.Rollup != 0 && d.Store != 0:
+		return tag, errFrozenWithoutData
 	case n.Concurrent && d.Empty:
 		return tag, sqlerr.New(sqlerr.FeatureNotSupported, "CONCURRENTLY cannot be used when the materialized view is not populated")
 	}

@@ -121,7 +121,7 @@ func renameViewColumn(ctx context.Context, env *stmt.Env, ex *stmt.Execution, re
 	}
 	next.Columns[at].Name = n.Newname
 	put, err := ddl.PutObjectCommand(ddl.CopyObject(rel.Object, rel.Object.Name), next)
-	if err != nil || rel.Store == nil {
+	if err != nil || rel.Store == nil || rel.Store.Schema.Index(n.Subname) < 0 { // frozen groups have only the keys
 		return errors.Join(err, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, put))
 	}
 	store, err := object.EditCommand(env, ex, &catalog.ResolvedRelation{ID: rel.Store.ID, Table: rel.Store},

@@ -71,14 +71,16 @@ func privacyErase(c *rest.Client) *cobra.Command {
 			}
 			targets, tables := found.targets, found.tables
 			out, r := cmd.OutOrStdout(), &receipt{
-				Tables:         make([]erasedTable, len(targets)),
+				Tables:         []erasedTable{},
 				DeletedBackups: []string{},
 				Left:           append([]string{}, found.unsearched...),
 				NotChecked:     notChecked,
 			}
 			cmd.SetOut(cmd.ErrOrStderr()) // job progress is not part of the receipt
 			r.purgeDropped(cmd, c, found.dropped)
-			r.eraseTables(cmd, c, targets)
+			// Views come last, because rows that expire during the erasure move from a table to its live views.
+			r.eraseTables(cmd, c, slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.view != "" }))
+			r.eraseTables(cmd, c, slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.view == "" }))
 			person := valuePattern(args)
 			// List backups after the purge, to include any that were taken while it ran.
 			if err := errors.Join(r.handleViews(cmd, c, targets, found.stores, refreshViews),
@@ -122,13 +124,13 @@ func (r *receipt) purgeDropped(cmd *cobra.Command, c *rest.Client, names []strin
 // eraseTables starts a purge job for each table, waits for all of them, and checks that no matching
 // rows remain. A failure in one table does not stop the others.
 func (r *receipt) eraseTables(cmd *cobra.Command, c *rest.Client, targets []*target) {
-	errs := make([]error, len(targets))
+	erased, errs := make([]erasedTable, len(targets)), make([]error, len(targets))
 	for i, t := range targets {
-		r.Tables[i] = erasedTable{Table: t.name, Digests: t.digests}
-		errs[i] = r.Tables[i].begin(cmd, c, t)
+		erased[i] = erasedTable{Table: t.name, Digests: t.digests}
+		errs[i] = erased[i].begin(cmd, c, t)
 	}
 	for i, t := range targets {
-		e, err := &r.Tables[i], errs[i]
+		e, err := &erased[i], errs[i]
 		if e.After = e.Before; err == nil {
 			err = cli.WaitForJob(cmd, c, e.Job)
 		}
@@ -143,6 +145,7 @@ func (r *receipt) eraseTables(cmd *cobra.Command, c *rest.Client, targets []*tar
 			r.Left = append(r.Left, fmt.Sprintf("table %s: %v", t.name, err))
 		}
 	}
+	r.Tables = append(r.Tables, erased...)
 }
 
 // begin starts the table's purge job, even if no matching row is visible, because files retain

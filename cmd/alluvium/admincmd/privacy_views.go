@@ -64,6 +64,10 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*tar
 	if err != nil {
 		return fmt.Errorf("could not list materialized views: %w", err)
 	}
+	live, err := rest.Query[[1]string](cmd.Context(), c, "SELECT view_name FROM system.materialized_views WHERE refresh = 'live' LIMIT 2000000000")
+	if err != nil {
+		return fmt.Errorf("could not list materialized views: %w", err)
+	}
 	var purged []string
 	for _, t := range targets {
 		purged = append(purged, cmp.Or(t.view, t.def.Name))
@@ -72,6 +76,9 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*tar
 		store := stores[v.name]
 		switch {
 		case store == "" || slices.Contains(purged, v.name):
+		case slices.Contains(live, [1]string{v.name}):
+			r.Left = append(r.Left, fmt.Sprintf("materialized view %q groups by none of the given columns, so its aggregates may still include "+
+				"the person's expired rows: they cannot be recomputed, and remain until they expire or the view is dropped", v.name))
 		case !refreshes:
 			r.Left = append(r.Left, fmt.Sprintf(
 				"materialized view %q may still contain data derived from the erased rows: use --refresh-views to refresh it", v.name))

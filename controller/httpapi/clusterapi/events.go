@@ -51,10 +51,10 @@ func (h *Handlers) listEvents(r *http.Request) (any, error) {
 		}
 	}
 	st := h.Cluster.State()
-	all, views := jobEvents(st, only), lookup.ViewNames(st)
+	all := jobEvents(st, only)
 	for tab := range st.Tables() {
 		if only == nil || only.Id == tab.Id {
-			all = append(all, tableEvents(st, tab, cmp.Or(views[tab.Name], tab.Name))...)
+			all = append(all, tableEvents(st, tab, lookup.PublicName(st, tab))...)
 		}
 	}
 	for g := range st.Gaps() {

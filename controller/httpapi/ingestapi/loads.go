@@ -17,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
-	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
@@ -182,8 +181,8 @@ func (h *Handlers) postRejectedRows(r *http.Request, tab *pb.Table) (any, error)
 }
 
 func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {
-	if view := lookup.ViewNames(h.Cluster.State())[tab.Name]; view != "" {
-		return nil, apierr.Invalid("cannot load rows into materialized view %q: use REFRESH MATERIALIZED VIEW", view)
+	if view := h.Cluster.State().ViewOf(tab); view != nil {
+		return nil, apierr.Invalid("cannot load rows into materialized view %q: use REFRESH MATERIALIZED VIEW", view.Name)
 	}
 	raw, err := httpapi.ReadBody(r)
 	if err != nil {

@@ -68,6 +68,10 @@ func MetadataRanges(s *segment.Metadata) RangeFunc {
 				Max:      column.IntValue(schema.Int64, math.MaxInt64),
 			}
 		}
+		if c.Pseudo == "_segment" && s.Name != "" {
+			name := column.BytesValue(schema.Text, []byte(s.Name))
+			return Range{Type: schema.Text, HasRange: true, Min: name, Max: name}
+		}
 		if c.ID == 0 {
 			return Unbounded
 		}

@@ -113,6 +113,9 @@ func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result,
 	}
 	b := newBinder(ctx, stmt, opt)
 	b.asOf = stmt.DefaultSnapshot()
+	if opt.Freeze != nil {
+		return b.freeze(sel, opt.Freeze)
+	}
 	q, err := b.query(sel, nil)
 	if err != nil {
 		return nil, err

@@ -30,6 +30,9 @@ type restrictedItem struct {
 	*plan.Restriction
 	// enclosingPolicies lists the tables whose policies led to this relation, to detect recursion.
 	enclosingPolicies []uint32
+	// frozen is set if item holds the frozen groups of a view. The restriction is then that of the
+	// view's base table.
+	frozen *frozenGroups
 }
 
 // securityState is the binder's access control state.
@@ -92,7 +95,7 @@ func (b *binder) restrict(it logical.FromItem, x *plan.Restriction) {
 	if x != nil {
 		item := it.(*logical.RelItem)
 		item.Rel.Restricted = true
-		b.restricted = append(b.restricted, restrictedItem{item, x, b.inPolicies})
+		b.restricted = append(b.restricted, restrictedItem{item: item, Restriction: x, enclosingPolicies: b.inPolicies})
 	}
 }
 
@@ -155,7 +158,7 @@ func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logica
 		body.Targets, sub.Cols = append(body.Targets, logical.Target{Name: c.Name, Expr: e}), append(sub.Cols, logical.OutputColumn{Name: c.Name, Typ: c.Typ})
 	}
 	if len(ri.Rows) > 0 {
-		cond, err := b.rowCondition(inner, ri.Rows)
+		cond, err := b.policyOf(ri)
 		if err != nil {
 			return err
 		}
@@ -191,6 +194,9 @@ func (b *binder) makeBarrier(sub *logical.Query, leaky bool) {
 
 // maskedColumn returns a column of a restricted relation, with its mask applied.
 func (b *binder) maskedColumn(ri restrictedItem, col int) (plan.Expr, error) {
+	if ri.frozen != nil {
+		return b.maskedFrozenColumn(ri, col)
+	}
 	rel := ri.item.Rel
 	c := rel.Cols[col]
 	rule := ri.Masks[rel.ColumnID(col)]
@@ -204,6 +210,18 @@ func (b *binder) maskedColumn(ri restrictedItem, col int) (plan.Expr, error) {
 		}
 		return x.Coerce(e, c.Typ, true, -1)
 	})
+}
+
+// policyOf returns the predicate that selects the visible rows of a restricted relation.
+func (b *binder) policyOf(ri restrictedItem) (plan.Expr, error) {
+	if ri.frozen == nil {
+		return b.rowCondition(ri.item.Rel, ri.Rows)
+	}
+	cond, err := b.rowCondition(ri.frozen.base, ri.Rows)
+	if err != nil {
+		return nil, err
+	}
+	return ri.frozen.overKeys(cond)
 }
 
 // rowCondition binds the policies of a relation as one predicate.

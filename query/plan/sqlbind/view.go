@@ -65,7 +65,9 @@ func (b *binder) view(v *plan.View) (*logical.Relation, error) {
 	defer b.enter(v.OID)()
 	var q *logical.Query
 	err := b.within(v.Stmt, v.Catalog, "view "+v.Name, func(sel *pg.SelectStmt) (err error) {
-		if q, err = b.query(sel, nil); err == nil {
+		if v.Frozen != nil {
+			q, err = b.withFrozenGroups(sel, v)
+		} else if q, err = b.query(sel, nil); err == nil {
 			err = b.ResolveUnknownColumns(q, -1)
 		}
 		return err

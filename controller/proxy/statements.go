@@ -1,0 +1,78 @@
+package proxy
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
+)
+
+// statementTimeout limits the statements of Execute, so that a frozen broker cannot block them forever.
+const statementTimeout = 30 * time.Minute
+
+// Execute runs a statement in PostgreSQL's dialect, with the cluster's privileges, on a broker that serves
+// the given tables. It returns api.ErrUnavailable or api.ErrConflict if a retry may succeed.
+func (c *Client) Execute(ctx context.Context, tables []*pb.Table, statement string) error {
+	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
+	defer cancel()
+	// Override the defaults from ALTER DATABASE that would make the statement read incomplete or old data.
+	settings := map[string]any{
+		"allow_partial": "off", "read_consistency": "linearizable", "default_transaction_isolation": "read committed",
+		"default_transaction_read_only": "off", "statement_timeout": statementTimeout.Milliseconds(),
+	}
+	request := map[string]any{"sql": statement, "settings": settings}
+	res, err := c.PostToBroker(ctx, slices.Collect(slices.Chunk(tables, 1)), "/v1/query", "application/json", request)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode == http.StatusOK {
+		return nil
+	}
+	var failure struct{ Error string }
+	if err := json.NewDecoder(io.LimitReader(res.Body, maxResponseBytes)).Decode(&failure); err != nil {
+		return fmt.Errorf("could not read the broker's response with status %s: %w", res.Status, err)
+	}
+	return api.Errorf(res.StatusCode, "%s", failure.Error)
+}
+
+// PostToBroker sends a JSON request with the cluster secret to a broker that serves tables (see ServesAll).
+// The caller closes the response body.
+func (c *Client) PostToBroker(ctx context.Context, tables [][]*pb.Table, path, accept string, request any) (*http.Response, error) {
+	brokers := slices.DeleteFunc(c.LiveBrokers(ctx), func(in *pb.Instance) bool { return !ServesAll(in, tables) })
+	if len(brokers) == 0 {
+		return nil, api.Errorf(http.StatusServiceUnavailable, "no broker is available to query the materialized view's source tables")
+	}
+	body, err := json.Marshal(request)
+	if err != nil {
+		return nil, err
+	}
+	broker := brokers[c.NextBrokerIndex()%len(brokers)]
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+broker.HttpAddr+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Authorization", "Bearer "+c.Secret)
+	req.Header.Set("Accept", accept)
+	res, err := c.HTTP.Do(req)
+	if err != nil {
+		return nil, api.Errorf(http.StatusServiceUnavailable, "could not reach broker %s: %v", broker.Id, err)
+	}
+	return res, nil
+}
+
+// SQLName quotes and qualifies the name that a table or view has in the cluster state.
+func SQLName(raw string) string {
+	space, name := schema.SplitSchema(raw)
+	return sqlquote.Ident(cmp.Or(space, schema.PublicSchema)) + "." + sqlquote.Ident(name)
+}

@@ -1,0 +1,114 @@
+package state
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+)
+
+// viewDefinition holds the fields of a materialized view's JSON definition that the state machine
+// needs. catalog.Definition documents them.
+type viewDefinition struct {
+	Store, Rollup   uint32
+	Empty           bool
+	RefreshInterval time.Duration
+	BaseColumns     []uint32
+}
+
+// definitionOf returns the zero value unless o is a materialized view.
+func definitionOf(o *pb.SQLObject) (def viewDefinition) {
+	if o.GetKind() != "materialized view" || json.Unmarshal(o.Definition, &def) != nil {
+		return viewDefinition{}
+	}
+	return def
+}
+
+// ViewOf returns the materialized view whose rows a table stores, or nil.
+func (s *State) ViewOf(tab *pb.Table) *pb.SQLObject { return s.Object(tab.GetView().GetId()) }
+
+// FrozenInto returns, in ascending order, the IDs of the tables in which live views keep the groups of a
+// table's expired rows.
+func (s *State) FrozenInto(table uint32) (ids []uint32) {
+	for tab := range s.Tables() {
+		if tab.View.GetBaseTable() == table && s.ViewOf(tab) != nil {
+			ids = append(ids, tab.Id)
+		}
+	}
+	return ids
+}
+
+// linkStorage records a new or changed materialized view in its storage table.
+func (t *tx) linkStorage(o *pb.SQLObject) {
+	def := definitionOf(o)
+	link := &pb.StoredView{Id: o.Id, BaseTable: def.Rollup, RefreshIntervalMicros: def.RefreshInterval.Microseconds()}
+	tab := t.Table(def.Store)
+	if tab == nil || proto.Equal(tab.View, link) {
+		return
+	}
+	tab = clone(tab)
+	if tab.View == nil && def.Rollup == 0 && !def.Empty {
+		tab.Refresh = &pb.RefreshStatus{SucceededMicros: t.cmd.TimeMicros}
+	}
+	tab.View = link
+	t.setTable(tab)
+}
+
+// recordRefresh records the outcome of a refresh, unless the table has been dropped. failure is "" for a success.
+func (t *tx) recordRefresh(table uint32, failure string) {
+	if t.Table(table) == nil {
+		return
+	}
+	tab := clone(t.Table(table))
+	if failure == "" {
+		tab.Refresh = &pb.RefreshStatus{SucceededMicros: t.cmd.TimeMicros}
+	} else {
+		tab.Refresh = &pb.RefreshStatus{SucceededMicros: tab.Refresh.GetSucceededMicros(), FailedMicros: t.cmd.TimeMicros, Error: failure}
+	}
+	t.setTable(tab)
+}
+
+// acceptFreeze rejects the expiry of segments unless the same log entry adds exactly their rows to every
+// view that outlives them. A segment can be retired only once, so no row is added twice.
+func (t *tx) acceptFreeze(c *pb.DeleteSegments) error {
+	if !slices.Equal(c.FrozenInto, t.FrozenInto(c.TableId)) {
+		return apierr.Conflict("a materialized view on table %q was created or dropped while its segments expired", t.Table(c.TableId).GetName())
+	}
+	if len(c.FrozenInto) == 0 {
+		return nil
+	}
+	for _, name := range c.Segments {
+		seg := t.Segment(name)
+		if seg.GetTableId() != c.TableId || !clusterstate.Visible(seg) || max(seg.VisibleIndex, clusterstate.DeleteIndex(seg)) > c.ReadIndex {
+			return apierr.Conflict("segment %s changed while it expired", name)
+		}
+	}
+	for _, id := range c.FrozenInto {
+		t.recordRefresh(id, "")
+	}
+	return nil
+}
+
+// checkFrozenColumns rejects a schema that drops or widens a column from which a view has computed its
+// frozen groups. The view's query would produce keys and states of other types.
+func (s *State) checkFrozenColumns(tab *pb.Table, next *pb.Schema) error {
+	for _, id := range s.FrozenInto(tab.Id) {
+		view := s.ViewOf(s.Table(id))
+		used := definitionOf(view).BaseColumns
+		for _, old := range tab.Schema.Columns {
+			same := func(c *pb.Column) bool {
+				return c.Id == old.Id && c.Type == old.Type && c.Precision == old.Precision && c.Scale == old.Scale && c.Length == old.Length && c.List == old.List
+			}
+			if slices.Contains(used, old.Id) && !slices.ContainsFunc(next.Columns, same) {
+				return apierr.Invalid("cannot drop column %q or change its type because materialized view %q keeps its expired values: drop the view first",
+					old.Name, view.Name)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+func TestExpiryMustFreezeEachSegmentOnce(t *testing.T) {
+	m, base := offline(t)
+	beforeLoad := m.index
+	start := begin(base, "days", pb.LoadMode_LOAD_APPEND)
+	start.GetBeginLoad().Files = []uint64{1, 2}
+	l := m.load(start)
+	m.must(stage(l.Id, "day1", 1, 10, 19))
+	m.must(stage(l.Id, "day2", 1, 20, 29))
+	m.must(commitOf(l.Id, 2))
+	m.must(putSchema("groups", "a"))
+	m.must(createTable("groups", "a"))
+	store := m.st.TableByName("groups").Id
+	view := &pb.SQLObject{
+		Kind: "materialized view", Name: "daily", Uses: []uint32{base, store}, Definition: fmt.Appendf(nil, `{"rollup":%d,"store":%d}`, base, store),
+	}
+	m.must(&pb.Command{Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: view}}})
+	expire := func(segment string, readIndex uint64, into ...uint32) *pb.Command {
+		return &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
+			TableId: base, Segments: []string{segment}, Reason: clusterstate.ReasonRetention, Retain: true, FrozenInto: into, ReadIndex: readIndex,
+		}}}
+	}
+	m.rejected(api.ErrConflict, "created or dropped", expire("day1", m.index))
+	m.rejected(api.ErrConflict, "changed", expire("day1", beforeLoad, store))
+	m.rejected(api.ErrConflict, "changed", expire("merged away", m.index, store))
+	m.must(expire("day1", m.index, store))
+	m.rejected(api.ErrConflict, "changed", expire("day1", m.index, store))
+
+	read := m.index
+	m.must(deleteRows(base, "day2", read, 0))
+	m.rejected(api.ErrConflict, "changed", expire("day2", read, store))
+	m.sees(base, "day2")
+
+	m.must(expire("day2", m.index, store))
+	if got := m.st.LoadedFiles(base, start.GetBeginLoad().Files); got[0].State != FileLoaded {
+		t.Error("a scheduled load would add the frozen rows again")
+	}
+}

@@ -178,8 +178,9 @@ func New(cfg Config) *Broker {
 		Catalog: cat, Statistics: b.scatter.Statistics, NewRunner: b.scatter.NewRunner, Memory: cfg.Memory, Spill: cfg.Spill,
 		DDLApplier: &ddlApplier{src: src}, Files: cfg.Files, DeepStoreURI: b.deepStore.location, Locks: b.locks, KnowsStreamProperty: cfg.KnowsStreamProperty,
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.limiter, LogConstants: cfg.LogConstants,
-		SlowQueryThreshold: cfg.SlowQueryThreshold,
-		Rules:              func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
+		SlowQueryThreshold: cfg.SlowQueryThreshold, BrokerID: cfg.Instance.Id,
+		LogsQueries: func() bool { return b.view.State().Settings[clusterstate.SettingQueryLog] == "on" },
+		Rules:       func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
 		Number: brokerNumber(cfg.Instance.Id), ForwardCancel: b.forwardCancel, CatchUp: b.catchUp, CheckLease: b.checkLease,
 	})
 	b.peers = pgwire.Peers{Secret: cfg.Secret, TLS: cfg.PeerTLS}
@@ -285,6 +286,7 @@ func (b *Broker) Start(l net.Listener) {
 	safego.Daemon(&b.wg, func() { b.scatter.MonitorProgress(b.ctx) })
 	safego.Daemon(&b.wg, func() { b.scatter.FollowState(b.ctx) })
 	safego.Daemon(&b.wg, b.dropAbandonedTables)
+	safego.Daemon(&b.wg, func() { b.engine.RunQueryLog(b.ctx) })
 	b.recorder.Start()
 	safego.Daemon(&b.wg, func() {
 		if err := b.pg.Serve(l); !errors.Is(err, pgwire.ErrServerClosed) {
@@ -317,10 +319,16 @@ func (b *Broker) Drain(ctx context.Context) {
 	b.pg.Drain(ctx)
 }
 
+// lastFlushTimeout limits how long the query log can delay a shutdown.
+const lastFlushTimeout = 5 * time.Second
+
 // Close closes all connections and stops the broker's goroutines.
 func (b *Broker) Close() error {
 	b.pg.Close()
 	b.queries.Close()
+	ctx, cancel := context.WithTimeout(b.ctx, lastFlushTimeout)
+	defer cancel()
+	b.engine.FlushQueryLog(ctx)
 	b.locks.Close()
 	b.recorder.Close()
 	b.cancel()

@@ -229,15 +229,6 @@ func (s *source) SupersededRows(ctx context.Context) map[uint32]uint64 {
 	return s.observer.supersededRows(ctx)
 }
 
-// QueryStats implements catalog.Source.
-func (s *source) QueryStats() []catalog.QueryStat {
-	var out []catalog.QueryStat
-	for _, q := range s.b.engine.QueryStats() {
-		out = append(out, catalog.QueryStat(q))
-	}
-	return out
-}
-
 // Routes implements catalog.Source.
 func (s *source) Routes() []catalog.Route {
 	var out []catalog.Route

@@ -1,5 +1,12 @@
 package clusterstate
 
+// QueryLogTable is the stored table to which brokers log their statements while the cluster setting
+// SettingQueryLog is "on".
+const (
+	QueryLogTable   = "system.query_log"
+	SettingQueryLog = "alluvium.query.log"
+)
+
 // System tables that servers provide (Server.SystemTable), with their columns
 // in order. Times are µs since 1970.
 const (

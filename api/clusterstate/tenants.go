@@ -56,9 +56,9 @@ func BrokerTenant(t *pb.Table) string {
 	return doc.Tenants.Broker
 }
 
-// BrokerServes reports whether a broker belongs to the table's broker tenant.
+// BrokerServes reports whether a broker belongs to the table's broker tenant. All brokers serve the query log.
 func BrokerServes(broker *pb.Instance, t *pb.Table) bool {
-	return HasTag(broker, BrokerTenant(t)+SuffixBroker)
+	return t.Name == QueryLogTable || HasTag(broker, BrokerTenant(t)+SuffixBroker)
 }
 
 // TableStub returns what brokers of other tenants see of a table: its ID, name, type and tenant.

@@ -314,6 +314,9 @@ func (c *Catalog) Allowed(privileges *access.EffectivePrivileges, q fn.Privilege
 		if _, can := privileges.Grantor(o, id, want); q.Option {
 			return can == want
 		}
+		if o.Kind == access.Database && want&(access.Operate|access.Keys|access.Audit|access.Erase) != 0 {
+			return privileges.Can(want) // a token can lack these although they were granted to its role
+		}
 		return privileges.On(o, id).Has(want) || o.Kind == access.Database && privileges.Can(want)
 	}), len(columns) > 0
 }

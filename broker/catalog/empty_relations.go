@@ -20,10 +20,6 @@ var emptyRelations = []struct{ reason, pgCatalog, informationSchema string }{
 		informationSchema: "role_udt_grants udt_privileges",
 	},
 	{
-		reason:    "Built-in objects have no privileges other than the default ones.",
-		pgCatalog: "pg_init_privs",
-	},
-	{
 		reason:            "Alluvium has no triggers or rules.",
 		pgCatalog:         "pg_event_trigger pg_rules pg_trigger",
 		informationSchema: "triggered_update_columns triggers",
@@ -92,7 +88,7 @@ var emptyRelations = []struct{ reason, pgCatalog, informationSchema string }{
 		pgCatalog: "pg_stat_sys_indexes pg_stat_sys_tables pg_stat_xact_sys_tables",
 	},
 	{
-		reason:    "Alluvium does not count activity per transaction or per function. See system.query_stats.",
+		reason:    "Alluvium does not count activity per transaction or per function. See system.query_log.",
 		pgCatalog: "pg_stat_user_functions pg_stat_xact_all_tables pg_stat_xact_user_functions pg_stat_xact_user_tables",
 	},
 	{

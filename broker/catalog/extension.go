@@ -1,7 +1,9 @@
 package catalog
 
 import (
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/security/access"
 )
 
 // The system schema and its relations appear as members of a built-in extension, so that pg_dump
@@ -43,9 +45,23 @@ func extensionVersionRows(_ *Catalog, _ *snapshot, d *relationDef) *column.Batch
 // extensionParts adds the pg_depend rows of the extension's members.
 func (s *snapshot) extensionParts(r *rowset) {
 	r.Add(oidPgNamespace, oidSystem, oidPgExtension, oidExtension, 0, "e")
+	if e := s.exact[clusterstate.QueryLogTable]; e != nil {
+		r.Add(oidPgClass, e.oid, oidPgExtension, oidExtension, 0, "e")
+	}
 	for _, d := range s.defs {
 		if d.Schema == "system" {
 			r.Add(oidPgClass, d.OID, oidPgExtension, oidExtension, 0, "e")
 		}
 	}
+}
+
+// initialPrivilegeRows reports the privileges on the query log as those that the extension came with.
+// Otherwise pg_dump would emit a GRANT on a table that it does not dump.
+func initialPrivilegeRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
+	r := newRowset(d, "objoid", "classoid", "objsubid", "privtype", "initprivs")
+	if e := s.exact[clusterstate.QueryLogTable]; e != nil {
+		acl := s.aclOf(e)
+		r.Add(e.oid, oidPgClass, 0, "e", s.aclItems(&acl, access.Table, 0))
+	}
+	return r.Done(nil)
 }

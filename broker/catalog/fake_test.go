@@ -143,9 +143,6 @@ func (f *fakeSource) Audit(context.Context, *pb.AuditRequest) ([]*pb.AuditBlock,
 	return nil, nil
 }
 func (f *fakeSource) Broker() string { return "Broker_127.0.0.1_8099" }
-func (f *fakeSource) QueryStats() []QueryStat {
-	return []QueryStat{{Shape: "select ?", Calls: 2, Rows: 2, Total: time.Second, P50: time.Millisecond, P99: time.Second, First: now, Last: now}}
-}
 func (f *fakeSource) Routes() []Route {
 	return []Route{{Server: "Server_127.0.0.1_8098", State: "SLOW", Since: now, Requests: 9, RelativeLatency: 4.5, P50: time.Second, LastError: "reset"}}
 }

@@ -31,6 +31,7 @@ var tableRelations = map[string]func(*Catalog, *snapshot, *relationDef) *column.
 	"pg_catalog.pg_shdepend":        roleDependencyRows,
 	"pg_catalog.pg_rewrite":         rewriteRows,
 	"pg_catalog.pg_extension":       extensionRows,
+	"pg_catalog.pg_init_privs":      initialPrivilegeRows,
 	"pg_catalog.pg_am":              amRows,
 	"pg_catalog.pg_language":        languageRows,
 	"pg_catalog.pg_collation":       collationRows,
@@ -102,6 +103,9 @@ func namespaceRows(_ *Catalog, s *snapshot, d *relationDef) *column.Batch {
 	for _, x := range s.namespaces {
 		model := s.roleSet().model
 		acl, _ := model.ACL(model.Schema(x.name))
+		if x.oid == oidSystem {
+			acl.Grants = nil // they are built in, so pg_dump must not emit them
+		}
 		if x.oid == oidPublic && acl.Owner == "" {
 			// Report PostgreSQL's default owner of schema public. Otherwise pg_dump would emit
 			// statements that change it.

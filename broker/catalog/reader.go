@@ -41,6 +41,7 @@ type Reader interface {
 // PrivilegeReader is the part of Reader that authorization uses.
 type PrivilegeReader interface {
 	Access() *access.Model
+	ProtectedTable(raw string) (access.Object, bool)
 	Protected(oid uint32) (access.Object, bool)
 	ProtectedStorage(table uint32) (access.Object, bool)
 	ProtectedIn(space string, kind access.Kind) []access.Object

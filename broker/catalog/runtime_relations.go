@@ -41,7 +41,6 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *relationDef) (*colum
 	"system.stream_reads":         systemStreamReads,
 	"system.queries":              systemQueries,
 	"system.query_rules":          systemRules,
-	"system.query_stats":          systemQueryStats,
 	"system.routes":               systemRoutes,
 	"system.settings":             systemSettings,
 	"system.cluster_settings":     systemClusterSettings,

@@ -47,8 +47,6 @@ type Source interface {
 	// SupersededRows returns, by table ID, the rows that upserts or deduplication hide from queries and
 	// that are not also deleted. It returns nil if the controllers do not respond.
 	SupersededRows(ctx context.Context) map[uint32]uint64
-	// QueryStats lists this broker's statistics per statement fingerprint.
-	QueryStats() []QueryStat
 	// Routes lists the health and latency of each server, as observed by this broker.
 	Routes() []Route
 	// Jobs lists the cluster's long-running work, the newest first.
@@ -125,15 +123,6 @@ type Instance struct {
 	Started  time.Time // start time of the process; zero if unknown
 	// Processor is the CPU model and Kernels the SIMD instruction set in use; "" means unknown.
 	Processor, Kernels string
-}
-
-// QueryStat holds the statistics of one statement fingerprint.
-type QueryStat struct {
-	Shape                       string
-	Calls, Errors, Rows, Values int64
-	Total, Work, P50, P99       time.Duration
-	PeakBytes                   int64
-	First, Last                 time.Time
 }
 
 // Segment is a segment of a table. A zero time means unknown.

@@ -197,16 +197,6 @@ func systemRules(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, erro
 	return r.Done(nil), nil
 }
 
-func systemQueryStats(c *Catalog, _ *fn.Context, d *relationDef) (*column.Batch, error) {
-	r := newRowset(d, "query", "calls", "errors", "rows", "values_read", "total_ms", "work_ms", "p50_ms", "p99_ms", "peak_bytes",
-		"first_at", "last_at", "broker")
-	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
-	for _, q := range c.src.QueryStats() {
-		r.Add(q.Shape, q.Calls, q.Errors, q.Rows, q.Values, ms(q.Total), ms(q.Work), ms(q.P50), ms(q.P99), q.PeakBytes, q.First, q.Last, c.src.Broker())
-	}
-	return r.Done(nil), nil
-}
-
 func systemSettings(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, error) {
 	r := newRowset(d, "name", "value", "default_value", "source", "unit", "type", "context", "description", "enum_values")
 	for _, s := range sortedSettings(c) {

@@ -89,7 +89,7 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	if slot != nil && !result.stale && len(sc.options.warnings) == 0 && result.rows.held <= maxCachedBytes {
 		var body bytes.Buffer
 		result.write(&body)
-		slot.Put(body.Bytes())
+		slot.Put(body.Bytes(), result.count)
 		w.Header().Set(cacheHeader, "miss")
 	}
 	result.send(w)

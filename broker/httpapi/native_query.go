@@ -140,7 +140,8 @@ type nativeResult struct {
 	queryID    string
 	head, tail []byte // the text before and after the array of rows
 	rows       rowBlocks
-	stale      bool // the result lags behind its stream or the commits, even if the session suppresses that warning
+	count      int64 // the number of rows
+	stale      bool  // the result lags behind its stream or the commits, even if the session suppresses that warning
 }
 
 // collect runs the last statement of a script and commits.
@@ -170,7 +171,7 @@ func (h *Handler) collect(ctx context.Context, sc *script) (*nativeResult, error
 	if err := checkComplete(res); err != nil {
 		return nil, err
 	}
-	out.stale = len(res.Stale()) > 0
+	out.count, out.stale = n, len(res.Stale()) > 0
 	out.tail = strconv.AppendInt([]byte(`,"rowCount":`), n, 10)
 	out.tail = appendString(append(out.tail, `,"command":`...), res.Tag(n))
 	for _, notice := range res.Notices() {

@@ -3,7 +3,6 @@ package session_test
 import (
 	"context"
 	"errors"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -127,15 +126,4 @@ func TestAutoParameterizedErrorPositions(t *testing.T) {
 	f("SELECT id FROM events WHERE qty = 10 AND day = '2024-01-02'", "", "")
 	f("SELECT id FROM events WHERE qty = 5000 AND day = '2024-13-02'", sqlerr.DatetimeOverflow, "'2024-13")
 	f("SELECT id FROM events WHERE qty = 10 AND day = '2024-01-03'", "", "")
-}
-
-func TestAutoParameterizedQueryStats(t *testing.T) {
-	e := testengine.New(t).Engine(session.Config{})
-	s := openSession(t, e, session.Options{})
-	for _, c := range []string{"1", "22", "333"} {
-		mustAsk(t, s, "SELECT n FROM numbers WHERE n = "+c)
-	}
-	if st := e.QueryStats(); len(st) != 1 || st[0].Calls != 3 || !regexp.MustCompile(`n = \?$`).MatchString(st[0].Shape) {
-		t.Errorf("%+v", st)
-	}
 }

@@ -18,7 +18,8 @@ import (
 
 // Endpoint returns the published function with the given name, which includes the schema unless that
 // is public. It fails with SQLSTATE 42883 if there is none. The caller's privileges are checked, and
-// a denial is audited, when a call of the function is prepared.
+// a denial is audited, when a call of the function is prepared. The query log attributes the session's
+// statements to the endpoint.
 func (s *Session) Endpoint(name string) (*catalog.Endpoint, error) {
 	space, base := schema.SplitSchema(name)
 	space = cmp.Or(space, schema.PublicSchema)
@@ -36,6 +37,7 @@ func (s *Session) Endpoint(name string) (*catalog.Endpoint, error) {
 	case e.Overloaded:
 		return nil, sqlerr.New(sqlerr.AmbiguousFunction, "endpoint %q is ambiguous, because several functions have that name", name)
 	}
+	s.endpoint = e.Name()
 	return e, nil
 }
 
@@ -67,15 +69,17 @@ type responseKey struct {
 
 type cachedResponse struct {
 	body    []byte
+	rows    int64
 	started time.Time // when the query began
 }
 
 // ResponseSlot is the place of one call in the cache of endpoint responses.
 type ResponseSlot struct {
-	cache  *responseCache
-	key    responseKey
-	now    time.Time
-	maxAge time.Duration
+	session *Session
+	call    *stmt.Prepared
+	key     responseKey
+	now     time.Time
+	maxAge  time.Duration
 }
 
 // ResponseSlot returns the cache slot for p, which is a call of e, or nil if the call must always run.
@@ -98,24 +102,25 @@ func (s *Session) ResponseSlot(e *catalog.Endpoint, p *stmt.Prepared, arguments 
 	if w := s.txn.Writer; w != nil {
 		key.erasures = len(w.Erasures(&clusterstate.Tag{})) // a tag on all tables, before the first commit
 	}
-	return &ResponseSlot{cache: s.eng.responses, key: key, now: s.eng.now(), maxAge: e.CacheTime}
+	return &ResponseSlot{session: s, call: p, key: key, now: s.eng.now(), maxAge: e.CacheTime}
 }
 
 // Get returns the cached response and its age, or nil if there is no fresh one or slot is nil. The
-// response must not be modified.
+// response must not be modified. A hit is added to the query log.
 func (slot *ResponseSlot) Get() (body []byte, age time.Duration) {
 	if slot == nil {
 		return nil, 0
 	}
-	cached := slot.cache.get(slot.key)
+	cached := slot.session.eng.responses.get(slot.key)
 	if age = slot.now.Sub(cached.started); age >= slot.maxAge {
 		return nil, 0
 	}
+	slot.session.addToQueryLog(&logEntry{statement: slot.call, start: slot.now, rows: cached.rows, cached: true})
 	return cached.body, max(age, 0)
 }
 
 // Put caches a complete response, and takes ownership of body.
-func (slot *ResponseSlot) Put(body []byte) {
+func (slot *ResponseSlot) Put(body []byte, rows int64) {
 	k := slot.key
-	slot.cache.put(k, cachedResponse{body, slot.now}, entryBytes+int64(cap(body)+len(k.caller)+len(k.text)+len(k.arguments)))
+	slot.session.eng.responses.put(k, cachedResponse{body, rows, slot.now}, entryBytes+int64(cap(body)+len(k.caller)+len(k.text)+len(k.arguments)))
 }

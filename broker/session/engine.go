@@ -4,7 +4,7 @@
 // and httpapi are its front ends. DESIGN.md has the package map.
 //
 // An Engine is safe for concurrent use, and a Session belongs to one goroutine. The mutexes of the
-// engine, the caches, the query statistics, the notifier and the inboxes are never held together.
+// engine, the caches, the query log, the notifier and the inboxes are never held together.
 package session
 
 import (
@@ -107,6 +107,9 @@ type Config struct {
 	LogConstants bool
 	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
 	SlowQueryThreshold time.Duration
+	// LogsQueries reports whether the query log is enabled, and may be nil. BrokerID appears in its entries.
+	LogsQueries func() bool
+	BrokerID    string
 }
 
 // Engine opens sessions and keeps what they share: the plan cache and the list
@@ -120,7 +123,7 @@ type Engine struct {
 	responses *responseCache
 	latest    recentTexts
 	metrics   *metrics
-	log       queryLog
+	log       *queryLog
 	nextID    atomic.Uint64
 	sequences sequenceCache
 	notifier  notifier
@@ -151,7 +154,7 @@ func New(cfg Config) *Engine {
 		cfg: cfg, now: cfg.Now, plans: newLRU[planKey, *compiler.Query](cfg.PlanCacheSize, caches/4),
 		texts: newLRU[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts), caches/8), metrics: newMetrics(cfg.Registerer, cfg.Spill),
 		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
-		responses: newLRU[responseKey, cachedResponse](maxResponses, caches/8),
+		responses: newLRU[responseKey, cachedResponse](maxResponses, caches/8), log: newQueryLog(),
 	}
 	e.services = &stmt.Services{
 		ClusterState: cfg.ClusterState, DeepStoreURI: cfg.DeepStoreURI,
@@ -172,7 +175,12 @@ func (e *Engine) Open(o Options) (*Session, error) {
 		channels: map[string]struct{}{}, throttle: resource.Throttle{User: o.User},
 	}
 	s.assemble()
-	s.applyStored()
+	recorder := e.cfg.Audit
+	if o.internal {
+		recorder = nil
+	} else {
+		s.applyStored()
+	}
 	if err := cmp.Or(s.applyLogin(o.Params), s.authz.CheckConnect()); err != nil {
 		return nil, err
 	}
@@ -180,7 +188,7 @@ func (e *Engine) Open(o Options) (*Session, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.pid = e.newPID()
-	s.audit = newAuditLogger(e.cfg.Audit, s.env, o.Remote, s.pid)
+	s.audit = newAuditLogger(recorder, s.env, o.Remote, s.pid)
 	e.sessions[s.pid] = s
 	return s, nil
 }

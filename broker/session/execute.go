@@ -189,9 +189,11 @@ func (s *Session) beginStatement(ctx context.Context, ex *stmt.Execution, text s
 	ex.FnCtx.Memory = ex.Memory
 }
 
-// record completes the audit entry of a finished statement, updates the metrics and query
-// statistics, and logs the statement.
+// record completes the audit entry of a finished statement, updates the metrics, and logs the statement.
 func (s *Session) record(r *Result) {
+	if s.opt.internal {
+		return
+	}
 	if r.auditor != nil {
 		r.auditor.Close()
 	} else if r.exec.Err != nil && r.cursor == nil {
@@ -202,6 +204,9 @@ func (s *Session) record(r *Result) {
 		m.failed(r.exec.Err)
 	}
 	if r.exec.Running == nil {
+		if r.exec.Err != nil && r.cursor == nil {
+			s.addToQueryLog(&logEntry{statement: r.exec.Prepared, start: r.exec.Start, err: r.exec.Err})
+		}
 		return
 	}
 	took := s.eng.now().Sub(r.exec.Start)
@@ -214,11 +219,10 @@ func (s *Session) record(r *Result) {
 		// The result was closed before Finish collected the statistics.
 		st = r.exec.Runner.Stats()
 	}
-	if r.exec.HasHiddenData {
-		// system.query_stats must not reveal how many rows are hidden by row-level security.
-		st = leaf.Stats{}
-	}
-	s.eng.log.add(r.exec.Prepared.Shape(), r.exec.Start, took, r.exec.RowCount, &st, r.exec.Err != nil)
+	s.addToQueryLog(&logEntry{
+		statement: r.exec.Prepared, id: r.exec.Running.ID, start: r.exec.Start, rows: r.exec.RowCount,
+		stats: st, hidesData: r.exec.HasHiddenData, err: r.exec.Err,
+	})
 	if r.exec.Err != nil {
 		log.Info("query failed", "query_id", r.exec.Running.ID, "user", s.opt.User,
 			"sqlstate", sqlerr.Code(r.exec.Err), "err", s.eng.loggedError(r.exec.Err), "took", took, "sql", s.eng.LoggedSQL(r.exec.Running.Text))
@@ -231,7 +235,7 @@ func (s *Session) record(r *Result) {
 // openQuotaCharge returns the quota charge of a statement, or nil if no quota applies.
 func (s *Session) openQuotaCharge() *resource.QuotaCharge {
 	rules := s.eng.cfg.Rules()
-	if rules == nil || len(rules.Quotas) == 0 || s.eng.cfg.Budgets == nil {
+	if rules == nil || len(rules.Quotas) == 0 || s.eng.cfg.Budgets == nil || s.opt.internal {
 		return nil
 	}
 	return s.eng.cfg.Budgets.Open(rules, s.authz.BillingPrincipal())

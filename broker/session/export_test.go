@@ -17,3 +17,12 @@ func PlanOf(s *Session, p *stmt.Prepared) (text string, shared bool, err error) 
 	}
 	return strings.Join(planprint.Explain(root, planprint.ExplainOptions{}), "\n"), p.Constants != nil, nil
 }
+
+// TakeQueryLog empties the buffer of the query log, and returns the query and SQLSTATE of each entry.
+func TakeQueryLog(e *Engine) (entries [][2]string) {
+	rows, _ := e.log.take()
+	for row := range strings.Lines(string(rows)) {
+		entries = append(entries, [2]string(strings.Split(row, "\t")[3:]))
+	}
+	return entries
+}

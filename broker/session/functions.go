@@ -78,7 +78,12 @@ func (f sessionFuncs) Database() string { return f.s.opt.Database }
 
 func (f sessionFuncs) SearchPath() []string { return f.s.settings.SearchPath() }
 
-func (f sessionFuncs) Setting(name string) (string, bool) { return f.s.settings.Get(name) }
+func (f sessionFuncs) Setting(name string) (string, bool) {
+	if name == callerIDSetting {
+		return f.s.callerID(), true
+	}
+	return f.s.settings.Get(name)
+}
 
 func (f sessionFuncs) BackendPID() int32 { return f.s.pid }
 

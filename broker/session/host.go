@@ -27,7 +27,7 @@ func (s *Session) assemble() {
 	s.sequences = newSessionSequences(&s.eng.sequences, s.settings, s.txn, s.authz)
 	s.env = &stmt.Env{
 		Services: s.eng.services, Host: host{s}, Settings: s.settings, Txn: s.txn, Authz: s.authz,
-		LoginDialect: o.Dialect, LoginLimit: o.DefaultLimit,
+		LoginDialect: o.Dialect, LoginLimit: o.DefaultLimit, Internal: o.internal,
 	}
 	s.txn.SearchKeys, s.txn.AwaitTableLocks = s.env.SearchKeys, s.awaitTableLocks
 }

@@ -6,7 +6,6 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
-	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
@@ -30,6 +29,7 @@ func (s *Session) Parse(text string) ([]sql.Statement, error) {
 	}
 	if err != nil {
 		s.eng.metrics.failed(err)
+		s.addToQueryLog(&logEntry{start: s.eng.now(), err: err})
 		return nil, err
 	}
 	return stmts, nil
@@ -76,7 +76,7 @@ func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []sc
 	if err != nil {
 		err = s.explainRowType(ctx, err)
 		s.eng.metrics.failed(err)
-		s.eng.log.add(syntax.ShapeOf(parsed.Text), start, s.eng.now().Sub(start), 0, &leaf.Stats{}, true)
+		s.addToQueryLog(&logEntry{statement: &stmt.Prepared{Parsed: parsed}, start: start, err: err})
 		s.audit.LogFailure(parsed, err, true)
 		return nil, err
 	}

@@ -323,30 +323,18 @@ func TestBlockedStatements(t *testing.T) {
 	mustAsk(t, bob, query)
 }
 
-// TestBlockedShape blocks a statement by the fingerprint in the query statistics, as an operator
+// TestBlockedShape blocks a statement by the fingerprint in the query log, as an operator
 // would.
 func TestBlockedShape(t *testing.T) {
 	var rules *resource.Rules
-	e := testengine.New(t).Engine(session.Config{Rules: func() *resource.Rules { return rules }})
+	e := testengine.New(t).Engine(session.Config{Rules: func() *resource.Rules { return rules }, LogsQueries: enabled})
 	s := openSession(t, e, session.Options{User: "bob"})
 	mustAsk(t, s, "SELECT count(*) FROM numbers WHERE n IN (1, 2) -- why?")
-	rules = resource.ParseRules(map[string]string{resource.BlockPrefix + "x": "shape=" + e.QueryStats()[0].Shape})
+	rules = resource.ParseRules(map[string]string{resource.BlockPrefix + "x": "shape=" + session.TakeQueryLog(e)[0][0]})
 	if _, err := ask(s, "SELECT count(*) FROM numbers\n WHERE n IN (3, 4, 5)"); sqlerr.Code(err) != sqlerr.InsufficientPrivilege {
 		t.Errorf("other constants: %v", err)
 	}
 	mustAsk(t, s, "SELECT count(*) FROM numbers WHERE n = 1")
-}
-
-// Planning failures count as errors in the query statistics, for example when a dashboard selects a
-// dropped column.
-func TestFailedPlansAreCounted(t *testing.T) {
-	e := testengine.New(t).Engine(session.Config{})
-	if _, err := ask(openSession(t, e, session.Options{}), "SELECT gone FROM numbers WHERE n = 5"); err == nil {
-		t.Fatal("selecting an unknown column succeeded")
-	}
-	if st := e.QueryStats(); len(st) != 1 || st[0].Calls != 1 || st[0].Errors != 1 || st[0].Shape != "SELECT gone FROM numbers WHERE n = ?" {
-		t.Errorf("%+v", st)
-	}
 }
 
 // TestWorkloadClassByScannedRows checks a workload class that is selected by the number of scanned rows. It must

@@ -49,6 +49,9 @@ type Options struct {
 	Author *auth.Principal
 	// SingleRequest is true if the session ends with its first request, as over HTTP.
 	SingleRequest bool
+	// internal marks the session that writes the query log. It is neither logged nor audited, and
+	// ignores stored settings and quotas.
+	internal bool
 }
 
 // Session is the state of one client: settings, transaction, prepared
@@ -86,6 +89,8 @@ type Session struct {
 	partial bool
 	// clientID is the client-assigned query ID for the session's next statements.
 	clientID string
+	// endpoint is the name of the endpoint that the session serves, or "".
+	endpoint string
 }
 
 // SetClientQueryID lets the client cancel the session's next statements by an id of its own.

@@ -44,6 +44,8 @@ type Env struct {
 	Txn      *txn.Txn
 	Authz    *authz.Checker
 
+	// Internal is true in the broker's own sessions, which may create tables in the system schema.
+	Internal     bool
 	LoginDialect fn.Dialect
 	// LoginLimit is the row limit, set at login, for queries without a LIMIT clause. 0 means no
 	// limit.

@@ -22,7 +22,7 @@ var Unsupported = []struct {
 		"Instead, read the config from the source cluster with GET /tableConfigs/{table}, and send it to POST /tableConfigs on this cluster. " +
 		"Then read the source cluster's offsets with GET /tables/{table}/consumerWatermarks, and set them here with POST /v1/tables/{table}/offsets.",
 		[]string{"POST /tables/{table}/copy"}},
-	{"The config recommender is not supported. Use system.query_stats and EXPLAIN ANALYZE to see what queries read. " +
+	{"The config recommender is not supported. Use system.query_log and EXPLAIN ANALYZE to see what queries read. " +
 		"To derive a table config from files, use alluvium ingest --create.",
 		[]string{"PUT /tables/recommender"}},
 	{"Pinot's DDL dialect is not supported. Send PostgreSQL-style CREATE TABLE to POST /sql, or Pinot JSON configs to POST /tableConfigs.",

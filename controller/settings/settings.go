@@ -46,6 +46,7 @@ var validators = map[string]func(value string) error{
 	tasks.SettingTasks:    checkSwitch,
 	tasks.SettingMergeAge: checkDuration,
 
+	clusterstate.SettingQueryLog:      checkSwitch,
 	clusterstate.SettingReplication:   checkReplication,
 	clusterstate.SettingRestoreWindow: checkDuration,
 }

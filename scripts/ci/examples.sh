@@ -27,7 +27,7 @@ run_pages docs/concepts/{tables-and-segments,ingestion-guarantees,indexes}.md
 run_pages docs/ingestion/{kafka,files,insert-and-copy,http,rejected-records}.md
 run_pages docs/ingestion/{transforms,upsert-dedup-cdc,backfill-and-replay}.md
 run_pages docs/querying/{http-api,joins,window-functions,time-series,json,json-text-geospatial}.md \
-  docs/querying/{vectors,materialized-views,explain-and-tuning,endpoints}.md
+  docs/querying/{vectors,materialized-views,explain-and-tuning,endpoints}.md docs/operations/query-log.md
 run_pages docs/operations/{troubleshooting,monitoring,upgrade,scaling-and-rebalancing}.md \
   docs/operations/{schema-changes,retention-and-tiering,deleting-data,compaction,workload-management}.md
 run_pages docs/operations/backup-restore.md

@@ -104,7 +104,7 @@ func initial(o Object) ACL {
 		public = Connect | Temporary
 	case o.Kind == Function && (!defaults || strings.HasSuffix(o.Name, `":`)):
 		public = Execute
-	case o.Kind == Schema && o.Name == "public":
+	case o.Kind == Schema && (o.Name == "public" || o.Name == "system"):
 		public = Usage
 	default:
 		return ACL{}

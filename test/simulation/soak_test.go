@@ -166,12 +166,12 @@ var cappedRecords = []string{"usage", "job", "writtenKeys", "commit"}
 // cappedAllocators matches the stacks, as profiledObjects writes them, of allocations that may outlive the
 // data. Each belongs to a history or cache with a fixed limit that this workload does not reach, or to the test.
 var cappedAllocators = regexp.MustCompile(strings.Join([]string{
-	`raft\.\(\*fsm\)\.Apply`,                         // the buffer of recent changes, and cappedRecords
-	`^api\.\(\*Client\)\.Watch <|addCommit`,          // the watchers' copies of cappedRecords
-	`\(\*Session\)\.(parse|planCached)|decodeTable`,  // the caches of statements and plans
-	`queryLog\)\.add|\(\*conn\)\.receive|sql\.Shape`, // the log of recent queries
-	`peers\.\(\*kinds\)`,                             // latency histograms
-	`exec\.\(\*cachedRun\)`,                          // the result cache
+	`raft\.\(\*fsm\)\.Apply`,                        // the buffer of recent changes, and cappedRecords
+	`^api\.\(\*Client\)\.Watch <|addCommit`,         // the watchers' copies of cappedRecords
+	`\(\*Session\)\.(parse|planCached)|decodeTable`, // the caches of statements and plans
+	`\(\*conn\)\.receive|sql\.Shape`,                // the texts and fingerprints in those caches
+	`peers\.\(\*kinds\)`,                            // latency histograms
+	`exec\.\(\*cachedRun\)`,                         // the result cache
 	`^(test/|server/servertest|internal/testutil|internal/vfs\.\(\*[mM]em)`,
 }, "|"))
 

@@ -52,9 +52,6 @@ func (c *Cluster) Observe(context.Context, []catalog.Segment) catalog.Observatio
 // SupersededRows implements catalog.Source.
 func (c *Cluster) SupersededRows(context.Context) map[uint32]uint64 { return nil }
 
-// QueryStats implements catalog.Source.
-func (c *Cluster) QueryStats() []catalog.QueryStat { return nil }
-
 // Routes implements catalog.Source.
 func (c *Cluster) Routes() []catalog.Route { return nil }
 

@@ -52,7 +52,7 @@ func ResolveNewName(env *stmt.Env, schemaName, name string, loc int) (Name, erro
 		return Name{}, sqlerr.Unsupported("creating this kind of object in schema pg_temp").At(loc)
 	case !known:
 		return Name{}, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", schemaName).At(loc)
-	case catalog.IsSystemSchema(schemaName):
+	case catalog.IsSystemSchema(schemaName) && !env.Internal:
 		return Name{}, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create %q", schemaName+"."+name).At(loc).
 			WithDetail("System catalog modifications are currently disallowed.")
 	}

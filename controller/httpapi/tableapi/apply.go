@@ -371,7 +371,7 @@ func (p *applyPlan) prune(d *documentSet) error {
 	st := p.h.Cluster.State()
 	if d.any.tables {
 		for tab := range st.Tables() {
-			if _, kept := d.tables[lookup.TypedName(tab)]; kept {
+			if _, kept := d.tables[lookup.TypedName(tab)]; kept || tab.Name == clusterstate.QueryLogTable {
 				continue
 			}
 			if err := tables.CheckNotInLogical(st, tab.Name, tab.Type); err != nil {
@@ -392,7 +392,7 @@ func (p *applyPlan) prune(d *documentSet) error {
 		}
 	}
 	if d.any.schemas {
-		names := d.tableNames()
+		names := append(d.tableNames(), clusterstate.QueryLogTable)
 		for s := range st.Schemas() {
 			_, kept := d.schemas[s.Name]
 			if kept || slices.Contains(names, s.Name) || !d.any.tables && st.TableByName(s.Name) != nil || tables.FindLogical(st, s.Name) != nil {

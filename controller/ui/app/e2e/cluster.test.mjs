@@ -15,7 +15,7 @@ const dialog = (what) => ui.dialog(what);
 test("every page of the cluster opens and can be used by all", async () => {
   for (const [tab, sign] of [
     ["instances", "table[aria-label=instances] tbody tr"], ["tenants", "text=DefaultTenant"], ["jobs", "text=Rebalance table"],
-    ["queries", "text=Top queries by total time"], ["scaling", "text=Scaling recommendations"], ["settings", "text=Cluster settings"],
+    ["queries", "text=Finished statements"], ["scaling", "text=Scaling recommendations"], ["settings", "text=Cluster settings"],
     ["load", ".chart canvas"],
   ]) {
     await page.goto(`${base}/ui/cluster/${tab}`);

@@ -20,6 +20,7 @@ export const routes: Route[] = [
   { path: "dashboards", load: () => import("../pages/dashboards") },
   { path: "dashboards/:dashboard/:mode?", load: () => import("../pages/dashboards/detail") },
   { path: "endpoints", load: () => import("../pages/endpoints") },
+  { path: "query-log", load: () => import("../pages/querylog") },
   { path: "history", load: () => import("../pages/history") },
   { path: "history/:table", load: () => import("../pages/history/detail") },
   { path: "shared/:token", load: () => import("../pages/shared") },
@@ -36,11 +37,12 @@ export const menu: { text: string; icon: IconName; path: string; keys?: string }
   { text: "Query", icon: "query", path: "query", keys: "sql select" },
   { text: "Dashboards", icon: "dashboard", path: "dashboards", keys: "charts panels" },
   { text: "Endpoints", icon: "endpoint", path: "endpoints", keys: "api http functions publish" },
+  { text: "Query log", icon: "jobs", path: "query-log", keys: "statements slow errors latency" },
   { text: "Time travel", icon: "activity", path: "history", keys: "history temporal bitemporal commits versions tags diff" },
   { text: "Tables", icon: "tables", path: "tables", keys: "schema segments consuming" },
   { text: "New table", icon: "plus", path: "new-table", keys: "create import file topic stream csv json parquet" },
   { text: "Cluster", icon: "cluster", path: "cluster", keys: "instances servers brokers tenants jobs tasks rebalance metrics running queries settings autoscaling usage cost quotas" },
-  { text: "Security", icon: "security", path: "security", keys: "users roles grants privileges policies masks encryption keys audit log" },
+  { text: "Security", icon: "security", path: "security", keys: "users roles grants privileges policies masks tokens signing encryption keys audit log" },
 ];
 
 /** Returns the route that matches a path, with its parameters. */

@@ -7,12 +7,14 @@ import { AuditLog } from "./audit";
 import { Keys } from "./cluster/keys";
 import { Policies } from "./cluster/policies";
 import { Roles } from "./cluster/roles";
+import { SigningKeys } from "./cluster/signingkeys";
 import { Users } from "./cluster/users";
 
 const tabs: Record<string, { text: string; docs: string; view: ComponentType }> = {
   users: { text: "Users", docs: "security/authentication", view: Users },
   roles: { text: "Roles", docs: "security/authorization", view: Roles },
   policies: { text: "Policies", docs: "security/authorization", view: Policies },
+  tokens: { text: "Tokens", docs: "security/application-tokens", view: SigningKeys },
   keys: { text: "Encryption keys", docs: "security/encryption-at-rest", view: Keys },
   audit: { text: "Audit log", docs: "security/audit-log", view: AuditLog },
 };

@@ -21,6 +21,9 @@ func TestRestoreAddsPrimaryKeyLast(t *testing.T) {
 		name := fmt.Sprint("dumped", i)
 		script(t, conn, fmt.Sprintf(`CREATE TABLE %s (%s, PRIMARY KEY ("a, ""b""", id)) WITH (%s)`, name, columns, options))
 		want := answer(conn, "SHOW CREATE TABLE "+name)
+		if strings.Contains(want, "config") {
+			t.Errorf("the definition contains Pinot's JSON:\n%s", want)
+		}
 		dumped := one[[]string](t, conn, `SELECT array_agg(quote_ident(option_name) || '=' || quote_literal(option_value))
 			FROM pg_class, pg_options_to_table(reloptions) WHERE relname = $1`, name)
 		key := one[string](t, conn, "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = $1", name+"_pkey")

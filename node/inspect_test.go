@@ -39,7 +39,17 @@ func TestInspectionStatements(t *testing.T) {
 		},
 		`CREATE TABLE "T 1" (at timestamptz, s text) WITH (time_column = at, retention = '9 days', inverted = 's')`: {"retention = '9 days'",
 			"inverted = 's'"},
-		`CREATE TABLE "T 1" (k text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING`: {"temporalConfig"},
+		`CREATE TABLE "T 1" (k text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING`:        {"VALID_TIME (vf, vt)"},
+		`CREATE TABLE "T 1" ("K" text, vf date, KEY ("K"), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING WITH (buckets = 2)`: {"FORWARD (vf)", "buckets"},
+		`CREATE TABLE "T 1" (k text, f date, t date, PERIOD FOR "P" (f, t), PRIMARY KEY (k, "P" WITHOUT OVERLAPS)) WITH SYSTEM VERSIONING
+			PARTITION BY (k, month(f)) RETAIN SYSTEM_TIME '7 years' VALID_TIME '3 days' WITH (inverted = k)`: {
+			`PERIOD FOR "P" (f, t)`, "PARTITION BY (k, month(f)) RETAIN SYSTEM_TIME '7 years' VALID_TIME '3 days'",
+		},
+		`CREATE TABLE "T 1" (k int PRIMARY KEY, s timestamptz GENERATED ALWAYS AS ROW START, e timestamptz GENERATED ALWAYS AS ROW END,
+			PERIOD FOR SYSTEM_TIME (s, e)) WITH SYSTEM VERSIONING`: {"KEY (k)", "AS ROW END", "SYSTEM_TIME (s, e)"},
+		`CREATE TABLE "T 1" (k int PRIMARY KEY, "V" int) WITH (mode = partial_upsert, compare_by = 'V', snapshot_retention = '1 min')`: {
+			"mode = 'partial_upsert'", "compare_by = 'V'", "'60 seconds'",
+		},
 	} {
 		const show, drop = `SHOW CREATE TABLE "T 1"`, `DROP TABLE "T 1"`
 		run(t, f.admin, create)

@@ -45,11 +45,19 @@ func MarshalTable(name string, typ schema.TableType, cfg *schema.TableConfig) []
 
 // MarshalConfigOption is like MarshalTable, but returns a value for the SQL option config. It leaves
 // out the name and the types of the table and its stream, which CREATE TABLE states in other ways.
-func MarshalConfigOption(cfg *schema.TableConfig) []byte {
+// It also leaves out the given keys of streamConfigs, and returns their values separately.
+func MarshalConfigOption(cfg *schema.TableConfig, streamKeys []string) (option []byte, streamValues map[string]string) {
 	doc := tableFields(cfg)
 	stream, _ := doc["tableIndexConfig"].(fields)["streamConfigs"].(map[string]string)
 	delete(stream, "streamType")
-	return doc.encode()
+	streamValues = map[string]string{}
+	for _, key := range streamKeys {
+		if value := stream[key]; value != "" {
+			streamValues[key] = value
+			delete(stream, key)
+		}
+	}
+	return doc.encode(), streamValues
 }
 
 // fields is a JSON object with fixed keys, in which an absent key means the zero value. Objects
@@ -242,7 +250,7 @@ func temporalFields(t *schema.Temporal) fields {
 	return fields{
 		"mode": mode, "keyColumns": t.Key, "validFrom": t.ValidFrom, "validTo": t.ValidTo, "periodName": t.PeriodName,
 		"rowStartColumn": t.RowStart, "rowEndColumn": t.RowEnd,
-		"retainSystemTime": formatRetention(t.RetainSystem), "retainValidTime": formatRetention(t.RetainValid),
+		"retainSystemTime": FormatRetention(t.RetainSystem), "retainValidTime": FormatRetention(t.RetainValid),
 		"partitionBy": listOf(t.PartitionBy, func(term schema.PartitionTerm) fields {
 			if term.Unit == 0 {
 				return fields{"column": term.Column}
@@ -252,8 +260,8 @@ func temporalFields(t *schema.Temporal) fields {
 	}
 }
 
-// formatRetention is the inverse of schema.ReadPeriod.
-func formatRetention(p schema.Period) string {
+// FormatRetention is the inverse of schema.ReadPeriod.
+func FormatRetention(p schema.Period) string {
 	var words []string
 	add := func(n int, unit string) {
 		if n > 1 {

@@ -3,6 +3,7 @@ package catalog
 import (
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -85,7 +86,7 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 		text := con.text(nil)
 		if con.kind == "p" {
 			if e.table.Temporal() != nil {
-				continue // the option config declares the key
+				continue // temporalClauses declares the key
 			}
 			text = "PRIMARY KEY (" + identList(e.table.Schema.PrimaryKey) + ")"
 		}
@@ -101,8 +102,9 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 	} else {
 		b.WriteString("CREATE TABLE " + visibleName(e.namespace, e.name, nil))
 	}
-	b.WriteString(parenthesizedLines(elements))
-	if options, _ := e.options().([]string); len(options) > 0 {
+	temporal, versioning := temporalClauses(e.table.Temporal())
+	b.WriteString(parenthesizedLines(append(elements, temporal...)) + versioning)
+	if options := ddl.NonTemporalOptions(e.table, e.createdIndexes()); e.isTable() && len(options) > 0 {
 		lines := make([]string, len(options))
 		for i, option := range options {
 			name, value, _ := strings.Cut(option, "=")
@@ -119,6 +121,50 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 	return b.String(), nil
 }
 
+// temporalClauses returns what declares t, which may be nil, within and after the list of columns.
+func temporalClauses(t *schema.Temporal) (elements []string, after string) {
+	if t == nil {
+		return nil, ""
+	}
+	columns := func(names ...string) string { return " (" + identList(names) + ")" }
+	elements = []string{"KEY" + columns(t.Key...)}
+	switch {
+	case t.SystemOnly():
+	case t.Forward:
+		elements = append(elements, "VALID_TIME FORWARD"+columns(t.ValidFrom))
+	case t.PeriodName != "":
+		elements = append(elements, "PERIOD FOR "+pgtype.QuoteIdent(t.PeriodName)+columns(t.ValidFrom, t.ValidTo))
+	default:
+		elements = append(elements, "PERIOD FOR VALID_TIME"+columns(t.ValidFrom, t.ValidTo))
+	}
+	if t.RowStart != "" {
+		elements = append(elements, "PERIOD FOR SYSTEM_TIME"+columns(t.RowStart, t.RowEnd))
+	}
+
+	after = " WITH SYSTEM VERSIONING"
+	var terms []string
+	for _, term := range t.PartitionBy {
+		text := pgtype.QuoteIdent(term.Column)
+		if term.Unit != 0 {
+			text = strings.ToLower(term.Unit.String()) + "(" + text + ")"
+		}
+		terms = append(terms, text)
+	}
+	if terms != nil {
+		after += " PARTITION BY (" + strings.Join(terms, ", ") + ")"
+	}
+	period := func(axis string, p schema.Period) string {
+		if p.Forever() {
+			return ""
+		}
+		return " " + axis + " " + sqlquote.Literal(pinotconf.FormatRetention(p))
+	}
+	if periods := period("SYSTEM_TIME", t.RetainSystem) + period("VALID_TIME", t.RetainValid); periods != "" {
+		after += " RETAIN" + periods
+	}
+	return elements, after
+}
+
 func parenthesizedLines(lines []string) string {
 	return " (\n    " + strings.Join(lines, ",\n    ") + "\n)"
 }
@@ -127,6 +173,14 @@ var serialTypes = map[string]string{"smallint": "smallserial", "integer": "seria
 
 func columnSQL(e *entry, f *schema.Field) string {
 	typ, clause := columnTypeSQL(f), generatedClause(f)
+	if t := e.table.Temporal(); t != nil {
+		switch f.Name {
+		case t.RowStart:
+			clause = "GENERATED ALWAYS AS ROW START"
+		case t.RowEnd:
+			clause = "GENERATED ALWAYS AS ROW END"
+		}
+	}
 	if value, ok := defaultOf(e, f).(string); ok && clause == "" {
 		// Print the column as serial instead of with its DEFAULT. Its sequence is dropped together
 		// with the table, so it would not exist when the printed statement is run.

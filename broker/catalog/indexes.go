@@ -240,13 +240,17 @@ func (e *entry) options() any {
 	if !e.isTable() {
 		return nil
 	}
-	var made []*ddl.Index
+	return listOrNull(ddl.TableOptions(e.table, e.createdIndexes()))
+}
+
+// createdIndexes returns the indexes that CREATE INDEX has added to the table's config.
+func (e *entry) createdIndexes() (created []*ddl.Index) {
 	for _, x := range e.indexes {
 		if x.def != nil {
-			made = append(made, x.def)
+			created = append(created, x.def)
 		}
 	}
-	return listOrNull(ddl.TableOptions(e.table, made))
+	return created
 }
 
 // HasRelation reports whether a schema has a table, view or sequence with the given name.

@@ -108,6 +108,20 @@ var streamOptions = map[string]string{
 	"topic.consumption.rate.limit": "topic.consumption.rate.limit",
 }
 
+// streamOptionsOf is the inverse of streamOptions for one type of stream. It leaves out the options
+// whose names need quotes.
+func streamOptionsOf(kind string) map[string]string {
+	names := map[string]string{}
+	for name, key := range streamOptions {
+		switch {
+		case name == "path" && kind != "s3", name == "topic" && kind == "s3", name == "brokers" && kind != "kafka", strings.Contains(name, "."):
+		default:
+			names[strings.Replace(key, "KIND", kind, 1)] = "stream." + name
+		}
+	}
+	return names
+}
+
 func badOption(name, value, want string) error {
 	return sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %q", name, value).WithHint("The value must be %s.", want)
 }
@@ -290,7 +304,7 @@ func (t *Table) applyPatches() error {
 	}
 	if err != nil {
 		_, secrets, _ := redact.HideSecrets(doc) // on error, these are the secrets before it
-		return sqlerr.New(sqlerr.InvalidParameter, "table config: %s", strings.ReplaceAll(secrets.Redact(err.Error()), "\n", "; "))
+		return sqlerr.New(sqlerr.InvalidParameter, "%s", InSQLTerms(configErrorPrefix+strings.ReplaceAll(secrets.Redact(err.Error()), "\n", "; ")))
 	}
 	cfg.UniqueKey = cfg.UniqueKey || undecided
 	t.config, t.Type, t.patches = cfg, typ, nil

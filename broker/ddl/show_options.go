@@ -4,6 +4,7 @@ import (
 	"encoding/csv"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,10 +16,21 @@ import (
 
 // TableOptions returns the WITH options that would recreate a table, as name=value sorted by name.
 // It omits the given indexes, which CREATE INDEX recreates.
-func TableOptions(t *schema.Table, indexes []*Index) []string {
+func TableOptions(t *schema.Table, indexes []*Index) []string { return tableOptions(t, indexes, true) }
+
+// NonTemporalOptions is like TableOptions, but omits what the temporal clauses of CREATE TABLE
+// declare. pg_dump needs TableOptions, because it cannot print those clauses.
+func NonTemporalOptions(t *schema.Table, indexes []*Index) []string {
+	return tableOptions(t, indexes, false)
+}
+
+func tableOptions(t *schema.Table, indexes []*Index, withTemporal bool) []string {
 	def, err := Open(t)
 	if err != nil {
 		return nil
+	}
+	if !withTemporal {
+		def.config.Temporal = nil
 	}
 	for _, x := range indexes {
 		def.DropIndex(x, "", nil)
@@ -27,6 +39,7 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	if def.isUpsertOrDedup() || !t.Config.UniqueKey {
 		found["primary_key"] = csvRecord(t.Schema.PrimaryKey)
 	}
+	def.takeMode(found)
 	var metrics, paths, formats []string
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
@@ -51,8 +64,13 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	// Omit uniqueKey, because the PRIMARY KEY constraint sets it. A dump may add that constraint
 	// only after CREATE TABLE.
 	def.config.UniqueKey = false
-	if rest := string(pinotconf.MarshalConfigOption(def.config)); rest != "{}" {
-		found["config"] = rest
+	names := streamOptionsOf(def.streamKind)
+	rest, stream := pinotconf.MarshalConfigOption(def.config, slices.Collect(maps.Keys(names)))
+	for key, value := range stream {
+		found[names[key]] = value
+	}
+	if string(rest) != "{}" {
+		found["config"] = string(rest)
 	}
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(found)) {
@@ -84,6 +102,16 @@ func (t *Table) takeOptions() map[string]string {
 		n, unit := pinotconf.InLargestUnit(take(&cfg.Retention))
 		found["retention"] = fmt.Sprint(n, " ", strings.ToLower(unit))
 	}
+	if d := cfg.SnapshotRetention; d != nil && *d%time.Second == 0 {
+		found["snapshot_retention"] = fmt.Sprintf("%.0f seconds", take(&cfg.SnapshotRetention).Seconds())
+	}
+	if n := take(&cfg.AutoColumns); n > 0 {
+		found["auto_column_limit"] = strconv.Itoa(n)
+	}
+	if take(&cfg.Ingestion.Avro.WriterAliases) {
+		found["avro_aliases"] = "true"
+	}
+	found["avro_reader_schema"] = take(&cfg.Ingestion.Avro.ReaderSchema)
 	if n := take(&cfg.Replication); n > 0 {
 		found["replication"] = strconv.Itoa(n)
 	}
@@ -100,6 +128,25 @@ func (t *Table) takeOptions() map[string]string {
 		pinotconf.SetListedColumns(&cfg.Indexing, list, nil)
 	}
 	return found
+}
+
+// takeMode moves the upsert or dedup config to the options in found, if they can express all of it.
+func (t *Table) takeMode(found map[string]string) {
+	if d := t.config.Dedup; d != nil && *d == (schema.DedupConfig{}) {
+		found["mode"], t.config.Dedup = "dedup", nil
+	}
+	u := t.config.Upsert
+	if u == nil {
+		return
+	}
+	mode, expressed := "upsert", &schema.UpsertConfig{Compare: u.Compare, Deleted: u.Deleted}
+	if u.Partial {
+		mode, expressed.Partial, expressed.Default = "partial_upsert", true, schema.Overwrite
+	}
+	if reflect.DeepEqual(u, expressed) {
+		found["mode"], found["compare_by"], found["deleted_by"] = mode, u.Compare, u.Deleted
+		t.config.Upsert = nil
+	}
 }
 
 // csvRecord joins names with commas, and quotes those that need it.

@@ -155,7 +155,7 @@ func DDLError(err error, whenTaken string) error {
 	if code == "" {
 		code = sqlerr.SystemError
 	}
-	out := sqlerr.New(code, "%s", e.Message)
+	out := sqlerr.New(code, "%s", ddl.InSQLTerms(e.Message))
 	switch code {
 	case sqlerr.CannotConnectNow:
 		return out.WithHint("Check whether the change was applied before you retry.")

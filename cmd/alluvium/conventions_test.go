@@ -122,8 +122,8 @@ func TestVersionFlag(t *testing.T) {
 func TestListings(t *testing.T) {
 	addr, _ := stubController(t, `{"tables":[{"name":"orders","type":"OFFLINE","segments":2,"rows":1500,"bytes":2000}]}`)
 	for line, want := range map[string]string{
-		"table list":         "NAME TYPE SEGMENTS ROWS SIZE orders OFFLINE 2 1,500 2.0 kB",
-		"table list -o json": `[ { "name": "orders", "rows": 1500, "segments": 2, "size": 2000, "type": "OFFLINE" } ]`,
+		"table list":         "NAME TYPE SEGMENTS ROWS SIZE orders TABLE 2 1,500 2.0 kB",
+		"table list -o json": `[ { "name": "orders", "rows": 1500, "segments": 2, "size": 2000, "type": "TABLE" } ]`,
 	} {
 		if out, err := runCLI(t, line+" --controller "+addr); err != nil || strings.Join(strings.Fields(out), " ") != want {
 			t.Errorf("%s: error %v, output\n%s", line, err, out)

@@ -316,7 +316,7 @@ func TestIngest(t *testing.T) {
 	t.Parallel()
 	in := install(t)
 	dir := in.files("first", 3, 1000, 0)
-	in.run(in.ingest(dir), 0, "table orders_OFFLINE created", `loaded 3,000 rows in \d+ segments?, [\d.]+ kB, [\d.]+ s, [\d,]+ rows/s`)
+	in.run(in.ingest(dir), 0, "table orders created", `loaded 3,000 rows in \d+ segments?, [\d.]+ kB, [\d.]+ s, [\d,]+ rows/s`)
 	in.count(3000)
 	in.run(in.ingest(dir), 0, "nothing to do: load \\d+ already loaded these files")
 	in.count(3000)
@@ -331,9 +331,9 @@ func TestIngest(t *testing.T) {
 	table := func(args ...string) *exec.Cmd {
 		return program(t.Context(), append([]string{"table"}, append(args, "--controller", "http://"+in.addrs["controller-addr"])...)...)
 	}
-	in.run(table("list"), 0, "orders +OFFLINE")
+	in.run(table("list"), 0, "orders +TABLE")
 	in.run(table("describe", "orders"), 0, `"tableType": "OFFLINE"`)
-	in.run(table("verify", "orders"), 1, "is an OFFLINE table")
+	in.run(table("verify", "orders"), 1, "has no stream")
 	for range 2 { // Standard input is never skipped as already loaded.
 		piped := program(t.Context(), "ingest", "--controller", in.addrs["controller-addr"], "--table", "piped", "--create", "-")
 		piped.Stdin = strings.NewReader("id,name\n1,a\n2,b\n")

@@ -152,7 +152,7 @@ func (rs *Resolver) RealtimeTable(r *http.Request) (*pb.Table, error) {
 	switch {
 	case err != nil:
 	case tab.Type != string(schema.Realtime):
-		err = apierr.Invalid("table %q is an OFFLINE table and has no stream", tab.Name)
+		err = apierr.Invalid("table %q has no stream", tab.Name)
 	case tab.Disabled != nil && r.Method != http.MethodGet:
 		err = apierr.Invalid("%s: enable the table first", clusterstate.Paused(tab.Name, tab.Disabled))
 	}

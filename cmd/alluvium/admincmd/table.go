@@ -56,9 +56,11 @@ func tableList(c *rest.Client) *cobra.Command {
 			}
 			l := cli.NewListing("name", "type", "segments", "rows", "size")
 			for _, t := range res.Tables {
-				typ := t.Type
+				typ := "TABLE" // Pinot's type OFFLINE would read as a health status
 				if t.Kind == "view" || t.Kind == "materialized view" {
 					typ = strings.ToUpper(t.Kind)
+				} else if t.Type == "REALTIME" {
+					typ = "STREAM TABLE"
 				}
 				l.Add(t.Name, typ, t.Segments, cli.RowCount(t.Rows), cli.ByteCount(t.Bytes))
 			}

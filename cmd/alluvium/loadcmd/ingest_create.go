@@ -28,7 +28,7 @@ func (in *ingestion) findTable(ctx context.Context) (*schema.Table, error) {
 			return nil, err
 		}
 		if in.inferred, err = in.isAbandoned(ctx, def); err == nil && !in.inferred {
-			fmt.Fprintf(in.out, "table %s already exists; its definition is unchanged\n", def.NameWithType())
+			fmt.Fprintf(in.out, "table %s already exists; its definition is unchanged\n", in.opt.table)
 		}
 		return def, err
 	case !rest.HasStatus(err, http.StatusNotFound):
@@ -148,7 +148,7 @@ func (in *ingestion) isAbandoned(ctx context.Context, def *schema.Table) (bool, 
 }
 
 // createTable creates the table from --schema and --table-config. A document that was not given is
-// inferred from the files and printed.
+// inferred from the files and printed. If neither was given, the definition is printed as SQL.
 func (in *ingestion) createTable(ctx context.Context) error {
 	sch, err := readDocument(in.opt.schemaFile)
 	if err != nil {
@@ -175,13 +175,23 @@ func (in *ingestion) createTable(ctx context.Context) error {
 		if in.inferred = sch == nil; in.inferred {
 			in.unused = inf.Skipped
 		}
-		sch, conf = in.givenOrInferred("schema", sch, inf.SchemaJSON), in.givenOrInferred("table config", conf, inf.TableJSON)
+		switch {
+		case sch != nil:
+			conf = printInferred(in.out, "table config", inf.TableJSON)
+		case conf != nil:
+			sch = printInferred(in.out, "schema", inf.SchemaJSON)
+		default:
+			sch, conf = inf.SchemaJSON, inf.TableJSON
+			if err := printSQL(in.out, inf); err != nil {
+				return err
+			}
+		}
 	}
 	warnings, err := in.c.CreateOffline(ctx, name, sch, conf)
 	if err != nil {
 		return fmt.Errorf("could not create table %q: %w", name, err)
 	}
-	rest.Change{Status: "table " + name + "_OFFLINE created", Warnings: warnings}.Print(in.out)
+	rest.Change{Status: "table " + name + " created", Warnings: warnings}.Print(in.out)
 	return nil
 }
 
@@ -200,15 +210,6 @@ func (in *ingestion) addOfflineTable(ctx context.Context, name string, conf json
 	}
 	rest.Change{Status: "table " + name + "_OFFLINE created", Warnings: res.Warnings}.Print(in.out)
 	return nil
-}
-
-// givenOrInferred returns the given document or, if that is nil, prints and returns the inferred
-// one.
-func (in *ingestion) givenOrInferred(what string, given []byte, inferred json.RawMessage) []byte {
-	if given != nil {
-		return given
-	}
-	return printInferred(in.out, what, inferred)
 }
 
 // dropTable deletes a table that ingest created. It fails if another load is using the table or the

@@ -18,6 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
+	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -213,7 +214,7 @@ func printSQL(w io.Writer, inf *file.Inferred) error {
 		return err
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "CREATE TABLE %s (", pgtype.QuoteIdent(name))
+	fmt.Fprintf(&b, "CREATE TABLE %s (", strings.TrimPrefix(catalog.QualifiedName(name), schema.PublicSchema+"."))
 	for i := range inf.Schema.Fields {
 		f := &inf.Schema.Fields[i]
 		if i > 0 {
@@ -221,9 +222,10 @@ func printSQL(w io.Writer, inf *file.Inferred) error {
 		}
 		fmt.Fprintf(&b, "\n  %s %s", pgtype.QuoteIdent(f.Name), f.Type)
 	}
-	b.WriteString("\n) WITH (")
 	for i, option := range ddl.TableOptions(schema.NewTable(1, 1, name, typ, inf.Schema, cfg), nil) {
-		if i > 0 {
+		if i == 0 {
+			b.WriteString("\n) WITH (")
+		} else {
 			b.WriteByte(',')
 		}
 		key, value, _ := strings.Cut(option, "=")

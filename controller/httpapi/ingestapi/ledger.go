@@ -13,7 +13,7 @@ import (
 
 func (h *Handlers) v1Audit(_ *http.Request, tab *pb.Table) (any, error) {
 	if tab.Type == string(schema.Offline) {
-		return nil, apierr.Invalid("table %q is an OFFLINE table and has no stream offsets to verify", tab.Name)
+		return nil, apierr.Invalid("table %q has no stream offsets to verify", tab.Name)
 	}
 	st := h.Cluster.State()
 	var gaps []*pb.Gap

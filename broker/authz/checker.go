@@ -70,14 +70,15 @@ var noRoles = access.New(slices.Values([]*pb.User{}), slices.Values([]*pb.SQLObj
 // Identity returns the session's effective identity. It is recomputed whenever the access model or
 // a role setting has changed.
 func (az *Checker) Identity() *Identity {
-	m, p := noRoles, az.settings.Parsed()
+	m := noRoles
+	authorization, role := az.settings.Roles()
 	if az.shared != nil {
 		m = az.catalog().Access()
 	}
-	if a := az.cached.Load(); a != nil && a.Model == m && a.authorization == p.Authorization && a.role == p.Role && a.authorRole == az.authorRole {
+	if a := az.cached.Load(); a != nil && a.Model == m && a.authorization == authorization && a.role == role && a.authorRole == az.authorRole {
 		return a
 	}
-	a := az.identityFor(m, p.Authorization, p.Role)
+	a := az.identityFor(m, authorization, role)
 	az.cached.Store(a)
 	return a
 }

@@ -175,9 +175,8 @@ func appendValue(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 // appendTimestamp writes a timestamptz as RFC 3339 in the session's time zone, and a timestamp in the
 // same form without an offset. The infinities and the years that RFC 3339 lacks have PostgreSQL's format.
 func appendTimestamp(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
-	t, layout := time.UnixMicro(v.Int64s[i]).UTC(), "2006-01-02T15:04:05.999999"
+	t := time.UnixMicro(v.Int64s[i]).UTC()
 	if v.Type.ID == schema.TypeTimestampTZ {
-		layout = time.RFC3339Nano
 		if zone, err := fn.SessionZone(ctx); err == nil {
 			// Historical offsets can have seconds, which RFC 3339 cannot express. Such times stay in UTC.
 			if _, offset := t.In(zone).Zone(); offset%60 == 0 {
@@ -188,7 +187,11 @@ func appendTimestamp(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byt
 	if year := t.Year(); year < 1 || year > 9999 {
 		return appendString(dst, textio.FormatText(nil, nil, v, i))
 	}
-	return append(t.AppendFormat(append(dst, '"'), layout), '"')
+	dst = t.AppendFormat(append(dst, '"'), time.RFC3339Nano) // package time has a fast path for this layout
+	if v.Type.ID != schema.TypeTimestampTZ {
+		dst = dst[:len(dst)-len("Z")]
+	}
+	return append(dst, '"')
 }
 
 func appendList(dst []byte, ctx *fn.Context, v *column.Vector, i int, appendElement func([]byte, *fn.Context, *column.Vector, int) []byte) []byte {

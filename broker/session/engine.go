@@ -13,6 +13,8 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -257,9 +259,10 @@ func (e *Engine) isRunning(q *stmt.Running) bool {
 // Running lists the statements in execution, oldest first.
 func (e *Engine) Running() []RunningQuery {
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	out := make([]RunningQuery, 0, len(e.queries))
-	for _, q := range e.queries {
+	queries := slices.Collect(maps.Values(e.queries))
+	e.mu.Unlock() // Session.owner computes a hash, for which starting statements should not wait
+	out := make([]RunningQuery, 0, len(queries))
+	for _, q := range queries {
 		out = append(out, RunningQuery{
 			ID: q.ID, PID: q.session.pid, User: q.session.opt.User, Owner: q.session.owner(), Database: q.session.opt.Database,
 			Remote: q.session.opt.Remote, App: q.App, SQL: q.Text, Start: q.Start,

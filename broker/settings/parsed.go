@@ -78,6 +78,17 @@ func (vals *Values) Parsed() *Parsed {
 	return vals.cache
 }
 
+// Roles returns the settings session_authorization and role. Unlike Parsed, it is cheap right after a
+// change. A session needs them several times while it applies its initial settings.
+func (vals *Values) Roles() (authorization, role string) {
+	if p := vals.cache; p != nil {
+		return p.Authorization, p.Role
+	}
+	authorization, _ = vals.Get("session_authorization")
+	role, _ = vals.Get("role")
+	return authorization, role
+}
+
 // Severities are the values of client_min_messages, in ascending order.
 var Severities = []string{"debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error"}
 

@@ -2,12 +2,14 @@ package auth
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -79,10 +81,52 @@ func (g *Gate) currentSalt(l *Login) (string, error) {
 	return key.Salt, nil
 }
 
-// applicationLogin verifies a JWT (RFC 7519) that an application signed with a SigningKey. It returns
-// errForeignToken unless the algorithm is HS256, which identity providers may not use. The caller must
-// still call validate.
+// These limits bound the memory of verifiedTokens.
+const (
+	maxVerifiedTokens     = 4096
+	maxVerifiedTokenBytes = 1024
+)
+
+// verifiedTokens caches the logins of application tokens, because a page sends the same token with every
+// request. It is keyed by hash, so that it holds no credentials.
+type verifiedTokens struct {
+	mu     sync.Mutex
+	logins map[[sha256.Size]byte]Login
+}
+
+func (v *verifiedTokens) get(hash [sha256.Size]byte) (Login, bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	l, ok := v.logins[hash]
+	return l, ok
+}
+
+func (v *verifiedTokens) put(hash [sha256.Size]byte, l *Login) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.logins == nil || len(v.logins) >= maxVerifiedTokens {
+		v.logins = map[[sha256.Size]byte]Login{}
+	}
+	v.logins[hash] = *l
+}
+
+// applicationLogin is verifyApplicationToken with a cache. The caller must still call validate.
 func (g *Gate) applicationLogin(token string) (*Login, error) {
+	hash := sha256.Sum256([]byte(token))
+	// A token that is no longer valid is verified again, so that its error does not depend on the cache.
+	if l, ok := g.verified.get(hash); ok && g.validate(&l) == nil {
+		return &l, nil
+	}
+	l, err := g.verifyApplicationToken(token)
+	if err == nil && len(token) <= maxVerifiedTokenBytes {
+		g.verified.put(hash, l)
+	}
+	return l, err
+}
+
+// verifyApplicationToken verifies a JWT (RFC 7519) that an application signed with a SigningKey. It
+// returns errForeignToken unless the algorithm is HS256, which identity providers may not use.
+func (g *Gate) verifyApplicationToken(token string) (*Login, error) {
 	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.HS256})
 	if err != nil {
 		return nil, errForeignToken

@@ -108,3 +108,23 @@ func TestForwardedLoginKeepsKeyAndScope(t *testing.T) {
 		}
 	}
 }
+
+func TestCachedApplicationTokenIsValidated(t *testing.T) {
+	for name, change := range map[string]func(*Gate, map[string]*SigningKey){
+		"expired":   func(g *Gate, _ map[string]*SigningKey) { g.now = func() time.Time { return time.Unix(2000, 0) } },
+		"revoked":   func(_ *Gate, keys map[string]*SigningKey) { clear(keys) },
+		"replaced":  func(_ *Gate, keys map[string]*SigningKey) { keys["shop:k"].Salt = "2" },
+		"suspended": func(_ *Gate, keys map[string]*SigningKey) { keys["shop:k"].Suspended = errors.New("can log in") },
+		"reserved":  func(_ *Gate, keys map[string]*SigningKey) { keys["shop:k"].Reserved = []string{"tenant"} },
+	} {
+		g, keys := newKeyGate()
+		token := signJWT(g.SigningSecret(keys["shop:k"]), "HS256", "shop:k", validClaims+`,"attributes":{"tenant":"a"}`)
+		if _, err := g.bearer(t.Context(), Client{}, token); err != nil || len(g.verified.logins) != 1 {
+			t.Fatalf("%d cached logins, error %v", len(g.verified.logins), err)
+		}
+		change(g, keys)
+		if _, err := g.bearer(t.Context(), Client{}, token); !IsRejection(err) {
+			t.Errorf("%s: got %v, want a rejection", name, err)
+		}
+	}
+}

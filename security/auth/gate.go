@@ -84,6 +84,7 @@ type Gate struct {
 	checker  *Checker
 	throttle *Throttle
 	bound    bindings
+	verified verifiedTokens
 	trusts   atomic.Pointer[Providers]
 
 	mu        sync.Mutex // serializes updates of observers

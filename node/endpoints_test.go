@@ -106,3 +106,32 @@ func TestEndpointsIsolateTenants(t *testing.T) {
 	post("/cluster/configs", `{"alluvium.http.allowed_origins": "https://other.example"}`)
 	await("allowed_origins")
 }
+
+func TestPanelsUseEndpointCache(t *testing.T) {
+	t.Parallel()
+	ac := newAuthCluster(t)
+	adminURL := ac.pgURL("admin", testPassword, "")
+	ac.awaitSQL(t, adminURL, whoAmI, "I am admin.")
+	admin := dial(t, adminURL)
+	ac.call(t, asAdmin, "PUT /v1/dashboards/d", `{"filters":[{"name":"above","value":"0"}],"panels":[
+		{"sql":"SELECT * FROM total({above})"}, {"sql":"SELECT (SELECT sum(n) FROM calls) FROM total(0)"}]}`, "200")
+	run(t, admin, `CREATE TABLE calls (tenant text, n int); CREATE ROLE customer`, `INSERT INTO calls VALUES ('a', 1), ('a', 2), ('b', 40)`,
+		`GRANT SELECT ON calls TO customer; ALTER TABLE calls ENABLE ROW LEVEL SECURITY`,
+		`CREATE POLICY own ON calls USING (tenant = user_attribute('tenant'))`,
+		`CREATE FUNCTION total(above int) RETURNS TABLE (s bigint) LANGUAGE sql AS 'SELECT sum(n) FROM calls WHERE n > above'
+			SET endpoint.published = on SET endpoint.cache_time = '1h'`)
+	panelsOf := func(tenant string) string {
+		token := ac.token(t, asAdmin, `{"roles":["customer"],"subject":"s","attributes":{"tenant":"`+tenant+`"},"dashboard":"d"}`).Token
+		return "POST /v1/shared/" + token + "/panels/"
+	}
+	a, b := panelsOf("a"), panelsOf("b")
+	ac.call(t, "", a+"0", "{}", "[3]")
+	ac.call(t, "", a+"1", "{}", "[3]")
+	run(t, admin, "INSERT INTO calls VALUES ('a', 100)")
+	ac.call(t, "", a+"1", "{}", "[103]")
+	ac.call(t, "", a+"0", "{}", "[3]")
+	ac.call(t, "", a+"0", `{"filters":{"above":"1"}}`, "[102]")
+	ac.call(t, "", b+"0", "{}", "[40]")
+	run(t, admin, "REVOKE EXECUTE ON FUNCTION total FROM PUBLIC")
+	ac.call(t, "", a+"0", "{}", "permission denied")
+}

@@ -10,9 +10,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
@@ -72,15 +75,7 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	}
 	slot := sc.session.ResponseSlot(e, sc.current, fmt.Sprintf("%q", sc.parameters))
 	if body, age := slot.Get(); body != nil {
-		// A slow client keeps the response in memory even after the cache has evicted it.
-		if err := httpmemory.Of(r.Context()).Account().Reserve(int64(len(body))); err != nil {
-			return err
-		}
-		w.Header().Set(cacheHeader, "hit")
-		w.Header().Set("Age", strconv.Itoa(int(age.Seconds())))
-		w.Header().Set("Content-Type", "application/json")
-		w.Write(body) // an error means that the client is gone
-		return nil
+		return sendCached(w, r, "application/json", body, age)
 	}
 	result, err := h.collect(r.Context(), sc)
 	if err != nil {
@@ -94,6 +89,31 @@ func (h *Handler) getEndpoint(w http.ResponseWriter, r *http.Request, sc *script
 	}
 	result.send(w)
 	return nil
+}
+
+func sendCached(w http.ResponseWriter, r *http.Request, mediaType string, body []byte, age time.Duration) error {
+	// A slow client keeps the response in memory even after the cache has evicted it.
+	if err := httpmemory.Of(r.Context()).Account().Reserve(int64(len(body))); err != nil {
+		return err
+	}
+	w.Header().Set(cacheHeader, "hit")
+	w.Header().Set("Age", strconv.Itoa(int(age.Seconds())))
+	w.Header().Set("Content-Type", mediaType)
+	w.Write(body) // an error means that the client is gone
+	return nil
+}
+
+// panelSlot returns the cache slot for a dashboard panel that reads an endpoint, or nil.
+func panelSlot(r *http.Request, req request, sc *script, f *rowFormat) *session.ResponseSlot {
+	if r.Header.Get(api.ReadsOnlyHeader) == "" || f.mediaType != linesType || len(sc.statements) != 1 {
+		return nil
+	}
+	e := sc.session.CalledEndpoint(sc.current)
+	if e == nil {
+		return nil
+	}
+	// The user agent is the session's application_name, which a function can read.
+	return sc.session.ResponseSlot(e, sc.current, fmt.Sprintf("%q %q %q %q %q %d", r.URL.Path, sc.sql, sc.parameters, req.QueryOptions, r.UserAgent(), f.maxRows))
 }
 
 // endpointArguments returns the arguments in the query string and those that the caller's token fixes.

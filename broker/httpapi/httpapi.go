@@ -299,6 +299,10 @@ func (h *Handler) streamPinot(w http.ResponseWriter, r *http.Request, req reques
 	if sc.options.cursor {
 		return &optionError{`query option "getCursor" cannot be used with a streaming response format`}
 	}
+	sc.slot = panelSlot(r, req, sc, f)
+	if body, age := sc.slot.Get(); body != nil {
+		return sendCached(w, r, linesType, body, age)
+	}
 	return h.stream(w, r, sc, f)
 }
 

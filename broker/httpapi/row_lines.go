@@ -83,6 +83,9 @@ func (h *Handler) sendLines(out *streamWriter, r *http.Request, sc *script, res 
 		return err
 	}
 	out.w.Header().Set("Content-Type", linesType)
+	if sc.slot != nil {
+		out.copied = []byte{}
+	}
 	l := &rowLines{out: out, ctx: res.FnContext(), maxRows: f.maxRows}
 	if err := l.begin(res); err != nil {
 		return err
@@ -121,6 +124,9 @@ func (h *Handler) sendLines(out *streamWriter, r *http.Request, sc *script, res 
 	resp.BrokerID, resp.ClientRequestID, resp.Warnings = h.cfg.BrokerID, o.clientID, append(o.warnings, resp.Warnings...)
 	resp.TimeUsedMs = time.Since(sc.started).Milliseconds()
 	l.buf = append(resp.appendTo(append(l.buf, '{')), '\n')
+	if out.copied != nil && all && len(resp.Exceptions)+len(resp.Warnings)+len(res.Stale()) == 0 && checkComplete(res) == nil {
+		sc.slot.Put(slices.Concat(out.copied, l.buf), l.rows)
+	}
 	return l.flush()
 }
 

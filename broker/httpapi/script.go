@@ -36,6 +36,8 @@ type script struct {
 	// confined is true if the caller's token fixes a parameter. That parameter may be the only tenant
 	// filter, so errors must not quote row values.
 	confined bool
+	// slot, if not nil, receives a response of linesType.
+	slot *session.ResponseSlot
 
 	// advance sets the following fields.
 	started    time.Time

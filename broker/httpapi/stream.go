@@ -43,6 +43,8 @@ type streamWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 	begun   bool
+	// copied, if not nil, collects the response for a cache. It becomes nil if the response is too large.
+	copied []byte
 }
 
 // writeTimeout bounds each write to a client.
@@ -50,6 +52,11 @@ const writeTimeout = time.Minute
 
 func (s *streamWriter) Write(b []byte) (int, error) {
 	s.begun = true
+	if s.copied != nil && len(s.copied)+len(b) <= maxCachedBytes/2 { // append can double the capacity
+		s.copied = append(s.copied, b...)
+	} else {
+		s.copied = nil
+	}
 	s.control.SetWriteDeadline(time.Now().Add(writeTimeout)) // best effort
 	return s.w.Write(b)
 }

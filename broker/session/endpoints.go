@@ -6,12 +6,16 @@ import (
 	"slices"
 	"time"
 
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/security/audit"
 )
@@ -39,6 +43,37 @@ func (s *Session) Endpoint(name string) (*catalog.Endpoint, error) {
 	}
 	s.endpoint = e.Name()
 	return e, nil
+}
+
+// CalledEndpoint returns the endpoint f if the only source of the query p is a call of f, and otherwise
+// nil. Like Endpoint, it attributes the session's statements to the endpoint.
+func (s *Session) CalledEndpoint(p *stmt.Prepared) *catalog.Endpoint {
+	query := p.Parsed.Node.GetSelectStmt()
+	if p.Query == nil || len(query.GetFromClause()) != 1 || hasSubquery(p.Parsed.Node) {
+		return nil
+	}
+	calls := query.FromClause[0].GetRangeFunction().GetFunctions()
+	if len(calls) != 1 {
+		return nil
+	}
+	name := syntax.StringValues(calls[0].GetList().GetItems()[0].GetFuncCall().GetFuncname())
+	if path := s.settings.SearchPath(); len(name) == 1 && len(path) > 0 {
+		name = []string{path[0], name[0]}
+	}
+	if len(name) != 2 {
+		return nil
+	}
+	e := s.txn.Catalog().Endpoint(name[0], name[1])
+	if e == nil || e.Overloaded {
+		return nil
+	}
+	s.endpoint = e.Name()
+	return e
+}
+
+func hasSubquery(root *pg.Node) (found bool) {
+	sql.Walk(root, func(n *pg.Node) { found = found || n.GetSubLink() != nil })
+	return found
 }
 
 // Endpoints returns the published functions that the session may execute.
@@ -83,7 +118,7 @@ type ResponseSlot struct {
 }
 
 // ResponseSlot returns the cache slot for p, which is a call of e, or nil if the call must always run.
-// arguments identifies the values of p's parameters. The session must have its initial settings.
+// arguments identifies the values of p's parameters, and any settings that the request has changed.
 // Because p has been prepared, the session is known to have the privileges for it.
 func (s *Session) ResponseSlot(e *catalog.Endpoint, p *stmt.Prepared, arguments string) *ResponseSlot {
 	switch {

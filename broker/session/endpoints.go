@@ -6,19 +6,24 @@ import (
 	"slices"
 	"time"
 
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/security/audit"
 )
 
 // Endpoint returns the published function with the given name, which includes the schema unless that
 // is public. It fails with SQLSTATE 42883 if there is none. The caller's privileges are checked, and
-// a denial is audited, when a call of the function is prepared.
+// a denial is audited, when a call of the function is prepared. The query log attributes the session's
+// statements to the endpoint.
 func (s *Session) Endpoint(name string) (*catalog.Endpoint, error) {
 	space, base := schema.SplitSchema(name)
 	space = cmp.Or(space, schema.PublicSchema)
@@ -36,7 +41,39 @@ func (s *Session) Endpoint(name string) (*catalog.Endpoint, error) {
 	case e.Overloaded:
 		return nil, sqlerr.New(sqlerr.AmbiguousFunction, "endpoint %q is ambiguous, because several functions have that name", name)
 	}
+	s.endpoint = e.Name()
 	return e, nil
+}
+
+// CalledEndpoint returns the endpoint f if the only source of the query p is a call of f, and otherwise
+// nil. Like Endpoint, it attributes the session's statements to the endpoint.
+func (s *Session) CalledEndpoint(p *stmt.Prepared) *catalog.Endpoint {
+	query := p.Parsed.Node.GetSelectStmt()
+	if p.Query == nil || len(query.GetFromClause()) != 1 || hasSubquery(p.Parsed.Node) {
+		return nil
+	}
+	calls := query.FromClause[0].GetRangeFunction().GetFunctions()
+	if len(calls) != 1 {
+		return nil
+	}
+	name := syntax.StringValues(calls[0].GetList().GetItems()[0].GetFuncCall().GetFuncname())
+	if path := s.settings.SearchPath(); len(name) == 1 && len(path) > 0 {
+		name = []string{path[0], name[0]}
+	}
+	if len(name) != 2 {
+		return nil
+	}
+	e := s.txn.Catalog().Endpoint(name[0], name[1])
+	if e == nil || e.Overloaded {
+		return nil
+	}
+	s.endpoint = e.Name()
+	return e
+}
+
+func hasSubquery(root *pg.Node) (found bool) {
+	sql.Walk(root, func(n *pg.Node) { found = found || n.GetSubLink() != nil })
+	return found
 }
 
 // Endpoints returns the published functions that the session may execute.
@@ -67,19 +104,21 @@ type responseKey struct {
 
 type cachedResponse struct {
 	body    []byte
+	rows    int64
 	started time.Time // when the query began
 }
 
 // ResponseSlot is the place of one call in the cache of endpoint responses.
 type ResponseSlot struct {
-	cache  *responseCache
-	key    responseKey
-	now    time.Time
-	maxAge time.Duration
+	session *Session
+	call    *stmt.Prepared
+	key     responseKey
+	now     time.Time
+	maxAge  time.Duration
 }
 
 // ResponseSlot returns the cache slot for p, which is a call of e, or nil if the call must always run.
-// arguments identifies the values of p's parameters. The session must have its initial settings.
+// arguments identifies the values of p's parameters, and any settings that the request has changed.
 // Because p has been prepared, the session is known to have the privileges for it.
 func (s *Session) ResponseSlot(e *catalog.Endpoint, p *stmt.Prepared, arguments string) *ResponseSlot {
 	switch {
@@ -98,24 +137,25 @@ func (s *Session) ResponseSlot(e *catalog.Endpoint, p *stmt.Prepared, arguments 
 	if w := s.txn.Writer; w != nil {
 		key.erasures = len(w.Erasures(&clusterstate.Tag{})) // a tag on all tables, before the first commit
 	}
-	return &ResponseSlot{cache: s.eng.responses, key: key, now: s.eng.now(), maxAge: e.CacheTime}
+	return &ResponseSlot{session: s, call: p, key: key, now: s.eng.now(), maxAge: e.CacheTime}
 }
 
 // Get returns the cached response and its age, or nil if there is no fresh one or slot is nil. The
-// response must not be modified.
+// response must not be modified. A hit is added to the query log.
 func (slot *ResponseSlot) Get() (body []byte, age time.Duration) {
 	if slot == nil {
 		return nil, 0
 	}
-	cached := slot.cache.get(slot.key)
+	cached := slot.session.eng.responses.get(slot.key)
 	if age = slot.now.Sub(cached.started); age >= slot.maxAge {
 		return nil, 0
 	}
+	slot.session.addToQueryLog(&logEntry{statement: slot.call, start: slot.now, rows: cached.rows, cached: true})
 	return cached.body, max(age, 0)
 }
 
 // Put caches a complete response, and takes ownership of body.
-func (slot *ResponseSlot) Put(body []byte) {
+func (slot *ResponseSlot) Put(body []byte, rows int64) {
 	k := slot.key
-	slot.cache.put(k, cachedResponse{body, slot.now}, entryBytes+int64(cap(body)+len(k.caller)+len(k.text)+len(k.arguments)))
+	slot.session.eng.responses.put(k, cachedResponse{body, rows, slot.now}, entryBytes+int64(cap(body)+len(k.caller)+len(k.text)+len(k.arguments)))
 }

@@ -4,7 +4,7 @@
 // and httpapi are its front ends. DESIGN.md has the package map.
 //
 // An Engine is safe for concurrent use, and a Session belongs to one goroutine. The mutexes of the
-// engine, the caches, the query statistics, the notifier and the inboxes are never held together.
+// engine, the caches, the query log, the notifier and the inboxes are never held together.
 package session
 
 import (
@@ -13,6 +13,8 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -107,6 +109,9 @@ type Config struct {
 	LogConstants bool
 	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
 	SlowQueryThreshold time.Duration
+	// LogsQueries reports whether the query log is enabled, and may be nil. BrokerID appears in its entries.
+	LogsQueries func() bool
+	BrokerID    string
 }
 
 // Engine opens sessions and keeps what they share: the plan cache and the list
@@ -120,7 +125,7 @@ type Engine struct {
 	responses *responseCache
 	latest    recentTexts
 	metrics   *metrics
-	log       queryLog
+	log       *queryLog
 	nextID    atomic.Uint64
 	sequences sequenceCache
 	notifier  notifier
@@ -151,7 +156,7 @@ func New(cfg Config) *Engine {
 		cfg: cfg, now: cfg.Now, plans: newLRU[planKey, *compiler.Query](cfg.PlanCacheSize, caches/4),
 		texts: newLRU[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts), caches/8), metrics: newMetrics(cfg.Registerer, cfg.Spill),
 		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
-		responses: newLRU[responseKey, cachedResponse](maxResponses, caches/8),
+		responses: newLRU[responseKey, cachedResponse](maxResponses, caches/8), log: newQueryLog(),
 	}
 	e.services = &stmt.Services{
 		ClusterState: cfg.ClusterState, DeepStoreURI: cfg.DeepStoreURI,
@@ -172,7 +177,12 @@ func (e *Engine) Open(o Options) (*Session, error) {
 		channels: map[string]struct{}{}, throttle: resource.Throttle{User: o.User},
 	}
 	s.assemble()
-	s.applyStored()
+	recorder := e.cfg.Audit
+	if o.internal {
+		recorder = nil
+	} else {
+		s.applyStored()
+	}
 	if err := cmp.Or(s.applyLogin(o.Params), s.authz.CheckConnect()); err != nil {
 		return nil, err
 	}
@@ -180,7 +190,7 @@ func (e *Engine) Open(o Options) (*Session, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.pid = e.newPID()
-	s.audit = newAuditLogger(e.cfg.Audit, s.env, o.Remote, s.pid)
+	s.audit = newAuditLogger(recorder, s.env, o.Remote, s.pid)
 	e.sessions[s.pid] = s
 	return s, nil
 }
@@ -249,9 +259,10 @@ func (e *Engine) isRunning(q *stmt.Running) bool {
 // Running lists the statements in execution, oldest first.
 func (e *Engine) Running() []RunningQuery {
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	out := make([]RunningQuery, 0, len(e.queries))
-	for _, q := range e.queries {
+	queries := slices.Collect(maps.Values(e.queries))
+	e.mu.Unlock() // Session.owner computes a hash, for which starting statements should not wait
+	out := make([]RunningQuery, 0, len(queries))
+	for _, q := range queries {
 		out = append(out, RunningQuery{
 			ID: q.ID, PID: q.session.pid, User: q.session.opt.User, Owner: q.session.owner(), Database: q.session.opt.Database,
 			Remote: q.session.opt.Remote, App: q.App, SQL: q.Text, Start: q.Start,

@@ -166,9 +166,8 @@ var cappedRecords = []string{"usage", "job", "writtenKeys", "commit"}
 // cappedAllocators matches the stacks, as profiledObjects writes them, of allocations that may outlive the
 // data. Each belongs to a history with a fixed limit that this workload does not reach, or to the test.
 var cappedAllocators = regexp.MustCompile(strings.Join([]string{
-	`raft\.\(\*fsm\)\.Apply`,                         // the buffer of recent changes, and cappedRecords
-	`^api\.\(\*Client\)\.Watch <|addCommit`,          // the watchers' copies of cappedRecords
-	`queryLog\)\.add|\(\*conn\)\.receive|sql\.Shape`, // the log of recent queries
+	`raft\.\(\*fsm\)\.Apply`,                // the buffer of recent changes, and cappedRecords
+	`^api\.\(\*Client\)\.Watch <|addCommit`, // the watchers' copies of cappedRecords
 	`^(test/|server/servertest|internal/testutil|internal/vfs\.\(\*[mM]em)`,
 }, "|"))
 

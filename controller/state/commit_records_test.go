@@ -198,6 +198,26 @@ func TestTemporalSegmentsCannotBeDeleted(t *testing.T) {
 	}
 }
 
+// A feeder must have seen the latest change marks, and an operator's move of an offset clears them.
+func TestChangeMarks(t *testing.T) {
+	h := newHistory(t)
+	commit := func(r *pb.OffsetRange, marks *pb.ChangeMarks) error {
+		return h.apply(h.command(1, nil, &pb.TableWrites{TableId: h.a, OffsetRanges: []*pb.OffsetRange{r}, ChangeMarks: marks})).Err()
+	}
+	stored := func() *pb.ChangeMarks { return h.st.Partition(h.a, clusterstate.WritePartition).ChangeMarks }
+	at, marks := &pb.StreamPosition{}, &pb.ChangeMarks{Version: 1, Sources: []*pb.SourceMarks{{Source: 1}}}
+	if err := commit(&pb.OffsetRange{To: at}, marks); err != nil || !proto.Equal(stored(), marks) {
+		t.Fatalf("the first commit stored %v: %v", stored(), err)
+	}
+	if err := commit(&pb.OffsetRange{To: &pb.StreamPosition{Partition: 1}}, marks); !errors.Is(err, api.ErrConflict) {
+		t.Errorf("a commit of another partition with outdated marks: %v", err)
+	}
+	err := commit(&pb.OffsetRange{From: at, To: &pb.StreamPosition{Moves: 1}}, nil)
+	if err != nil || !proto.Equal(stored(), &pb.ChangeMarks{Version: 2}) {
+		t.Errorf("a move left %v: %v", stored(), err)
+	}
+}
+
 // TestCommitKeys checks that key hashes can prove a read conflict-free only if hashes exist for
 // every commit since the read.
 func TestCommitKeys(t *testing.T) {

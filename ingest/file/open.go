@@ -75,7 +75,7 @@ func openParquetReader(ctx context.Context, in Input, s *schema.Schema, opt Opti
 		p.reportUnused(s)
 	}
 	if !NeedsRecords(s) {
-		return openParquetRows(ctx, in, s, opt)
+		return OpenParquetRows(ctx, in, s, opt)
 	}
 	return newRecordReader(in, s, opt, nil, func(each EachRecord) error { return parquetRecords(ctx, in, opt, each) })
 }

@@ -5,35 +5,47 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
+// RowRange is the rows [From, To) of a Parquet row group.
+type RowRange struct {
+	Group    int
+	From, To int64
+}
+
 // parquetRows reads a Parquet file row by row, as much of a row group at a time as fits in memory.
 type parquetRows struct {
 	p      *ParquetFile
-	group  int   // the row group to read next
-	next   int64 // first unread row of that row group
+	todo   []RowRange // the rows that have not been decoded
 	cols   []*column.Vector
 	at, n  int // index in cols of the next row to return, and number of rows in cols
 	rows   int64
 	memory *reservation // the memory reserved for cols
 }
 
-func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
+// OpenParquetRows is like Open for some rows of a Parquet file, or for all rows if there are no ranges.
+// NeedsRecords(s) must be false.
+func OpenParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Options, ranges ...RowRange) (Reader, error) {
 	p, err := OpenParquet(ctx, in, s, opt)
 	if err != nil {
 		return nil, err
 	}
-	return &parquetRows{p: p, memory: newReservation(ctx, opt.pool)}, nil
+	r := &parquetRows{p: p, todo: slices.Clone(ranges), memory: newReservation(ctx, opt.pool)}
+	for i := 0; i < len(p.file.Groups) && len(ranges) == 0; i++ {
+		r.todo = append(r.todo, RowRange{Group: i, To: p.file.Groups[i]})
+	}
+	return r, nil
 }
 
 // Next implements Reader.
 func (r *parquetRows) Next(ctx context.Context) (*column.Batch, error) {
 	for r.at == r.n {
-		if r.group == len(r.p.file.Groups) {
+		if len(r.todo) == 0 {
 			return nil, io.EOF
 		}
 		if err := r.load(ctx); err != nil {
@@ -54,36 +66,22 @@ func (r *parquetRows) load(ctx context.Context) error {
 	r.cols = nil
 	r.memory.Release()
 	r.memory = newReservation(ctx, r.p.opt.pool)
-	b, end, err := r.p.readFittingRows(ctx, r.memory, r.group, r.next, r.p.file.Groups[r.group])
-	if err != nil {
-		return err
-	}
-	r.cols, r.at, r.n = b.Cols, 0, b.N
-	r.rows += end - r.next - int64(b.N)
-	if r.next = end; end == r.p.file.Groups[r.group] {
-		r.group, r.next = r.group+1, 0
-	}
-	return nil
-}
-
-// ReadRows returns rows [from, end) of a row group. end is less than to if all requested rows would
-// take too much memory. Options.Rejected and Options.Decode govern inconvertible values.
-func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (b *column.Batch, end int64, err error) {
-	memory := newReservation(ctx, p.opt.pool)
-	defer memory.Release()
-	return p.readFittingRows(ctx, memory, group, from, to)
-}
-
-func (p *ParquetFile) readFittingRows(ctx context.Context, memory *reservation, group int, from, to int64) (b *column.Batch, end int64, err error) {
-	limit := p.in.decodedLimit()
+	next, limit := &r.todo[0], r.p.in.decodedLimit()
 	// Start with a row count at which fixed-width values fill at most half of the limit, and reduce
 	// it until the batch fits.
-	for n := min(to-from, max(int64(limit/(2*valueBytes*len(p.cols))), 1)); ; n = max(n/4, 1) {
-		if b, err = p.readRows(ctx, memory, group, from, from+n, limit); !errors.Is(err, errBatchTooLarge) {
-			return b, from + n, err
-		}
-		if n == 1 {
-			return nil, from, &Error{Path: p.in.Path, Err: tooLarge("a row", limit)}
+	for n := min(next.To-next.From, max(int64(limit/(2*valueBytes*len(r.p.cols))), 1)); ; n = max(n/4, 1) {
+		switch b, err := r.p.readRows(ctx, r.memory, next.Group, next.From, next.From+n, limit); {
+		case err == nil:
+			r.cols, r.at, r.n = b.Cols, 0, b.N
+			r.rows += n - int64(b.N)
+			if next.From += n; next.From == next.To {
+				r.todo = r.todo[1:]
+			}
+			return nil
+		case !errors.Is(err, errBatchTooLarge):
+			return err
+		case n == 1:
+			return &Error{Path: r.p.in.Path, Err: tooLarge("a row", limit)}
 		}
 	}
 }

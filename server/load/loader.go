@@ -296,8 +296,16 @@ func (p *parquetColumns) finish() { p.reportUpTo(p.u.rows, p.u.bytes) }
 func (l *loader) loadByRows(ctx context.Context, i int, u *unit) error {
 	defer l.opt.File.Stores.Prefetch(ctx, u.inputs(l.inputs))()
 	rl := l.newRowLoader(i, u)
-	for _, k := range u.files {
-		if err := rl.file(ctx, l.inputs[k]); err != nil {
+	open := transform.OpenFile
+	if len(l.plan.units) < l.opt.Workers { // a spare core can decode ahead
+		open = openReadAhead
+	}
+	for _, in := range u.inputs(l.inputs) {
+		r, err := open(ctx, in, l.opt.Table, rl.options(in))
+		if err == nil {
+			err = rl.addAll(ctx, r, in.Bytes)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -348,21 +356,14 @@ func (l *loader) newRowLoader(i int, u *unit) *rowLoader {
 	return rl
 }
 
-func (rl *rowLoader) file(ctx context.Context, in file.Input) error {
-	open := transform.OpenFile
-	if len(rl.l.plan.units) < rl.l.opt.Workers { // a spare core can decode ahead
-		open = openReadAhead
-	}
-	r, err := open(ctx, in, rl.l.opt.Table, rl.options(in))
-	if err != nil {
-		return err
-	}
+// addAll adds the rows of r, which make up size bytes of the input, and closes r.
+func (rl *rowLoader) addAll(ctx context.Context, r file.Reader, size int64) error {
 	defer r.Close()
 	var read int64
 	for {
 		batch, err := r.Next(ctx)
 		if errors.Is(err, io.EOF) {
-			rl.l.advance(0, in.Bytes-read)
+			rl.l.advance(0, size-read)
 			return nil
 		}
 		if err == nil {
@@ -371,7 +372,7 @@ func (rl *rowLoader) file(ctx context.Context, in file.Input) error {
 		if err != nil {
 			return err
 		}
-		now := min(r.BytesRead(), in.Bytes)
+		now := min(r.BytesRead(), size)
 		rl.l.advance(int64(batch.N), now-read)
 		read = now
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
-	"github.com/alluviumdb/alluvium/server/transform"
 )
 
 // Rejected counts rows that do not match the table's schema.
@@ -66,11 +65,15 @@ func (l *loader) retryByRows(ctx context.Context, i int, u *unit) error {
 	l.mu.Unlock()
 	rl := l.newRowLoader(i, u)
 	for _, c := range u.rowGroups {
-		if err := rl.loadRowGroup(ctx, c); err != nil {
+		in := l.inputs[c.input]
+		r, err := file.OpenParquetRows(ctx, in, l.opt.Table.Schema, rl.options(in), file.RowRange{Group: c.group, From: c.from, To: c.to})
+		if err == nil {
+			err = rl.addAll(ctx, r, l.plan.estimateBytes(c))
+		}
+		if err != nil {
 			return err
 		}
 	}
-	l.advance(0, u.bytes)
 	return rl.finish(ctx)
 }
 
@@ -89,25 +92,4 @@ func (rl *rowLoader) options(in file.Input) file.Options {
 		rl.l.summary.Rejected.Add(e)
 	}
 	return opt
-}
-
-func (rl *rowLoader) loadRowGroup(ctx context.Context, c rowGroupSlice) error {
-	in, table := rl.l.inputs[c.input], rl.l.opt.Table
-	f, err := file.OpenParquet(ctx, in, table.Schema, transform.FileOptions(table, rl.options(in)))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	for from := c.from; from < c.to; {
-		batch, end, err := f.ReadRows(ctx, c.group, from, c.to)
-		if err != nil {
-			return err
-		}
-		rl.l.advance(int64(batch.N), 0)
-		if err := rl.add(ctx, batch); err != nil {
-			return err
-		}
-		from = end
-	}
-	return nil
 }

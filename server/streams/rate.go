@@ -17,10 +17,7 @@ func (l *RateLimiter) Add(now time.Time, n int, rate float64) {
 		l.Next = time.Time{}
 		return
 	}
-	if l.Next.Before(now) {
-		l.Next = now
-	}
-	l.Next = l.Next.Add(time.Duration(float64(n) / rate * float64(time.Second)))
+	l.Next = latest(l.Next, now).Add(time.Duration(float64(n) / rate * float64(time.Second)))
 }
 
 // RateMeter is an exponentially weighted moving rate over about ten seconds. It corrects for

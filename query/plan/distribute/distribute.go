@@ -157,6 +157,10 @@ func (d *distributor) enumerate(n plan.Node) []*placement {
 		return d.leaf(n)
 	case *plan.CTEScan:
 		return d.cteScan(n)
+	case *plan.Limit:
+		if in := d.expandOnDemand(n.Input); in != nil && n.Count != nil && !d.opt.Always {
+			return []*placement{d.place(n, d.rows(n), in)}
+		}
 	}
 	list := []*placement{d.onBroker(n)}
 	// A stage signals that it is ready with a batch without columns, so its rows must have some.

@@ -87,6 +87,8 @@ func TestDistributeByCost(t *testing.T) {
 
 	f("select length(w) > 3, count(*) from orders, unnest(string_to_array(o_comment, ' ')) w group by 1", 1, 2)
 	f("select max(w) from orders left join unnest(string_to_array(o_comment, ' ')) w on w > 'a'", 1, 1)
+	f("select length(w) from orders, unnest(string_to_array(o_comment, ' ')) w", 1, 1)
+	f("select length(w) from orders, unnest(string_to_array(o_comment, ' ')) w limit 5", 0, 0)
 	f("select max(w) from nation, unnest(string_to_array(n_name, ' ')) w", 0, 0)
 	f("select max(w) from orders, unnest(array[o_custkey, random()]) w", 0, 0)
 	f("select max(w) from orders, json_to_record(o_comment::json) r (w int)", 0, 0)

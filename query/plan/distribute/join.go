@@ -61,6 +61,23 @@ func (d *distributor) lateralJoin(n *plan.Join) (out []*placement) {
 	return out
 }
 
+// expandOnDemand places n on the broker if it is a lateral join, possibly below filters and projections,
+// and otherwise returns nil. Below a LIMIT, the broker expands only the rows that it needs, whereas servers
+// would continue until the buffer of their Gather is full.
+func (d *distributor) expandOnDemand(n plan.Node) *placement {
+	switch n := n.(type) {
+	case *plan.Filter, *plan.Project:
+		if in := d.expandOnDemand(n.Inputs()[0]); in != nil {
+			return d.place(n, d.rows(n), in)
+		}
+	case *plan.Join:
+		if n.Lateral {
+			return d.onBroker(n)
+		}
+	}
+	return nil
+}
+
 // isFunctionOfRow reports whether the right side of a lateral join is a set-returning function, possibly
 // filtered, that servers can evaluate from the left row alone.
 func (d *distributor) isFunctionOfRow(right plan.Node) bool {

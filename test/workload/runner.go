@@ -57,7 +57,7 @@ type Config struct {
 	// MaxBuckets, if above 1, gives each table that accepts SQL writes between 1 and MaxBuckets
 	// hash buckets.
 	MaxBuckets int
-	// Workloads holds some of Names. Nil selects those with short transactions, and without partial upserts and erasure.
+	// Workloads holds some of Names. Nil selects those with short transactions, and without partial upserts, erasure and expiry.
 	Workloads []string
 	// Replication is the replication factor of the tables, or 0 for the cluster's default of two. With
 	// one replica, no statement has to succeed during a fault.
@@ -90,7 +90,9 @@ func (cfg Config) withReplication(options string) string {
 
 // Names returns the names of all workloads.
 func Names() []string {
-	return []string{"events", "devices", "quotes", "meters", "ledger", "bank", "counters", "queue", "prices", "migrations", "stock", "tickets", "people"}
+	return []string{
+		"events", "devices", "quotes", "meters", "ledger", "bank", "counters", "queue", "prices", "migrations", "stock", "tickets", "people", "rollups",
+	}
 }
 
 // selects reports whether the workload with the given name runs.
@@ -98,7 +100,7 @@ func (cfg Config) selects(name string) bool {
 	if cfg.Workloads != nil {
 		return slices.Contains(cfg.Workloads, name)
 	}
-	return !slices.Contains([]string{"meters", "stock", "tickets", "people"}, name) && (name != "quotes" || cfg.MaxBuckets > 1)
+	return !slices.Contains([]string{"meters", "stock", "tickets", "people", "rollups"}, name) && (name != "quotes" || cfg.MaxBuckets > 1)
 }
 
 // workload is a set of tables with an invariant. Every broker has one client that calls write in a
@@ -177,8 +179,9 @@ func New(ctx context.Context, cluster Cluster, cfg Config) (*Runner, error) {
 	if cfg.selects("meters") {
 		r.streams = append(r.streams, newMeters(cluster, cfg))
 	}
-	r.tables = slices.DeleteFunc([]workload{&ledger{}, bank{}, &counters{}, &queue{}, &prices{}, &migrations{}, newStock(cfg), &tickets{}, &people{}},
-		func(w workload) bool { return !cfg.selects(w.name()) })
+	r.tables = slices.DeleteFunc([]workload{
+		&ledger{}, bank{}, &counters{}, &queue{}, &prices{}, &migrations{}, newStock(cfg), &tickets{}, &people{}, &ledger{expiring: true},
+	}, func(w workload) bool { return !cfg.selects(w.name()) })
 	if err := poll(ctx, func() error { return cluster.Ready(ctx) }); err != nil {
 		return nil, err
 	}
@@ -298,6 +301,10 @@ func (r *Runner) runSealLoop(ctx context.Context, rng *rand.Rand) {
 		}
 		callCtx, cancel := context.WithTimeout(ctx, statementTimeout)
 		if r.cluster.Call(callCtx, "POST", "/tables/"+tables[rng.IntN(len(tables))]+"/forceCommit", nil, nil) != nil {
+			r.failures.Add(1)
+		}
+		// Retention runs only once a minute by itself, which would rarely coincide with a fault.
+		if r.cfg.selects("rollups") && r.cluster.Call(callCtx, "POST", "/periodictask/run?taskname=RetentionManager", nil, nil) != nil {
 			r.failures.Add(1)
 		}
 		cancel()

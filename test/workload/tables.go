@@ -17,6 +17,10 @@ func isAborted(err error) bool { return sqlState(err) == "40001" }
 // ledger is an append-only table. Each INSERT is present completely and exactly once if it was
 // acknowledged, absent if it was aborted, and does not disappear once a read has returned it.
 type ledger struct {
+	// expiring makes the rows expire as soon as they are sealed. The checks then read a materialized view
+	// that outlives them.
+	expiring bool
+
 	mu sync.Mutex
 	// batches[i] tracks the INSERT whose rows have the value i in the column "batch".
 	batches []ledgerBatch
@@ -32,10 +36,23 @@ type ledgerBatch struct {
 // ledgerWindow is the number of batches that a read covers, except in the final check.
 const ledgerWindow = 300
 
-func (*ledger) name() string { return "ledger" }
+func (l *ledger) name() string {
+	if l.expiring {
+		return "rollups"
+	}
+	return "ledger"
+}
 
-func (*ledger) setup(options string) []string {
-	return []string{"CREATE TABLE ledger (batch int, line int, memo text) WITH (" + options + ")"}
+func (l *ledger) setup(options string) []string {
+	if !l.expiring {
+		return []string{"CREATE TABLE ledger (batch int, line int, memo text) WITH (" + options + ")"}
+	}
+	return []string{
+		"CREATE TABLE rollups (batch int, line int, memo text, at timestamp DEFAULT localtimestamp - interval '2 days') " +
+			"WITH (time_column = at, retention = '1 day', " + options + ")",
+		`CREATE MATERIALIZED VIEW batch_totals WITH (retention = '1 year') AS
+		SELECT time_bucket('5 min', at) AS bucket, batch, count(*) AS lines, sum(line) AS total FROM rollups GROUP BY 1, 2`,
+	}
 }
 
 func (l *ledger) write(ctx context.Context, c *client) error {
@@ -50,7 +67,7 @@ func (l *ledger) write(ctx context.Context, c *client) error {
 	id := len(l.batches)
 	l.batches = append(l.batches, ledgerBatch{rows: rows})
 	l.mu.Unlock()
-	err := c.write(ctx, rows >= minLargeRows, "INSERT INTO ledger SELECT %d, n, repeat('x', 200) || n FROM generate_series(1, %d) n", id, rows)
+	err := c.write(ctx, rows >= minLargeRows, "INSERT INTO %s SELECT %d, n, repeat('x', 200) || n FROM generate_series(1, %d) n", l.name(), id, rows)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	batch := &l.batches[id]
@@ -71,7 +88,10 @@ func (l *ledger) check(ctx context.Context, c *client) error {
 		}
 		first = end - ledgerWindow
 	}
-	const query = "SELECT batch, count(*), sum(line)::bigint FROM ledger WHERE batch >= %d AND batch < %d GROUP BY batch"
+	query := "SELECT batch, count(*), sum(line)::bigint FROM ledger WHERE batch >= %d AND batch < %d GROUP BY batch"
+	if l.expiring {
+		query = "SELECT batch, sum(lines)::bigint, sum(total)::bigint FROM batch_totals WHERE batch >= %d AND batch < %d GROUP BY batch"
+	}
 	// A read with the default consistency must succeed even if one node is faulty. It may be stale only
 	// if it says so.
 	required := c.horizon()

@@ -19,7 +19,7 @@ const (
 // Statement holds the attributes that rules match.
 type Statement struct {
 	User, Application, Text string
-	// Shape returns the query's fingerprint, as in system.query_stats. It is called only if a rule
+	// Shape returns the query's fingerprint, as in system.query_log. It is called only if a rule
 	// needs it.
 	Shape func() string
 	// Rows estimates the rows scanned. It is called only if a rule needs it.

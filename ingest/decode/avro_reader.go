@@ -70,10 +70,20 @@ func (a *AvroReader) Long() int64 {
 	return v
 }
 
+// LengthError reports a value that does not fit in the input.
+type LengthError struct {
+	Length    int64
+	Remaining int
+}
+
+func (e *LengthError) Error() string {
+	return fmt.Sprintf("value length %d exceeds the remaining %d bytes", e.Length, e.Remaining)
+}
+
 // Take reads n bytes. If they are missing, it returns enough zeros for any number.
 func (a *AvroReader) Take(n int64) []byte {
 	if n < 0 || n > int64(len(a.b)) {
-		a.fail(fmt.Errorf("value length %d exceeds the remaining %d bytes", n, len(a.b)))
+		a.fail(&LengthError{Length: n, Remaining: len(a.b)})
 		return make([]byte, 8)
 	}
 	b := a.b[:n]

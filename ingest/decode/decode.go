@@ -63,6 +63,9 @@ type Options struct {
 	// Runs allows the decoder to return its columns in Decoded.Runs. There, strings that unnesting
 	// repeats across rows are dictionary-encoded instead of copied.
 	Runs bool
+	// Unknown, if set, is called at least once for each top-level key that no field uses. It must
+	// not retain key.
+	Unknown func(key []byte)
 	// Lenient treats an inconvertible value as missing instead of rejecting the record.
 	Lenient bool
 	// Strict names the fields that are exempt from Lenient.

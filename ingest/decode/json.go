@@ -37,6 +37,7 @@ type jsonDecoder struct {
 	cols     []*column.Vector
 	variable []*column.Vector // variable-size vectors of cols: strings and list elements
 	maxBytes int
+	unknown  func(key []byte)
 	// requireMatch rejects a row in which no field matches a column (Options.RequireMatch).
 	requireMatch bool
 	exported     bool // Options.Exported
@@ -88,7 +89,7 @@ func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 }
 
 func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
-	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, avro: opt.Avro, exported: opt.Exported, levels: []*level{{}}}
+	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, avro: opt.Avro, exported: opt.Exported, levels: []*level{{}}}
 	d.schema, d.root.at, d.alwaysTyped = s, d.levels[0], opt.Typed
 	d.MaxDepth = cmp.Or(opt.MaxDepth, DefaultMaxDepth)
 	if opt.TimeColumn != "" && s.Index(opt.TimeColumn) < 0 {

@@ -71,6 +71,9 @@ func (d *jsonDecoder) lookup(n *node, key []byte) *node {
 		return k
 	}
 	alias := n.alias(key)
+	if alias == nil && n == &d.root && d.unknown != nil && !n.stored && !d.keepsUnknown(n) {
+		d.unknown(key)
+	}
 	if d.foreignKeys == maxForeignKeys || len(key) > maxForeignKeyBytes {
 		return alias
 	}

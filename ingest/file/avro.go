@@ -111,6 +111,9 @@ func (r *avroReader) parse(read func(*decode.AvroReader)) error {
 			r.at = len(r.buf) - in.Remaining()
 			return nil
 		}
+		if e, ok := errors.AsType[*decode.LengthError](in.Err); ok && (e.Length < 0 || e.Length > maxRecordBytes) {
+			return corruptf("invalid length of %d bytes", e.Length)
+		}
 		if !r.fill() {
 			return cmp.Or(r.err, corruptf("unexpected end of file: %v", in.Err))
 		}

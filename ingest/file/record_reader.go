@@ -48,14 +48,13 @@ type recordReader struct {
 	rows   int64 // records before the current batch
 
 	rejected func(*Error) // called for each skipped row (Options.Rejected); may be nil
-	unused   func(string) // Options.Unused; may be nil
 }
 
 var errStopped = errors.New("no more records are needed")
 
 // newRecordReader decodes the records of produce. Closing the reader closes file, which may be nil.
 func newRecordReader(in Input, s *schema.Schema, opt Options, file *stream, produce func(EachRecord) error) (_ Reader, err error) {
-	r := &recordReader{path: in.Path, file: file, fitted: batchRows, rejected: opt.Rejected, unused: opt.Unused}
+	r := &recordReader{path: in.Path, file: file, fitted: batchRows, rejected: opt.Rejected}
 	r.pull, r.stop = iter.Pull(func(yield func(struct{}) bool) {
 		r.err = produce(func(record ingest.Record) error {
 			start := len(r.values)
@@ -67,6 +66,15 @@ func newRecordReader(in Input, s *schema.Schema, opt Options, file *stream, prod
 			return nil
 		})
 	})
+	if opt.Unused != nil {
+		seen := map[string]bool{}
+		opt.Decode.Unknown = func(key []byte) {
+			if !seen[string(key)] {
+				seen[string(key)] = true
+				opt.Unused(noField(string(key)))
+			}
+		}
+	}
 	// The reader schema of the table's stream does not apply to files.
 	opt.Decode.Avro, opt.Decode.Exported = schema.AvroResolution{}, true
 	if r.decoder, err = decode.NewJSON(withoutArrival(s), opt.Decode); err != nil {
@@ -118,15 +126,12 @@ func (r *recordReader) next(ctx context.Context) (*column.Batch, error) {
 			return nil, err
 		}
 	}
-	n, reported := min(len(r.todo), 2*r.fitted), len(r.out.Unmatched)
+	n := min(len(r.todo), 2*r.fitted)
 	for r.decoder.Decode(r.todo[:n], &r.out); r.out.TooLarge; r.decoder.Decode(r.todo[:n], &r.out) {
 		n /= 2
 		r.fitted = n
 	}
 	r.todo, r.fitted = r.todo[n:], max(r.fitted, n)
-	for i := reported; i < len(r.out.Unmatched) && r.unused != nil; i++ {
-		r.unused(noField(r.out.Unmatched[i]))
-	}
 	for _, x := range r.out.Rejected {
 		e := r.errorOf(x)
 		if r.rejected == nil || !errors.Is(e, ErrMismatch) {

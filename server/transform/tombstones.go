@@ -90,7 +90,7 @@ func newKeyDecoder(cfg schema.TableConfig, s schema.Schema, key []int, opt decod
 		stream.Decoder = "json"
 	}
 	cfg.Stream, cfg.Ingestion.Filter = &stream, ""
-	opt.TimeColumn, opt.FillDefault, opt.DefaultsOmitted, opt.Runs = "", nil, nil, false
+	opt.TimeColumn, opt.FillDefault, opt.DefaultsOmitted, opt.Runs, opt.Unknown = "", nil, nil, false, nil
 	return newRecordDecoder(&cfg, &s, opt)
 }
 

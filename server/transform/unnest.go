@@ -136,7 +136,7 @@ func (c *compiler) finishLevels() {
 	c.p.read.Fields = c.p.levels[0].fields
 	opt := c.opt
 	opt.Typed = true
-	opt.RequireMatch, opt.MaxRecordBytes, opt.Delimiter = false, 0, ""
+	opt.RequireMatch, opt.MaxRecordBytes, opt.Delimiter, opt.Unknown = false, 0, "", nil
 	for _, l := range c.p.levels[1:] {
 		var err error
 		if l.elements, err = decode.NewJSON(&schema.Schema{Fields: l.fields}, opt); err != nil {

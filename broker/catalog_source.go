@@ -359,6 +359,20 @@ func (s *source) querySegments(ctx context.Context, table string, page []*pb.Seg
 	return errors.Join(slices.Collect(maps.Values(s.queryEach(ctx, table, names, row)))...)
 }
 
+// currentSegments looks up segments of an earlier state again, because they may have moved to other servers.
+// It omits those of dropped tables. It fails if one has been removed, because its replacement is not listed.
+func (s *source) currentSegments(listed []*pb.Segment) (out []*pb.Segment, err error) {
+	st := s.b.view.State()
+	for _, g := range listed {
+		if now := st.Segment(g.TableId, g.Name); now != nil {
+			out = append(out, now)
+		} else if st.Tables[g.TableId] != nil {
+			return nil, sqlerr.New(sqlerr.SerializationFailure, "a segment was removed while the system table was being read").WithHint("Retry the query.")
+		}
+	}
+	return out, nil
+}
+
 // visibleSegments returns the visible segments of tables.
 func visibleSegments(tables ...*clusterview.Table) (out []*pb.Segment) {
 	for _, t := range tables {

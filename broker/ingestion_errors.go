@@ -43,6 +43,9 @@ func (s *source) IngestionErrors(ctx context.Context, want catalog.TableFilter) 
 // errorsInSegments fetches the rejected records of segments. It takes each segment's records from the
 // replica that has the most, because another may lag or may not have loaded the segment yet.
 func (s *source) errorsInSegments(ctx context.Context, st *clusterview.State, segments []*pb.Segment) (out []catalog.IngestionError, err error) {
+	if segments, err = s.currentSegments(segments); err != nil {
+		return nil, err
+	}
 	type replica struct{ segment, server string }
 	found := map[replica][]catalog.IngestionError{}
 	err = s.querySegments(ctx, clusterstate.SystemIngestionErrors, segments, (*pb.Segment).GetReplicas, func(server string, b *column.Batch, i int) {

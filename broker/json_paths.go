@@ -59,6 +59,10 @@ func (s *source) pathsOfTable(ctx context.Context, t *clusterview.Table) ([]cata
 	byName := func(a, b key) int { return slices.Compare(a[:], b[:]) }
 	byRows := func(a, b key) int { return cmp.Or(cmp.Compare(found[b].Rows, found[a].Rows), byName(a, b)) }
 	for page := range slices.Chunk(visibleSegments(t), segmentsPerRequest) {
+		page, err := s.currentSegments(page)
+		if err != nil {
+			return nil, err
+		}
 		if err := s.querySegments(ctx, clusterstate.SystemJSONPaths, page, firstServing, add); err != nil {
 			return nil, err
 		}

@@ -67,7 +67,7 @@ func (s *Session) appendLogEntry(b []byte, e *logEntry) []byte {
 		sqlstate = sqlerr.Code(e.err)
 	}
 	for _, text := range []string{
-		s.opt.User, syntax.Clip(tenant), s.endpoint, loggedStatement(e.statement), sqlstate, s.eng.cfg.BrokerID, e.id, s.callerID(),
+		s.opt.User, syntax.Clip(tenant), s.endpoint, loggedStatement(e.statement, sqlstate), sqlstate, s.eng.cfg.BrokerID, e.id, s.callerID(),
 	} {
 		b = append(append(b, copyEscaper.Replace(strings.ToValidUTF8(text, "\uFFFD"))...), '\t')
 	}
@@ -87,7 +87,7 @@ func (s *Session) appendLogEntry(b []byte, e *logEntry) []byte {
 
 // loggedStatement returns the fingerprint of a query or a write, and only the name of any other
 // statement. Those can have options, whose values need no quotes and would remain in a fingerprint.
-func loggedStatement(p *stmt.Prepared) string {
+func loggedStatement(p *stmt.Prepared, sqlstate string) string {
 	switch {
 	case p == nil:
 		return ""
@@ -96,6 +96,10 @@ func loggedStatement(p *stmt.Prepared) string {
 	}
 	switch s := p.Parsed; s.Node.GetNode().(type) {
 	case *pg.Node_SelectStmt, *pg.Node_InsertStmt, *pg.Node_UpdateStmt, *pg.Node_DeleteStmt, *pg.Node_MergeStmt:
+		// An unknown column in double quotes is often a string constant with the wrong quotes.
+		if len(s.Options) > 0 || sqlstate == sqlerr.UndefinedColumn && strings.Contains(s.Text, `"`) {
+			break
+		}
 		if s.Pattern == "" && (s.Offset > 0 || strings.Trim(s.Text[s.End:], "; \r\n") != "") {
 			return syntax.ShapeOf(s.Text[s.Offset:s.End]) // leave out the other statements of a script
 		}

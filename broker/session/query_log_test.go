@@ -27,6 +27,7 @@ func TestQueryLogOmitsValues(t *testing.T) {
 	}
 	f("SELECT gone FROM numbers WHERE n = 5", "SELECT gone FROM numbers WHERE n = ?", "42703")
 	f(`SELECT $x$secret$x$ || E'\'secret' /* secret */`, "SELECT ? || ?", "")
+	f(`SELECT "secret" FROM numbers`, "SELECT", "42703")
 	f("SELECT 'secret'::int", "SELECT ?::int", "22P02")
 	f("SELECT 1; SET app.key = secret", "SELECT ?", "")
 	f("/* secret */ SET nothing=secret", "SET NOTHING", "42704")

@@ -4,17 +4,21 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // A materialized view that has a column identifying the person is purged like a table. In a view
-// without such a column, the data derived from the person's rows cannot be located, so the view
-// must be refreshed.
+// without such a column, or one that computes values from it, the data derived from the person's
+// rows cannot be located, so the view must be refreshed.
 
 // viewsQuery returns a row (view, relation that it reads, whether the view is populated) for each
 // view dependency. Names have no type suffix.
@@ -72,12 +76,17 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*tar
 	for _, t := range targets {
 		purged = append(purged, cmp.Or(t.view, t.def.Name))
 	}
-	for _, v := range dependentViews(rows, purged) {
+	views := dependentViews(rows, purged)
+	transforming, err := transformingViews(cmd, c, views, rows, targets)
+	if err != nil {
+		return err
+	}
+	for _, v := range views {
 		store := stores[v.name]
 		switch {
-		case store == "" || slices.Contains(purged, v.name):
+		case store == "" || slices.Contains(purged, v.name) && !transforming[v.name]:
 		case slices.Contains(live, [1]string{v.name}):
-			r.Left = append(r.Left, fmt.Sprintf("materialized view %q groups by none of the given columns, so its aggregates may still include "+
+			r.Left = append(r.Left, fmt.Sprintf("materialized view %q does not group by the unchanged values of the given columns, so it may still include "+
 				"the person's expired rows: they cannot be recomputed, and remain until they expire or the view is dropped", v.name))
 		case !refreshes:
 			r.Left = append(r.Left, fmt.Sprintf(
@@ -90,6 +99,63 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*tar
 		}
 	}
 	return nil
+}
+
+// transformingViews returns those of views in which a purge can miss the person's data, because they or a
+// view that they read transform an identifying column. rows are those of viewsQuery.
+func transformingViews(cmd *cobra.Command, c *rest.Client, views []dependentView, rows [][3]string, targets []*target) (map[string]bool, error) {
+	identifying, found := map[string]bool{}, map[string]bool{}
+	for _, t := range targets {
+		for name := range t.digests {
+			identifying[strings.ToLower(name)] = true
+		}
+	}
+	for _, v := range views {
+		query, err := rest.Query[[1]string](cmd.Context(), c, "SELECT pg_get_viewdef(CAST("+sqlquote.Literal(sqlName(v.name))+" AS regclass))")
+		if err != nil {
+			return nil, fmt.Errorf("could not read the definition of view %s: %w", v.name, err)
+		}
+		found[v.name] = transformsColumns(query[0][0], identifying) ||
+			slices.ContainsFunc(rows, func(row [3]string) bool { return row[0] == v.name && found[row[1]] })
+	}
+	return found, nil
+}
+
+// transformsColumns reports whether a select list in query uses one of columns without also returning it
+// unchanged, as lower(email) AS email does. It assumes so if it cannot parse the query.
+func transformsColumns(query string, columns map[string]bool) (transforms bool) {
+	parsed, err := sql.Parse(query, false)
+	if err != nil || len(parsed) != 1 {
+		return true
+	}
+	var check func(*pg.SelectStmt)
+	check = func(s *pg.SelectStmt) {
+		if s == nil {
+			return
+		}
+		check(s.Larg)
+		check(s.Rarg)
+		unchanged := map[string]bool{}
+		for _, n := range s.TargetList {
+			if t := n.GetResTarget(); t.Name == "" || strings.ToLower(t.Name) == columnName(t.Val) {
+				unchanged[columnName(t.Val)] = true
+			}
+		}
+		for _, n := range s.TargetList {
+			sql.Walk(n, func(n *pg.Node) { transforms = transforms || columns[columnName(n)] && !unchanged[columnName(n)] })
+		}
+	}
+	sql.Walk(parsed[0].Node, func(n *pg.Node) { check(n.GetSelectStmt()) })
+	return transforms
+}
+
+// columnName returns the lowercase name of the column that n refers to, or "" if n is no column.
+func columnName(n *pg.Node) string {
+	fields := n.GetColumnRef().GetFields()
+	if len(fields) == 0 {
+		return ""
+	}
+	return strings.ToLower(fields[len(fields)-1].GetString_().GetSval())
 }
 
 // refresh recomputes a view. It then runs a purge that matches no rows, which deletes the old files

@@ -12,3 +12,19 @@ func TestDependentViews(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestTransformsColumns(t *testing.T) {
+	for query, want := range map[string]bool{
+		"SELECT t.email, length(email), sum(n) FROM t GROUP BY 1":   false,
+		"SELECT * FROM t WHERE lower(email) <> ''":                  false,
+		"SELECT lower(email) AS email FROM t":                       true,
+		"SELECT id, max(email) FROM t GROUP BY 1":                   true,
+		"SELECT id, email AS address FROM t":                        true,
+		"SELECT email FROM t UNION SELECT lower(email) FROM t":      true,
+		"SELECT email FROM (SELECT lower(email) AS email FROM t) s": true,
+	} {
+		if got := transformsColumns(query, map[string]bool{"id": true, "email": true}); got != want {
+			t.Errorf("%s: got %v, want %v", query, got, want)
+		}
+	}
+}

@@ -114,6 +114,22 @@ func TestRollupOutlivesRows(t *testing.T) {
 	f.want(f.admin, "ALTER TABLE calls ALTER units TYPE bigint", "ERROR 22023")
 }
 
+func TestTimeKeyOfRollup(t *testing.T) {
+	f := newRollupFixture(t)
+	run(t, f.admin, "ALTER TABLE calls ADD shipped date")
+	create := func(key string) string {
+		return "CREATE MATERIALIZED VIEW totals WITH (retention = '60 days') AS SELECT " + key + " AS day, sum(units) FROM calls GROUP BY 1"
+	}
+	f.want(f.admin, create("shipped"), "ERROR 0A000")
+	f.want(f.admin, create("date_trunc('month', at, 'UTC')"), "ERROR 22023")
+	f.want(f.admin, create("time_bucket('5 weeks', at)"), "ERROR 22023")
+
+	// The planner cannot tell that this key is NULL, so the freeze must report it.
+	run(t, f.admin, create("coalesce(shipped, shipped + 1)"), "INSERT INTO calls VALUES (now() - interval '40 days')")
+	f.want(f.admin, "ALTER MATERIALIZED VIEW totals SET (retention = '7 days')", "ERROR 22023")
+	f.expireUntil("SELECT error ~ 'not-null' FROM system.materialized_views")
+}
+
 func TestFrozenGroupsObeyPolicies(t *testing.T) {
 	f := newRollupFixture(t)
 	run(t, f.admin, `CREATE MATERIALIZED VIEW daily WITH (retention = '2 years') AS

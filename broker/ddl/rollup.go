@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -118,4 +119,9 @@ func (t *Table) SetFrozen(options []*pg.Node) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "a live materialized view with its own retention must group by a date or timestamp as its time column")
 	}
 	return nil
+}
+
+// Retention returns the table's time column and retention period.
+func (t *Table) Retention() (timeColumn string, period time.Duration) {
+	return t.config.TimeColumn, t.config.Retention
 }

@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -39,9 +41,12 @@ func (c *Client) Execute(ctx context.Context, tables []*pb.Table, statement stri
 	if res.StatusCode == http.StatusOK {
 		return nil
 	}
-	var failure struct{ Error string }
+	var failure struct{ Error, SQLState string }
 	if err := json.NewDecoder(io.LimitReader(res.Body, maxResponseBytes)).Decode(&failure); err != nil {
 		return fmt.Errorf("could not read the broker's response with status %s: %w", res.Status, err)
+	}
+	if res.StatusCode == http.StatusConflict && !strings.HasPrefix(failure.SQLState, "40") {
+		return errors.New(failure.Error) // for example a constraint violation, which a retry would repeat
 	}
 	return api.Errorf(res.StatusCode, "%s", failure.Error)
 }

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"time"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
@@ -70,6 +72,9 @@ type Freeze struct {
 	Segments []string
 	// Names are the names of the view's columns.
 	Names []string
+	// If TimeColumn is set, planning fails unless the groups can expire by that column after Retention.
+	TimeColumn string
+	Retention  time.Duration
 }
 
 // TagCatalog answers the planner's questions about tags (named snapshots).

@@ -43,7 +43,8 @@ func defineFrozenGroups(ctx context.Context, env *stmt.Env, at object.Name, v *v
 	if cfg := base.Config; cfg.Batch != nil && cfg.Batch.Refresh || cfg.Tasks[schema.TaskMaterializedView] != nil {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "a live materialized view with its own retention cannot read a table that scheduled loads overwrite")
 	}
-	q, err := planFreeze(ctx, env, &catalog.ViewDefinition{Definition: v.def, Stmt: v.parsed, Catalog: v.reads}, &plan.Freeze{})
+	d := &catalog.ViewDefinition{Definition: v.def, Stmt: v.parsed, Catalog: v.reads}
+	q, err := planFreeze(ctx, env, d, &plan.Freeze{})
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +65,18 @@ func defineFrozenGroups(ctx context.Context, env *stmt.Env, at object.Name, v *v
 		}
 	}
 	t.PlaceWith(base)
-	return t, t.SetFrozen(options)
+	return t, setFrozenOptions(ctx, env, d, t, options)
+}
+
+// setFrozenOptions sets the options of t, which holds the frozen groups of d, and checks them against d's query.
+func setFrozenOptions(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition, t *ddl.Table, options []*pg.Node) error {
+	if err := t.SetFrozen(options); err != nil {
+		return err
+	}
+	var f plan.Freeze
+	f.TimeColumn, f.Retention = t.Retention()
+	_, err := planFreeze(ctx, env, d, &f)
+	return err
 }
 
 // planFreeze plans the query that returns a view's keys and aggregate states. It ignores policies, because

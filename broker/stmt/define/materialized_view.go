@@ -231,7 +231,9 @@ func alterMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, r
 	case !live || len(options) == 0:
 		return live, nil
 	}
-	edit, err := editHybrid(env, ex, &catalog.ResolvedRelation{ID: rel.Store.ID, Table: rel.Store}, func(t *ddl.Table) error { return t.SetFrozen(options) })
+	edit, err := editHybrid(env, ex, &catalog.ResolvedRelation{ID: rel.Store.ID, Table: rel.Store}, func(t *ddl.Table) error {
+		return setFrozenOptions(ctx, env, d, t, options)
+	})
 	if err != nil {
 		return true, err
 	}

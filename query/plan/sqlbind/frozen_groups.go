@@ -3,6 +3,8 @@ package sqlbind
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -140,6 +142,11 @@ func (b *binder) freeze(sel *pg.SelectStmt, f *plan.Freeze) (*Result, error) {
 			return nil, cannotFreeze("must have every GROUP BY expression in its select list")
 		}
 		body.Targets[i].Name, q.Cols[i].Name = f.Names[at], f.Names[at]
+		if f.Names[at] == f.TimeColumn {
+			if err := r.checkTimeKey(k, f); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if f.Into == nil {
 		return b.result(q), nil
@@ -154,6 +161,54 @@ func (b *binder) freeze(sel *pg.SelectStmt, f *plan.Freeze) (*Result, error) {
 		return nil, err
 	}
 	return b.result(q), b.limitToRetention(body, f.Into)
+}
+
+// checkTimeKey rejects a time column that is NULL for some rows, whose groups could not be stored, and a
+// retention that ends before the last rows of a group have expired from the base table.
+func (r *rollup) checkTimeKey(key plan.Expr, f *plan.Freeze) error {
+	base, nullable := r.base.Table.Table, false
+	least := base.Config.Retention
+	logical.WalkDeep(key, func(e plan.Expr) {
+		least += bucketWidth(e)
+		if v, ok := e.(*logical.ColumnVar); ok {
+			nullable = nullable || slices.ContainsFunc(base.Schema.Fields, func(c schema.Field) bool {
+				return c.ID == r.base.ColumnID(v.Col) && !c.NotNull && c.Name != base.Config.TimeColumn
+			})
+		}
+	})
+	switch {
+	case nullable && logical.IsStrictIn(key, logical.RelSet{r.base: true}):
+		return cannotFreeze(fmt.Sprintf("cannot have the time column %q, which can be NULL", f.TimeColumn)).
+			WithHint("Compute it from the table's time column or from NOT NULL columns, or use coalesce.")
+	case f.Retention < least:
+		return sqlerr.New(sqlerr.InvalidParameter, "the view's retention must cover the table's retention plus one time bucket").
+			WithHint("Use a retention of at least %d hours.", (least+time.Hour-1)/time.Hour)
+	}
+	return nil
+}
+
+const day = 24 * time.Hour
+
+// unitWidths has the longest duration of each unit of date_trunc.
+var unitWidths = map[string]time.Duration{
+	"minute": time.Minute, "hour": time.Hour, "day": day, "week": 7 * day, "month": 31 * day, "quarter": 92 * day, "year": 366 * day,
+}
+
+// bucketWidth returns by how much one node of a time key can round a time down: a cast to date, the unit of
+// date_trunc or the interval of time_bucket. It returns 0 for other nodes.
+func bucketWidth(e plan.Expr) time.Duration {
+	switch e := e.(type) {
+	case *plan.Cast:
+		if e.Typ == schema.Date {
+			return day
+		}
+	case *plan.Const:
+		if iv := e.Value.Iv; e.Type().ID == schema.TypeInterval {
+			return (time.Duration(31*iv.Months+iv.Days)*day + time.Duration(iv.Micros)*time.Microsecond).Abs()
+		}
+		return unitWidths[strings.ToLower(string(e.Value.B))]
+	}
+	return 0
 }
 
 // checkFrozenColumns fails if the table of frozen groups has been altered through the REST API.

@@ -23,17 +23,12 @@ import (
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
-var errFrozenWithoutData = sqlerr.Unsupported("WITH NO DATA for a live materialized view with its own retention")
-
 // defineFrozenGroups returns the definition of the table in which a new live view keeps the groups of the
 // expired rows of base. It also sets v.def.BaseColumns.
 func defineFrozenGroups(ctx context.Context, env *stmt.Env, at object.Name, v *viewDefinition, base *schema.Table, options []*pg.Node) (*ddl.Table, error) {
 	// The view keeps data beyond the table's retention, and stops the expiry if its query fails.
 	if err := env.Authz.CheckOwner(base.ID, base.Name); err != nil {
 		return nil, err
-	}
-	if v.def.Empty {
-		return nil, errFrozenWithoutData
 	}
 	if len(object.Uses(v.def.Refs)) != 1 || env.Catalog().ByID(base.ID).Offline != nil {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported,

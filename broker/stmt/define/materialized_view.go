@@ -125,6 +125,10 @@ func createRollup(
 	if err != nil {
 		return err
 	}
+	if v.def.Empty { // pg_dump creates every materialized view this way
+		v.def.Empty = false
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the view is populated despite WITH NO DATA, because it must keep the rows that expire from now on")
+	}
 	return withStorage(ctx, env, ex, v, t, func(store *schema.Table) error { return create(store.ID) })
 }
 
@@ -260,7 +264,7 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution,
 	case err != nil:
 		return tag, err
 	case n.SkipData && d.Rollup != 0 && d.Store != 0:
-		return tag, errFrozenWithoutData
+		return tag, sqlerr.Unsupported("WITH NO DATA for a live materialized view with its own retention")
 	case n.Concurrent && d.Empty:
 		return tag, sqlerr.New(sqlerr.FeatureNotSupported, "CONCURRENTLY cannot be used when the materialized view is not populated")
 	}

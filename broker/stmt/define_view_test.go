@@ -42,7 +42,7 @@ func TestMaterializedViews(t *testing.T) {
 
 func TestMaterializedViewOptions(t *testing.T) {
 	testengine.RunScript(t, `
-		create table t (at timestamptz, day date, k int, v int)
+		create table t (at timestamptz, day date not null, k int, v int)
 		create view indirect as select * from t
 		create materialized view m with (refresh = sometimes) as select 1 => 22023
 		create materialized view m with (refresh = live, refresh = manual) as select 1 => 22023
@@ -52,14 +52,15 @@ func TestMaterializedViewOptions(t *testing.T) {
 		create materialized view m with (retention = '1 year') as select day, sum(v) from indirect group by 1 => 0A000
 		create materialized view m with (retention = '1 year') as select date_trunc('day', at), sum(v) from t group by 1 => 0A000
 		create materialized view m with (retention = '1 year') as select day, sum(v) from t where at < now() group by 1 => 0A000
+		create materialized view m with (retention = '1 year') as select at, sum(v) from t group by 1 => 0A000
 		create materialized view dumped with (refresh=live, time_column=day, retention='43200 minutes') as select day, sum(v) from t group by 1 with no data
 		refresh materialized view dumped
 		select count(*) from dumped => 0
 		create materialized view kept with (retention = '10 days') as select day, avg(v)::int from t group by 1
-		insert into t (day, v) values (current_date, 1), (current_date, 3), (current_date - 20, 7), (null, 9)
-		select sum(avg) from kept => 11
+		insert into t (day, v) values (current_date, 1), (current_date, 3), (current_date - 20, 7)
+		select sum(avg) from kept => 2
 		alter materialized view kept set (retention = '30 days')
-		select sum(avg) from kept => 18
+		select sum(avg) from kept => 9
 		select reloptions from pg_class where relname = 'kept' => {refresh=live,time_column=day,"retention=43200 minutes"}
 		refresh materialized view kept with no data => 0A000
 		alter materialized view kept set (refresh = manual) => 0A000

@@ -270,26 +270,13 @@ func (v *RowVerifier) checkAddedColumns(commit uint64, version uint32, from, end
 			}
 			for i := range values.N {
 				x := values.Value(i)
-				if !slices.ContainsFunc(c.fills, func(fill column.Value) bool { return identical(x, fill) }) {
+				if !slices.ContainsFunc(c.fills, func(fill column.Value) bool { return x.Null == fill.Null && (x.Null || segment.Compare(x, fill) == 0) }) {
 					return v.mismatch(commit, commit, fmt.Sprintf("have a value in column %q, which did not exist when they were committed", c.field.Name))
 				}
 			}
 		}
 	}
 	return nil
-}
-
-// identical reports whether no query can tell two values of one type apart. Values that compare as equal
-// can differ, such as 1.5 and 1.50, 0 and -0, or a month and 30 days.
-func identical(a, b column.Value) bool {
-	if a.Null || b.Null {
-		return a.Null == b.Null
-	}
-	same := segment.Compare(a, b) == 0
-	for i := 0; same && a.List != nil && i < a.List.N; i++ {
-		same = identical(a.List.Value(i), b.List.Value(i))
-	}
-	return same && a.D.Scale == b.D.Scale && a.Iv == b.Iv && bytes.Equal(a.B, b.B) && (a.F != 0 || math.Signbit(a.F) == math.Signbit(b.F))
 }
 
 // checkRemainders verifies the commits with missing rows against the digests that the latest

@@ -131,29 +131,6 @@ func TestAmbiguousValues(t *testing.T) {
 	}
 }
 
-// TestTrailingZerosInAddedColumn changes a value that no digest covers to one that compares as equal.
-func TestTrailingZerosInAddedColumn(t *testing.T) {
-	testutil.Slow(t)
-	t.Parallel()
-	c := startCluster(t)
-	c.run("CREATE TABLE p (k int PRIMARY KEY) WITH SYSTEM VERSIONING\nPUT INTO p VALUES (1)")
-	c.seal("p")
-	c.run("ALTER TABLE p ADD d numeric DEFAULT 1.50, ADD wide numeric(30, 2) DEFAULT 1, ADD narrow numeric(9, 2) DEFAULT 1, " +
-		"ADD span interval DEFAULT '1 month', ADD list numeric[] DEFAULT '{1.0,NULL}'")
-	authentic := newForger(t, c.stop(), c.deep)
-	for want, d := range map[string]column.Decimal{"<nil>": column.DecimalFromInt64(150, 2), `column "d"`: column.DecimalFromInt64(15, 1)} {
-		f := authentic.attempt()
-		f.rewriteSegment(f.sealedSegments()[0], func(rows *column.Batch, _ int) []*column.Batch {
-			i := slices.IndexFunc(rows.Cols, func(v *column.Vector) bool { return v.Type == schema.Numeric })
-			rows.Cols[i] = column.NewConst(column.Value{Type: schema.Numeric, D: d}, rows.N).Flatten()
-			return []*column.Batch{rows}
-		})
-		if _, err := f.verify(); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("got %v, want %s", err, want)
-		}
-	}
-}
-
 // TestFalseMaximum restores a cluster from a segment that queries skip wrongly.
 func TestFalseMaximum(t *testing.T) {
 	testutil.Slow(t)

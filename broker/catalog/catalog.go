@@ -143,6 +143,8 @@ func (c *Catalog) resolveOnPath(ctx context.Context, path []string, schemaName, 
 	if in == "" {
 		in = "pg_catalog"
 		spaces = append([]string{tempSpace}, path...)
+	} else if _, exists := c.snapshot().namespaceOID(schemaName); exists {
+		spaces[0] = schemaName
 	}
 	if v := c.virtual[in][foldName(name, quoted)]; v != nil {
 		return &plan.Relation{OID: v.OID, Virtual: v, RowType: c.defs[v.OID].RowType}, nil

@@ -247,11 +247,13 @@ func (s *snapshot) findEntry(name string, quoted bool) *entry {
 	if quoted {
 		return s.exact[name]
 	}
-	low := strings.ToLower(name)
-	if e := s.exact[low]; e != nil {
+	space, local := schema.SplitSchema(name)
+	if e := s.exact[schema.JoinSchema(space, strings.ToLower(local))]; e != nil {
 		return e
 	}
-	if l := s.folded[low]; len(l) == 1 {
+	// If the schema exists, one whose name differs only in case is another schema.
+	_, exists := s.namespaceOID(space)
+	if l := s.folded[strings.ToLower(name)]; len(l) == 1 && (!exists || l[0].namespace == space) {
 		return l[0]
 	}
 	return nil

@@ -26,6 +26,24 @@ func TestDropFollowsDependencies(t *testing.T) {
 	`)
 }
 
+func TestMixedCaseSchema(t *testing.T) {
+	testengine.RunScript(t, `
+		create schema "Sales"
+		create schema sales
+		create table sales.other (n int)
+		select * from "Sales".other => 42P01
+		create table "Sales"."Calls" (id serial, n int)
+		insert into "Sales"."Calls" (n) values (7)
+		create function "Sales"."Twice"(x int) returns int language sql immutable as 'select 2 * x'
+		create view "Sales"."Doubled" as select "Sales"."Twice"(n) from "Sales"."Calls"
+		create materialized view "Sales"."Stored" as select * from "Sales"."Doubled"
+		select * from "Sales"."Stored" => 14
+		select '"Sales"."Calls"'::regclass => "Sales"."Calls"
+		drop schema "Sales" cascade
+		select count(*) from pg_class where relname in ('Calls', 'Doubled', 'Stored') => 0
+	`)
+}
+
 func TestSchemas(t *testing.T) {
 	testengine.RunScript(t, `
 		create schema s

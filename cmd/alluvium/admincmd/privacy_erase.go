@@ -2,6 +2,7 @@ package admincmd
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -106,7 +107,7 @@ func privacyErase(c *rest.Client) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&deleteBackups, "delete-backups", false, "delete all backups of tables that have any of the specified columns")
 	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false,
-		"refresh a stored materialized view if it depends on an affected table but does not itself contain any of the specified columns")
+		"refresh a stored materialized view if it depends on an affected table but lacks or transforms the specified columns")
 	return cmd
 }
 
@@ -126,12 +127,13 @@ func (r *receipt) purgeDropped(cmd *cobra.Command, c *rest.Client, names []strin
 func (r *receipt) eraseTables(cmd *cobra.Command, c *rest.Client, targets []*target) {
 	erased, errs := make([]erasedTable, len(targets)), make([]error, len(targets))
 	for i, t := range targets {
-		erased[i] = erasedTable{Table: t.name, Digests: t.digests}
+		erased[i] = erasedTable{Table: cmp.Or(t.view, t.name), Digests: t.digests}
 		errs[i] = erased[i].begin(cmd, c, t)
 	}
 	for i, t := range targets {
 		e, err := &erased[i], errs[i]
 		if e.After = e.Before; err == nil {
+			cmd.Printf("Erasing from %s (%d of %d)\n", cmp.Or(t.view, t.name), i+1, len(targets))
 			err = cli.WaitForJob(cmd, c, e.Job)
 		}
 		if err == nil {

@@ -107,7 +107,18 @@ func TestTemporalRemoteMaintenance(t *testing.T) {
 		t.Fatal(err)
 	}
 	runScript(t, conn, "SELECT max(note || city) FROM cold\n> ERROR 58030")
-	if err := os.Rename(store+".away", store); err != nil {
+	// The folder may exist again, because a server uploads a missing segment before it removes its own copy.
+	err := filepath.WalkDir(store+".away", func(path string, d os.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		original := store + strings.TrimPrefix(path, store+".away")
+		if d.IsDir() {
+			return os.MkdirAll(original, 0o755)
+		}
+		return os.Rename(path, original)
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	compareRemote(t, conn)

@@ -219,7 +219,7 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 		s.next()
 		s.put("c", 99, "end", false) // otherwise the table would match before it has read resent events
 		s.deliver()
-		awaitResult(t, w.conn, "SELECT id, n, body FROM copy ORDER BY id", strings.Join(slices.Sorted(maps.Values(s.rows)), ""))
+		awaitResult(t, w.conn, "SELECT id, n, body FROM copy ORDER BY id::text", strings.Join(slices.Sorted(maps.Values(s.rows)), ""))
 		awaitResult(t, w.conn, "SELECT count(*) FROM system.ingestion_errors", fmt.Sprintln(rejected))
 	}
 	whileDown := func(f func()) {

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // testOwner indexes cache items by name.
@@ -41,7 +42,7 @@ func (o *testOwner) names() string {
 }
 
 func TestIdleItemsAreEvicted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		o := &testOwner{c: New(100), items: map[string]*Item{}}
 		for _, name := range []string{"never hit", "hit early", "hit late", "updated"} {
 			o.put(name, Results, 1)

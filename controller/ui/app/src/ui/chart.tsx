@@ -42,8 +42,8 @@ export function Chart(p: { data: ChartData; label: string; height?: number; writ
     let end: (() => void) | undefined;
     import("./plot").then(
       ({ plot }) => {
-        if (unmounted) return;
-        const instance = plot(box.current!, { height: p.height ?? 200, write: p.write, writeTicks: p.writeTicks, localTime: p.localTime });
+        if (unmounted || !box.current) return; // the ref is cleared before this effect's cleanup runs
+        const instance = plot(box.current, { height: p.height ?? 200, write: p.write, writeTicks: p.writeTicks, localTime: p.localTime });
         draw.current = instance.draw;
         end = instance.end;
         instance.draw(latest.current);

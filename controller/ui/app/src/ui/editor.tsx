@@ -12,9 +12,9 @@ export function Editor(p: EditorOptions & { mounted?: (m: MountedEditor) => void
     let unmounted = false;
     import("./codemirror").then(
       ({ mount }) => {
-        if (unmounted) return;
+        if (unmounted || !host.current) return; // the ref is cleared before this effect's cleanup runs
         const now = latest.current;
-        editorRef.current = mount(host.current!, { ...now, change: (text) => latest.current.change(text) });
+        editorRef.current = mount(host.current, { ...now, change: (text) => latest.current.change(text) });
         setReady(true);
         now.mounted?.(editorRef.current);
       },

@@ -138,7 +138,7 @@ func (e *Engine) writeQueryLog(ctx context.Context, rows []byte) error {
 			return errors.Join(sqlerr.New(sqlerr.UndefinedTable, "could not create %s", clusterstate.QueryLogTable), err)
 		}
 	}
-	// Never send entries to a table that somebody else has created under this name.
+	// A user-created table with this name could expose the entries, so check its owner and row-level security.
 	if acl, _ := cat.Access().ACL(table); !acl.RowSecurity || !cat.Access().OfRole(acl.Owner).Superuser() {
 		return sqlerr.New(sqlerr.ObjectNotInState, "%s must have row-level security and belong to an administrator", clusterstate.QueryLogTable)
 	}

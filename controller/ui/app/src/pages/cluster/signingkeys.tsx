@@ -47,7 +47,7 @@ export function SigningKeys() {
 function create(roles: string[]) {
   act({
     title: "New signing key",
-    text: "Whoever holds the key can sign tokens with the privileges of its role.",
+    text: "Any application that has this key can sign tokens with the privileges of the selected role.",
     fields: [
       { name: "role", label: "Role", kind: "select", options: roles },
       { name: "name", label: "Name", required: true, placeholder: "web1" },

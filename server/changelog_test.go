@@ -28,6 +28,7 @@ type changeSource struct {
 	changes    int    // number of changes so far
 	header     string // of the records that are being sent
 	noHeaders  bool   // the stream drops headers, like Kinesis
+	oversized  bool   // the producer drops some updates of the body
 
 	// The position and commit time of the current change.
 	previousCommit, transaction, lsn int
@@ -50,6 +51,9 @@ func (s *changeSource) send(id int, value string) {
 }
 
 func (s *changeSource) produce(x sourceRecord) {
+	if s.oversized && strings.Contains(x.value, fmt.Sprintf(`"changed%d"`, x.change)) && s.rng.IntN(4) > 0 {
+		return
+	}
 	r, partition := ingest.Record{Timestamp: time.Now().UnixMicro()}, s.rng.IntN(s.partitions)
 	if x.id >= 0 {
 		r.Key, partition = fmt.Appendf(nil, `{"id":%d}`, x.id), x.id%s.partitions
@@ -248,12 +252,15 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 		}
 	}
 	insertPair()
-	swap := func() (checkpoint int) {
-		checkpoint = s.changes
+	swapKeys := func() {
 		for _, keys := range [][2]int{{90, 94}, {91, 90}, {94, 91}} {
 			s.next()
 			s.changeKey(keys[0], keys[1])
 		}
+	}
+	swap := func() (checkpoint int) {
+		checkpoint = s.changes
+		swapKeys()
 		check()
 		return checkpoint
 	}
@@ -322,6 +329,25 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	whileDown(func() { s.resend(checkpoint) })
 	check()
 
+	// The lost record belongs to a row whose key then changes twice.
+	checkpoint = s.changes
+	s.next()
+	s.put("u", 90, "oversized before a swap", false)
+	clear(s.unsent)
+	swapKeys()
+	s.deliver()
+	s.resend(checkpoint)
+	check()
+
+	// Any update can be too large.
+	s.oversized = true
+	checkpoint = s.changes
+	s.burst()
+	s.burst()
+	s.oversized = false
+	s.resend(checkpoint)
+	check()
+
 	// A crash loses either half of a key change, after which the old key is used again.
 	split := func(lost int) (checkpoint int) {
 		insertPair()
@@ -385,6 +411,20 @@ func testChangeEventsInSeveralPartitions(t *testing.T, options string, flatten b
 	s.resend(split(91))
 	repair()
 	s.noHeaders = false
+
+	// It also pauses if the feeder that has read a resent value stops before the key change that needs it.
+	checkpoint = s.changes
+	s.next()
+	s.put("u", 90, "oversized before a restart", false)
+	clear(s.unsent)
+	swapKeys()
+	s.deliver()
+	time.Sleep(2 * time.Second)
+	s.produce(s.log[slices.IndexFunc(s.log, func(r sourceRecord) bool { return r.change > checkpoint })])
+	s.deliver()
+	time.Sleep(12 * time.Second) // events without rows are committed late
+	whileDown(func() { s.resend(checkpoint + 1) })
+	repair()
 	if strings.Contains(options, "buckets") { // the rest is slow, and the same for all tables
 		return
 	}

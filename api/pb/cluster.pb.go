@@ -5016,9 +5016,10 @@ type ChangeMark struct {
 	PreviousCommit int64                  `protobuf:"varint,2,opt,name=previous_commit,json=previousCommit,proto3" json:"previous_commit,omitempty"`
 	Transaction    int64                  `protobuf:"varint,3,opt,name=transaction,proto3" json:"transaction,omitempty"`
 	Lsn            int64                  `protobuf:"varint,4,opt,name=lsn,proto3" json:"lsn,omitempty"`
-	SentMicros     int64                  `protobuf:"varint,5,opt,name=sent_micros,json=sentMicros,proto3" json:"sent_micros,omitempty"`       // the record timestamp
-	CommitMicros   int64                  `protobuf:"varint,6,opt,name=commit_micros,json=commitMicros,proto3" json:"commit_micros,omitempty"` // the latest commit time in the source of this and all earlier events
-	Keys           []uint64               `protobuf:"fixed64,10,rep,packed,name=keys,proto3" json:"keys,omitempty"`                            // for a key change, the hashes of its primary keys
+	SentMicros     int64                  `protobuf:"varint,5,opt,name=sent_micros,json=sentMicros,proto3" json:"sent_micros,omitempty"`                  // the record timestamp
+	CommitMicros   int64                  `protobuf:"varint,6,opt,name=commit_micros,json=commitMicros,proto3" json:"commit_micros,omitempty"`            // the latest commit time in the source of this and all earlier events
+	Keys           []uint64               `protobuf:"fixed64,10,rep,packed,name=keys,proto3" json:"keys,omitempty"`                                       // for a key change, the hashes of the old and the new primary key
+	ResentColumns  []uint32               `protobuf:"varint,11,rep,packed,name=resent_columns,json=resentColumns,proto3" json:"resent_columns,omitempty"` // for a key change, the IDs of the columns whose resent values it has yet to get
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -5091,6 +5092,13 @@ func (x *ChangeMark) GetCommitMicros() int64 {
 func (x *ChangeMark) GetKeys() []uint64 {
 	if x != nil {
 		return x.Keys
+	}
+	return nil
+}
+
+func (x *ChangeMark) GetResentColumns() []uint32 {
+	if x != nil {
+		return x.ResentColumns
 	}
 	return nil
 }
@@ -19401,7 +19409,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\ttruncated\x18\x03 \x01(\v2\x1f.alluvium.cluster.v1.ChangeMarkR\ttruncated\x12@\n" +
 	"\vkey_changes\x18\x04 \x03(\v2\x1f.alluvium.cluster.v1.ChangeMarkR\n" +
 	"keyChanges\x12=\n" +
-	"\tforgotten\x18\x05 \x01(\v2\x1f.alluvium.cluster.v1.ChangeMarkR\tforgotten\"\xc3\x01\n" +
+	"\tforgotten\x18\x05 \x01(\v2\x1f.alluvium.cluster.v1.ChangeMarkR\tforgotten\"\xea\x01\n" +
 	"\n" +
 	"ChangeMark\x12'\n" +
 	"\x0fprevious_commit\x18\x02 \x01(\x03R\x0epreviousCommit\x12 \n" +
@@ -19411,7 +19419,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"sentMicros\x12#\n" +
 	"\rcommit_micros\x18\x06 \x01(\x03R\fcommitMicros\x12\x12\n" +
 	"\x04keys\x18\n" +
-	" \x03(\x06R\x04keys\"\xa9\x01\n" +
+	" \x03(\x06R\x04keys\x12%\n" +
+	"\x0eresent_columns\x18\v \x03(\rR\rresentColumns\"\xa9\x01\n" +
 	"\vOffsetRange\x127\n" +
 	"\x04from\x18\x01 \x01(\v2#.alluvium.cluster.v1.StreamPositionR\x04from\x123\n" +
 	"\x02to\x18\x02 \x01(\v2#.alluvium.cluster.v1.StreamPositionR\x02to\x12,\n" +

@@ -56,7 +56,7 @@ func (f *feeder) restoreOmitted(mb *microBatch, info *pb.CommitInfo) error {
 		mb.rejected.Add(r.restore(p))
 	}
 	if e := r.lost; e != nil {
-		reason := fmt.Sprintf("the key change at offset %s of partition %d omits values that the table cannot restore, so the table lacks that row; "+
+		reason := fmt.Sprintf("the key change at offset %s of partition %d omits values that the table cannot restore, so that row may be missing or outdated; "+
 			"resume the table and take an incremental snapshot, and set REPLICA IDENTITY FULL on the source table to prevent this",
 			e.format(e.offset), e.lane.progress.Partition)
 		pause := &pb.PauseTable{TableId: f.table.ID, Paused: true, Code: clusterstate.TableValuesMissing, Reason: reason}

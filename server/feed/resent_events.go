@@ -144,6 +144,9 @@ func (m sourceMarks) recordTruncate(e *changeEvent) {
 }
 
 func (m sourceMarks) reset(truncated *pb.ChangeMark) {
+	for _, change := range m.KeyChanges {
+		change.Keys = nil // lets sequencer.carryTo free its values
+	}
 	m.Latest, m.Truncated, m.Forgotten, m.KeyChanges = truncated, truncated, nil, nil
 }
 

@@ -38,7 +38,7 @@ const (
 // event that is late nevertheless, as after a producer's retry, is dropped if it has been superseded.
 //
 // INVARIANT: a commit covers a prefix of the merged order, so a new session continues from the committed
-// positions and marks, and needs no other state.
+// positions and marks, and needs no other state (but see resentValues).
 type sequencer struct {
 	// awaiting is the half of a key change that waits for the other one, or nil.
 	awaiting atomic.Pointer[awaitedHalf]
@@ -61,6 +61,7 @@ type sequencer struct {
 	marks                *pb.ChangeMarks       // nil until the first event with a WAL position
 	insertLane           *lane                 // if not nil, its next event is the second half of the latest one
 	reportedForgotten    bool                  // the latest event was skipped because of sourceMarks.hasForgotten
+	carried              map[*pb.ChangeMark]resentValues
 	versions             versionTracker
 	part                 *feedPart              // the events that the batcher has not received yet
 	moved                map[*lane]*changeEvent // each lane's last event in part, unless an advance covers it
@@ -81,7 +82,7 @@ type lane struct {
 func newSequencer(f *feeder) *sequencer {
 	return &sequencer{
 		f: f, changed: make(chan struct{}, 1), lanes: map[uint32]*lane{}, lastEnd: time.Now(), part: &feedPart{}, moved: map[*lane]*changeEvent{},
-		recent: map[string]eventOrder{},
+		recent: map[string]eventOrder{}, carried: map[*pb.ChangeMark]resentValues{},
 	}
 }
 
@@ -285,8 +286,9 @@ func (s *sequencer) release(e *changeEvent) error {
 // admit removes the rows of e if it must have no effect. Otherwise it records e as applied.
 func (s *sequencer) admit(e *changeEvent) {
 	marks, truncates := s.marksOf(e), e.Op == ingest.ChangeTruncate
-	switch {
-	case marks.supersedes(e), marks.hasForgotten(e) && s.reportedForgotten:
+	switch superseded := marks.supersedes(e); {
+	case superseded && s.carryValues(marks, e):
+	case superseded, marks.hasForgotten(e) && s.reportedForgotten:
 		e.n, e.rejected = 0, writelog.RejectedRecords{}
 	case marks.hasForgotten(e):
 		e.n, e.rejected, s.reportedForgotten = 0, e.forgottenReport(), true
@@ -351,7 +353,7 @@ func (s *sequencer) truncate(e *changeEvent) error {
 	clear(s.recent)
 	s.marksOf(e).recordTruncate(e)
 	if t := s.f.table; !t.Model().KeepsHistory() {
-		marker := bucketRows{rows: rowblock.RunsOf(e.rows.Where(func(row int) bool { return row == e.first }))}
+		marker := bucketRows{rows: rowblock.RunsOf(e.firstRow())}
 		s.part.buckets, s.part.n = slices.Repeat([]bucketRows{marker}, int(t.Buckets())), 1
 	}
 	return s.flush()

@@ -75,7 +75,11 @@ func (ex *Execution) Admit() (err error) {
 	if ex.Admitted() {
 		return nil
 	}
-	ex.releaseSlot, err = ex.env.Admission.Enter(ex.Ctx, ex.env.Authz.User, ex.workloadClass)
+	enter := ex.env.Admission.Enter
+	if p := ex.env.Authz.Principal; p != nil && p.ApplicationSigned() {
+		enter = ex.env.Admission.EnterCustomer
+	}
+	ex.releaseSlot, err = enter(ex.Ctx, ex.env.Authz.User, ex.workloadClass)
 	return err
 }
 

@@ -3,6 +3,7 @@ package resource
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -35,6 +36,8 @@ const (
 	fewStatements = 8
 	// maxWaiting limits the length of the global queue.
 	maxWaiting = 10_000
+	// customerTurn is how long a running statement can delay the next one of its customer.
+	customerTurn = 2 * defaultGracePeriod
 )
 
 // NewAdmissionQueue returns an empty queue.
@@ -77,6 +80,37 @@ func (aq *AdmissionQueue) Enter(ctx context.Context, user string, lane *Rule) (l
 		return nil, err
 	}
 	return release, nil
+}
+
+// EnterCustomer is Enter for one of the many customers of an application. A customer's short statements
+// use at most half of the cores, so that other customers find one free. A statement stops counting after
+// customerTurn: it is then either waiting, or long enough for the CPUScheduler to let short ones pass.
+func (aq *AdmissionQueue) EnterCustomer(ctx context.Context, user string, lane *Rule) (leave func(), err error) {
+	if aq == nil {
+		return func() {}, nil
+	}
+	name := "\x00" + user // no workload class has such a name
+	own := aq.countCallers(name, 1)
+	if err := aq.enter(ctx, own, max(Cores()/2, 1), maxWaiting, ""); err != nil {
+		aq.countCallers(name, -1)
+		return nil, err
+	}
+	endTurn := func() {
+		aq.leave(own)
+		aq.countCallers(name, -1)
+	}
+	// The turn lasts through this wait, so that a customer cannot fill the shared queues.
+	release, err := aq.Enter(ctx, user, lane)
+	if err != nil {
+		endTurn()
+		return nil, err
+	}
+	timer := time.AfterFunc(customerTurn, endTurn)
+	return func() {
+		if release(); timer.Stop() {
+			endTurn()
+		}
+	}, nil
 }
 
 // arrive counts a statement of a user, and reports whether it has taken a spare slot.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -136,4 +137,35 @@ func TestOneUserCannotHoldAllSlots(t *testing.T) {
 	if aq.all.running+aq.spare+len(aq.byUser) != 0 {
 		t.Errorf("left over: %d slots, %d spare slots, users %v", aq.all.running, aq.spare, aq.byUser)
 	}
+}
+
+func TestCustomerDelaysOnlyItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		aq := NewAdmissionQueue()
+		enter := func(user string, wait time.Duration) func() {
+			t.Helper()
+			start := time.Now()
+			leave, err := aq.EnterCustomer(t.Context(), user, nil)
+			if err != nil || time.Since(start) != wait {
+				t.Fatalf("%s waited %v instead of %v: %v", user, time.Since(start), wait, err)
+			}
+			return leave
+		}
+		var running []func()
+		for range max(Cores()/2, 1) {
+			enter("busy", 0)()
+			running = append(running, enter("busy", 0))
+		}
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		if _, err := aq.EnterCustomer(canceled, "busy", nil); !errors.Is(err, context.Canceled) {
+			t.Errorf("a canceled wait returned %v", err)
+		}
+		for _, leave := range append(running, enter("other", 0), enter("busy", customerTurn)) {
+			leave()
+		}
+		if synctest.Wait(); len(aq.lanes)+len(aq.byUser)+aq.all.running > 0 {
+			t.Errorf("slots remain in use: %+v", aq)
+		}
+	})
 }

@@ -38,7 +38,7 @@ func (g Granularity) String() string {
 
 // ParseGranularity returns the granularity of that name, in any case.
 func ParseGranularity(name string) (Granularity, bool) {
-	i := slices.Index(GranularityNames, strings.ToUpper(name))
+	i := slices.IndexFunc(GranularityNames, func(n string) bool { return strings.EqualFold(n, name) })
 	return Granularity(max(i, 0)), i > 0
 }
 
@@ -48,7 +48,8 @@ func (g Granularity) Nests(unit Granularity) bool {
 	return g <= unit && (g != GranularityWeek || unit == GranularityWeek)
 }
 
-var granularityMicros = map[Granularity]int64{
+// granularityMicros holds the length of each period, or 0 if it varies. Truncate reads it for every row.
+var granularityMicros = [GranularityYear + 1]int64{
 	GranularityMillisecond: 1000, GranularitySecond: 1_000_000, GranularityMinute: 60_000_000,
 	GranularityHour: 3_600_000_000, GranularityDay: 86_400_000_000, GranularityWeek: 7 * 86_400_000_000,
 }
@@ -61,7 +62,7 @@ func (g Granularity) Truncate(us int64) int64 {
 	if us == math.MaxInt64 || us == math.MinInt64 {
 		return us
 	}
-	if size, ok := granularityMicros[g]; ok {
+	if size := granularityMicros[g]; size > 0 {
 		origin := int64(0)
 		if g == GranularityWeek {
 			origin = monday

@@ -243,7 +243,10 @@ func (m *treeMatch) selection() segment.StarTreeSelection {
 	}
 	for _, ids := range m.sets {
 		d := &sel.Dimensions[m.dimension(ids.Col)]
-		d.Filtered, d.Set, d.Nulls = true, ids.DictIDs(), ids.Nulls
+		d.Set, d.Nulls = ids.DictIDs(), ids.Nulls
+		// A time range usually covers the whole segment.
+		c := m.raw.Cols[ids.Col]
+		d.Filtered = d.Set.Bits != nil || d.Set.Lo > 0 || int(d.Set.Hi) < c.Values.N-1 || c.HasNulls()
 	}
 	return sel
 }

@@ -128,6 +128,10 @@ type builder struct {
 // base sorts the input rows by their dimension values and creates one base record for each distinct
 // combination of values.
 func (b *builder) base(rows int) {
+	if rows>>b.layout.bits > 0 {
+		b.denseBase()
+		return
+	}
 	entries := make([]entry, rows)
 	for i := range entries {
 		entries[i].at = uint32(i)
@@ -143,6 +147,31 @@ func (b *builder) base(rows int) {
 			b.keys = append(b.keys, e.key)
 		}
 		b.RowRecord[e.at] = uint32(len(b.keys) - 1)
+	}
+	b.Base = len(b.keys)
+}
+
+// denseBase is base for a tree that has no more possible keys than rows, as most rollups do. It marks
+// the keys in an array instead of sorting the rows.
+func (b *builder) denseBase() {
+	keys := b.RowRecord // holds each row's key until the last loop
+	for d := range b.dims {
+		shift, dim := b.layout.fields[d].shift, &b.dims[d]
+		for i := range keys {
+			keys[i] |= dim.id(i) << shift
+		}
+	}
+	records := make([]uint32, 1<<b.layout.bits)
+	for _, k := range keys {
+		records[k] = 1
+	}
+	for k, occurs := range records {
+		if occurs != 0 {
+			records[k], b.keys = uint32(len(b.keys)), append(b.keys, key{lo: uint64(k)})
+		}
+	}
+	for i, k := range keys {
+		b.RowRecord[i] = records[k]
 	}
 	b.Base = len(b.keys)
 }

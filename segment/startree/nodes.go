@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
@@ -142,6 +143,9 @@ func (ns *Nodes) Select(sel *segment.StarTreeSelection, dst []segment.DocRange) 
 		if s.dims[d].Needed || s.dims[d].Filtered {
 			s.last = d + 1
 		}
+		if s.dims[d].Filtered {
+			s.lastFiltered = d + 1
+		}
 	}
 	if !s.visit(0, 0) {
 		return dst, false
@@ -151,14 +155,15 @@ func (ns *Nodes) Select(sel *segment.StarTreeSelection, dst []segment.DocRange) 
 
 // selection holds the state of one Select call.
 type selection struct {
-	ns    *Nodes
-	dims  []segment.StarTreeDimension
-	last  int // one past the last filtered or grouped dimension
-	limit int // remaining record budget
-	out   []segment.DocRange
-	first int // this call's results start at out[first]; earlier entries are the caller's
-	ids   []uint32
-	keep  []bool
+	ns           *Nodes
+	dims         []segment.StarTreeDimension
+	last         int // one past the last filtered or grouped dimension
+	lastFiltered int // one past the last filtered dimension
+	limit        int // remaining record budget
+	out          []segment.DocRange
+	first        int // this call's results start at out[first]; earlier entries are the caller's
+	ids          []uint32
+	keep         []bool
 }
 
 // visit selects records from node i at the given depth. It returns false if the budget is exceeded.
@@ -168,7 +173,7 @@ func (s *selection) visit(i uint32, depth int) bool {
 	case depth >= s.last:
 		return s.take(n.total, n.total+1)
 	case n.children == 0:
-		return s.scan(n, depth)
+		return s.search(n.start, n.end, depth)
 	}
 	kids := n.children
 	star := s.ns.value(n.child+kids-1) == starValue
@@ -237,29 +242,68 @@ func (s *selection) take(from, to uint32) bool {
 	return s.limit >= 0
 }
 
-// scan selects the records of a leaf that pass the filters on the remaining dimensions.
-func (s *selection) scan(n node, depth int) bool {
-	size := int(n.end - n.start)
-	filtered := false
-	for d := depth; d < s.last; d++ {
-		if !s.dims[d].Filtered {
-			continue
-		}
-		if !filtered {
-			filtered = true
-			s.keep, s.ids = slices.Grow(s.keep[:0], size)[:size], slices.Grow(s.ids[:0], size)[:size]
-			for i := range s.keep {
-				s.keep[i] = true
-			}
-		}
-		s.filterLeaf(n.start, d)
+// searchRecords is about how many records can be scanned in the time of one binary search.
+const searchRecords = 64
+
+// search selects those of a leaf's records [from, to) that pass the filters on the dimensions from depth on.
+// The records agree on the earlier dimensions and are sorted by the others, so a binary search finds the
+// children that the leaf would have if it were split.
+func (s *selection) search(from, to uint32, depth int) bool {
+	if depth >= s.lastFiltered {
+		return s.take(from, to)
 	}
-	if !filtered {
-		return s.take(n.start, n.end)
+	d, values := &s.dims[depth], s.ns.dims[depth].Cardinality
+	if to-from > searchRecords && d.Filtered && d.Set.Bits == nil && !d.Nulls && d.Set.Lo <= d.Set.Hi && d.Set.Hi < values {
+		from = s.firstRecord(from, to, depth, d.Set.Lo)
+		to, values = s.firstRecord(from, to, depth, d.Set.Hi+1), d.Set.Hi-d.Set.Lo+1
 	}
-	// Charge a quarter of the budget per scanned record, because filtering a record is cheaper than
-	// aggregating it.
-	s.limit -= size / 4
+	if (to-from)/searchRecords <= values {
+		return s.scan(from, to, depth)
+	}
+	for from < to {
+		id := s.valueAt(from, depth)
+		end := s.firstRecord(from+1, to, depth, id+1)
+		if (!d.Filtered || passes(d, id, s.ns.dims[depth].Cardinality)) && !s.search(from, end, depth+1) {
+			return false
+		}
+		from = end
+	}
+	return s.limit >= 0
+}
+
+// firstRecord returns the first record in [from, to) whose ID in dimension d is at least id, or to.
+func (s *selection) firstRecord(from, to uint32, d int, id uint32) uint32 {
+	s.limit -= searchRecords / scannedPerAggregated
+	return from + uint32(sort.Search(int(to-from), func(i int) bool { return s.valueAt(from+uint32(i), d) >= id }))
+}
+
+// valueAt returns the ID of a record in dimension d, or the cardinality for NULL.
+func (s *selection) valueAt(record uint32, d int) uint32 {
+	r := &s.ns.dims[d]
+	if r.Null != nil && r.Null(record) {
+		return r.Cardinality
+	}
+	s.ids = append(s.ids[:0], record, 0)
+	r.IDs.Gather(s.ids[:1], s.ids[1:])
+	return s.ids[1]
+}
+
+// scannedPerAggregated is how many records can be filtered for the cost of aggregating one.
+const scannedPerAggregated = 4
+
+// scan is like search, but tests every record.
+func (s *selection) scan(start, end uint32, depth int) bool {
+	size := int(end - start)
+	s.keep, s.ids = slices.Grow(s.keep[:0], size)[:size], slices.Grow(s.ids[:0], size)[:size]
+	for i := range s.keep {
+		s.keep[i] = true
+	}
+	for d := depth; d < s.lastFiltered && size > 0; d++ {
+		if s.dims[d].Filtered {
+			s.filterLeaf(start, d)
+		}
+	}
+	s.limit -= size / scannedPerAggregated
 	for i := 0; i < size; {
 		if !s.keep[i] {
 			i++
@@ -269,7 +313,7 @@ func (s *selection) scan(n node, depth int) bool {
 		for i < size && s.keep[i] {
 			i++
 		}
-		if !s.take(n.start+uint32(from), n.start+uint32(i)) {
+		if !s.take(start+uint32(from), start+uint32(i)) {
 			return false
 		}
 	}
@@ -280,12 +324,16 @@ func (s *selection) filterLeaf(start uint32, d int) {
 	r, f := &s.ns.dims[d], &s.dims[d]
 	r.values(start, s.ids)
 	for i, id := range s.ids {
-		pass := f.Nulls
-		if id < r.Cardinality {
-			pass = f.Set.Contains(id)
-		}
-		s.keep[i] = s.keep[i] && pass
+		s.keep[i] = s.keep[i] && passes(f, id, r.Cardinality)
 	}
+}
+
+// passes reports whether an ID passes the filter of d. The ID null stands for NULL.
+func passes(d *segment.StarTreeDimension, id, null uint32) bool {
+	if id < null {
+		return d.Set.Contains(id)
+	}
+	return d.Nulls
 }
 
 // finish sorts the ranges and merges adjacent ones.

@@ -168,6 +168,9 @@ func TestSelectMatchesRows(t *testing.T) {
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		rows := 1 + rng.IntN(1500)
+		if seed%10 == 0 { // leaves that are worth searching in several dimensions
+			rows *= 6
+		}
 		dims := randomDims(rng, rows)
 		s := New(dims, rows, []int{1, 3, 50, 10_000}[rng.IntN(4)])
 		if s == nil {

@@ -61,15 +61,16 @@ func (seg *Segment) openTruncs() error {
 	task := seg.Task
 	for _, s := range task.Truncs {
 		lc := &task.Leaf.Cols[s.col]
-		c := &Column{Type: lc.Type, Const: column.NewConst(column.NullValue(lc.Type), 1)}
+		c := &Column{Type: lc.Type}
 		if g, ok := storedGranularity(seg.Meta, lc, s.unit); ok {
 			id, _ := segment.TruncatedColumnID(lc.ID, g)
 			hidden := plan.LeafCol{ID: id, Name: segment.TruncatedColumnName(lc.Name, g), Type: lc.Type}
-			c = &Column{}
 			if err := c.open(task.Ctx, seg.Source, &hidden); err != nil {
 				return err
 			}
 			seg.hasTruncs = true
+		} else {
+			c.Const = column.NewConst(column.NullValue(lc.Type), 1)
 		}
 		seg.Cols = append(seg.Cols, c)
 	}
@@ -142,7 +143,7 @@ func (seg *Segment) truncated(e plan.Expr) plan.Expr {
 	if !seg.hasTruncs || e == nil {
 		return e
 	}
-	return mapCalls(e, func(c *plan.Call) *plan.Call {
+	return mapCalls(e, func(c *plan.Call) plan.Expr {
 		s, ok := seg.Task.truncSlotOf(c)
 		if !ok {
 			return c
@@ -153,9 +154,13 @@ func (seg *Segment) truncated(e plan.Expr) plan.Expr {
 		if !ok {
 			return c
 		}
+		stored := &plan.ColRef{Index: at, Name: segment.TruncatedColumnName(lc.Name, g), Typ: lc.Type}
+		if g == s.unit && c.Type() == lc.Type {
+			return stored
+		}
 		out := *c
 		out.Args = append([]plan.Expr(nil), c.Args...)
-		out.Args[1] = &plan.ColRef{Index: at, Name: segment.TruncatedColumnName(lc.Name, g), Typ: lc.Type}
+		out.Args[1] = stored
 		return &out
 	})
 }
@@ -169,7 +174,7 @@ func (ep *ExprPlan) chooseTruncated(seg *Segment, x *Expr, rows float64) bool {
 		return false
 	}
 	y := NewExpr(e)
-	if ep.choose(seg, y, rows); ep.Mode != ModeDict && ep.Mode != ModeConst && !seg.records {
+	if ep.choose(seg, y, rows); ep.Mode == ModeEval && !seg.records {
 		return false
 	}
 	ep.x = y
@@ -178,7 +183,7 @@ func (ep *ExprPlan) chooseTruncated(seg *Segment, x *Expr, rows float64) bool {
 
 // mapCalls applies f bottom-up to the calls in e. It skips CASE and ARRAY, which are computed from the
 // original columns.
-func mapCalls(e plan.Expr, f func(*plan.Call) *plan.Call) plan.Expr {
+func mapCalls(e plan.Expr, f func(*plan.Call) plan.Expr) plan.Expr {
 	switch e.(type) {
 	case *plan.Case, *plan.Array:
 		return e

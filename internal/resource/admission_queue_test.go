@@ -140,7 +140,7 @@ func TestOneUserCannotHoldAllSlots(t *testing.T) {
 }
 
 func TestCustomerDelaysOnlyItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		aq := NewAdmissionQueue()
 		enter := func(user string, wait time.Duration) func() {
 			t.Helper()

@@ -83,8 +83,9 @@ func (aq *AdmissionQueue) Enter(ctx context.Context, user string, lane *Rule) (l
 }
 
 // EnterCustomer is Enter for one of the many customers of an application. A customer's short statements
-// use at most half of the cores, so that other customers find one free. A statement stops counting after
-// customerTurn: it is then either waiting, or long enough for the CPUScheduler to let short ones pass.
+// use at most half of the cores, so that other customers find one free. A statement that has run for
+// customerTurn no longer counts toward that limit, because it is either blocked or has a low priority in
+// the CPUScheduler by then.
 func (aq *AdmissionQueue) EnterCustomer(ctx context.Context, user string, lane *Rule) (leave func(), err error) {
 	if aq == nil {
 		return func() {}, nil
@@ -99,7 +100,7 @@ func (aq *AdmissionQueue) EnterCustomer(ctx context.Context, user string, lane *
 		aq.leave(own)
 		aq.countCallers(name, -1)
 	}
-	// The turn lasts through this wait, so that a customer cannot fill the shared queues.
+	// Keep the customer's slot while waiting here, so that one customer cannot fill the shared queues.
 	release, err := aq.Enter(ctx, user, lane)
 	if err != nil {
 		endTurn()

@@ -277,7 +277,7 @@ func (s *selection) firstRecord(from, to uint32, d int, id uint32) uint32 {
 	return from + uint32(sort.Search(int(to-from), func(i int) bool { return s.valueAt(from+uint32(i), d) >= id }))
 }
 
-// valueAt returns the ID of a record in dimension d, or the cardinality for NULL.
+// valueAt returns a record's dictionary ID in dimension d. The ID of NULL is the size of the dictionary.
 func (s *selection) valueAt(record uint32, d int) uint32 {
 	r := &s.ns.dims[d]
 	if r.Null != nil && r.Null(record) {

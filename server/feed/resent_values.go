@@ -15,8 +15,8 @@ import (
 // fails. The new key then has an outdated value. The resent update is skipped, because another row may have
 // the old key by now, so the sequencer carries its values over to the resent insert of the key change.
 //
-// The values are only in memory. The mark of the key change lists their columns, so that a new feeder knows
-// what it lacks and pauses the table.
+// The values are only in memory. Their column IDs are committed in pb.ChangeMark.ResentColumns, so that a
+// restarted feeder detects that it has lost the values, and pauses the table.
 
 // resentValues holds a one-row vector by column index.
 type resentValues map[int]*column.Vector
